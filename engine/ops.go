@@ -58,6 +58,7 @@ func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 				return
 			}
 			for _, u := range us {
+				rc.tc.Meter.Examine(1)
 				next(rc, u)
 			}
 		}
@@ -95,6 +96,7 @@ func process[T, U any](s Stream[T], kind string, f func(b *Batch, v T, emit func
 				return
 			}
 			for _, u := range held {
+				rc.tc.Meter.Examine(1)
 				next(rc, u)
 			}
 		}

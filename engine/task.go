@@ -295,6 +295,7 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 	rc, f := &t.rc, t.cur.push
 	var zero T
 	for i := range c.Records {
+		rc.tc.Meter.Tick()
 		r := &c.Records[i]
 		if r.Value == nil && t.skipTombstones {
 			rc.tc.Rows.Emitted++

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -68,6 +69,9 @@ const (
 
 // Changes holds all changes that a batch has for one key of a Process.
 type Changes struct {
+	// Meter, if set, can cancel the sorting and each pass over the changes.
+	Meter *effort.Meter
+
 	list []Change
 	runs []*spill.Run // in place of list: see LoadMany
 }
@@ -77,7 +81,7 @@ func (c *Changes) Load(order ChangeOrder, deltas [][]byte) (err error) {
 	c.runs = nil
 	c.list, err = ReadChanges(c.list[:0], deltas...)
 	if order == Consolidated && len(c.list) > 1 {
-		c.list = consolidate(c.list)
+		c.list = consolidate(c.Meter, c.list)
 	}
 	return err
 }
@@ -86,6 +90,7 @@ func (c *Changes) Load(order ChangeOrder, deltas [][]byte) (err error) {
 func (c *Changes) All() iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		for _, change := range c.list {
+			c.Meter.Tick()
 			if !yield(change) {
 				return
 			}
@@ -96,7 +101,7 @@ func (c *Changes) All() iter.Seq[Change] {
 	}
 }
 
-func consolidate(all []Change) []Change {
+func consolidate(meter *effort.Meter, all []Change) []Change {
 	appended := len(all) // they move to the end, and keep their order
 	for i := len(all) - 1; i >= 0; i-- {
 		if all[i].Appended() {
@@ -104,7 +109,7 @@ func consolidate(all []Change) []Change {
 			all[i], all[appended] = all[appended], all[i]
 		}
 	}
-	sortByRow(all[:appended])
+	sortByRow(meter, all[:appended])
 	net := all[:0]
 	for rest := all[:appended]; len(rest) > 0; {
 		sum := rest[0]
@@ -118,11 +123,11 @@ func consolidate(all []Change) []Change {
 	return append(net, all[appended:]...)
 }
 
-func sortByRow(changes []Change) {
+func sortByRow(meter *effort.Meter, changes []Change) {
 	const many = 1024
 	if len(changes) < many {
 		slices.SortFunc(changes, func(a, b Change) int { return bytes.Compare(a.Row, b.Row) })
 	} else {
-		keysort.Stable(changes, func(c *Change) []byte { return c.Row })
+		keysort.Stable(meter, changes, func(c *Change) []byte { return c.Row })
 	}
 }

@@ -91,6 +91,7 @@ func (w *changeWriter) finish(space *spill.Space) []*spill.Run {
 func (c *Changes) yieldSpilled(yield func(Change) bool) {
 	for _, run := range c.runs {
 		for cursor := run.Read(0); cursor.Next(); {
+			c.Meter.Tick()
 			if !yield(changeOf(cursor.Entry)) {
 				return
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/state"
@@ -52,6 +53,9 @@ type KeyContext struct {
 	// Now is the operator's current time in nanoseconds: the watermark or the batch timestamp, as the Clock of
 	// Process.State says. Timers up to it are due. It is txstate.NoTime while there is no watermark.
 	Now int64
+	// Meter counts the operator's work, and unwinds Key when the batch is cancelled. It may be nil. The deltas, the rows of
+	// the indexes and the results are counted already. A long loop over other rows must call Meter.Examine.
+	Meter *effort.Meter
 
 	// Changes holds the key's deltas if Process.Changes is set.
 	Changes Changes

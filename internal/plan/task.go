@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -107,6 +108,9 @@ type TaskContext struct {
 	// Space accounts for the memory of the task's buffers, and holds on disk what does not fit. It is nil if there is
 	// no memory limit.
 	Space *spill.Space
+	// Meter unwinds the task when the batch is cancelled. It may be nil. The task's input is counted already. A step that
+	// multiplies rows must call Meter.Examine.
+	Meter *effort.Meter
 	// Speller spells the texts of Warnings and Rejected, which can go to another worker.
 	Speller phrase.Speller
 	// Silent makes the task drop the rows that it rejects, instead of adding them to Rejected. A task of

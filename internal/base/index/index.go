@@ -24,6 +24,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -49,6 +50,8 @@ type Index struct {
 	Newest *spill.Writes
 	// Pin, if set, receives the size of the selected key's rows that are in memory at once. It may refuse the batch.
 	Pin func(size int) error
+	// Meter, if set, counts the rows that are read. It can cancel any read or write.
+	Meter *effort.Meter
 
 	shard int
 	key   []byte
@@ -222,6 +225,7 @@ func (r *Rows) Get(row []byte) (value []byte, ok bool) {
 // find moves to a key for resolve, and reports whether any layer has it.
 func (r *Rows) find(key []byte) (stored []byte, known bool) {
 	r.index.reads++
+	r.index.Meter.Examine(1)
 	first, stored := r.first(key)
 	return stored, bytes.Equal(first, key)
 }

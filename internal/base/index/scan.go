@@ -60,6 +60,7 @@ func (s *scan) moveTo(key []byte) bool {
 }
 
 func (s *scan) load(stored []byte) (exists bool) {
+	s.rows.index.Meter.Examine(1)
 	s.row = s.key[len(s.rows.prefix):len(s.key):len(s.key)]
 	s.value, exists = s.rows.resolve(s.key, stored, withPending)
 	return exists

@@ -1,10 +1,11 @@
 package index
 
 // Reset forgets all writes to an index that has no committed rows, and whose writes are never taken. Such an index holds
-// the temporary rows of an operator. From then on, it spills to the same space as the index like.
+// the temporary rows of an operator. From then on, it spills to the same space as the index like, and has its meter.
 func (x *Index) Reset(like *Index) {
 	x.account.Release()
 	x.account, x.size, x.err = like.account.Space().Account(), 0, nil
+	x.Meter = like.Meter
 	for _, r := range x.parts {
 		r.pending = pending{}
 	}

@@ -20,6 +20,7 @@ const (
 
 // write adds a write of a row. The value of a merge operand is a weight.
 func (r *Rows) write(op state.Op, row, value []byte) {
+	r.index.Meter.Tick()
 	w := state.Write{Op: op, Key: r.index.join(r.lead(), row), Value: value}
 	if len(r.pending.chunks) < minScattered {
 		r.combine(r.pending.put(w.Key), &w)
@@ -57,13 +58,14 @@ func (r *Rows) addUnsorted() {
 	}
 	if len(writes) < minSorted || len(writes) < p.held() { // sorting them all would cost more
 		for i := range writes {
+			r.index.Meter.Tick()
 			r.combine(p.put(writes[i].Key), &writes[i])
 		}
 		clear(writes)
 		return
 	}
 	writes = slices.Insert(writes, 0, slices.Concat(p.chunks...)...)
-	keysort.Stable(writes, func(w *state.Write) []byte { return w.Key })
+	keysort.Stable(r.index.Meter, writes, func(w *state.Write) []byte { return w.Key })
 	last := 0
 	for i := 1; i < len(writes); i++ {
 		if bytes.Equal(writes[last].Key, writes[i].Key) {

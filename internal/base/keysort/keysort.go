@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
 // Sort sorts words by their keys, and those with equal keys by index. The low bits of a word, which the mask index
@@ -15,14 +17,30 @@ import (
 // It sorts integers instead of comparing keys: the high bits first take the bytes that follow the common prefix of all
 // keys, and each run of equal ones is then sorted in the same way.
 func Sort(words []uint64, index uint64, keyOf func(word uint64) []byte) (distinct int) {
+	return SortMetered(nil, words, index, keyOf)
+}
+
+// SortMetered is a Sort that a meter can cancel. The meter may be nil.
+func SortMetered(meter *effort.Meter, words []uint64, index uint64, keyOf func(word uint64) []byte) (distinct int) {
 	s := keySorter{index: index, keyOf: keyOf}
+	if len(words) > maxUncheckedWords {
+		s.meter = meter
+		s.keyOf = func(word uint64) []byte {
+			meter.Tick()
+			return keyOf(word)
+		}
+	}
 	if len(words) > 0 {
 		s.sort(words, 0, 0)
 	}
 	return s.distinct
 }
 
+// maxUncheckedWords is how many words are sorted without a check for cancellation, in about a tenth of a second.
+const maxUncheckedWords = 512 << 10
+
 type keySorter struct {
+	meter    *effort.Meter
 	index    uint64
 	keyOf    func(word uint64) []byte
 	distinct int // the keys that are in their final positions
@@ -53,7 +71,11 @@ func (s *keySorter) sort(words []uint64, skip, depth int) {
 	for i, w := range words {
 		words[i] = firstWord(s.keyOf(w)[skip:])&^s.index | w&s.index
 	}
-	sortWords(words, s.index)
+	if len(words) > maxUncheckedWords {
+		sortInParts(s.meter, words)
+	} else {
+		sortWords(words, s.index)
+	}
 	for len(words) > 0 {
 		n := 1
 		for n < len(words) && words[0]^words[n] <= s.index {

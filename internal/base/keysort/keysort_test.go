@@ -2,11 +2,16 @@ package keysort
 
 import (
 	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
 func TestSortByKey(t *testing.T) {
@@ -47,7 +52,7 @@ func TestStable(t *testing.T) {
 		}
 		want := slices.Clone(got)
 		slices.SortStableFunc(want, func(a, b element) int { return bytes.Compare(a.key, b.key) })
-		Stable(got, func(e *element) []byte { return e.key })
+		Stable(nil, got, func(e *element) []byte { return e.key })
 		if !slices.EqualFunc(got, want, func(a, b element) bool { return a.number == b.number }) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
@@ -67,5 +72,49 @@ func TestRadixSort(t *testing.T) {
 		if !slices.Equal(words, want) {
 			t.Errorf("words that differ in the bits %x are not sorted", varying)
 		}
+	}
+}
+
+// manyKeys returns more words than are sorted at once, and their keys, many of which are equal.
+func manyKeys() (words []uint64, index uint64, keyOf func(uint64) []byte) {
+	const n, mask = maxUncheckedWords + 1000, 1<<24 - 1
+	random := rand.New(rand.NewPCG(1, 2))
+	var keys []byte
+	for i := range uint64(n) {
+		words = append(words, i)
+		keys = binary.BigEndian.AppendUint32(keys, random.Uint32N(n))
+	}
+	return words, mask, func(word uint64) []byte { return keys[4*(word&mask):][:4] }
+}
+
+func TestSortInParts(t *testing.T) {
+	words, index, keyOf := manyKeys()
+	Sort(words, index, keyOf)
+	for i := 1; i < len(words); i++ {
+		a, b := words[i-1], words[i]
+		if order := bytes.Compare(keyOf(a), keyOf(b)); order > 0 || order == 0 && a&index >= b&index {
+			t.Fatalf("word %d is out of order", i)
+		}
+	}
+}
+
+func TestALargeSortCanBeCancelled(t *testing.T) {
+	words, index, keyOf := manyKeys()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var meter effort.Meter
+	calls := 0
+	err := meter.Run(ctx, 0, nil, func() error {
+		SortMetered(&meter, words, index, func(word uint64) []byte {
+			calls++
+			if calls == 2*len(words) { // the last one before the words themselves are sorted
+				cancel()
+			}
+			return keyOf(word)
+		})
+		return nil
+	})
+	if !errors.Is(err, context.Canceled) || calls != 2*len(words) {
+		t.Errorf("got %v after %d keys of %d words", err, calls, len(words))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
 // A radix sort is used for this range of lengths. Below it, clearing the counts costs more than comparing. The upper
@@ -24,11 +26,7 @@ func sortWords(words []uint64, index uint64) {
 	if slices.IsSorted(words) {
 		return
 	}
-	var differing uint64
-	for _, w := range words {
-		differing |= w ^ words[0]
-	}
-	differing &^= index
+	differing := differingBits(words) &^ index
 
 	buffer := radixBuffers.Get().(*[]uint64)
 	defer radixBuffers.Put(buffer)
@@ -41,6 +39,35 @@ func sortWords(words []uint64, index uint64) {
 		differing &^= 0xff << shift
 	}
 	copy(words, from)
+}
+
+// differingBits returns the bits that are not the same in all words.
+func differingBits(words []uint64) (differing uint64) {
+	for _, w := range words {
+		differing |= w ^ words[0]
+	}
+	return differing
+}
+
+// sortInParts sorts distinct words in place. It divides them by their highest differing bit until the parts are small, so
+// that the meter can cancel it between two parts.
+func sortInParts(meter *effort.Meter, words []uint64) {
+	meter.Check()
+	if len(words) <= maxUncheckedWords {
+		slices.Sort(words)
+		return
+	}
+	if slices.IsSorted(words) {
+		return
+	}
+	shift := bits.Len64(differingBits(words)) - 1
+	lower := 0
+	for i, w := range words {
+		words[i], words[lower] = words[lower], w
+		lower += int(^w >> shift & 1)
+	}
+	sortInParts(meter, words[:lower])
+	sortInParts(meter, words[lower:])
 }
 
 // distribute copies words in the order of the eight bits from shift on. Words with the same bits keep their order.

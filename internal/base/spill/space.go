@@ -122,7 +122,7 @@ func (s *Space) Written() int64 {
 	return s.size.Load()
 }
 
-// Err returns the first failure: a refusal, or an error of the file.
+// Err returns the first failure: a refusal, an error of the file, or the cause of Cancel.
 func (s *Space) Err() error {
 	if s == nil {
 		return nil
@@ -142,6 +142,13 @@ func (s *Space) fail(err error) error {
 	}
 	s.failure.CompareAndSwap(nil, &err)
 	return s.Err()
+}
+
+// Cancel makes all further reads and writes fail with a cause, unless the space has failed already.
+func (s *Space) Cancel(cause error) {
+	if s != nil {
+		s.failure.CompareAndSwap(nil, &cause)
+	}
 }
 
 var errClosed = errors.New("the batch has ended")

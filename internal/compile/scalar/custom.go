@@ -180,7 +180,7 @@ func NewCustom(name string, f any, purity Purity) (*Custom, error) {
 		return bad("its result can't be of type %s", t.Out(0))
 	}
 	u.out, o.result = out, out.vec
-	o.run = u.loop()
+	o.run = cancellable(u.loop())
 	fn := &Function{name: name, impure: purity != Pure, custom: true, nullable: out.pointer, overloads: []overload{o}}
 	if slices.ContainsFunc(u.in, func(g goType) bool { return g.pointer }) {
 		fn.nulls = nullIsGiven
@@ -306,6 +306,17 @@ func (u *goFunc) loop() loop {
 		})
 	}
 	return u.run
+}
+
+// cancellable runs a loop over a few rows at a time, because a user's function may take seconds for a whole block.
+func cancellable(run loop) loop {
+	const rows = 64
+	return func(c *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
+		for some := range slices.Chunk(sel, rows) {
+			m.ctx.Meter.Check()
+			run(c, m, args, some, out)
+		}
+	}
 }
 
 // guarded calls a user's function; a panic is an error.

@@ -68,7 +68,10 @@ func (l *Limit) spend(steps int) {
 
 // Spend accounts for work that the size of the arguments does not bound, before it is done. A step is about one
 // comparison of a character. Spend does not return if the evaluation has reached its Limit.
-func (c Caller) Spend(steps int) { c.k.m.ctx.Limit.spend(steps) }
+func (c Caller) Spend(steps int) {
+	c.k.m.ctx.Meter.Tick()
+	c.k.m.ctx.Limit.spend(steps)
+}
 
 // Limited reports whether the evaluation has a Limit.
 func (c Caller) Limited() bool { return c.k.m.ctx.Limit != nil }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -29,6 +30,8 @@ type Context struct {
 	AllBuilt int
 	// Limit, if set, can end an evaluation early. All its rows then fail with ErrLimit.
 	Limit *Limit
+	// Meter, if set, unwinds an evaluation whose batch is cancelled, between calls that can be slow.
+	Meter *effort.Meter
 	// Parameters has the value of each Parameter node.
 	Parameters []Argument
 

@@ -267,6 +267,7 @@ func (o *Interval) match(c *plan.KeyContext) error {
 
 // pair brings together two rows whose times match.
 func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
+	c.Meter.Examine(1)
 	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time)}
 	j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
 	if o.condition != nil {

@@ -297,6 +297,7 @@ func (o *Unbounded) emitResults(s int, row copies, deleted bool) error {
 		return o.matchScanned(pair, s, deleted)
 	}
 	for _, pair[1-s] = range rows {
+		o.c.Meter.Examine(1)
 		if err := o.match(&pair, deleted); err != nil {
 			return err
 		}

@@ -162,6 +162,7 @@ func (s *side) yieldRows(row, value []byte, yield func(copies) bool) bool {
 	}
 	r := enc.NewReader(s.keep(value))
 	for number := firstNumber(row); len(r.Rest()) > 0; number++ {
+		s.rows.Index().Meter.Examine(1)
 		fields := r.Bytes()
 		if r.Err() != nil {
 			s.rows.Index().Fail(opstate.Corrupt(r.Err()))

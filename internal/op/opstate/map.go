@@ -361,6 +361,7 @@ func (m *Map) From(start []byte) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		n, from := m.locate(start)
 		for _, e := range m.head[n:] {
+			m.tail.Index().Meter.Examine(1)
 			if !yield(e) {
 				return
 			}
@@ -394,6 +395,7 @@ func (m *Map) Before(end []byte) iter.Seq[Entry] {
 		}
 		n, _ := m.find(end)
 		for _, e := range slices.Backward(m.head[:n]) {
+			m.tail.Index().Meter.Examine(1)
 			if !yield(e) {
 				return
 			}

@@ -93,7 +93,7 @@ func (t *task) watermark(of *stages.Operator) plan.Watermark {
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
-	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built}
+	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Meter: tc.Meter}
 	if t.input != nil {
 		t.input.begin(tc)
 	}
@@ -159,6 +159,7 @@ func (t *task) run(sel []int32) {
 	if t.input == nil { // a source counts its records as it decodes them
 		t.tc.Rows.Emitted += int64(len(sel))
 	}
+	t.tc.Meter.Check()
 	t.fork.run(sel)
 	for _, c := range t.collectors {
 		c.endBlock()

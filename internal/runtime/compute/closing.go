@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -266,7 +267,7 @@ const minClosedRows = 64
 // EmitClosed runs the next stage over the rows of closing windows that the shards have collected. A window's start
 // leads its keys, so the windows of one key are spread over all shards. The rows are therefore sorted and cut into
 // consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch boundaries.
-func (s *Stages) emitClosed(ctx context.Context, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
+func (s *Stages) emitClosed(ctx context.Context, meter *effort.Meter, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
 	if !emitsCloses(in.exchange) {
 		return nil, nil
 	}
@@ -275,7 +276,7 @@ func (s *Stages) emitClosed(ctx context.Context, in *shardInput, shards []shardO
 	if spillAll(in.exchange, shards, s.Shards) {
 		pass.closed = cutClosed(in.job.Space, shards, perTask)
 	} else {
-		rows := mergeClosed(shards)
+		rows := mergeClosed(meter, shards)
 		for part := range slices.Chunk(rows, perTask(len(rows))) {
 			pass.closed = append(pass.closed, onePiece(part))
 		}
@@ -310,7 +311,7 @@ func cutClosed(space *spill.Space, shards []shardOutput, perTask func(rows int) 
 }
 
 // mergeClosed returns the closed rows of all shards in key order.
-func mergeClosed(shards []shardOutput) []state.Write {
+func mergeClosed(meter *effort.Meter, shards []shardOutput) []state.Write {
 	n := 0
 	for i := range shards {
 		n += len(shards[i].closed)
@@ -323,7 +324,7 @@ func mergeClosed(shards []shardOutput) []state.Write {
 	for i := range order {
 		order[i] = uint64(i)
 	}
-	keysort.Sort(order, index, func(word uint64) []byte { return rows[word&index].Key })
+	keysort.SortMetered(meter, order, index, func(word uint64) []byte { return rows[word&index].Key })
 	sorted := make([]state.Write, n)
 	for i, word := range order {
 		sorted[i] = rows[word&index]

@@ -44,7 +44,7 @@ func (w *shardWorker) openIndex(version indexVersion) *index.Index {
 	if x := all.byName[version]; x != nil {
 		return x
 	}
-	x := new(index.Index)
+	x := &index.Index{Meter: &w.meter}
 	if all.snapshot == nil {
 		var err error
 		if all.snapshot, err = w.stages.cfg.Store().Snapshot(); err != nil {

@@ -52,6 +52,8 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 	k := &keyWorker{worker: w, process: process}
 	task := &w.frame.context
 	k.lasting = plan.KeyContext{
+		Meter:   &w.meter,
+		Changes: plan.Changes{Meter: &w.meter},
 		OnBad:   w.stages.OnBad,
 		Output:  &operatorOutput{keys: k, worker: w},
 		Node:    func(key []byte) ([]byte, bool, error) { return w.readNode(w.ctx, key) },
@@ -62,7 +64,10 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 			}
 			return w.emit(k.key, row)
 		},
-		Send: func(exchange int, key, delta []byte) error { return task.Out[exchange].Add(key, delta) },
+		Send: func(exchange int, key, delta []byte) error {
+			w.meter.Emit()
+			return task.Out[exchange].Add(key, delta)
+		},
 		Reject: func(r plan.Rejected) {
 			if w.in.sharesTasks {
 				k.deferError(errNeedsShard)
@@ -76,6 +81,7 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 	}
 	if pairs, ok := w.stage.(plan.PairTask); ok {
 		k.lasting.Pairs.Emit = func(left, right []byte, time int64) error {
+			w.meter.Emit()
 			w.load += rowLoad + len(left) + len(right)
 			return pairs.Pair(k.key, left, right, time)
 		}
@@ -228,10 +234,12 @@ func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 			k.continues = w.sorted.Continues(i)
 		}
 		if due.Ok && bytes.Equal(due.Head, k.key) {
+			w.meter.Timer()
 			due.Pop()
 		}
 		var from *packing.Key
 		if len(taken) > 0 && bytes.Equal(taken[0].Key, k.key) {
+			w.meter.Timer()
 			from, taken = &taken[0], taken[1:]
 		}
 		if err := k.work(ctx, k.key, from); err != nil {
@@ -301,7 +309,10 @@ func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (er
 	if hasRow {
 		was = k.operator.Wake(old)
 	}
+	w.meter.BeginKey(key)
+	w.meter.Examine(max(len(k.deltas), 1))
 	val, keep, err := k.callOperator(key, old)
+	w.meter.EndKey()
 	if err != nil {
 		return w.operatorError(key, err)
 	}

@@ -33,6 +33,7 @@ func (o *operatorOutput) Expire(key []byte) {
 // write sets a row to a value that is already in the worker's memory, or deletes it if that is nil.
 func (o *operatorOutput) write(key, value []byte) {
 	w, k := o.worker, o.keys
+	w.meter.Tick()
 	if k.out.rows == nil {
 		k.out.rows = w.lists.take(w.sorted.Keys())
 	}

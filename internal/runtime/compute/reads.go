@@ -19,6 +19,7 @@ func (r countingReader) Get(ctx context.Context, key []byte) ([]byte, bool, erro
 // readNode reads a row of the exchange's own state that belongs to no single key.
 func (w *shardWorker) readNode(ctx context.Context, key []byte) ([]byte, bool, error) {
 	w.reads++
+	w.meter.Tick()
 	return w.in.state.Get(ctx, key)
 }
 

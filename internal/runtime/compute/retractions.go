@@ -19,6 +19,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 		Batch: own.Batch, Legacy: own.Legacy, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
 		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
 		Rows: plan.RowCounts{Sent: r.context.Rows.Sent[:0]}, Speller: own.Speller, WasEmpty: own.WasEmpty,
+		Meter: own.Meter,
 	}
 	r.own = own
 	return r.stage.Begin(&r.context)
@@ -29,6 +30,7 @@ func (w *shardWorker) retract(key, row []byte) error {
 	if err := w.retractions.begin(&w.frame.context); err != nil {
 		return err
 	}
+	w.meter.Emit()
 	w.load += rowLoad + len(key) + len(row)
 	return w.retractions.stage.Row(key, row)
 }
@@ -51,6 +53,7 @@ func (k *keyWorker) addRetractions(c *plan.KeyContext) {
 			if err := r.begin(&w.frame.context); err != nil {
 				return err
 			}
+			w.meter.Emit()
 			w.load += 2*(rowLoad+len(k.key)) + len(old) + len(row)
 			if err := retracts.Version(k.key, old, changes); err != nil {
 				return err
@@ -63,6 +66,7 @@ func (k *keyWorker) addRetractions(c *plan.KeyContext) {
 			if err := r.begin(&w.frame.context); err != nil {
 				return err
 			}
+			w.meter.Emit()
 			w.load += rowLoad + len(left) + len(right)
 			return pairs.Pair(k.key, left, right, 0)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -124,6 +125,7 @@ func (in *shardInput) sends() bool {
 // ready for begin.
 type shardWorker struct {
 	shardBatch
+	meter effort.Meter
 
 	// The current shard's deltas, and the memory for working on them.
 	sorted   exchange.Shard
@@ -169,6 +171,7 @@ func (w *shardWorker) begin(ctx context.Context, s *Stages, from *pools, in *sha
 		pinned: in.job.Space.Account(), read: s.readers(in.visible, &w.reads),
 	}
 	w.load = 0
+	w.sorted.Meter = &w.meter
 	if w.sends {
 		w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.exchanges[in.Number].spares
 	}
@@ -194,6 +197,7 @@ func (w *shardWorker) close() {
 
 // emit passes a row to the next stage.
 func (w *shardWorker) emit(key, row []byte) error {
+	w.meter.Emit()
 	w.load += rowLoad + len(key) + len(row)
 	return w.stage.Row(key, row)
 }
@@ -220,7 +224,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	case *plan.Process:
 		return w.withTask(out, func() error { return w.runProcess(ctx, kind, out) })
 	case *plan.Lookup:
-		return w.withTask(out, func() error { return HandInOrder(w.stage, w.in.deltas[out.shard]) })
+		return w.withTask(out, func() error { return HandInOrder(&w.meter, w.stage, w.in.deltas[out.shard]) })
 	}
 	panic("exec: exchange " + w.exchange.Name + " has no kind")
 }
@@ -291,6 +295,7 @@ func (w *shardWorker) beginTask(shard int) error {
 		shard = noShard
 	}
 	tc := w.stages.beginTask(&w.frame, w.job, w.in.times, shard)
+	tc.Meter = &w.meter
 	tc.Stage = w.stages.stageAfter(w.in.Number)
 	if !w.sends {
 		return nil
@@ -337,11 +342,12 @@ func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
 	return w.stage.Begin(tc)
 }
 
-// HandInOrder gives a stage the deltas of one task as they were added.
-func HandInOrder(stage plan.StageTask, in *plan.Deltas) error {
+// HandInOrder gives a stage the deltas of one task as they were added. The meter may be nil.
+func HandInOrder(meter *effort.Meter, stage plan.StageTask, in *plan.Deltas) error {
 	for _, run := range in.Runs() {
 		c := run.Read(0)
 		for c.Next() {
+			meter.Examine(1)
 			if err := stage.Row(c.Key, c.Value); err != nil {
 				return err
 			}
@@ -351,6 +357,7 @@ func HandInOrder(stage plan.StageTask, in *plan.Deltas) error {
 		}
 	}
 	for _, d := range in.InOrder() {
+		meter.Examine(1)
 		if err := stage.Row(in.Key(&d), in.Value(&d)); err != nil {
 			return err
 		}
@@ -377,6 +384,7 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 			i = 0
 		}
 		key, j := w.sorted.Group(i)
+		w.meter.Examine(j - i)
 		delta, err := w.sorted.Delta(i), error(nil)
 		if j > i+1 || w.sorted.Continues(j) {
 			if delta, err = w.combine(&m, key, i, j); err != nil {
@@ -442,6 +450,7 @@ func (w *shardWorker) combine(m *merging, key []byte, i, j int) ([]byte, error) 
 		return nil
 	}
 	for k := i + 1; k < j; k++ {
+		w.meter.Tick()
 		if err := add(w.sorted.Delta(k)); err != nil {
 			return nil, err
 		}

@@ -120,6 +120,18 @@ func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	defer s.shardSlots.Release()
 	w.begin(ctx, s, r.pools, r.in)
 	defer w.close()
+	err := w.meter.Run(ctx, len(s.plan.Sources)+r.in.Number, r.in.job.Space, func() error {
+		r.runClaims(ctx, w, leads)
+		return nil
+	})
+	if err != nil {
+		r.failed.Note(len(r.shards), err)
+	}
+}
+
+// runClaims claims shards and runs them, and notes their failures.
+func (r *shardRun) runClaims(ctx context.Context, w *shardWorker, leads bool) {
+	s := r.stages
 	var began time.Time
 	if !leads {
 		began = s.cfg.Now()

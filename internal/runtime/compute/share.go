@@ -149,7 +149,7 @@ func (p *Program) shipsRows(name string) bool {
 
 // EmitClosed runs the stage after an exchange over the rows of closing windows from all shares.
 func (s *Share) EmitClosed(ctx context.Context, exchange int, rows []state.Write) (tasks []Task, _ error) {
-	shards, err := s.stages.emitClosed(ctx, s.input(exchange), []shardOutput{{closed: rows}})
+	shards, err := s.stages.emitClosed(ctx, nil, s.input(exchange), []shardOutput{{closed: rows}})
 	s.job.showPeeks(shards)
 	if err != nil {
 		return nil, err

@@ -89,6 +89,7 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 		if t.RowsFor(i) == nil {
 			continue
 		}
+		out.meter.Check()
 		w.emitted = nil
 		err := p.Apply(ctx, j.Batch, t.Partition, t.Persist[i], w)
 		if err = cmp.Or(j.Space.Err(), err); err != nil {
@@ -118,11 +119,13 @@ func (s *Stages) runAfterPersist(j *Job, prior Past, i int, emitted [][]any, out
 			continue
 		}
 		tc := s.beginTask(frame, j, prior.Times, n)
+		tc.Meter = &out.meter
 		tc.State, tc.Stage = states, s.stageAfter(s.placeOf(p))-len(s.plan.Persists)+i
 		if err := next.Begin(tc); err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
+			out.meter.Emit()
 			if err := next.Row(row); err != nil {
 				return nil, err
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
@@ -178,6 +179,7 @@ func (r *rangeRun) runPermitted(ctx context.Context, i int) (err error) {
 type sourceWorker struct {
 	task  plan.Task
 	frame taskFrame
+	meter effort.Meter
 }
 
 // runSource reads one range through its source's task. It returns the rows of peeks even if the task fails.
@@ -220,6 +222,7 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 	src := s.plan.Sources[source]
 	w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.sources[source].spares
 	tc := s.beginTask(&w.frame, j, before, 0)
+	tc.Meter = &w.meter
 	tc.Partition, tc.OnBad = r.Partition, src.OnBad
 	if s.plan.ReadsPartitionColumns(src) && !tc.Legacy.IgnoresPartitionColumns {
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
@@ -242,7 +245,16 @@ type PanicError struct {
 
 func (p *PanicError) Error() string { return fmt.Sprintf("panic: %v\n%s", p.Value, p.Stack) }
 
+// readRange passes a range through a worker's task, and counts that as work of its source.
 func (s *Stages) readRange(ctx context.Context, w *sourceWorker, r batch.Range) (t Task, err error) {
+	err = w.meter.Run(ctx, s.SourceAt[r.Source], w.frame.context.Space, func() (err error) {
+		t, err = s.feedTask(ctx, w, r)
+		return err
+	})
+	return t, err
+}
+
+func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (t Task, err error) {
 	runner, tc := w.task, &w.frame.context
 	defer func() {
 		if v := recover(); v != nil {
@@ -258,7 +270,10 @@ func (s *Stages) readRange(ctx context.Context, w *sourceWorker, r batch.Range) 
 		if s.cfg.Notices != nil && !tc.Careful {
 			s.cfg.Notices.Read(r.Source, c, tc.PartitionColumns)
 		}
-		return runner.Process(c)
+		return w.meter.Catch(func() error {
+			w.meter.Read(len(c.Records))
+			return runner.Process(c)
+		})
 	})
 	if err != nil {
 		return t, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
@@ -25,6 +26,7 @@ type stateOutput struct {
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
 	spans           []Span
+	meter           effort.Meter  // of the goroutine that runs the stages
 	reads           int64         // of the current span
 	helped          time.Duration // see Span.Helped
 }
@@ -40,7 +42,12 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 	agenda := s.newAgenda(j, &prior.Carry)
 	agenda.addFed(s.Program, out.tasks)
 	began := s.cfg.Now()
-	advance := func(stage int, tasks []Task, err error) error {
+	advance := func(stage int, run func() ([]Task, error)) error {
+		var tasks []Task
+		err := out.meter.Run(ctx, len(s.plan.Sources)+stage, j.Space, func() (err error) {
+			tasks, err = run()
+			return err
+		})
 		if err = cmp.Or(j.Space.Err(), err); err == nil {
 			err = s.transfer(ctx, j, stage+1, tasks)
 		}
@@ -65,8 +72,8 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			if !slices.ContainsFunc(out.tasks, func(t Task) bool { return t.RowsFor(i) != nil }) {
 				continue
 			}
-			tasks, err := s.runPersist(ctx, j, prior, i, out)
-			if err := advance(len(s.plan.Exchanges)+i, tasks, err); err != nil {
+			persist := func() ([]Task, error) { return s.runPersist(ctx, j, prior, i, out) }
+			if err := advance(len(s.plan.Exchanges)+i, persist); err != nil {
 				return err
 			}
 		}
@@ -78,8 +85,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			return nil, err
 		}
 		*step = s.StepAhead(step, i, out.tasks)
-		tasks, err := s.runnerOf(j).RunExchange(ctx, step)
-		if err := advance(i, tasks, err); err != nil {
+		if err := advance(i, func() ([]Task, error) { return s.runnerOf(j).RunExchange(ctx, step) }); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +145,7 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	shards := in.busyShards(s.Shards, spare)
 	if err = s.runSharing(ctx, in, shards); err == nil {
 		var closed []shardOutput
-		closed, err = s.emitClosed(ctx, in, shards)
+		closed, err = s.emitClosed(ctx, &step.out.meter, in, shards)
 		shards = append(shards, closed...)
 	}
 	step.Job.showPeeks(shards)

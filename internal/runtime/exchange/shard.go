@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -12,6 +13,9 @@ import (
 // Shard holds the deltas that all tasks have for one shard: by key, then task, then as they were added. If they have
 // spilled, it holds one piece of them at a time.
 type Shard struct {
+	// Meter, if set, can cancel the sorting. It counts the deltas of Rest.
+	Meter *effort.Meter
+
 	from []*plan.Deltas
 	refs []ref // by task, then as they were added
 	// order has a word for each delta, as keysort.Sort leaves it. The bits of index are its position in refs.
@@ -54,7 +58,7 @@ func (g *Shard) sort(from []*plan.Deltas, shard int) {
 	for i := range uint64(len(g.refs)) {
 		g.order = append(g.order, i)
 	}
-	g.distinct = keysort.Sort(g.order, g.index, g.keyOf)
+	g.distinct = keysort.SortMetered(g.Meter, g.order, g.index, g.keyOf)
 }
 
 func (g *Shard) keyOf(word uint64) []byte {

@@ -89,6 +89,7 @@ func (g *Shard) Continues(end int) bool {
 func (g *Shard) Rest() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for s := g.spilled; g.Continues(len(g.order)); {
+			g.Meter.Examine(1)
 			delta := s.cursor.Value
 			s.ahead = s.cursor.Next()
 			if !yield(delta) {

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -55,6 +56,8 @@ type Config struct {
 	OnDrained func()
 	// Notices may be nil.
 	Notices compute.Notices
+	// Monitor lists the batches while they are processed. By default the executor has its own.
+	Monitor *monitor.Monitor
 
 	// Exchange transports task outputs between stages. If it is nil, they stay where they are.
 	Exchange exchange.Exchange
@@ -133,6 +136,9 @@ func (c *Config) prepare() compute.Config {
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
+	}
+	if c.Monitor == nil {
+		c.Monitor = new(monitor.Monitor)
 	}
 	program := compute.NewProgram(c.Plan, c.Shards)
 	program.FixedClocks = c.Overrides.Clocks

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -50,12 +51,12 @@ type DriveOptions struct {
 }
 
 // DriveWith is Drive with options. It takes each entry when its batch begins, and keeps it until that has committed. It
-// also returns the first difference below o.From.
+// also returns the first difference below o.From. The monitor of ctx lists all the batches as one fill.
 func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *verify.Difference, _ error) {
-	d := &driver{x: x, o: o}
-	work, cancel := context.WithCancel(ctx)
-	err := d.run(work, entries)
-	cancel()
+	d := &driver{x: x, o: o, work: &monitor.Work{Plan: x.plan, Fill: true}}
+	list := monitor.Of(ctx)
+	err := d.run(list.Begin(ctx, d.work), entries)
+	list.End(d.work)
 	var dropped []*batch.Batch
 	for _, r := range slices.Backward(d.flying) {
 		<-r.done
@@ -75,6 +76,7 @@ func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entr
 type driver struct {
 	x      *Executor
 	o      DriveOptions
+	work   *monitor.Work
 	before *verify.Difference
 
 	flying []*driven // being computed, or not compared yet
@@ -145,6 +147,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 		return err
 	}
 	f := x.line.flight(b)
+	f.work = d.work
 	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
 	d.flying = append(d.flying, r)

@@ -137,7 +137,7 @@ func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok 
 // from its predecessor.
 func (x *Executor) Process(ctx context.Context, b *batch.Batch) (err error) {
 	f := x.line.flight(b)
-	compute.RefuseGoexit(func() { err = x.process(ctx, f) })
+	compute.RefuseGoexit(func() { err = x.processMonitored(ctx, f) })
 	if err != nil {
 		return x.processFailed(ctx, f, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -36,6 +37,7 @@ type flight struct {
 	job  *compute.Job
 	undo tables // the planner's static tables before this batch
 	took txstate.Durations
+	work *monitor.Work // set by Process, unless the batch is part of a fill
 
 	read  chan struct{} // closed once times is set
 	times *watermark.Times

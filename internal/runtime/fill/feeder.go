@@ -63,7 +63,7 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 
 func (f *feeder) close() error { return errors.Join(f.x.Close(context.Background()), f.db.Close()) }
 
-// One row can have any number of results, and a piece cannot be cancelled within one key. So pieces begin small, and grow
+// One row can have any number of results, and progress is reported for whole pieces. So pieces begin small, and grow
 // for as long as they take less than pieceTime.
 const (
 	probeRows = 1000

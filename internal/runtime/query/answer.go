@@ -302,7 +302,7 @@ func (r *answering) inOrder(task plan.StageTask, in *plan.Deltas) error {
 	if err := task.Begin(tc); err != nil {
 		return err
 	}
-	if err := compute.HandInOrder(task, in); err != nil {
+	if err := compute.HandInOrder(nil, task, in); err != nil {
 		return err
 	}
 	if err := task.End(); err != nil {

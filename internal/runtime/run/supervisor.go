@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -41,6 +42,7 @@ type Supervisor struct {
 	member   *membership // nil without a cluster
 
 	failedViews failedViews
+	monitor     monitor.Monitor
 
 	version   atomic.Pointer[version]
 	reloads   *reloads
@@ -181,7 +183,7 @@ func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
 func (s *Supervisor) serve(ctx context.Context) error {
 	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
 	defer context.AfterFunc(ctx, s.Drain)()
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	work, cancel := context.WithCancel(monitor.With(context.WithoutCancel(ctx), &s.monitor))
 	defer cancel()
 	if s.member != nil {
 		return s.member.run(work)

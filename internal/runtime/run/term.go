@@ -206,6 +206,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
+	cfg.Monitor = &s.monitor
 	cfg.Adopter = t.adoptions.begin(PlanOf(s))
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire

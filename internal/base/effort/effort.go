@@ -1,0 +1,119 @@
+// Package effort counts the work of a computation while it runs, and ends the computation when its context is cancelled.
+//
+// A [Tally] belongs to one batch or fill, and travels in its context. Each goroutine that works on a stage has a [Meter],
+// which counts rows in plain fields. Every few rows the meter checks the context, and less often it updates the tally.
+//
+// A meter that finds its context cancelled does not return an error. It unwinds the stack to [Meter.Run], as an interrupt
+// does in PostgreSQL. So iterators, comparisons and operators need no code for cancellation, and never continue with half
+// a scan. Code that counts rows must release locks and snapshots with defer.
+package effort
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Usage is what one stage has done so far, together with the stateless steps that follow it. While the stage is active,
+// its counts lag by up to a few thousand rows for each goroutine. No result depends on it.
+type Usage struct {
+	// Stage is an index in the plan's sources, followed by its exchanges and its persists.
+	Stage int
+	// Active says that the stage is running now.
+	Active bool
+	// Worked is the elapsed time for which it has been active, on any number of goroutines.
+	Worked time.Duration
+	// Records counts the input of a source, and Timers the keys of an operator that were due.
+	Records, Timers int64
+	// Examined counts the rows that it has received, read from its state, or compared with another row.
+	Examined int64
+	// Emitted counts the results that it has passed on or retracted.
+	Emitted int64
+	// Spilled is the number of bytes that the batch has written to disk while the stage was active.
+	Spilled int64
+	// Key is the key with the most rows in one batch, and KeyRows is about their number. KeyRows is 0 if no key has stood
+	// out. Key must not be modified.
+	Key     []byte
+	KeyRows int64
+}
+
+// Rows returns the greater of Examined and Emitted. Equal rows are examined once, but emitted one by one.
+func (u Usage) Rows() int64 { return max(u.Examined, u.Emitted) }
+
+// Disk is where a batch spills.
+type Disk interface {
+	// Written returns the number of bytes so far.
+	Written() int64
+}
+
+// Tally adds up the meters of one computation. The zero value is ready. It is safe for concurrent use.
+type Tally struct {
+	mu     sync.Mutex // guards stages and their fields; a leaf
+	stages []*stage   // in ascending order
+}
+
+// stage is the part of a Tally for one stage.
+type stage struct {
+	usage  Usage // without the time and the bytes since it has last become active
+	meters int   // that are running
+
+	// These were taken when it became active.
+	since   time.Time
+	disk    Disk
+	written int64
+}
+
+type tallyKey struct{}
+
+// With returns a context in which meters count for t.
+func With(ctx context.Context, t *Tally) context.Context {
+	return context.WithValue(ctx, tallyKey{}, t)
+}
+
+// Usage returns the usage of the stages that have begun, in ascending order.
+func (t *Tally) Usage() []Usage {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make([]Usage, len(t.stages))
+	for i, s := range t.stages {
+		all[i] = s.current()
+	}
+	return all
+}
+
+func (s *stage) current() Usage {
+	u := s.usage
+	if u.Active {
+		u.Worked += time.Since(s.since) // clock: no result depends on it
+		u.Spilled += max(s.disk.Written()-s.written, 0)
+	}
+	return u
+}
+
+// enter notes that a meter has begun to work on a stage.
+func (t *Tally) enter(number int, disk Disk) *stage {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, found := slices.BinarySearchFunc(t.stages, number, func(s *stage, n int) int { return s.usage.Stage - n })
+	if !found {
+		t.stages = slices.Insert(t.stages, at, &stage{usage: Usage{Stage: number}})
+	}
+	s := t.stages[at]
+	s.meters++
+	if s.meters == 1 {
+		s.usage.Active = true
+		s.since = time.Now() // clock: no result depends on it
+		s.disk, s.written = disk, disk.Written()
+	}
+	return s
+}
+
+// leave notes that a meter has ended. The caller holds the tally's lock.
+func (s *stage) leave() {
+	s.meters--
+	if s.meters == 0 {
+		s.usage = s.current()
+		s.usage.Active = false
+	}
+}

@@ -1,0 +1,24 @@
+package exec
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
+)
+
+// processMonitored is process for a batch that the monitor can examine and cancel.
+func (x *Executor) processMonitored(ctx context.Context, f *flight) error {
+	if f.work == nil {
+		f.work = &monitor.Work{Plan: x.plan, Txid: f.job.Txid, Recorded: f.fixed}
+		ctx = x.cfg.Monitor.Begin(ctx, f.work)
+		defer x.cfg.Monitor.End(f.work)
+	}
+	// Sorts and merges on disk have no meter. They end at their next block once the space has failed.
+	space := f.job.Space
+	stop := context.AfterFunc(ctx, func() { space.Cancel(context.Cause(ctx)) })
+	err := x.process(ctx, f)
+	if !stop() {
+		return context.Cause(ctx)
+	}
+	return err
+}
