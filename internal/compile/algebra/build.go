@@ -196,9 +196,12 @@ type Age int
 
 // The ages of plans. That of a new plan is zero.
 const (
+	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
+	// only by primary keys.
+	BeforeSeeks Age = iota + 1
 	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, refuses the margins of
 	// the range of times, and tracks failures without their codes.
-	BeforeOrderedConditions Age = iota + 1
+	BeforeOrderedConditions
 	// BeforeCompleteKeys is release 5435f998, which neither completes the keys of joins nor orders joins to share them.
 	BeforeCompleteKeys
 
