@@ -32,10 +32,23 @@ import (
 //	Warnings     []string           signs that the pipeline misreads rows that it accepts
 //	Open         []OpenWindows      what is still open, once a run with UntilCaughtUp has caught up
 //	FailedViews  []FailedView       the views that cannot be read, as of a moment after the last commit
+//	Slow         []SlowWork         the batch and the fill that take long, if any
 //	Failure      error              the last failure of this run; nil if there was none
 //	FailureSince time.Time
 //	Failing      bool               the failure persists: its batch has not committed since
 type Status = run.Status
+
+// SlowWork is a batch or a fill that has run for ten seconds or more, or a batch that has exceeded its timeout.
+//
+//	Txid         batch.Txid     0 for a fill
+//	Elapsed      time.Duration
+//	Step         string         describes the step that has taken the most time; empty if the batch only waits
+//	Operator     string         names the source or the operator of that step
+//	Examined     int64          the rows that it has received, read or compared so far
+//	Emitted      int64          the results that it has passed on or retracted
+//	SpilledBytes int64          what all steps have written to temporary files
+//	Message      string         all this in one line, with the key that has the most rows
+type SlowWork = run.SlowWork
 
 // FailedView is a view in SQL that cannot be read, because its query fails on a row under on_bad_record = 'fail_view'.
 //

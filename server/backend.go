@@ -115,6 +115,8 @@ type Status struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// FailedViews lists the views that cannot be read. The pipeline is ready nevertheless.
 	FailedViews []FailedView `json:"failed_views,omitempty"`
+	// Slow lists the batch and the fill that have run for ten seconds or more.
+	Slow []SlowWork `json:"slow,omitempty"`
 
 	// LastError is the last failure of this process. Failing is true if nothing has committed since.
 	LastError *ErrorStatus `json:"last_error,omitempty"`
@@ -133,6 +135,18 @@ type RejectedStatus struct {
 	Cause       string `json:"cause"`        // of the first row
 	Location    string `json:"location"`     // of the first row
 	Remedy      string `json:"remedy,omitempty"`
+}
+
+// SlowWork is a batch or a fill that takes long. Its fields are those of engine.SlowWork.
+type SlowWork struct {
+	Txid         batch.Txid `json:"txid,omitempty"`
+	Seconds      float64    `json:"seconds"`
+	Step         string     `json:"step,omitempty"`
+	Operator     string     `json:"operator,omitempty"`
+	Examined     int64      `json:"rows_examined"`
+	Emitted      int64      `json:"rows_emitted"`
+	SpilledBytes int64      `json:"spilled_bytes"`
+	Message      string     `json:"message"`
 }
 
 // FailedView is a view that cannot be read, because its query fails on a row.

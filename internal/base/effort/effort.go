@@ -36,6 +36,35 @@ type Usage struct {
 	// out. Key must not be modified.
 	Key     []byte
 	KeyRows int64
+	// Expanded counts those of Examined that steps have made of lists. Expander labels the step that has made the most at once.
+	Expanded int64
+	Expander string
+}
+
+// Add adds the usage of a concurrent part of the same stage.
+func (u *Usage) Add(part Usage) {
+	u.Active = u.Active || part.Active
+	u.Worked = max(u.Worked, part.Worked)
+	u.Records += part.Records
+	u.Timers += part.Timers
+	u.Examined += part.Examined
+	u.Emitted += part.Emitted
+	u.Spilled += part.Spilled
+	if part.KeyRows > u.KeyRows {
+		u.Key, u.KeyRows = part.Key, part.KeyRows
+	}
+	if part.Expanded > u.Expanded {
+		u.Expander = part.Expander
+	}
+	u.Expanded += part.Expanded
+}
+
+// ExpandingStep returns Expander if nearly all rows of the stage come from lists, and otherwise "".
+func (u Usage) ExpandingStep() string {
+	if u.Expanded < u.Rows()-u.Rows()/10 {
+		return ""
+	}
+	return u.Expander
 }
 
 // Rows returns the greater of Examined and Emitted. Equal rows are examined once, but emitted one by one.
@@ -56,6 +85,7 @@ type Tally struct {
 // stage is the part of a Tally for one stage.
 type stage struct {
 	usage  Usage // without the time and the bytes since it has last become active
+	widest int   // the most rows that usage.Expander has made at once
 	meters int   // that are running
 
 	// These were taken when it became active.

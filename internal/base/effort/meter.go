@@ -13,11 +13,11 @@ const (
 	reportRows = 4096
 )
 
-// Meter counts the work of one goroutine on one stage. Examine, Emit, Tick and Check may end that work: see the package
+// Meter counts the work of one goroutine on one stage. Examine, Expand, Emit, Tick and Check may end that work: see the package
 // comment. They have no effect on a nil Meter, or outside Run.
 type Meter struct {
-	examined, emitted, ticks counter
-	records, timers          int64 // since the last report
+	examined, emitted, ticks  counter
+	records, timers, expanded int64 // since the last report
 
 	ctx      context.Context
 	tally    *Tally // nil if the context has none
@@ -29,6 +29,9 @@ type Meter struct {
 	beforeKey rows
 	topKey    []byte
 	topRows   int64
+
+	expander string
+	widest   int // the most rows that it has made at once
 }
 
 // counter counts down to the next check, so that a row costs one subtraction and one branch.
@@ -124,6 +127,18 @@ func (m *Meter) Tick() {
 	}
 }
 
+// Expand is Examine for the rows that a step makes of lists. Such a step can belong to another view than its stage.
+func (m *Meter) Expand(step string, n int) {
+	if m == nil {
+		return
+	}
+	m.expanded += int64(n)
+	if n > m.widest {
+		m.expander, m.widest = step, n
+	}
+	m.Examine(n)
+}
+
 // Read counts n records of a source.
 func (m *Meter) Read(n int) {
 	m.records += int64(n)
@@ -175,7 +190,11 @@ func (m *Meter) report() {
 	m.reported = now
 	u.Records += m.records
 	u.Timers += m.timers
-	m.records, m.timers = 0, 0
+	u.Expanded += m.expanded
+	m.records, m.timers, m.expanded = 0, 0, 0
+	if m.widest > m.stage.widest {
+		u.Expander, m.stage.widest = m.expander, m.widest
+	}
 	if m.topRows > u.KeyRows {
 		u.KeyRows = m.topRows
 		if !bytes.Equal(u.Key, m.topKey) {

@@ -22,6 +22,16 @@ type Report struct {
 	Sources map[string]Source
 	// HeldSinks says why each held sink gets no rows.
 	HeldSinks map[string]string
+	// SlowBatch describes the batch that all sources wait for, if it takes long.
+	SlowBatch string
+}
+
+// WithSlowBatch adds SlowBatch to another cause of a delay. Either may be empty.
+func (r Report) WithSlowBatch(cause string) string {
+	if cause == "" || r.SlowBatch == "" {
+		return cause + r.SlowBatch
+	}
+	return cause + "; " + r.SlowBatch
 }
 
 // Source describes one source.

@@ -37,7 +37,7 @@ func newFlatMap(at site, u *rel.Unnest) *flatMapStep {
 
 func (s *flatMapStep) run(sel []int32) []int32 {
 	n := s.admit(s.eval(s.list, sel, &s.lists))
-	s.t.tc.Meter.Examine(n)
+	s.t.tc.Meter.Expand(s.label, n)
 	s.t.tc.Built += n * value.Size
 	s.rows = slices.Grow(s.rows[:0], n)
 	if s.lists.Type.Kind == vec.List {

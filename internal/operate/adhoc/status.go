@@ -224,7 +224,7 @@ func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pe
 		}
 		switch {
 		case batch.CodeOf(err) == batch.CodeLoading:
-			return staleness.Loading, err.Error()
+			return staleness.Loading, report.WithSlowBatch(err.Error())
 		case err != nil:
 			return staleness.Failed, err.Error()
 		case len(rewound.Notices) > 0:

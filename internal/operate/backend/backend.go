@@ -135,6 +135,9 @@ func (b *Backend) Status(context.Context) server.Status {
 	st.Held = b.stopped.Load()
 	if master := masterSummary(b.h); master != nil {
 		st.Cluster.MasterStatus = &master.Status
+		if len(master.Status.Slow) > 0 { // it covers all slots
+			st.Slow = master.Status.Slow
+		}
 	}
 	if st.LastError != nil {
 		st.LastError.Record = b.culprit.Load()

@@ -10,7 +10,7 @@ import (
 
 // Operators implements server.Profiler.
 func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
-	profile := run.ProfileOf(b.h.Supervisor())
+	profile := run.LiveProfileOf(b.h.Supervisor())
 	sizes := run.DiskBytesOf(ctx, b.h.Supervisor(), profile)
 	all := []server.OperatorStats{}
 	for _, op := range run.OperatorsIn(profile) {

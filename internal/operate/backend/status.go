@@ -25,6 +25,12 @@ func StatusOf(s engine.Status) server.Status {
 	for _, v := range s.FailedViews {
 		st.FailedViews = append(st.FailedViews, server.FailedView(v))
 	}
+	for _, w := range s.Slow {
+		st.Slow = append(st.Slow, server.SlowWork{
+			Txid: w.Txid, Seconds: w.Elapsed.Seconds(), Step: w.Step, Operator: w.Operator,
+			Examined: w.Examined, Emitted: w.Emitted, SpilledBytes: w.SpilledBytes, Message: w.Message,
+		})
+	}
 	if s.Last != nil {
 		st.CommittedAt = s.Last.Committed.UTC()
 		st.BatchSeconds = server.PhaseSecondsOf(s.Last.Took)

@@ -30,13 +30,14 @@ const (
 type subject uint8
 
 const (
-	askRows   subject = iota + 1 // of a slot: share.Share.Serve
-	askSeed                      // of the master: share.ServeSeed
-	askTable                     // of the master: exec.Executor.ServeTable
-	askStatus                    // of the master: its masterView
-	askPause                     // of the master: pauseRequests.apply, and then its masterView
-	askReport                    // of the master: Config.Report
-	askBase                      // of the master: Worker.serveBase
+	askRows     subject = iota + 1 // of a slot: share.Share.Serve
+	askSeed                        // of the master: share.ServeSeed
+	askTable                       // of the master: exec.Executor.ServeTable
+	askStatus                      // of the master: its masterView
+	askPause                       // of the master: pauseRequests.apply, and then its masterView
+	askReport                      // of the master: Config.Report
+	askBase                        // of the master: Worker.serveBase
+	askProgress                    // of a slot: tenure.serveProgress
 )
 
 const (

@@ -98,6 +98,9 @@ func (t *tenure) receive(e protocol.Envelope) {
 func (t *tenure) lost(cause error) { t.post(func() error { return cause }) }
 
 func (t *tenure) answer(ctx context.Context, about subject, request []byte) ([]byte, error) {
+	if about == askProgress {
+		return t.serveProgress(request)
+	}
 	s := t.share.Load()
 	if s == nil || about != askRows {
 		return nil, errNotYet

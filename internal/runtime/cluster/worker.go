@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -38,8 +39,9 @@ type Config struct {
 	// Store returns the options of a slot's local store.
 	Store   func(slot int) pebblestate.Options
 	Procs   int
-	Limits  exec.Limits     // see exec.WorkerConfig
-	Notices compute.Notices // gets the records that this worker reads
+	Limits  exec.Limits      // see exec.WorkerConfig
+	Notices compute.Notices  // gets the records that this worker reads
+	Monitor *monitor.Monitor // lists the steps of its slots
 	Logger  hclog.Logger
 	// Failed is called with each failure of a slot. After a permanent one the worker must be closed. It must not block.
 	Failed func(error)
@@ -120,7 +122,7 @@ func New(cfg Config) (*Worker, error) {
 	w.exec = exec.NewWorker(exec.WorkerConfig{
 		Config: exec.Config{
 			Plan: p, Shards: plan.DefaultShards, Logger: cfg.Logger, Now: time.Now, Procs: cfg.Procs,
-			Notices: cfg.Notices, Limits: cfg.Limits,
+			Notices: cfg.Notices, Limits: cfg.Limits, Monitor: cfg.Monitor,
 		},
 		AskTable: w.askMaster(askTable),
 	})

@@ -9,7 +9,7 @@ import (
 
 // WorkerConfig configures the part of a cluster's worker that computes.
 type WorkerConfig struct {
-	Config // only Plan, Shards, Logger, Now, Procs, Notices, Fetched, Spill and Sources are used
+	Config // only Plan, Shards, Logger, Now, Procs, Notices, Monitor, Fetched, Spill and Sources are used
 	// AskTable passes a request to the master's Executor.ServeTable.
 	AskTable func(ctx context.Context, request []byte) ([]byte, error)
 }
@@ -19,7 +19,7 @@ func NewWorker(cfg WorkerConfig) *remote.Worker {
 	computing := cfg.prepare()
 	return remote.NewWorker(remote.WorkerConfig{
 		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
-		Ceiling: cfg.Limits.Spill.Ceiling,
+		Ceiling: cfg.Limits.Spill.Ceiling, Monitor: cfg.Monitor,
 	})
 }
 

@@ -3,8 +3,12 @@ package exec
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
+
+// RunningPlan returns the plan as it was compiled for the store. The stages of a monitor.Work refer to it.
+func (x *Executor) RunningPlan() *plan.Plan { return x.plan }
 
 // processMonitored is process for a batch that the monitor can examine and cancel.
 func (x *Executor) processMonitored(ctx context.Context, f *flight) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -37,6 +38,8 @@ type WorkerConfig struct {
 	Plan   *plan.Plan
 	Stages compute.Config // without a store, which each slot has for itself
 	Logger hclog.Logger
+	// Monitor lists the steps while they execute. It may be nil.
+	Monitor *monitor.Monitor
 	// Ceiling is how many bytes the batches in flight may hold on this worker. Zero means any amount.
 	Ceiling int64
 	// NewEmitter returns an emitter of a source that is not open yet.
@@ -137,6 +140,9 @@ func (s *Slot) Step(x protocol.Execute) StepFunc {
 		r.share.Follow(s.wakes, earlier)
 	}
 	return func(ctx context.Context) (reply []byte, frames [][]byte, err error) {
+		work := &monitor.Work{Plan: r.plan, Txid: x.Call.Ref.Txid, Slot: s.number}
+		ctx = s.worker.cfg.Monitor.Begin(ctx, work)
+		defer s.worker.cfg.Monitor.End(work)
 		compute.RefuseGoexit(func() { reply, frames, err = r.execute(ctx, x) })
 		if r.memory != nil { // other errors may only be its consequence
 			err = cmp.Or(r.memory.space.Err(), err)

@@ -23,7 +23,7 @@ type committer struct {
 	*exec.Executor
 	gates   *gates
 	paused  *atomic.Bool
-	slowing *atomic.Bool  // see reloads
+	reloads *reloads
 	member  *membership   // nil without a cluster
 	zones   *zoneWatch    // nil if the plan needs none
 	durable atomic.Uint64 // the last txid that the store has confirmed
@@ -35,7 +35,7 @@ type committer struct {
 }
 
 func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
-	c := &committer{Executor: x, gates: g, paused: paused, slowing: new(atomic.Bool)}
+	c := &committer{Executor: x, gates: g, paused: paused, reloads: newReloads()}
 	c.durable.Store(uint64(resumed))
 	return c
 }
@@ -49,10 +49,10 @@ func (c *committer) drainAfter(last batch.Txid, r *runner.Runner) {
 	}
 }
 
-// blocked reports whether no new batch may begin: during a pause, while a fill catches up, while a cluster changes to
+// blocked reports whether no new batch may begin: during a pause, for a reload, while a cluster changes to
 // another version, and after drainAfter.
 func (c *committer) blocked() bool {
-	return c.paused.Load() || c.slowing.Load() || c.member.leaving() || c.drain != nil
+	return c.paused.Load() || c.reloads.blocks(c.Executor) || c.member.leaving() || c.drain != nil
 }
 
 // Due reports no time during a pause. The runner asks again after the planning that Resume causes.

@@ -27,6 +27,7 @@ type statusMetrics struct {
 	database  databaseMetrics
 	cluster   clusterMetrics
 	operators operatorMetrics
+	slow      slowMetrics
 }
 
 func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
@@ -94,6 +95,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 		"Failed attempts to create a scheduled savepoint since the process started.")
 	m.database = newDatabaseMetrics(desc)
 	m.cluster, m.operators = newClusterMetrics(desc), newOperatorMetrics(desc)
+	m.slow = newSlowMetrics(desc)
 	return m
 }
 
@@ -151,6 +153,7 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 		out.gauge(m.watermark.time, at, w.Source)
 		out.gauge(m.watermark.lag, max(0, float64(time.Now().UnixNano())/1e9-at), w.Source)
 	}
+	m.slow.collect(out, st.Slow)
 	out.gauge(m.view.failed, float64(len(st.FailedViews)))
 	for _, v := range st.FailedViews {
 		out.gauge(m.view.rows, float64(v.Rows), v.Name)

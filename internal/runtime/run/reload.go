@@ -15,7 +15,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -104,7 +106,9 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
 	resume := s.reloads.starting.Load().giveWayTo(p)
 	defer resume()
+	stopDropping := s.dropSlowBatches(ctx, p) // the holder of the turn may wait for the same batch
 	s.reloads.turn.Lock()
+	stopDropping()
 	defer s.reloads.turn.Unlock()
 	p, err := withAdoptedTypes(ctx, s, p)
 	if err != nil {
@@ -120,13 +124,14 @@ func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress fun
 		s.log.Debug("reloading", "step", text)
 		progress(text)
 	}
-	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	w.ctx, w.cancel = context.WithCancelCause(monitor.With(ctx, &s.monitor))
 	w.reload.Run = migrate.Run{
 		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
 		Reconnected: reconnectedSinks(PlanOf(s), p), TakesOver: s.cfg.Standby,
 	}
 	defer s.store.filling.Store(nil)
 	defer w.stop()
+	defer s.dropSlowBatches(ctx, p)()
 	for {
 		if err := w.fill(s); err != nil {
 			return Reloaded{}, err
@@ -183,6 +188,8 @@ type reloadRequest struct {
 type reloads struct {
 	turn    sync.Mutex  // held by Reload
 	slowing atomic.Bool // no batch may begin, so that a fill catches up
+	// dropped is the executor whose slow batch a reload has dropped, or nil. It may begin no other.
+	dropped atomic.Pointer[exec.Executor]
 	// starting is nil unless the term has begun with the previous version.
 	starting atomic.Pointer[startingReload]
 
@@ -193,6 +200,12 @@ type reloads struct {
 }
 
 func newReloads() *reloads { return &reloads{asked: newEvent()} }
+
+// blocks reports whether a reload keeps an executor from beginning batches.
+func (q *reloads) blocks(x *exec.Executor) bool {
+	dropped := q.dropped.Load()
+	return q.slowing.Load() || dropped != nil && dropped == x
+}
 
 func (q *reloads) post(r *reloadRequest) {
 	q.mu.Lock()

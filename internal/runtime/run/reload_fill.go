@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -24,6 +25,8 @@ var errInterrupted = errors.New("the pipeline is stopping, or is reopening its s
 type reloadWork struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// copying ends the current attempt to fill. It is nil unless that copies tables, and so needs batches to run.
+	copying atomic.Pointer[context.CancelCauseFunc]
 
 	mu     sync.Mutex // held while the migration works
 	reload migrate.Reload
@@ -52,7 +55,25 @@ func (w *reloadWork) fill(s *Supervisor) (err error) {
 	if w.reload.DB, err = s.store.current(); err != nil {
 		return err
 	}
-	return w.explain(w.reload.Fill(w.ctx, runningBatches{s, x}))
+	for {
+		ctx, cancel := context.WithCancelCause(w.ctx) // the copies use it until the reload ends
+		err = w.reload.Fill(ctx, runningBatches{s: s, x: x, work: w, cancel: cancel})
+		w.copying.Store(nil)
+		if !errors.Is(context.Cause(ctx), errBatchesDropped) {
+			return w.explain(err)
+		}
+		w.reload.Close()
+	}
+}
+
+// stopCopying makes a fill that copies tables begin again without them. It does nothing for nil.
+func (w *reloadWork) stopCopying() {
+	if w == nil {
+		return
+	}
+	if cancel := w.copying.Load(); cancel != nil {
+		(*cancel)(errBatchesDropped)
+	}
 }
 
 // switchStore changes the store while the batches wait. It ends with ctx too.
@@ -82,8 +103,10 @@ func (w *reloadWork) explain(err error) error {
 
 // runningBatches implements migrate.Batches.
 type runningBatches struct {
-	s *Supervisor
-	x *exec.Executor
+	s      *Supervisor
+	x      *exec.Executor
+	work   *reloadWork
+	cancel context.CancelCauseFunc // of the fill
 }
 
 func (b runningBatches) Hold(held bool) {
@@ -105,7 +128,13 @@ func (b runningBatches) Age() time.Duration {
 }
 
 func (b runningBatches) Copy(ctx context.Context, p *plan.Plan) (copies []migrate.Copy, _ error) {
-	if b.s.paused.Load() { // the batches would never reach the position of a copy
+	b.work.copying.Store(&b.cancel) // before the check below, so that no drop is missed
+	defer func() {
+		if len(copies) == 0 {
+			b.work.copying.Store(nil)
+		}
+	}()
+	if b.s.paused.Load() || b.s.reloads.dropped.Load() == b.x { // the batches would never reach the position of a copy
 		return nil, nil
 	}
 	for _, sources := range p.ReceivedByServer() {

@@ -28,6 +28,7 @@ func (s *Supervisor) Status() Status {
 	}
 	st.Rejected, st.Warnings = s.notices.Report()
 	st.FailedViews = s.failedViews.get()
+	st.Slow = s.slowReports()
 	if open := s.open.Load(); open != nil {
 		st.Open = slices.Clone(*open)
 	}

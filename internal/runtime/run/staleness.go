@@ -60,6 +60,10 @@ func (w *Staleness) sample(now time.Time) *staleness.Report {
 	p := cmp.Or(t.plan, PlanOf(w.s))
 	before, delay := w.Report(), w.whyDelayed(&c, &t)
 	next := &staleness.Report{Sources: map[string]staleness.Source{}, HeldSinks: map[string]string{}}
+	if slow := w.s.slowBatch(); slow != nil && (delay == "" || slow.hasCulprit()) {
+		next.SlowBatch = slow.cause()
+		delay = next.WithSlowBatch(delay)
+	}
 	for _, s := range p.Sources {
 		was := before.Sources[s.ID]
 		next.Sources[s.ID] = staleness.Source{Applied: was.Applied, Watched: cmp.Or(was.Watched, now), Cause: delay}

@@ -45,6 +45,7 @@ type Findings struct {
 	Open       []exec.OpenWindows // set when a bounded run has caught up
 
 	FailedViews []FailedView
+	Slow        []SlowWork
 }
 
 // Role is the relation of a process to the pipeline's lock.

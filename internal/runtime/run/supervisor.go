@@ -43,6 +43,7 @@ type Supervisor struct {
 
 	failedViews failedViews
 	monitor     monitor.Monitor
+	slow        slowness
 
 	version   atomic.Pointer[version]
 	reloads   *reloads
@@ -110,6 +111,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		defer func() { s.health.end(err) }()
 		defer s.notices.Close()
 		defer s.followFailedViews()()
+		defer s.watchSlowWork()()
 		err = s.serve(ctx)
 	}()
 	return s, nil

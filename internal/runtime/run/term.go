@@ -159,7 +159,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	}
 	c := newCommitter(x, g, &s.paused, snap.Txid)
 	c.member, c.zones = s.member, t.zones
-	c.slowing = &s.reloads.slowing
+	c.reloads = s.reloads
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
 		Coordinator: coordination(p), Snapshot: snap, Executor: c,
@@ -206,7 +206,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
-	cfg.Monitor = &s.monitor
+	if s.member == nil { // in a cluster, the slots do the work
+		cfg.Monitor = &s.monitor
+	}
 	cfg.Adopter = t.adoptions.begin(PlanOf(s))
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire

@@ -1,0 +1,76 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Progress is the usage of a batch or a fill, with one element for each stage that has begun.
+type Progress []effort.Usage
+
+// Add returns the progress with that of a concurrent part of the same batch, such as a slot of a cluster.
+func (p Progress) Add(part Progress) Progress {
+	for _, u := range part {
+		i := slices.IndexFunc(p, func(other effort.Usage) bool { return other.Stage == u.Stage })
+		if i < 0 {
+			p = append(p, u)
+			continue
+		}
+		p[i].Add(u)
+	}
+	return p
+}
+
+// Busiest returns the stage that has taken the most time, or the zero value if none has begun.
+func (p Progress) Busiest() effort.Usage {
+	if len(p) == 0 {
+		return effort.Usage{}
+	}
+	return slices.MaxFunc(p, func(a, b effort.Usage) int { return cmp.Compare(a.Worked, b.Worked) })
+}
+
+// StageName returns the name of a source, an exchange or a persist. A helper exchange has the name of its operator.
+func StageName(p *plan.Plan, stage int) string {
+	if stage < len(p.Sources) {
+		return p.Sources[stage].ID
+	}
+	i := stage - len(p.Sources)
+	if i >= len(p.Exchanges) {
+		return p.Persists[i-len(p.Exchanges)].Name
+	}
+	for p.Exchanges[i].Helper && i+1 < len(p.Exchanges) {
+		i++
+	}
+	return p.Exchanges[i].Name
+}
+
+// Describe names the step that a stage of p spends its time on, as in "the join in view pairs (shop.sql:7)". The outline
+// is that of the whole pipeline, which the plan of a fill lacks. It is nil for YAML and Go.
+func Describe(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
+	name, isSource := StageName(p, u.Stage), u.Stage < len(p.Sources)
+	var text string
+	switch x := o.InternalOf(name); {
+	case o == nil && isSource:
+		text = "source " + name
+	case o == nil || x == nil && !isSource:
+		text = "operator " + name
+	case isSource:
+		text = "reading " + o.Label(name)
+	default:
+		text = o.Label(name)
+		if x.Role == "" {
+			text = "writing " + text
+		} else if o.Relation(name) != nil { // the last operator of a view has its name
+			text = "the " + x.Role + " in " + text
+		}
+		text += fmt.Sprintf(" (%s:%d)", o.File, o.Relation(x.Serves[0]).Line)
+	}
+	if step := u.ExpandingStep(); step != "" {
+		return "the expansion of lists in " + step + ", after " + text
+	}
+	return text
+}

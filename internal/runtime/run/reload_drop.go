@@ -1,0 +1,79 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
+)
+
+// A reload waits for the batches in flight, and the edit may be the cure for one that would take hours. So it drops an
+// unrecorded batch that spends its time on a step which the edit changes. The running version then begins no further
+// batch, because it would only meet the same rows again. The new version reads them after the switch.
+
+const (
+	// dropAfter is for how long a step must have worked for its batch to be dropped at the switch. During a fill the
+	// batch must be reported as slow, because the other views then stand still until the fill ends.
+	dropAfter = time.Second
+	dropPoll  = 100 * time.Millisecond
+)
+
+var (
+	errDropped = batch.NewError(batch.Transient, batch.CodePlanChanged, "reload",
+		fmt.Errorf("%w by a reload", coordinator.ErrInterrupted), "")
+	// errBatchesDropped ends a fill whose copies wait for batches that will not run.
+	errBatchesDropped = errors.New("the batches of the running version are dropped")
+)
+
+// dropSlowBatches drops the batches that keep a reload to the plan p waiting, until stop is called. If the reload has not
+// switched by then, they run again. ctx is that of the reload.
+func (s *Supervisor) dropSlowBatches(ctx context.Context, p *plan.Plan) (stop func()) {
+	stopped := newEvent()
+	var dropping sync.WaitGroup
+	dropping.Go(func() {
+		for expires(dropPoll, stopped.c) {
+			x := s.health.get().term.get().exec
+			slow := s.obstacleTo(ctx, p)
+			if x == nil || slow == nil || slow.Plan != x.RunningPlan() {
+				continue
+			}
+			if s.reloads.dropped.Swap(x) != x {
+				s.log.Warn("the reload drops a slow batch; its input is read again afterwards", "txid", uint64(slow.Txid),
+					"step", monitor.Describe(slow.Plan, slow.Plan.Outline, slow.Usage().Busiest()))
+				defer x.Wake()
+				defer s.reloads.dropped.CompareAndSwap(x, nil)
+			}
+			slow.Cancel(errDropped)
+			s.store.filling.Load().stopCopying()
+		}
+	})
+	return func() {
+		stopped.fire()
+		dropping.Wait()
+	}
+}
+
+// obstacleTo returns the batch that a reload to the plan p should drop now, or nil.
+func (s *Supervisor) obstacleTo(ctx context.Context, p *plan.Plan) *monitor.Work {
+	switching, slow := isClosed(s.reloads.signal()), s.slowBatch()
+	// A reload that has been cancelled keeps the next one waiting until the term has taken its request.
+	cancelled := switching && ctx.Err() != nil
+	for _, w := range s.monitor.Running() {
+		progress := w.Usage()
+		if w.Fill || w.Recorded || len(progress) == 0 {
+			continue
+		}
+		busiest := progress.Busiest()
+		isLong := switching && busiest.Worked >= dropAfter || slow != nil && slow.txid == w.Txid
+		if isLong && (cancelled || editReaches(w.Plan, p, busiest.Stage)) {
+			return w
+		}
+	}
+	return nil
+}

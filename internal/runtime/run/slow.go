@@ -1,0 +1,91 @@
+package run
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
+)
+
+// SlowWork is a batch or a fill that takes long. engine.SlowWork documents its fields.
+type SlowWork struct {
+	Txid         batch.Txid
+	Elapsed      time.Duration
+	Step         string
+	Operator     string
+	Examined     int64
+	Emitted      int64
+	SpilledBytes int64
+	Message      string
+}
+
+// slowWork is a sample of a batch or a fill. It is immutable once it is published.
+type slowWork struct {
+	txid       batch.Txid // 0 for a fill
+	elapsed    time.Duration
+	committing bool
+	timedOut   bool // an attempt has exceeded batch.timeout
+
+	plan     *plan.Plan
+	outline  *plan.Outline // see monitor.Describe
+	progress monitor.Progress
+}
+
+// hasCulprit reports whether a stage explains the time. Otherwise the batch waits, for example for a sink.
+func (w *slowWork) hasCulprit() bool {
+	const share = 100
+	var worked time.Duration
+	for _, u := range w.progress {
+		worked += u.Worked
+	}
+	return len(w.progress) > 0 && (w.timedOut || worked >= w.elapsed/share)
+}
+
+func (w *slowWork) spilled() (bytes int64) {
+	for _, u := range w.progress {
+		bytes += u.Spilled
+	}
+	return bytes
+}
+
+// cause describes the work without any value of a row, so that the readers of other views may see it.
+func (w *slowWork) cause() string {
+	text := "a fill"
+	if w.txid != 0 {
+		text = fmt.Sprint("batch ", w.txid)
+	}
+	text += " has run for " + w.elapsed.Round(time.Second).String()
+	switch {
+	case w.committing:
+		text += ", and is being committed"
+	case w.timedOut:
+		text += ", and exceeds its timeout"
+	}
+	if !w.hasCulprit() {
+		return text
+	}
+	u := w.progress.Busiest()
+	return fmt.Sprintf("%s: %s has taken %s, examined %s and emitted %s; %s MiB spilled to disk",
+		text, monitor.Describe(w.plan, w.outline, u), u.Worked.Round(100*time.Millisecond),
+		humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted), humanize.Int(w.spilled()>>20))
+}
+
+// report returns the sample as Status shows it.
+func (w *slowWork) report() SlowWork {
+	r := SlowWork{Txid: w.txid, Elapsed: w.elapsed, SpilledBytes: w.spilled(), Message: w.cause()}
+	if w.hasCulprit() {
+		u := w.progress.Busiest()
+		r.Step = monitor.Describe(w.plan, w.outline, u)
+		r.Operator = monitor.StageName(w.plan, u.Stage)
+		r.Examined, r.Emitted = u.Examined, u.Emitted
+		if key, ok := monitor.KeyOf(w.plan, u); ok {
+			r.Message += fmt.Sprintf("; the key with the most rows is %.200q, with about %s", key, humanize.Int(u.KeyRows))
+		}
+	}
+	r.Message = safetext.EscapeLine(r.Message)
+	return r
+}
