@@ -19,9 +19,6 @@ type SinkHistory struct {
 	// next output, the destination has the keys of Former.
 	RekeyedAt batch.Txid    `json:"rekeyed_at,omitempty"`
 	Former    sinkport.Form `json:"former,omitzero"`
-	// Widened says that an adoption has changed the type of a column, which the destination may not hold. That remains so
-	// after the file has caught up.
-	Widened bool `json:"widened,omitempty"`
 }
 
 // Rekey has an open sink delete its former keys with its next output, and reports whether there are any. written is the

@@ -190,7 +190,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkRejected(f, res); err != nil {
 		return err
 	}
-	if previous != nil && previous.trial.OnTrial() && x.committer.targets.Any() { // only the last record can be discarded
+	if previous != nil && previous.trial.OnTrial() && x.committer.targets.Any() { // it may still be withdrawn
 		if err := wait(ctx, previous.committed); err != nil {
 			return err
 		}

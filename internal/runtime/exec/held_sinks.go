@@ -46,16 +46,16 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	h.sinks = p.plan.StoredSinks()
 	h.outlived = definition.OutlivedSinks(p.plan)
 	h.failures = map[string][]string{}
-	h.machine.Stops = p.cfg.Bounded || !p.cfg.Delivery.Deliver
-	histories, err := definition.SinkHistories(ctx, p.db())
-	if err != nil {
-		return err
+	follows := slices.ContainsFunc(p.plan.Sources, func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows })
+	switch {
+	case p.cfg.Bounded || !p.cfg.Delivery.Deliver:
+		h.machine.Trials = lifecycle.NoBatch
+	case follows:
+		h.machine.Trials = lifecycle.EveryBatch
 	}
-	hasAdopted := func(source string) bool { return p.plan.Following.Edits[source] != nil }
 	var names []string
 	for _, s := range h.sinks {
-		guarded := histories[s.Name].Widened || slices.ContainsFunc(s.Sources, hasAdopted)
-		h.machine.All = append(h.machine.All, lifecycle.Sink{Name: s.Name, Tables: s.Sources, Ties: ties[s.Name], Guarded: guarded})
+		h.machine.All = append(h.machine.All, lifecycle.Sink{Name: s.Name, Tables: s.Sources, Ties: ties[s.Name]})
 		names = append(names, s.Name)
 		if states := failing.OfSink(p.plan.Definition, s); states != nil {
 			h.failures[s.Name] = states

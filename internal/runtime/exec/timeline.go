@@ -188,10 +188,10 @@ func (l *timeline) setRecord(r *compute.Record) {
 	l.records[r.Txid] = r
 }
 
-func (l *timeline) forgetRecord(txid batch.Txid) {
+func (l *timeline) forgetRecords() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.records, txid)
+	clear(l.records)
 }
 
 // record returns the write-ahead entry of a txid, or nil.

@@ -12,10 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
-// Some rows cannot be checked before an edit takes effect: those of a file or a topic that it adds, and those that correct
-// a sink. If a batch fails on them, it is too late to refuse the edit. So the source is paused or the sink is held, and
-// the batch is planned again. The rest of the pipeline continues, and another edit can undo the change. A failure that has
-// another cause recurs in that batch, and stops the pipeline as usual. So does any failure in a bounded run.
+// If a batch on trial (lifecycle.Trials) fails on its rows, the sink is held or the added source is paused, and the batch is
+// planned again. A failure that has another cause recurs in that batch, and stops the pipeline as usual.
 
 // onTrial names the added sources that a batch reads and could do without. The batch is not in flight yet.
 func (p *planner) onTrial(b *batch.Batch) (sources []string) {
@@ -101,10 +99,10 @@ func (x *Executor) encodingSink(failure error) string {
 }
 
 // deliveryFailed returns the error for a batch that a sink has not taken. If the batch can do without those rows, and no
-// destination has any of its output, it discards the batch's record.
+// destination has any of its output, it discards the batch's record, and those that an earlier run has left after it.
 func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, failure error) error {
 	txid, targets := f.job.Txid, x.committer.targets
-	if !x.canAvoid(f, sink, failure) || x.line.record(txid+1) != nil {
+	if !x.canAvoid(f, sink, failure) {
 		return targets.AdviseAbandon(failure, txid)
 	}
 	untouched, err := targets.Untouched(ctx, txid)
@@ -119,7 +117,7 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 		x.log.Warn("cannot discard the batch that has failed", "txid", uint64(txid), "error", err)
 		return failure
 	}
-	x.line.forgetRecord(txid)
+	x.line.forgetRecords()
 	x.avoid(f, sink, x.located(failure, txid))
 	return x.runAgain(txid, coordinator.ErrWithdrawn)
 }

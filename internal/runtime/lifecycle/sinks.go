@@ -17,16 +17,25 @@ const (
 
 // Sink describes a sink that can be held.
 type Sink struct {
-	Name    string
-	Tables  []string // that it reads
-	Ties    []string // the sinks that share a table or a foreign key with it
-	Guarded bool     // a refused row holds it in any batch, and not only in one that corrects it
+	Name   string
+	Tables []string // that it reads
+	Ties   []string // the sinks that share a table or a foreign key with it
 }
+
+// Trials says which batches are on trial. A row that a destination refuses in any other batch ends the run.
+type Trials uint8
+
+// The choices of Trials.
+const (
+	AfterChanges Trials = iota // those that correct a sink or read an added table
+	EveryBatch                 // under follow_schema
+	NoBatch                    // in a bounded run
+)
 
 // Sinks decides which sinks each batch holds, and which added tables are paused. A value never changes.
 type Sinks struct {
-	All   []Sink
-	Stops bool // no batch is on trial, so every refusal ends the run
+	All    []Sink
+	Trials Trials
 
 	states    map[string]state // of sinks and tables, which cannot have the same name
 	rehearsed []string
@@ -173,12 +182,12 @@ func (ev Rehearsing) apply(m *Sinks) []Action {
 // Batch describes a batch that holds some sinks, and reads some added tables that are not complete yet.
 func (m Sinks) Batch(txid batch.Txid, held, added []string) Batch {
 	b := Batch{Txid: txid, Held: held}
-	if m.Stops {
+	if m.Trials == NoBatch {
 		return b
 	}
 	b.Tables = added
 	for _, s := range m.All {
-		if (s.Guarded || m.states[s.Name].lastHeld != 0) && !slices.Contains(held, s.Name) {
+		if (m.Trials == EveryBatch || m.states[s.Name].lastHeld != 0) && !slices.Contains(held, s.Name) {
 			b.Sinks = append(b.Sinks, s.Name)
 		}
 	}

@@ -231,11 +231,6 @@ func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err e
 		if is := c.Is.Sink(s.Name); is != nil && r.given[i].Txid > 0 {
 			r.followSink(is, r.given[i].Txid, last+1)
 		}
-		if r.followsAdoption(s.Name) && changedColumns(&c.Was, &c.Is, s.Name) != nil {
-			h := r.histories[s.Name]
-			h.Widened = true
-			r.histories[s.Name] = h
-		}
 	}
 	return nil
 }
