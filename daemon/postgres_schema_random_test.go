@@ -45,7 +45,7 @@ const createEvents = `; UPDATE orders SET note = 0;
 		BEGIN INSERT INTO public.tridentd_wrong VALUES (NEW.wrong); RETURN NEW; END $$;
 	CREATE TRIGGER audit AFTER INSERT OR UPDATE ON tridentd_books FOR EACH ROW WHEN (NEW.wrong IS DISTINCT FROM 0)
 		EXECUTE FUNCTION audit();
-	CREATE TABLE beats (id int PRIMARY KEY, n int); INSERT INTO beats VALUES (1, 0)`
+	CREATE TABLE beats (id int PRIMARY KEY, n int); INSERT INTO beats VALUES (1, 0);` + positiveOut
 
 // booksSink has zero in every state of the database.
 const booksSink = `CREATE TABLE tridentd_books (id int PRIMARY KEY, wrong bigint) WITH (connector = 'postgres', table = 'tridentd_books');
@@ -88,7 +88,7 @@ func (m *migrating) events() []func() {
 		change("CREATE TABLE e# (LIKE events); INSERT INTO e# VALUES (#, 1, #), (#, -1, -#)",
 			"ALTER TABLE events ATTACH PARTITION e# FOR VALUES FROM (#) TO (# + 1)"),
 		change("CREATE TABLE e# PARTITION OF events FOR VALUES FROM (#) TO (# + 1); INSERT INTO events VALUES (#, 1, 0), (#, -1, 0)"),
-		m.dropPartition, m.dropPartition, m.rescale, m.swap,
+		m.dropPartition, m.dropPartition, m.rescale, m.swap, m.refuseRow, m.refuseRow,
 		change("SELECT pg_terminate_backend(active_pid) FROM " + ourSlots),
 	}
 	if *schemaFor == 0 { // a new process would hide a leak
@@ -105,6 +105,20 @@ func (m *migrating) events() []func() {
 		change("ALTER TABLE orders ALTER who DROP NOT NULL; UPDATE orders SET who = NULL WHERE id = 3"),
 		fault("ALTER TABLE orders RENAME who TO whom", "ALTER TABLE orders RENAME whom TO who", "listed", "moods"),
 		fault("ALTER TABLE ticks RENAME TO tocks", "ALTER TABLE tocks RENAME TO ticks", "ticked"))
+}
+
+func (m *migrating) refuseRow() {
+	m.change("UPDATE orders SET n = -# WHERE id = 4")
+}
+
+// endRefusal checks that a refused row, if there is one, holds its sink, and then corrects the row.
+func (m *migrating) endRefusal() {
+	if m.sql("SELECT n FROM orders WHERE n < 0") != "" {
+		m.await("the hold", func(st *server.Status) bool {
+			return strings.Contains(strings.Join(st.Warnings, " "), "sink tridentd_out is held")
+		})
+		m.change("UPDATE orders SET n = # WHERE id = 4")
+	}
 }
 
 func (m *migrating) disturbServer() {
@@ -252,6 +266,7 @@ func (m *migrating) round() {
 	cancel()
 	writer.Wait()
 	m.checkViews()
+	m.endRefusal()
 	m.heals(m.undo...)
 	m.undo, m.broken = nil, nil
 	if wrong := m.answer("TABLE tridentd_wrong"); wrong != nil {

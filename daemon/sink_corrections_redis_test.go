@@ -11,20 +11,16 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-func TestTheKeyOfAHashIsCorrected(t *testing.T) {
-	t.Parallel()
+// newHash returns the options of a sink, and a function that checks the fields of its hash.
+func newHash(t *testing.T) (options string, has func(fields ...string)) {
 	url, hash := "redis://"+testenv.Redis(t).Addr, testenv.Unique("north")
 	db, err := redisdb.Open(url, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer db.Close()
-	options := fmt.Sprintf("connector = 'redis', url = '%s', hash = '%s'", url, hash)
-	checkKeyCorrection(t, "", options, func(_ *job, corrected bool) {
-		want := []string{"jam", "tea"}
-		if corrected {
-			want = []string{`["north","tea"]`}
-		}
+	t.Cleanup(func() { db.Close() })
+	return fmt.Sprintf("connector = 'redis', url = '%s', hash = '%s'", url, hash), func(want ...string) {
+		t.Helper()
 		replies, err := db.Do(t.Context(), redisdb.Command{"HKEYS", hash})
 		if err != nil {
 			t.Fatal(err)
@@ -37,5 +33,26 @@ func TestTheKeyOfAHashIsCorrected(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("the hash has the fields %q, want %q", got, want)
 		}
+	}
+}
+
+func TestTheKeyOfAHashIsCorrected(t *testing.T) {
+	t.Parallel()
+	options, has := newHash(t)
+	checkKeyCorrection(t, "", options, func(_ *job, corrected bool) {
+		if corrected {
+			has(`["north","tea"]`)
+		} else {
+			has("jam", "tea")
+		}
 	})
+}
+
+func TestAWiderKeyInRedis(t *testing.T) {
+	t.Parallel()
+	one, oneHas := newHash(t)
+	two, twoHas := newHash(t)
+	widenKeys(t, "", one, two)
+	oneHas("4", "7")
+	twoHas(`["4","south"]`, `["7","north"]`)
 }

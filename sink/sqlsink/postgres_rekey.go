@@ -21,17 +21,27 @@ func (s abilities) Rekey(former sinkport.Form, migration batch.Txid) {
 	s.former, s.rekeyedAt = former, migration
 }
 
-// beginRekey reports whether the next output must delete former keys. If so, it forgets their spellings.
+// beginRekey reports whether the next output must delete former keys. If so, it forgets their spellings. It also does
+// that for integers that have become decimals: a record spells those differently, and the table takes them for equal.
 func (s *Sink) beginRekey(ctx context.Context, tx *transaction) (rekeys bool, _ error) {
-	if s.progress.Txid >= s.rekeyedAt || s.cfg.URL == "" {
+	if s.progress.Txid >= s.rekeyedAt {
 		return false, nil
 	}
-	former, err := timeCasts(s.former, s.shape.columns)
-	inKey := func(c timeCast) bool { return slices.Contains(s.shape.key, c.column) }
-	if err != nil || !slices.ContainsFunc(slices.Concat(former, s.shape.times), inKey) {
-		return false, err
+	if s.cfg.URL != "" {
+		former, err := timeCasts(s.former, s.shape.columns)
+		if err != nil {
+			return false, err
+		}
+		inKey := func(c timeCast) bool { return slices.Contains(s.shape.key, c.column) }
+		rekeys = slices.ContainsFunc(slices.Concat(former, s.shape.times), inKey)
 	}
-	return true, s.keys.clearForRekey(ctx, tx)
+	widened := func(column string) bool {
+		return s.former.Types[column].Kind == "int" && s.form.Types[column].Kind == "decimal"
+	}
+	if !rekeys && !slices.ContainsFunc(s.former.Key, widened) {
+		return false, nil
+	}
+	return rekeys, s.keys.clearForRekey(ctx, tx)
 }
 
 // rekeyAlone deletes the former keys, if any, of a sink that has its own transaction.

@@ -3,6 +3,7 @@ package redisstate
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
@@ -14,6 +15,8 @@ type reader struct {
 	columns []state.Column
 	scan    *jsonscan.Scanner
 	found   []jsonscan.Field
+	// unquoted lists the columns of a former key that had integers. A record may have a decimal there, which is a string.
+	unquoted []int
 }
 
 func newReader(columns []state.Column) reader {
@@ -21,7 +24,7 @@ func newReader(columns []state.Column) reader {
 	for i, c := range columns {
 		names[i] = c.Name
 	}
-	return reader{columns, jsonscan.New(names), make([]jsonscan.Field, len(columns))}
+	return reader{columns: columns, scan: jsonscan.New(names), found: make([]jsonscan.Field, len(columns))}
 }
 
 // appendJSON appends the value of a column that was found.
@@ -30,6 +33,9 @@ func (r *reader) appendJSON(dst []byte, i int) []byte {
 	case jsonscan.Missing:
 		return append(dst, "null"...)
 	case jsonscan.String:
+		if slices.Contains(r.unquoted, i) {
+			return append(dst, f.Raw...)
+		}
 		return append(append(append(dst, '"'), f.Raw...), '"')
 	default:
 		return append(dst, f.Raw...)

@@ -107,11 +107,14 @@ type rekeyer struct {
 
 // Rekey implements sinkport.Rekeyer.
 func (r rekeyer) Rekey(former sinkport.Form, migration batch.Txid) {
-	if !slices.Equal(former.Key, r.hash.Key) {
-		r.hash.Key = former.Key
-		r.t.formerKeys = newReader(r.hash.schema("").Key)
-		r.t.rekeyedAt = migration
+	r.hash.Key = former.Key
+	r.t.formerKeys = newReader(r.hash.schema("").Key)
+	for i, name := range former.Key {
+		if former.Types[name].Kind == "int" {
+			r.t.formerKeys.unquoted = append(r.t.formerKeys.unquoted, i)
+		}
 	}
+	r.t.rekeyedAt = migration
 }
 
 // Claim implements sink.Sink. A sink cannot be refilled: if entries were lost, its progress is zero, which stops a run

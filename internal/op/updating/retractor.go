@@ -53,6 +53,26 @@ func Resend(was, is []byte) []byte {
 	return append(enc.AppendBytes([]byte{resendValue}, received), is...)
 }
 
+// ResendConverted is Resend for a migration, which may widen columns. convert gives a received row the new ones.
+func ResendConverted(was, is []byte, convert func(row []byte) ([]byte, error)) ([]byte, error) {
+	received, _, _ := splitResend(was)
+	_, encoded := splitFinal(received)
+	rows, err := readKeyed(nil, encoded)
+	if err != nil {
+		return nil, err
+	}
+	converted := slices.Clone(received[:len(received)-len(encoded)])
+	for _, r := range rows {
+		if r.passes() {
+			if r.row, err = convert(r.row); err != nil {
+				return nil, err
+			}
+		}
+		converted = AppendKeyed(converted, r.key, r.row)
+	}
+	return Resend(converted, is), nil
+}
+
 // splitResend returns the parts of a value of Resend. It returns any other value as received.
 func splitResend(val []byte) (received, next []byte, ok bool) {
 	if len(val) == 0 || val[0] != resendValue {

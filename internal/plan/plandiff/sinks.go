@@ -17,8 +17,11 @@ type Resend struct {
 	// Written has the columns of the rows that its state holds before the migration. It is nil if there are none to delete.
 	Written []state.Column
 	// FormerKey and Key are those of that state before and after the migration. They are nil unless the key gets further
-	// columns or another order.
+	// columns, a wider type or another order.
 	FormerKey, Key []state.Column
+	// Respelled says that the key of a record may keep its value and get another text, because JSON has a decimal in
+	// quotes. FormerKey and Key are then set too.
+	Respelled bool
 }
 
 // sinkWith returns the sink whose rows a state holds, or nil.
@@ -172,10 +175,12 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 		return nil, true
 	case was.State == "" || was.Upserts != s.Upserts:
 	case s.Upserts: // a delete needs only the key
-		columns, deletable = was.Columns, slices.Equal(stored.Key, is.Key) || was.Query == s.Query && coversKey(stored.Key, is.Key)
+		columns, deletable = was.Columns, slices.EqualFunc(stored.Key, is.Key, sameOrWider) || was.Query == s.Query && coversKey(stored.Key, is.Key)
+	case slices.EqualFunc(was.Columns, s.Columns, sameOrWider):
+		return was.Columns, true
 	default:
 		columns = s.Columns
-		deletable = slices.Equal(was.Columns, s.Columns) || was.Query == s.Query && slices.EqualFunc(was.Columns, s.Columns, sameType)
+		deletable = was.Query == s.Query && slices.EqualFunc(was.Columns, s.Columns, sameType)
 	}
 	if !deletable {
 		return nil, false
@@ -191,20 +196,38 @@ func coversKey(was, is []state.Column) bool {
 
 // Holding returns the test for a column that has the name of c, and can hold its values.
 func Holding(c state.Column) func(state.Column) bool {
-	return func(o state.Column) bool { return o == c || o.Name == c.Name && o.Type == "any" }
+	return func(o state.Column) bool { return sameOrWider(c, o) || o.Name == c.Name && o.Type == "any" }
+}
+
+// sameOrWider reports whether a column is unchanged, or has only changed from integers to decimals.
+func sameOrWider(was, is state.Column) bool {
+	return was == is || was.Name == is.Name && was.Type == "int" && is.Type == "decimal"
+}
+
+// changesNumbers reports whether a column changes from integers to decimals, or back.
+func changesNumbers(was, is []state.Column) bool {
+	return slices.ContainsFunc(was, func(c state.Column) bool {
+		i := ColumnIndex(is, c.Name)
+		return i >= 0 && c != is[i] && (sameOrWider(c, is[i]) || sameOrWider(is[i], c))
+	})
 }
 
 func (r *resolver) resend() {
 	for _, s := range r.is.Sinks {
-		if slices.Contains(r.out.Filled, s.State) {
-			resend := Resend{QuerySink: s}
-			resend.Written, _ = r.written(&s)
-			was, sameName := r.was.State(s.State), func(a, b state.Column) bool { return a.Name == b.Name }
-			deletes := s.Upserts && resend.Written != nil && was != nil
-			if deletes && !slices.EqualFunc(was.Schema.Key, r.is.State(s.State).Schema.Key, sameName) {
-				resend.FormerKey, resend.Key = was.Schema.Key, r.is.State(s.State).Schema.Key
-			}
-			r.out.Resends = append(r.out.Resends, resend)
+		if !slices.Contains(r.out.Filled, s.State) {
+			continue
 		}
+		resend := Resend{QuerySink: s}
+		resend.Written, _ = r.written(&s)
+		if was := r.was.State(s.State); s.Upserts && resend.Written != nil && was != nil {
+			former, key := was.Schema.Key, r.is.State(s.State).Schema.Key
+			isTable := len(r.is.SinkForms[s.Name].Key) > 0
+			resend.Respelled = !isTable && changesNumbers(resend.Written, s.Columns)
+			sameName := func(a, b state.Column) bool { return a.Name == b.Name }
+			if resend.Respelled || changesNumbers(former, key) || !slices.EqualFunc(former, key, sameName) {
+				resend.FormerKey, resend.Key = former, key
+			}
+		}
+		r.out.Resends = append(r.out.Resends, resend)
 	}
 }

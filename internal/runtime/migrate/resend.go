@@ -13,8 +13,42 @@ type Resend struct {
 	Deletes bool // the keys and values that the state has had count too
 	// Merge returns the value of a key, given the old and the new one. Either can be nil.
 	Merge func(was, is []byte) ([]byte, error)
-	// If the key gets further columns, FormerKey returns the old key for a new value, and NewKey the reverse.
+	// If the key gets further columns or a wider type, FormerKey returns the old key for a new value, and NewKey the reverse.
 	FormerKey, NewKey func(val []byte) ([]byte, error)
+	// If the destination can tell equal keys apart, these return the written form of the key of an old and a new value.
+	OldSpelling, NewSpelling func(val []byte) ([]byte, error)
+}
+
+// respelled returns nil if the destination has the same key for two values. Otherwise the old one must be deleted there,
+// and it returns a key under which that waits.
+func (r Resend) respelled(was, is []byte) ([]byte, error) {
+	if r.OldSpelling == nil {
+		return nil, nil
+	}
+	old, err := r.OldSpelling(was)
+	if err != nil {
+		return nil, err
+	}
+	if now, err := r.NewSpelling(is); err != nil || bytes.Equal(old, now) {
+		return nil, err
+	}
+	return old, nil
+}
+
+// obsoleteKey returns the key under which a row of the old state waits for its deletion. ok is false if it needs none.
+func (f *switchRows) obsoleteKey(r Resend, name string, old pebblestate.Row) (key []byte, ok bool, err error) {
+	key = old.Key
+	if r.NewKey != nil {
+		if key, err = r.NewKey(old.Value); err != nil || len(key) == 0 {
+			return nil, false, err
+		}
+	}
+	now, stays, err := f.from(name).Get(f.ctx, name, key)
+	if err != nil || !stays {
+		return key, true, err
+	}
+	key, err = r.respelled(old.Value, now)
+	return key, key != nil, err
 }
 
 // oldValue returns the value that a filled row has had, or nil.
@@ -34,6 +68,9 @@ func (f *switchRows) oldValue(r Resend, oldName string, row pebblestate.Row) ([]
 	if key, err := r.NewKey(old); err != nil || !bytes.Equal(key, row.Key) { // then it was another row
 		return nil, err
 	}
+	if key, err := r.respelled(old, row.Value); err != nil || key != nil {
+		return nil, err
+	}
 	return old, nil
 }
 
@@ -47,7 +84,7 @@ func (f *switchRows) filledRows(name string) rows {
 
 // merged yields the new keys of a state, and then those that only the old one has.
 func (f *switchRows) merged(r Resend, name string) rows {
-	ctx, was, is, oldName := f.ctx, f.was, f.from(name), f.oldName(name)
+	was, is, oldName := f.was, f.from(name), f.oldName(name)
 	return func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range f.scan(is, name) {
 			var old []byte
@@ -65,17 +102,11 @@ func (f *switchRows) merged(r Resend, name string) rows {
 			return
 		}
 		for row, err := range f.scan(was, oldName) {
-			if err == nil && r.NewKey != nil {
-				row.Key, err = r.NewKey(row.Value)
-				if err == nil && len(row.Key) == 0 {
-					continue
-				}
-			}
-			stays := false
+			obsolete := false
 			if err == nil {
-				_, stays, err = is.Get(ctx, name, row.Key)
+				row.Key, obsolete, err = f.obsoleteKey(r, name, row)
 			}
-			if stays {
+			if err == nil && !obsolete {
 				continue
 			}
 			if err == nil {

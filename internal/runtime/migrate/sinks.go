@@ -19,15 +19,19 @@ import (
 func resends(r *plandiff.Resolution) map[string]Resend {
 	all := map[string]Resend{}
 	for _, s := range r.Resends {
-		merge := func(was, is []byte) ([]byte, error) { return updating.Resend(was, is), nil }
+		convert := rowConverter(s.Written, s.Columns)
+		merge := func(was, is []byte) ([]byte, error) { return updating.ResendConverted(was, is, convert) }
 		if s.Upserts {
-			convert := rowConverter(s.Written, s.Columns)
 			merge = func(was, is []byte) ([]byte, error) { return upsert.Resend(was, is, convert) }
 		}
 		resend := Resend{Deletes: s.Written != nil, Merge: merge}
 		if s.FormerKey != nil {
-			resend.FormerKey = keyMaker(s.Columns, s.FormerKey)
-			resend.NewKey = keyMaker(s.Written, s.Key)
+			resend.FormerKey = keyMaker(s.Columns, s.FormerKey, appendAsStored)
+			resend.NewKey = keyMaker(s.Written, s.Key, appendAsStored)
+		}
+		if s.Respelled {
+			resend.OldSpelling = keyMaker(s.Written, s.Key, appendAsWritten)
+			resend.NewSpelling = keyMaker(s.Columns, s.Key, appendAsWritten)
 		}
 		all[s.State] = resend
 	}
@@ -36,20 +40,49 @@ func resends(r *plandiff.Resolution) map[string]Resend {
 
 // keyMaker returns a function that takes a value of an upsert's state, whose row has the given columns, and encodes
 // some of them as a key. The key is empty if the value has no row.
-func keyMaker(columns, key []state.Column) func(val []byte) ([]byte, error) {
-	project := rowConverter(columns, key)
+func keyMaker(columns, key []state.Column, add func([]byte, value.Value, state.Column) []byte) func(val []byte) ([]byte, error) {
+	values := make([]value.Value, len(columns))
 	return func(val []byte) (encoded []byte, _ error) {
 		row, err := upsert.Written(val)
-		if len(row) > 0 {
-			row, err = project(row)
+		if len(row) == 0 {
+			return nil, err
 		}
-		for len(row) > 0 && err == nil {
-			var v value.Value
-			v, row, err = value.ViewBinary(row)
-			encoded = value.AppendKey(encoded, v)
+		if err := viewRow(values, row); err != nil {
+			return nil, err
 		}
-		return encoded, err
+		for _, c := range key {
+			v := value.NullValue()
+			if i := plandiff.ColumnIndex(columns, c.Name); i >= 0 {
+				v = widened(values[i], c.Type)
+			}
+			encoded = add(encoded, v, c)
+		}
+		return encoded, nil
 	}
+}
+
+// appendAsStored appends a value to a key as an operator does for a column. A whole decimal can stand for an integer.
+func appendAsStored(key []byte, v value.Value, c state.Column) []byte {
+	if c.Type == "int" || c.Type == "any" {
+		return value.AppendUntypedKey(key, v)
+	}
+	return value.AppendKey(key, v)
+}
+
+// appendAsWritten is appendAsStored, but replaces an object by its text.
+func appendAsWritten(key []byte, v value.Value, c state.Column) []byte {
+	if v.Kind() == value.Object {
+		return value.AppendKeyString(key, value.AppendText(nil, v))
+	}
+	return appendAsStored(key, v, c)
+}
+
+// viewRow fills values from an encoded row, whose memory they share.
+func viewRow(values []value.Value, row []byte) (err error) {
+	for i := 0; i < len(values) && err == nil; i++ {
+		values[i], row, err = value.ViewBinary(row)
+	}
+	return err
 }
 
 // rowConverter returns a function that gives an encoded row other columns. Those that it lacks are null.
@@ -59,15 +92,13 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 	}
 	values := make([]value.Value, len(from))
 	return func(row []byte) (converted []byte, err error) {
-		for i := range values {
-			if values[i], row, err = value.ViewBinary(row); err != nil {
-				return nil, err
-			}
+		if err := viewRow(values, row); err != nil {
+			return nil, err
 		}
 		for _, c := range to {
 			v := value.NullValue()
 			if i := slices.IndexFunc(from, func(old state.Column) bool { return plandiff.Holding(old)(c) }); i >= 0 {
-				v = values[i]
+				v = widened(values[i], c.Type)
 			}
 			converted = value.AppendBinary(converted, v)
 		}
