@@ -148,7 +148,7 @@ linters:
         source: sqldb\.(Texts|Pairs)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|runtime/(compute|definition|deliver|exchange|exec|query|remote|verify|watermark))/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|runtime/(compute|definition|deliver|exchange|exec|lifecycle|query|remote|verify|watermark))/
       - linters: [forbidigo]
         path: _test\.go$|^internal/op/optest/
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]

@@ -63,6 +63,20 @@ func TestPostgresRefusedRowHoldsOnlyItsSink(t *testing.T) {
 	f.does("replay", "--verify")
 }
 
+// The first load is refused already.
+func TestPostgresMissingPartitionHoldsItsSink(t *testing.T) {
+	t.Parallel()
+	const plain = "SELECT id, n FROM orders"
+	f := newFollowing(t, checkSoon+postgresSinkOf("parts", "", plain))
+	f.sql(`CREATE TABLE parts (id int PRIMARY KEY, n int) PARTITION BY RANGE (id);
+		CREATE TABLE low PARTITION OF parts FOR VALUES FROM (1) TO (3)`)
+	f.launch("--listen", "127.0.0.1:0")
+	f.heals()
+	f.awaitWarning("sink parts is held")
+	f.sql("CREATE TABLE rest PARTITION OF parts DEFAULT")
+	f.awaitSame("TABLE parts", plain)
+}
+
 func TestPostgresRefusedRowStopsARunThatDoesNotFollowTheSchema(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t, "")

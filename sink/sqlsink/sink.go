@@ -370,6 +370,9 @@ func (s *Sink) commit(ctx context.Context, next sink.Progress) error {
 			return err
 		}
 		s.tx = tx
+		if err := s.rekeyAlone(ctx, tx, s.out); err != nil {
+			return err
+		}
 		refused, err := s.write(ctx, tx, s.out, 1)
 		if err != nil {
 			return err

@@ -42,11 +42,21 @@ func (x *Executor) sinksOnTrial(f *flight) (names []string) {
 	return names
 }
 
-// canAvoid reports whether avoid can help a failed batch. sink is the one that has failed, or "".
+// faultOf classifies the failure of a batch. sink is the one that has failed, or "".
+func faultOf(sink string, failure error) lifecycle.Fault {
+	ofSink := sink != "" && batch.KindOf(failure) == batch.Permanent
+	switch code := batch.CodeOf(failure); {
+	case failsOnRows(failure), ofSink && code == batch.CodeBatchTooLarge:
+		return lifecycle.OfRows
+	case ofSink && code == batch.CodeConfiguration:
+		return lifecycle.OfDestination
+	}
+	return lifecycle.OfRun
+}
+
+// canAvoid reports whether avoid can help a failed batch.
 func (x *Executor) canAvoid(f *flight, sink string, failure error) bool {
-	ofRows := failsOnRows(failure) ||
-		sink != "" && batch.KindOf(failure) == batch.Permanent && batch.CodeOf(failure) == batch.CodeBatchTooLarge
-	return ofRows && f.trial.CanAvoid(sink)
+	return x.planner.holds.now().CanAvoid(f.trial, sink, faultOf(sink, failure))
 }
 
 // avoid reports a failed batch to the machine, which holds the sink or pauses the sources on trial.

@@ -233,7 +233,7 @@ func (w *simWorld) drop() {
 }
 
 func (w *simWorld) refuse(b simBatch, sink, culprit string) {
-	w.require(b.OnTrial() && b.CanAvoid(sink), "3: a row of %s ends the run", culprit)
+	w.require(b.OnTrial() && w.sinks.CanAvoid(b.Batch, sink, lifecycle.OfRows), "3: a row of %s ends the run", culprit)
 	actions := w.step(lifecycle.Failed{Batch: b.Batch, Sink: sink, Now: w.now})
 	w.require(len(actions) == 1 && actions[0].Name == culprit, "2: a row of %s leads to %v", culprit, actions)
 	w.refusedAt[culprit] = w.now
@@ -414,7 +414,10 @@ func TestWhichBatchesAreOnTrial(t *testing.T) {
 			m, _ = m.Step(lifecycle.Planned(b))
 			m, _ = m.Step(lifecycle.Committed(b))
 			if held == nil {
-				got = append(got, b.CanAvoid("s"))
+				got = append(got, m.CanAvoid(b, "s", lifecycle.OfRows))
+				if m.CanAvoid(b, "s", lifecycle.OfRun) || m.CanAvoid(b, "s", lifecycle.OfDestination) != (trials == lifecycle.EveryBatch) {
+					t.Errorf("trials %d, txid %d: a fault that is not of the rows has the wrong effect", trials, b.Txid)
+				}
 			}
 		}
 		if !slices.Equal(got, want) {

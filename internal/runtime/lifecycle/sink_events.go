@@ -21,7 +21,7 @@ type (
 	Planned Batch
 	// Committed says that a batch has committed.
 	Committed Batch
-	// Failed says that a batch has failed on its rows and is not recorded. Batch.CanAvoid must be true.
+	// Failed says that a batch has failed and is not recorded. Sinks.CanAvoid must be true.
 	Failed struct {
 		Batch  Batch
 		Sink   string // that has refused a row, or ""

@@ -63,8 +63,23 @@ type Batch struct {
 // OnTrial reports whether the batch may be withdrawn. No later one may be recorded before it has committed.
 func (b Batch) OnTrial() bool { return len(b.Sinks)+len(b.Tables) > 0 }
 
-// CanAvoid reports whether the run continues if the batch fails on its rows. sink is the one that has failed, or "".
-func (b Batch) CanAvoid(sink string) bool { return len(b.Tables) > 0 || slices.Contains(b.Sinks, sink) }
+// Fault says what has made a batch fail.
+type Fault uint8
+
+// The faults.
+const (
+	OfRun         Fault = iota // the coordinator retries the batch, or stops
+	OfRows                     // a query or a destination does not take some of them
+	OfDestination              // it cannot take valid rows, for example because it lacks a partition
+)
+
+// CanAvoid reports whether a failed batch is planned again without some rows. sink is the one that has failed, or "".
+func (m Sinks) CanAvoid(b Batch, sink string, fault Fault) bool {
+	if slices.Contains(b.Sinks, sink) {
+		return fault == OfRows || fault == OfDestination && m.Trials == EveryBatch
+	}
+	return fault == OfRows && len(b.Tables) > 0
+}
 
 // Step returns the machine after an event, and what has to be done about that.
 func (m Sinks) Step(ev Event) (Sinks, []Action) {
