@@ -77,7 +77,7 @@ func (o *keylessLog) receive(e *Event) error {
 		return o.ignore(e, &d)
 	case v.replaces || e.Op == debezium.OpTruncate:
 		if e.OneServer {
-			return o.truncate(e, append(o.lanesOf(e.Table), e.Table)...)
+			return o.truncate(e, e.Table, idPrefix(e.Table))
 		}
 		return o.truncate(e, id, o.tables.of(e))
 	}

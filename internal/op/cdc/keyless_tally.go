@@ -72,9 +72,13 @@ func (t *tally) delete(table string) bool {
 	return true
 }
 
-// truncate removes the copies of a table. The empty name stands for any table.
+// truncate removes the copies of a table. The empty name stands for any table, and an idPrefix for its table on all
+// known servers.
 func (t *tally) truncate(table string) {
-	*t = slices.DeleteFunc(*t, func(s share) bool { return table == "" || s.table == "" || s.table == table })
+	isPrefix := table == "" || strings.HasSuffix(table, idPrefix(""))
+	*t = slices.DeleteFunc(*t, func(s share) bool {
+		return s.table == "" || s.table == table || isPrefix && strings.HasPrefix(s.table, table)
+	})
 }
 
 func (t tally) append(b []byte) []byte {

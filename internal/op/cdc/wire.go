@@ -106,8 +106,8 @@ func (s *Sender) beginsLane(tc *plan.TaskContext, e *Event) bool {
 	return true
 }
 
-// mayShowAnotherTopic reports whether a batch begins a partition, or reads further topics of its source. Other batches
-// leave the log alone, because visiting it costs a cluster a round trip.
+// mayShowAnotherTopic reports whether a batch begins a partition, or reads further topics of its source. In other batches,
+// events that name no server leave the log alone, because visiting it costs a cluster a round trip.
 func mayShowAnotherTopic(b *batch.Batch, from batch.Partition) bool {
 	joins := slices.ContainsFunc(b.Joined, func(p batch.Position) bool { return p.Partition == from })
 	return joins || slices.ContainsFunc(b.Ranges, func(r batch.Range) bool {
