@@ -3,7 +3,10 @@ package sqlfile
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
+
+	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -46,17 +49,30 @@ func (r *reader) readLocale() {
 			continue
 		}
 		r.LocaleLines[name], _ = r.Position(at)
-		if len(s.Args) != 1 || s.Args[0].GetAConst().GetSval() == nil {
+		value, ok := localeValue(name, s.Args)
+		if !ok {
 			r.errorf(at, "as in SET timezone = 'Europe/Paris' or SET lc_ctype = 'C.UTF-8'", "%s needs one name", name)
 			continue
 		}
 		written := s.Args[0].GetAConst()
 		var err error
-		r.Locale, err = set(r.Locale, written.GetSval().Sval)
+		r.Locale, err = set(r.Locale, value)
 		if m, ok := errors.AsType[*sqlfunc.Mistake](err); ok {
 			r.errorf(int(written.Location), m.Hint, "%s", m.Msg)
 		} else if err != nil {
 			r.errorf(int(written.Location), "", "%v", err)
 		}
 	}
+}
+
+// localeValue returns the value of a SET as text. Only extra_float_digits can be written as a number.
+func localeValue(name string, args []*ast.Node) (string, bool) {
+	if len(args) != 1 {
+		return "", false
+	}
+	written := args[0].GetAConst()
+	if number := written.GetIval(); number != nil && name == "extra_float_digits" {
+		return strconv.Itoa(int(number.Ival)), true
+	}
+	return written.GetSval().GetSval(), written.GetSval() != nil
 }
