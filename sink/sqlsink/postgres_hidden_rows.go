@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -64,6 +65,13 @@ FROM (SELECT %[5]s FROM %[6]s AND NOT EXISTS (SELECT FROM %[2]s t WHERE %[7]s)) 
 // lateViolations are those of unique, foreign and exclusion constraints, which PostgreSQL checks only if the key is free.
 var lateViolations = []string{uniqueViolation, "23503", "23P01"}
 
+// isInterruption reports whether an SQLSTATE says nothing about the row: a deadlock, a lack of resources, a timeout or a
+// failure of the server.
+func isInterruption(code string) bool {
+	matches := func(prefix string) bool { return strings.HasPrefix(code, prefix) }
+	return slices.ContainsFunc([]string{"40", "53", "55P03", "57", "58"}, matches)
+}
+
 // provesAbsent reports whether a trial insert shows that no row has a key. The other columns are those of the sample.
 func (s *Sink) provesAbsent(ctx context.Context, tx *transaction, key, sample string) (absent bool, _ error) {
 	ctx, cancel := s.limit(ctx)
@@ -77,7 +85,7 @@ func (s *Sink) provesAbsent(ctx context.Context, tx *transaction, key, sample st
 SELECT EXISTS (SELECT FROM inserted)`,
 		sqldb.Quote(s.cfg.Table), list(s.cfg.Columns, sqldb.QuoteColumn), list(s.cfg.Key, sqldb.QuoteColumn))
 	err := tx.QueryRowContext(ctx, query, sample, key).Scan(&absent)
-	if refusal, ok := errors.AsType[*sqldb.PostgresError](err); ok {
+	if refusal, ok := errors.AsType[*sqldb.PostgresError](err); ok && !isInterruption(refusal.Code) {
 		inTrigger := refusal.Where != ""
 		absent = !inTrigger && slices.Contains(lateViolations, refusal.Code)
 	} else if err != nil {

@@ -178,3 +178,18 @@ func TestClaimEndsAnEarlierRunUnderAnotherRole(t *testing.T) {
 	deliver(t, user.mirror(t), output(1, `{"k":"a","v":2}`))
 	p.expect(t, "SELECT v FROM t", "2")
 }
+
+func TestAnInterruptedTrialIsNotBlamedOnPolicies(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, "CREATE TABLE t (k text PRIMARY KEY, v bigint);"+secure+`CREATE POLICY few ON t USING (v > 0);
+CREATE FUNCTION busy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE lock_not_available; END'`)
+	_, user := p.newWriter(t)
+	s := user.mirror(t)
+	deliver(t, s, output(1, `{"k":"a","v":1}`))
+	p.exec(t, "CREATE TRIGGER busy BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION busy()")
+	err := s.Prepare(t.Context(), output(2, "delete absent"))
+	if err == nil || !strings.Contains(err.Error(), "lock_not_available") {
+		t.Errorf("got %v, want the database's error", err)
+	}
+}
