@@ -88,7 +88,7 @@ func halfDeliveredMoveResets(t *testing.T, p place) {
 	p.exec(t, `CREATE TABLE p (id integer PRIMARY KEY, st text, due text DEFAULT 'none');
 INSERT INTO p VALUES (1, 'done', 'soon'), (2, 'edited', 'own')`)
 	taker := p.upserter(t, "p", []string{"st"}, `{"id":1,"st":"done"}`, `{"id":2,"st":"done"}`)
-	taker.Held = true
+	taker.Delivered = true
 	must(t, writeJointly(t, p.upserter(t, "p", []string{"st", "due"}, `delete {"id":1}`), taker))
 	p.expectRows(t, "SELECT id || ':' || st || ':' || due FROM p ORDER BY 1", "1:done:none 2:edited:own")
 }
