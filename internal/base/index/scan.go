@@ -13,6 +13,7 @@ type scan struct {
 	rows       *Rows
 	key        []byte // where the next step starts
 	common     int    // the length of the prefix that all keys share with key
+	end        []byte // if set, next stops before this row
 	row, value []byte
 }
 
@@ -28,7 +29,7 @@ func (r *Rows) start(prefix, from []byte) scan {
 func (s *scan) next() bool {
 	for {
 		found, stored := s.rows.first(s.key)
-		if !s.moveTo(found) {
+		if !s.moveTo(found) || s.isPastEnd() {
 			return false
 		}
 		if s.load(stored) {
@@ -57,6 +58,10 @@ func (s *scan) moveTo(key []byte) bool {
 	}
 	s.key = append(s.key[:s.common], key[s.common:]...)
 	return true
+}
+
+func (s *scan) isPastEnd() bool {
+	return len(s.end) > 0 && bytes.Compare(s.key[len(s.rows.prefix):], s.end) >= 0
 }
 
 func (s *scan) load(stored []byte) (exists bool) {

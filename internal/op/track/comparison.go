@@ -21,23 +21,16 @@ type comparison struct {
 
 	// These belong to the current key.
 	rows     *index.Rows
-	was, is  []byte   // the cells of the bound, before the batch and after it
-	unstable interval // has the cells whose outcomes may still change, if the operator forgets the others
-	rises    bool     // the bound never goes below its present value
-	nearest  [][]byte // the stored cells that the bound can cross first
+	was, is  []byte     // the cells of the bound, before the batch and after it
+	unstable index.Span // has the cells whose outcomes may still change, if the operator forgets the others
+	rises    bool       // the bound never goes below its present value
+	nearest  [][]byte   // the stored cells that the bound can cross first
 
 	least, greatest []byte
 }
 
-// interval is a half-open range of cells, or of the entries that begin with them. An empty end is no limit.
-type interval struct{ from, to []byte }
-
-func (r interval) has(cell []byte) bool { return bytes.Compare(cell, r.from) >= 0 && r.endsAfter(cell) }
-
-func (r interval) endsAfter(cell []byte) bool { return len(r.to) == 0 || bytes.Compare(cell, r.to) < 0 }
-
 // values has the cells that are neither null nor failures.
-var values = interval{enc.PrefixEnd(nullCell), []byte{failureMark}}
+var values = index.Span{From: enc.PrefixEnd(nullCell), To: []byte{failureMark}}
 
 func newComparison(test *scalar.Expr, s Settings) *comparison {
 	c := &comparison{op: test.Name, nullIsValue: test.N == scalar.NullIsValue, forgets: s.Forgets}
@@ -72,7 +65,7 @@ func (c *comparison) result(cell, bound []byte) (sqlfunc.Result, error) {
 		return decodeCell(cell)
 	case !isValue(cell):
 		return sqlfunc.Result{Value: value.BoolOf(c.op == "!=")}, nil
-	case c.isSettled(cell) && bytes.Compare(cell, c.unstable.from) < 0:
+	case c.isSettled(cell) && bytes.Compare(cell, c.unstable.From) < 0:
 		return sqlfunc.Result{Value: value.BoolOf(c.holds(-1))}, nil
 	case c.isSettled(cell):
 		return sqlfunc.Result{Value: value.BoolOf(c.holds(1))}, nil
@@ -103,34 +96,34 @@ func (c *comparison) flipped(cell []byte) bool {
 }
 
 // between returns the cells whose outcomes depend on where the bound is between two values.
-func (c *comparison) between(least, greatest []byte) interval {
+func (c *comparison) between(least, greatest []byte) index.Span {
 	switch c.op {
 	case "<", ">=":
-		return interval{least, greatest}
+		return index.Span{From: least, To: greatest}
 	case "<=", ">":
-		return interval{enc.PrefixEnd(least), enc.PrefixEnd(greatest)}
+		return index.Span{From: enc.PrefixEnd(least), To: enc.PrefixEnd(greatest)}
 	}
-	return interval{least, enc.PrefixEnd(greatest)}
+	return index.Span{From: least, To: enc.PrefixEnd(greatest)}
 }
 
 // crossed returns the cells that are flipped.
-func (c *comparison) crossed() []interval {
+func (c *comparison) crossed() []index.Span {
 	switch order := bytes.Compare(c.was, c.is); {
 	case order == 0:
 		return nil
 	case !isValue(c.was) || !isValue(c.is):
-		return []interval{values}
+		return []index.Span{values}
 	case c.isEquality():
-		return []interval{c.between(c.was, c.was), c.between(c.is, c.is)}
+		return []index.Span{c.between(c.was, c.was), c.between(c.is, c.is)}
 	case order < 0:
-		return []interval{c.between(c.was, c.is)}
+		return []index.Span{c.between(c.was, c.is)}
 	}
-	return []interval{c.between(c.is, c.was)}
+	return []index.Span{c.between(c.is, c.was)}
 }
 
 // settle narrows the unstable cells to those that the bound can still reach, and returns the ranges that it has
 // removed.
-func (c *comparison) settle(now int64) (settled []interval) {
+func (c *comparison) settle(now int64) (settled []index.Span) {
 	future := c.forecast.Over(now, c.forecast.LastValid(now))
 	least, greatest := appendCell(nil, future.Least), appendCell(nil, future.Greatest)
 	if !future.Known || !isValue(least) {
@@ -138,20 +131,20 @@ func (c *comparison) settle(now int64) (settled []interval) {
 	}
 	c.rises = bytes.Equal(least, c.is)
 	reachable := c.between(least, greatest)
-	if bytes.Compare(reachable.from, c.unstable.from) > 0 {
-		settled = append(settled, interval{c.unstable.from, reachable.from})
-		c.unstable.from = reachable.from
+	if bytes.Compare(reachable.From, c.unstable.From) > 0 {
+		settled = append(settled, index.Span{From: c.unstable.From, To: reachable.From})
+		c.unstable.From = reachable.From
 	}
-	if c.unstable.endsAfter(reachable.to) {
-		settled = append(settled, interval{reachable.to, c.unstable.to})
-		c.unstable.to = reachable.to
+	if c.unstable.EndsAfter(reachable.To) {
+		settled = append(settled, index.Span{From: reachable.To, To: c.unstable.To})
+		c.unstable.To = reachable.To
 	}
 	return settled
 }
 
 // isSettled reports whether the operator no longer follows a cell, because its outcome is final.
 func (c *comparison) isSettled(cell []byte) bool {
-	return c.forgets && (!isValue(cell) || !c.unstable.has(cell))
+	return c.forgets && (!isValue(cell) || !c.unstable.Has(cell))
 }
 
 // neverHolds reports whether the outcome of a cell is final, and is false or null.
@@ -196,7 +189,7 @@ func (c *comparison) findNearest() {
 		}
 	}
 	if !isValue(c.is) {
-		addFirst(c.rows.Scan(nil, values.from))
+		addFirst(c.rows.Scan(nil, values.From))
 		return
 	}
 	addFirst(c.rows.Scan(nil, c.is))

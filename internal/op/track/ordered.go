@@ -63,9 +63,9 @@ func (o *ordered) load(c *plan.KeyContext, val []byte) error {
 		o.wake, o.awaited, o.entries = r.Varint(), r.Bytes(), r.Varint()
 	}
 	for i, t := range o.tests {
-		t.rows, t.was, t.unstable, t.rises = c.Index.Part(i), nullCell, interval{}, false
+		t.rows, t.was, t.unstable, t.rises = c.Index.Part(i), nullCell, index.Span{}, false
 		if val != nil {
-			t.was, t.unstable = r.Bytes(), interval{r.Bytes(), r.Bytes()}
+			t.was, t.unstable = r.Bytes(), index.Span{From: r.Bytes(), To: r.Bytes()}
 		}
 		t.is = t.was
 	}
@@ -78,7 +78,7 @@ func (o *ordered) load(c *plan.KeyContext, val []byte) error {
 func (o *ordered) save() []byte {
 	o.val = enc.AppendVarint(enc.AppendBytes(enc.AppendVarint(o.val[:0], o.wake), o.awaited), o.entries)
 	for _, t := range o.tests {
-		o.val = enc.AppendBytes(enc.AppendBytes(enc.AppendBytes(o.val, t.is), t.unstable.from), t.unstable.to)
+		o.val = enc.AppendBytes(enc.AppendBytes(enc.AppendBytes(o.val, t.is), t.unstable.From), t.unstable.To)
 	}
 	return o.val
 }
@@ -186,11 +186,8 @@ func (o *ordered) cross(i int, rows copies) (err error) {
 }
 
 // scan opens each row whose cell for a test is in a range, and calls f with it.
-func (o *ordered) scan(t *comparison, cells interval, f func(copies) error) error {
-	for entry, weight := range t.rows.Scan(nil, cells.from) {
-		if !cells.endsAfter(entry) {
-			break
-		}
+func (o *ordered) scan(t *comparison, cells index.Span, f func(copies) error) error {
+	for entry, weight := range t.rows.Within(cells) {
 		_, row, err := splitEntry(entry)
 		if err != nil {
 			return opstate.Corrupt(err)
@@ -324,5 +321,5 @@ func (o *ordered) Results(c *plan.KeyContext, _, val []byte) error {
 	if err := o.load(c, val); err != nil {
 		return err
 	}
-	return o.scan(o.tests[0], interval{}, func(rows copies) error { return o.insert(rows, o.outcomes) })
+	return o.scan(o.tests[0], index.Span{}, func(rows copies) error { return o.insert(rows, o.outcomes) })
 }
