@@ -153,6 +153,10 @@ type Settings struct {
 	NullsMatch bool `json:",omitempty"`
 	// Between makes a Join an interval join. It is the closed interval of the right event time minus the left one.
 	Between *[2]time.Duration `json:",omitempty"`
+	// Seeks is the number of leading conditions by which a Join orders its rows, so that it reads only the pairs that
+	// satisfy them. Each compares a column of each side by < or <=, and may continue with OR and one boolean column of
+	// either side, or of both. If there are two, they have opposite directions.
+	Seeks int `json:",omitempty"`
 	// Total gives an Aggregate, which has no Keys, one row even without input. Its counts may then be null or zero.
 	Total    bool          `json:",omitempty"`
 	Distinct bool          `json:",omitempty"`

@@ -148,7 +148,8 @@ func (p *printer) join(n *Node) string {
 			text += " or both null"
 		}
 	}
-	return text + clause("on", p.conditions(n.Exprs)) + clause("also storing", p.columns(n.Keys))
+	text += clause("seeking", p.conditions(n.Exprs[:n.Seeks]))
+	return text + clause("on", p.conditions(n.Exprs[n.Seeks:])) + clause("also storing", p.columns(n.Keys))
 }
 
 func (p *printer) aggregate(n *Node) string {

@@ -332,7 +332,11 @@ func (k *classifier) join(n *algebra.Node) *class {
 	} else {
 		maps.Copy(c.defs, defs)
 	}
-	c.need(algebra.ColumnsOf(own.Exprs...)...)
+	c.need(algebra.ColumnsOf(own.Exprs[own.Seeks:]...)...)
+	_, sought := c.limits()
+	for side, columns := range sought {
+		in[side].need(columns...)
+	}
 	k.keep(c, own.Keys)
 	if n.Op == algebra.Lookup {
 		c.node.Time = defs[k.labelled[n.In[0].EventTime()]].from[0]

@@ -204,12 +204,15 @@ func (o *building) join() rel.Operator {
 	for _, column := range n.Keys {
 		j.Keeps = append(j.Keeps, o.results[column].ID)
 	}
-	if len(n.Exprs) > 0 {
-		j.Condition = o.expr(&path{columns: o.results}, sqlfunc.And(n.Exprs...))
+	if tested := n.Exprs[n.Seeks:]; len(tested) > 0 {
+		j.Condition = o.expr(&path{columns: o.results}, sqlfunc.And(tested...))
 	}
+	limits, sought := o.c.limits()
+	j.Limits = limits
 	for side := range 2 {
 		o.send(&j.Exchange, side, func(p *path, in *rel.Input) {
 			in.Key, in.Fields = o.ids(p, n.Columns[side]), o.sent(p, side, carried)
+			in.Order = o.ids(p, sought[side])
 		})
 	}
 	o.noteTableSides(j, carried)

@@ -158,7 +158,8 @@ func operands(c *class, side int) (all []label) {
 	case algebra.Union:
 		return nil
 	case algebra.Join, algebra.Lookup:
-		return n.Columns[side]
+		_, sought := c.limits()
+		return slices.Concat(n.Columns[side], sought[side])
 	case algebra.Track:
 		for _, condition := range n.Exprs {
 			_, args := splitTest(n, len(c.in), condition)

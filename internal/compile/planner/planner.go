@@ -47,6 +47,7 @@ var Rules = []Rule{
 	{"choose_join_keys", chooseJoinKeys},
 	{"close_keys", closeKeys},
 	{"order_conditions", orderConditions},
+	{"seek_ranges", seekRanges},
 }
 
 // MaxNodes limits the size of a tree. Unnesting copies subtrees, so a short query could otherwise take very long.

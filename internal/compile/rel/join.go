@@ -31,10 +31,31 @@ type Join struct {
 	NullsDistinct bool         `json:",omitempty"`
 	Condition     *scalar.Expr `json:",omitempty"`
 
+	// Limits are inequalities that a pair must satisfy, and by which the rows are ordered. Each side is the Lesser of at
+	// most one. They are for an Unbounded join without a TTL whose times need not match.
+	Limits []JoinLimit `json:",omitempty"`
+
 	// Keeps lists Fields that are stored even if nothing reads them, for the sake of DistinctRows.
 	Keeps []ColumnID `json:",omitempty"`
 	// Shared, if set, is a side that the join reads from an earlier JoinIndex instead of storing it. Keeps has its fields.
 	Shared *SharedSide `json:",omitempty"`
+}
+
+// JoinLimit compares a value of each side of a join. For each limit in turn, Input.Order has that value and then, if the
+// side Opens, a boolean column. The limit holds if the comparison or either of those columns is true.
+type JoinLimit struct {
+	Lesser int  // the side whose value must be less
+	Strict bool // the values must not be equal
+	Opens  [2]bool
+}
+
+// String describes the limit. The text is part of the stored schema of the join.
+func (l JoinLimit) String() string {
+	op := "<="
+	if l.Strict {
+		op = "<"
+	}
+	return fmt.Sprintf("side %d %s side %d", l.Lesser, op, 1-l.Lesser)
 }
 
 // Uses implements Node.
@@ -112,6 +133,9 @@ func (j *Join) text(p *printer) string {
 	}
 	if j.Window != nil {
 		text += " in window " + j.Window.Shape.String()
+	}
+	for _, limit := range j.Limits {
+		text += "; " + limit.String()
 	}
 	if s := j.Shared; s != nil {
 		text += fmt.Sprintf("; side %d in %s", s.Side, s.Index)

@@ -54,7 +54,7 @@ func (d *Deriver) TableSide(j *Join, side int) (s TableSide, ok bool) {
 	standsAlone := j.Outer[side] || j.Semi && side == 0
 	appends := slices.ContainsFunc(j.Inputs, func(in *Input) bool { return !d.Of(in.From).Updating() })
 	s.Input = j.onlyInput(side)
-	if !keepsRows || standsAlone || appends || s.Input == nil || len(j.Key) == 0 {
+	if !keepsRows || standsAlone || appends || s.Input == nil || len(j.Key) == 0 || len(j.Limits) > 0 {
 		return s, false
 	}
 	key := slices.Clone(s.Input.Key)

@@ -13,6 +13,9 @@
 // row that can be a result alone, with the number of its pairs as the weight. Only with a TTL or a horizon does a key have a value:
 // the varint time of its next expiry.
 //
+// With a [Range], all rows are counted, and their fields are enclosed. Before them are the byte of the length class, the
+// low end and, unless both ends are equal, bytes high end. After them is the uvarint length of the low end, reversed.
+//
 // A SharedIndex has only part 0. A row is the uvarint mask of the joins that take it, the uvarint number of leading bytes
 // that the table's key has in common with the join's, and the rest of the table's key. Its value is the fields, of which
 // those are null that no join in the mask reads.

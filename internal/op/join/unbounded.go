@@ -1,6 +1,7 @@
 package join
 
 import (
+	"iter"
 	"math"
 	"time"
 
@@ -41,7 +42,10 @@ type Unbounded struct {
 	// Horizon bounds the state of a join with Times. RightUpstream replaces its Upstream for side 1.
 	Horizon       opstate.Horizon
 	RightUpstream opstate.Expiry
-	// Shared, if set, is a side that the join does not store. It excludes a TTL and Times.
+	// Range, if set, matches only rows whose ends satisfy it. The fields are then those of AppendRanged. It excludes a TTL
+	// and Times.
+	Range *Range
+	// Shared, if set, is a side that the join does not store. It excludes a TTL, Times and a Range.
 	Shared *SharedSide
 
 	numbered  bool // a copy downstream tells results apart by their identities, and needs their deletes
@@ -168,7 +172,7 @@ func (o *Unbounded) shown(s int, matched bool) bool { return matched != o.Outer[
 // countsPairs reports whether the rows of a side each need their own number of matches. Without a condition, all rows of
 // a key have the same.
 func (o *Unbounded) countsPairs(s int) bool {
-	return (o.condition != nil || o.Times != nil) && o.standsAlone(s)
+	return (o.condition != nil || o.seeks()) && o.standsAlone(s)
 }
 
 // shownByKey reports whether the rows of a side are results because of their key: before the batch, or else after it.
@@ -206,8 +210,15 @@ func (o *Unbounded) expire(s int) error {
 
 func (o *Unbounded) retractAll(s int) error {
 	own := &o.sides[s]
+	o.findMoves(s)
 	for change := range o.c.Changes.All() {
 		if int(change.Row[0]) != s || !change.Retracts() || o.ignores(s) || o.isLate(change) {
+			continue
+		}
+		if m := own.moveOf(change); m != nil {
+			if err := o.narrow(s, m); err != nil {
+				return err
+			}
 			continue
 		}
 		fields := own.keep(change.Row[1:])
@@ -241,6 +252,12 @@ func (o *Unbounded) insertAll(s int) error {
 	defer own.endChunk()
 	for change := range o.c.Changes.All() {
 		if int(change.Row[0]) != s || change.Retracts() || o.ignores(s) || o.isLate(change) {
+			continue
+		}
+		if m := own.moveOf(change); m != nil {
+			if err := o.widen(s, m); err != nil {
+				return err
+			}
 			continue
 		}
 		row := copies{fields: own.keep(change.Row[1:]), first: 1, n: change.Count()}
@@ -287,15 +304,15 @@ func (o *Unbounded) emitResults(s int, row copies, deleted bool) error {
 	if o.matchless || !counted && (!o.Pairs || !wanted) {
 		return nil
 	}
-	var pair [2]copies
-	pair[s] = row
-	if o.Times != nil {
-		return o.matchScanned(pair, s, deleted)
+	if o.seeks() {
+		return o.matchEach(s, row, o.candidates(s, row.fields), deleted)
 	}
 	rows, all := o.sides[1-s].load()
 	if !all {
-		return o.matchScanned(pair, s, deleted)
+		return o.matchEach(s, row, o.sides[1-s].scan(), deleted)
 	}
+	var pair [2]copies
+	pair[s] = row
 	for _, pair[1-s] = range rows {
 		o.c.Meter.Examine(1)
 		if err := o.match(&pair, deleted); err != nil {
@@ -305,10 +322,11 @@ func (o *Unbounded) emitResults(s int, row copies, deleted bool) error {
 	return nil
 }
 
-// matchScanned matches the row of side s with the other side's rows, without loading them.
-func (o *Unbounded) matchScanned(pair [2]copies, s int, deleted bool) error {
-	for row := range o.candidates(s, pair[s].fields) {
-		pair[1-s] = row
+// matchEach matches a row of side s with some rows of the other side.
+func (o *Unbounded) matchEach(s int, row copies, others iter.Seq[copies], deleted bool) error {
+	var pair [2]copies
+	pair[s] = row
+	for pair[1-s] = range others {
 		if err := o.match(&pair, deleted); err != nil {
 			return err
 		}

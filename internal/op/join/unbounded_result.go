@@ -31,6 +31,13 @@ func (j *Result) DropStamps() {
 	}
 }
 
+// DropEnds is DropStamps for an Unbounded with a Range.
+func (j *Result) DropEnds() {
+	for side, row := range j.Rows {
+		_, j.Rows[side] = splitRanged(row)
+	}
+}
+
 // ReadResult decodes what an Unbounded emits.
 func ReadResult(b []byte) (Result, error) {
 	r := enc.NewReader(b)
@@ -40,10 +47,14 @@ func ReadResult(b []byte) (Result, error) {
 // takesDeletes reports whether anything downstream needs the results that a batch deletes.
 func (o *Unbounded) takesDeletes() bool { return o.numbered || o.c.Pairs.Retract != nil }
 
-func (o *Unbounded) stamped() bool { return o.TTL > 0 || o.Times != nil }
+func (o *Unbounded) stamped() bool { return o.TTL > 0 || o.seeks() }
 
 func (o *Unbounded) unstamped(fields []byte) []byte {
 	if !o.stamped() {
+		return fields
+	}
+	if o.Range != nil {
+		_, fields = splitRanged(fields)
 		return fields
 	}
 	return fields[min(len(fields), opstate.TimeSize):]

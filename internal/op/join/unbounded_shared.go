@@ -79,7 +79,7 @@ func (o *Unbounded) matchChanges(shared int, retractions bool) error {
 // show makes a shared side read one version of its index.
 func (s *side) show(version *index.Index) {
 	s.rows = version.Part(0)
-	s.probed, s.loaded = false, false
+	s.dropCaches()
 }
 
 // scanShared is scan for a shared side.

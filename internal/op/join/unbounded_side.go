@@ -25,6 +25,11 @@ type side struct {
 	probed, filled bool // filled says whether there is a row
 	loaded, all    bool // all says whether list has all rows
 	list           []copies
+	classified     bool
+	classes        []lengthClass
+
+	span  index.Span       // the memory of the current seek
+	moves map[string]*move // by their fields
 
 	chunk, chunkID  []byte // of the rows that are being appended
 	chunks, inChunk uint32 // how many chunks the batch has written, and how many rows this one has
@@ -58,11 +63,16 @@ const (
 
 func (s *side) open(c *plan.KeyContext, n int) {
 	s.rows, s.pairs = c.Index.Part(n), c.Index.Part(2+n)
-	s.retracts, s.inserts, s.shrunk, s.probed, s.loaded, s.chunks = false, false, false, false, false, 0
+	s.retracts, s.inserts, s.shrunk = false, false, false
+	s.chunks = 0
+	s.moves = nil
+	s.dropCaches()
 	if s.shared != nil {
 		s.show(c.Shared.After)
 	}
 }
+
+func (s *side) dropCaches() { s.probed, s.loaded, s.classified = false, false, false }
 
 // keep returns a copy of b that is never modified.
 func (s *side) keep(b []byte) []byte {
@@ -91,13 +101,13 @@ func (s *side) assertCount(fields []byte, want int64) {
 // add inserts copies of a row.
 func (s *side) add(fields []byte, n int64) {
 	s.rows.Add(s.counted(fields), n)
-	s.probed, s.loaded = false, false
+	s.dropCaches()
 }
 
 // set leaves n copies of a row. Unlike add, it spares later reads the merging of the row's earlier versions.
 func (s *side) set(fields []byte, n int64) {
 	s.rows.SetWeight(s.counted(fields), n)
-	s.probed, s.loaded = false, false
+	s.dropCaches()
 }
 
 // lower is set for fewer copies than there were.
@@ -135,7 +145,9 @@ func (s *side) endChunk() {
 	}
 	s.chunkID = binary.BigEndian.AppendUint32(s.chunkID, uint32(xxhash.Sum64(s.chunk)))
 	s.rows.Set(s.chunkID, s.chunk)
-	s.chunk, s.chunks, s.inChunk, s.probed, s.loaded = s.chunk[:0], s.chunks+1, 0, false, false
+	s.chunk, s.inChunk = s.chunk[:0], 0
+	s.chunks++
+	s.dropCaches()
 }
 
 // firstNumber returns the number of the first row of a chunk. It is far above those of counted rows.

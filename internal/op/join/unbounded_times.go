@@ -1,7 +1,6 @@
 package join
 
 import (
-	"iter"
 	"math"
 
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -11,20 +10,16 @@ import (
 
 // This file holds what an Unbounded does differently if its rows match by Times.
 
-// candidates yields the rows of the other side that can match a row of side s.
-func (o *Unbounded) candidates(s int, fields []byte) iter.Seq[copies] {
-	other := &o.sides[1-s]
-	if o.Times == nil {
-		return other.scan()
-	}
+// timesInReach returns where the index has the rows of the other side whose times match that of a row of side s.
+func (o *Unbounded) timesInReach(s int, fields []byte) index.Span {
 	from, to := o.Times.reach(s, opstate.TimeOf(fields))
-	return func(yield func(copies) bool) {
-		for row, weight := range other.rows.Scan(nil, opstate.AppendTime([]byte{countedRow}, from)) {
-			if opstate.TimeOf(row[1:]) > to || !yield(copies{other.keep(row[1:]), 1, index.Weight(weight)}) {
-				return
-			}
-		}
+	span := &o.sides[1-s].span
+	span.From = opstate.AppendTime(append(span.From[:0], countedRow), from)
+	span.To = span.To[:0]
+	if to < math.MaxInt64 {
+		span.To = opstate.AppendTime(append(span.To, countedRow), to+1)
 	}
+	return *span
 }
 
 // isLate reports whether a change is beyond the horizon.

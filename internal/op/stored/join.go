@@ -24,7 +24,7 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 	}
 	op := join.Unbounded{
 		Pairs: j.Pairs, Outer: j.Outer, Semi: j.Semi, NullsDistinct: j.NullsDistinct, AppendOnly: AppendsOnly(x, j),
-		NewCondition: newCondition,
+		NewCondition: newCondition, Range: joinRange(j),
 	}
 	if x.Retractor == nil { // a copy may hold rows from other steps than the present ones
 		op.Distinct = [2]bool{j.DistinctRows(0), j.DistinctRows(1)}
@@ -39,4 +39,19 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		op.TTL, op.Clock = int64(t.After), t.Clock
 	}
 	join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }).TimeSources = x.TimeSources
+}
+
+// joinRange returns the limits of a join as its operator takes them, or nil if it has none.
+func joinRange(j *rel.Join) *join.Range {
+	if len(j.Limits) == 0 {
+		return nil
+	}
+	var r join.Range
+	for _, limit := range j.Limits {
+		r[limit.Lesser] = join.LessOrEqual
+		if limit.Strict {
+			r[limit.Lesser] = join.Less
+		}
+	}
+	return &r
 }

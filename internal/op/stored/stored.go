@@ -168,6 +168,9 @@ func matchSettings(j *rel.Join) (settings []string) {
 	default:
 		settings = append(settings, fmt.Sprint("between ", *j.Between), "retention "+j.Retention.String())
 	}
+	for _, limit := range j.Limits {
+		settings = append(settings, limit.String())
+	}
 	if j.Condition != nil {
 		settings = append(settings, "if "+j.Condition.Format(func(id rel.ColumnID) string {
 			return fmt.Sprint("$", slices.IndexFunc(j.Fields, func(f rel.CarriedField) bool { return f.ID == id }))

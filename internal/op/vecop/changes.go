@@ -216,6 +216,9 @@ func newChange(at site, d *stages.Step) step {
 	}
 	switch to := d.Node.(type) {
 	case *rel.Join:
+		if len(to.Limits) > 0 {
+			return newRangedStep(s, to, in.Side)
+		}
 		s.head = at.t.joinHead(d.To, byte(in.Side))
 		if to.Shared != nil && to.Shared.Side == in.Side {
 			return newSharedSideStep(s)

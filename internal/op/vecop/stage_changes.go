@@ -129,7 +129,10 @@ func (s *unboundedJoinStage) Row(key, b []byte) error {
 	if s.rowIdentity, err = s.changed(s.key); err != nil || j.Deleted {
 		return err
 	}
-	if s.exchange.State.TTL != nil || s.exchange.Node.(*rel.Join).MatchesTimes() {
+	switch op := s.exchange.Node.(*rel.Join); {
+	case len(op.Limits) > 0:
+		j.DropEnds()
+	case op.State.TTL != nil || op.MatchesTimes():
 		j.DropStamps()
 	}
 	return s.emitJoined(key, &join.Match{Has: [2]bool{j.Numbers[0] > 0, j.Numbers[1] > 0}, Rows: j.Rows})

@@ -1,0 +1,19 @@
+-- Bounds that move with an aggregate.
+SELECT id FROM b JOIN (SELECT ok, avg(x) AS usual FROM b GROUP BY 1) g USING (ok) WHERE x > 1.1 * usual;
+SELECT id FROM a WHERE x >= (SELECT avg(x) FROM a o WHERE o.s = a.s);
+SELECT k, x FROM e WHERE at > (SELECT max(at) - interval '40 seconds' FROM e o WHERE o.k = e.k);
+SELECT id FROM b WHERE x < (SELECT count(*) FROM e WHERE e.k = b.aid);
+SELECT id FROM (SELECT id, x, avg(x) OVER (PARTITION BY ok) AS usual FROM b) o WHERE x > usual;
+SELECT g.p, count(b.id) AS n FROM (SELECT p, min(x) AS least, max(x) AS most FROM c GROUP BY 1) g
+LEFT JOIN b ON b.x BETWEEN least AND most GROUP BY 1;
+-- Periods with open ends, and periods that overlap or contain each other.
+SELECT a.id, b.id AS other FROM b JOIN a ON (a.x IS NULL OR a.x <= b.aid) AND (a.y IS NULL OR b.aid < a.y);
+SELECT l.id, r.id AS other FROM a l JOIN a r ON l.id < r.id AND l.x <= r.y AND r.x <= l.y;
+SELECT l.id, r.id AS other FROM a l LEFT JOIN a r ON l.x <= r.x AND r.y <= l.y;
+SELECT l.k, r.s FROM e l JOIN e r ON r.at > l.at AND r.at <= l.at + interval '20 seconds';
+-- The operands fail only in pairs that another condition drops.
+SELECT a.id, b.id AS other FROM a JOIN b ON b.x < a.x AND b.aid < 12 / a.x;
+SELECT a.id, b.id AS other FROM a LEFT JOIN b ON b.x + 1 = a.x AND b.aid < 12 / a.x;
+SELECT a.id, b.id AS other FROM a JOIN b ON b.until = a.at AND a.x < extract(year FROM b.until);
+-- The rules of a time zone give the results identities.
+SELECT b.id, a.at AT TIME ZONE 'Europe/Oslo' AS local FROM b LEFT JOIN a ON b.x BETWEEN a.x AND a.y;
