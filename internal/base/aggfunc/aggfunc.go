@@ -38,6 +38,9 @@ type Func struct {
 	MergesInOrder bool
 	// LongList says that the result is a list of all values. It is stored in chunks once it is long.
 	LongList bool
+	// Sorts says that the function keeps all values in order. It has no partial results that could be merged, so it
+	// needs a retracting accumulator even for rows that are never retracted.
+	Sorts bool
 	// Hashes says that the function keeps only hashes of its values.
 	Hashes bool
 	// OncePerValue says that the function counts distinct values. Unless the aggregate retracts, a filter in front of it
@@ -61,6 +64,9 @@ const (
 	Groups       Place = 1 << iota // an aggregate without windows, or with tumbling or sliding ones
 	KeyedWindows                   // an aggregate over sessions or count windows
 	Frames                         // an OVER window
+
+	// onlyPlanned is the NotIn of the functions that SQL's plans use, and that users cannot call.
+	onlyPlanned = Groups | KeyedWindows | Frames
 )
 
 // Order says how the order of the rows can show in a result. An accumulator that retracts sums floats exactly and

@@ -9,6 +9,8 @@ import (
 var (
 	Count   = define(Func{Name: "count", result: aCount})
 	CountIf = define(Func{Name: "count_if", Takes: []Class{Condition}, result: aCount, ReadAs: "count"})
+	// SumCounts adds up counts. Unlike that of Sum, its cell does not say how many they are.
+	SumCounts = define(Func{Name: "sum_counts", Takes: []Class{Number}, result: aCount, NotIn: onlyPlanned})
 
 	Sum      = define(Func{Name: "sum", Takes: []Class{Number}, Order: Rounding})
 	Avg      = define(Func{Name: "avg", Takes: []Class{Number}, result: aMean, Order: Rounding})
@@ -33,11 +35,20 @@ var (
 		Folds: true,
 	})
 	// CollectBy lists its first argument, nulls included, in the order of its second. It skips a row whose second argument
-	// is null. It is for SQL's ordered aggregates, and always needs a retracting accumulator.
+	// is null. It is for SQL's ordered aggregates.
 	CollectBy = define(Func{
-		Name: "collect_by", Takes: []Class{Anything, Anything}, NotIn: Groups | KeyedWindows | Frames,
+		Name: "collect_by", Takes: []Class{Anything, Anything}, Sorts: true, NotIn: onlyPlanned,
 		result: func(args []types.Type) types.Type { return aList(args[:1]) },
 	})
+
+	// These take an Entry, skip nulls, and return a list of entries, which is empty for a group without values.
+
+	// CollectDistinct lists each entry once, in order.
+	CollectDistinct = ofEntries("collect_distinct")
+	// Mode lists the first of the entries whose keys are the most frequent.
+	Mode = ofEntries("mode")
+	// Percentiles lists an entry without a key for each Percentile of its parameter.
+	Percentiles = ofEntries("percentiles")
 
 	Distinct      = define(Func{Name: "distinct", Takes: []Class{Anything}, result: aCount, Hashes: true, Folds: true})
 	CountDistinct = define(Func{
@@ -50,6 +61,10 @@ var (
 		LooksBack: true, NotIn: Groups | KeyedWindows,
 	})
 )
+
+func ofEntries(name string) *Func {
+	return define(Func{Name: name, Takes: []Class{Anything}, result: aList, Sorts: true, NotIn: onlyPlanned})
+}
 
 func aCount([]types.Type) types.Type { return types.Type{Type: vec.Type{Kind: vec.Int}} }
 func aFloat([]types.Type) types.Type {

@@ -29,6 +29,7 @@ type Rule struct {
 // Rules lists the rules in the order in which they are applied.
 var Rules = []Rule{
 	{"prune_columns", pruneColumns},
+	{"shorten_lists", shortenLists},
 	{"expand_ordinality", expandOrdinality},
 	{"push_filters", pushFilters},
 	{"as_of_lookups", asOfLookups},

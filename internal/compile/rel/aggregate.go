@@ -142,10 +142,10 @@ func (a *Aggregate) Mergeable() bool {
 }
 
 // Retracts reports whether an aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
-// same, so that the values of a group expire with it. So does collect_by, whose partial results cannot be merged.
+// same, so that the values of a group expire with it. So does a function that sorts.
 func (d *Deriver) Retracts(a *Aggregate) bool {
 	return d.Retracted(a) || a.State != nil && a.State.TTL != nil && a.CountsDistinct() ||
-		slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().Func == aggfunc.CollectBy })
+		slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().Sorts })
 }
 
 // IgnoresRetractions reports whether a function also covers the rows that have been retracted.

@@ -2,7 +2,6 @@ package sqlfunc
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"slices"
 	"strings"
@@ -14,10 +13,9 @@ import (
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
-// The aggregates of this file need all of a group's values. They keep a sorted list of
-// entries. An entry is a sort key, a value in the row encoding, and the length of the key in four bytes. Ties are thus
-// broken by the value, and the result does not depend on the order of the rows. An entry is null if it has failed
-// within a Try, and then does not count.
+// The aggregates of this file need all of a group's values. They are bound as expressions over a sorted list of
+// aggfunc.Entry, which the planner may shorten: see ListUse. Ties are broken by the value, so the result does not depend
+// on the order of the rows. An entry is null if it has failed within a Try, and then does not count.
 
 var (
 	// pack takes the sort keys and then the value. Its parameter has two letters for each key: a or d for the direction,
@@ -25,16 +23,15 @@ var (
 	pack = helper("pack(any) bytea", perCall(func(call *scalar.Expr) kernel {
 		orders := strings.Fields(call.Name)
 		return withNulls(func(args list) (value.Value, error) {
-			var entry []byte
+			var key []byte
 			for i, order := range orders {
-				entry = appendSortKey(entry, args[i], order[0] == 'd', order[1] == 'f')
+				key = appendSortKey(key, args[i], order[0] == 'd', order[1] == 'f')
 			}
-			length := len(entry)
-			return value.BytesOf(binary.BigEndian.AppendUint32(value.AppendBinary(entry, args[len(orders)]), uint32(length))), nil
+			return value.BytesOf(aggfunc.NewEntry(key, args[len(orders)])), nil
 		})
 	}).takingNulls())
 
-	unpackOne = helper("unpack(bytea) any", fn1(func(entry value.Value) (value.Value, error) { return entryValue(entry.Bytes()) }))
+	unpackOne = helper("unpack(bytea) any", fn1(entryValue))
 
 	// unpackAll returns the values in order, or null if there are none. With the parameter "distinct" it keeps one value
 	// for each key.
@@ -42,10 +39,10 @@ var (
 		return fn1(func(entries list) (_ list, err error) {
 			entries = slices.DeleteFunc(entries, value.Value.IsNull)
 			if call.Name == "distinct" {
-				entries = slices.CompactFunc(entries, func(a, b value.Value) bool { return bytes.Equal(entryKey(a.Bytes()), entryKey(b.Bytes())) })
+				entries = slices.CompactFunc(entries, func(a, b value.Value) bool { return bytes.Equal(entryKey(a), entryKey(b)) })
 			}
 			for i, e := range entries {
-				if entries[i], err = entryValue(e.Bytes()); err != nil {
+				if entries[i], err = entryValue(e); err != nil {
 					return nil, err
 				}
 			}
@@ -58,7 +55,7 @@ var (
 		if n > int64(len(entries)) {
 			return value.Value{}, errNull
 		}
-		return entryValue(entries[n-1].Bytes())
+		return entryValue(entries[n-1])
 	}))
 
 	sumOfList = helper("sum(any[]) any!", generically(func(t Type) kernel {
@@ -97,18 +94,18 @@ var (
 		if err := checkShare(share); err != nil {
 			return value.Value{}, err
 		}
-		return all[max(int(math.Ceil(share*float64(len(all))))-1, 0)], nil
+		i, _ := aggfunc.Percentile{Share: share, Method: aggfunc.Discrete}.Position(int64(len(all)))
+		return all[i], nil
 	}))
 	continuousPercentile = helper("percentile_cont(float8[],float8) float8!", fn2(func(all list, share float64) (float64, error) {
 		if err := checkShare(share); err != nil {
 			return 0, err
 		}
-		position, rest := math.Modf(share * float64(len(all)-1))
-		low := all[int(position)].Float()
-		if rest == 0 {
-			return low, nil
+		i, fraction := aggfunc.Percentile{Share: share, Method: aggfunc.Continuous}.Position(int64(len(all)))
+		if fraction == 0 {
+			return all[i].Float(), nil
 		}
-		return low + float64(rest*(all[int(position)+1].Float()-low)), nil
+		return aggfunc.Interpolate(all[i].Float(), all[i+1].Float(), fraction), nil
 	}))
 	mostFrequent = helper("mode(any[]) any", generically(func(t Type) kernel {
 		return pure1(func(all list) (best value.Value) {
@@ -206,12 +203,9 @@ func packEntry(keys []SortKey, x *scalar.Expr) *scalar.Expr {
 	return pack.typed(strings.Join(orders, " "), Bytea, append(args, x)...)
 }
 
-func entryKey(entry []byte) []byte { return entry[:binary.BigEndian.Uint32(entry[len(entry)-4:])] }
+func entryKey(entry value.Value) []byte { return aggfunc.Entry(entry.Bytes()).Key() }
 
-func entryValue(entry []byte) (value.Value, error) {
-	v, _, err := value.ViewBinary(entry[len(entryKey(entry)):])
-	return v, err
-}
+func entryValue(entry value.Value) (value.Value, error) { return aggfunc.Entry(entry.Bytes()).Value() }
 
 // sorted returns the array of v for the rows that pass the filter. They are in the call's order, and then in that of its
 // arguments.

@@ -6,8 +6,8 @@
 //
 // The operator stores what Retracting.Save returns. That is a varint for a count, and agg.Totals for a sum or a moment.
 // A function that keeps every value has an opstate.Map that counts them. For count_distinct, the varint number of
-// distinct values precedes it, and its keys are value.AppendSortKey. For a quantile, the fields of type quantile
-// precede it. A function that does not retract (aggfunc.Call.Retracts) has its cell.
+// distinct values precedes it, and its keys are value.AppendSortKey. For a quantile and for percentiles, the varint
+// number of values and the pivots precede it. A function that does not retract (aggfunc.Call.Retracts) has its cell.
 package accum
 
 import (
@@ -46,6 +46,11 @@ var registry = map[*aggfunc.Func]accumulators{
 	aggfunc.CollectBy:     {nil, newSequence},
 	aggfunc.Distinct:      {newFed, newDistinct},
 	aggfunc.CountDistinct: {plain[countAcc], newDistinct}, // it counts the values that pass aggregate.Seen
+
+	aggfunc.SumCounts:       {nil, newCountSum},
+	aggfunc.CollectDistinct: {nil, newDistinctList},
+	aggfunc.Mode:            {nil, newMode},
+	aggfunc.Percentiles:     {nil, newPercentiles},
 }
 
 // NewGrouped returns the Grouped of a call whose arguments have the given kinds.

@@ -10,15 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 )
 
-// quantile computes a quantile exactly. It keeps the numbers in order and remembers where the last result was, so the
-// next one is at most as many entries away as there have been changes.
+// quantile computes a quantile exactly. It keeps the numbers in order.
 type quantile struct {
 	aggfunc.Call
 	p float64
 
-	n       int64  // of all numbers
-	pivot   []byte // the entry of the last result, which may since have gone; empty before the first
-	below   int64  // how many numbers are less than the pivot
+	n       int64 // of all numbers
+	pivot   pivot
 	numbers opstate.Map
 	buf     []byte
 }
@@ -30,9 +28,11 @@ func newQuantile(c aggfunc.Call) Retracting {
 
 func (a *quantile) Load(x *index.Index, id int, b []byte) error {
 	r := enc.NewReader(b)
-	a.n, a.pivot, a.below = 0, nil, 0
+	a.n = 0
+	a.pivot = pivot{}
 	if len(b) > 0 {
-		a.n, a.pivot, a.below = r.Varint(), r.Bytes(), r.Varint()
+		a.n = r.Varint()
+		a.pivot = readPivot(r)
 	}
 	a.numbers.Open(x, id, r.Rest())
 	return r.Err()
@@ -50,9 +50,7 @@ func (a *quantile) Add(x, _ value.Value, retract bool) error {
 	}
 	weight := weightOf(retract)
 	a.buf = value.AppendBinary(a.buf[:0], x)
-	if len(a.pivot) > 0 && a.numbers.Order.Compare(a.buf, a.pivot) < 0 {
-		a.below += weight
-	}
+	a.pivot.note(a.buf, weight, a.numbers.Order.Compare)
 	a.n += weight
 	a.numbers.Add(a.buf, weight)
 	return nil
@@ -63,43 +61,21 @@ func (a *quantile) Result(dst []byte) ([]byte, error) {
 	if a.n <= 0 {
 		return appendFed(dst, a.Call)
 	}
-	a.seek(aggfunc.QuantileRank(a.p, a.n))
-	x, _, err := value.ViewBinary(a.pivot)
+	a.pivot.seek(&a.numbers, aggfunc.QuantileRank(a.p, a.n)-1)
+	x, _, err := value.ViewBinary(a.pivot.key)
 	if err != nil {
 		return dst, err
 	}
 	return appendFed(dst, a.Call, [2]value.Value{x})
 }
 
-// seek moves the pivot to the number with the given rank.
-func (a *quantile) seek(rank int64) {
-	if rank <= a.below {
-		for e := range a.numbers.Before(a.pivot) {
-			a.pivot, a.below = e.Key, a.below-e.Count
-			if a.below < rank {
-				return
-			}
-		}
-	}
-	var from []byte
-	if len(a.pivot) > 0 {
-		from = a.pivot
-	}
-	for e := range a.numbers.From(from) {
-		a.pivot = e.Key
-		if a.below+e.Count >= rank {
-			return
-		}
-		a.below += e.Count
-	}
-}
-
 func (a *quantile) Save() []byte {
-	a.buf = a.numbers.Save(enc.AppendVarint(enc.AppendBytes(enc.AppendVarint(a.buf[:0], a.n), a.pivot), a.below))
+	a.buf = a.numbers.Save(a.pivot.append(enc.AppendVarint(a.buf[:0], a.n)))
 	return a.buf
 }
 
 func (a *quantile) Clear() {
 	a.numbers.Clear()
-	a.n, a.pivot, a.below = 0, nil, 0
+	a.n = 0
+	a.pivot = pivot{}
 }

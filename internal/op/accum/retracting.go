@@ -43,7 +43,8 @@ type Summing interface {
 // Sums reports whether the Retracting of a call is a Summing.
 func Sums(c aggfunc.Call) bool {
 	exact := c.Type == vec.Int.String() || c.Type == vec.Decimal.String()
-	return c.Func == aggfunc.Count || c.Func == aggfunc.CountIf || exact && (c.Func == aggfunc.Sum || c.Func == aggfunc.Avg)
+	counts := c.Func == aggfunc.Count || c.Func == aggfunc.CountIf || c.Func == aggfunc.SumCounts
+	return counts || exact && (c.Func == aggfunc.Sum || c.Func == aggfunc.Avg)
 }
 
 func newCounter(c aggfunc.Call) Retracting    { return &counter{conditional: c.Args > 0} }
@@ -96,6 +97,16 @@ func (a *counter) Clear()                            { a.n = 0 }
 func (a *counter) Save() []byte {
 	a.buf = binary.AppendVarint(a.buf[:0], a.n)
 	return a.buf
+}
+
+// countSum is a counter to which each row adds its argument.
+type countSum struct{ counter }
+
+func newCountSum(aggfunc.Call) Retracting { return new(countSum) }
+
+func (a *countSum) Add(x, _ value.Value, retract bool) error {
+	a.n += weightOf(retract) * x.Int()
+	return nil
 }
 
 type totals struct {
@@ -356,7 +367,7 @@ func Growth(functions []aggfunc.Call, keyed bool) string {
 		if f.LooksBack {
 			continue
 		}
-		if _, ordered := NewRetracting(f).(*ordered); ordered || f.OncePerValue || f.LongList || f.KeepsAll || f.Func == aggfunc.CollectBy {
+		if _, ordered := NewRetracting(f).(*ordered); ordered || f.OncePerValue || f.LongList || f.KeepsAll || f.Sorts {
 			return "grows with the number of keys and values, because " + f.Name + "() keeps every value"
 		}
 	}

@@ -58,3 +58,36 @@ func TestARowOfSlidingCountWindowsCostsInProportionToTheirSize(t *testing.T) {
 		t.Errorf("one row moves %d bytes in windows of 100 rows, and %d in windows of 400", small, large)
 	}
 }
+
+func TestAnOrderedAggregateCostsTheSameInALargerGroup(t *testing.T) {
+	for _, c := range []struct {
+		fn     *aggfunc.Func
+		param  string
+		number func(row int) int
+	}{
+		{aggfunc.Percentiles, "disc 0.25, cont 0.5, cont 0.99", func(row int) int { return row }},
+		{aggfunc.Mode, "", func(row int) int { return row / 3 }},
+		{aggfunc.CollectDistinct, "", func(row int) int { return row % 50 }},
+	} {
+		change := func(row int, weight int64) []byte {
+			x := value.FloatOf(float64(c.number(row)))
+			entry := value.BytesOf(aggfunc.NewEntry(value.AppendKey(nil, x), x))
+			return plan.Change{Row: value.AppendBinary(nil, entry), Weight: weight}.Append(nil)
+		}
+		cost := func(n int) int {
+			o := Retracting{Functions: []aggfunc.Call{{Func: c.fn, Param: c.param, Args: 1}}}.operator()
+			k := optest.NewKey(t, o, txstate.CurrentSemantics)
+			k.Changes = plan.Consolidated
+			var rows [][]byte
+			for i := range n {
+				rows = append(rows, change(i, 1))
+			}
+			k.Run(0, rows)
+			moved := k.Cost(0, [][]byte{change(n/2, -1), change(1, 1), change(2, 1), change(3, 1)})
+			return moved + len(o.cells)
+		}
+		if small, large := cost(600), cost(6000); large > small*3/2 {
+			t.Errorf("%s: a batch moves %d bytes in a group of 600 rows, and %d in one of 6,000", c.fn.Name, small, large)
+		}
+	}
+}

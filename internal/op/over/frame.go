@@ -45,6 +45,11 @@ func (f Frame) aggregates() bool {
 	return slices.ContainsFunc(f.Functions, func(c aggfunc.Call) bool { return !c.LooksBack })
 }
 
+// sums reports whether the cells of all aggregates are their whole states, as those of counts and exact sums are.
+func (f Frame) sums() bool {
+	return !slices.ContainsFunc(f.Functions, func(c aggfunc.Call) bool { return !c.LooksBack && !accum.Sums(c) })
+}
+
 // InstallTimed makes e the exchange of a Timed. It returns the state of the rows; the caller sets its TimeSources.
 func InstallTimed(e *plan.Exchange, rows state.Schema, f Frame) *plan.State {
 	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f)} })
@@ -102,6 +107,20 @@ func (v *frameValues) load(x *index.Index, r *enc.Reader) error {
 		}
 	}
 	return nil
+}
+
+// resume makes the accumulators hold the frame for which appendCells has returned the cells. Without cells, they are
+// empty. It requires Frame.sums.
+func (v *frameValues) resume(cells []byte) error {
+	err := v.load(nil, nil)
+	for i := 0; i < len(v.accumulators) && len(cells) > 0 && err == nil; i++ {
+		if a := v.accumulators[i]; a != nil {
+			cells, err = a.(accum.Summing).AddCell(cells, false)
+		} else {
+			cells, err = skipValues(cells[1:], 1) // a tag and the value of lag
+		}
+	}
+	return err
 }
 
 func (v *frameValues) save(dst []byte) []byte {

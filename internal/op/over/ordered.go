@@ -26,6 +26,9 @@ type Ordered struct {
 	values   frameValues
 	sortKeys int
 	order    rowOrder
+	// resumes says that the frame is cumulative, and that a row's aggregates follow from the cells of the row before it.
+	// A repair then ends where the changes cancel out. With a horizon, that row may have been forgotten.
+	resumes bool
 
 	// rows holds the cells that were emitted for each row. A key is the row followed by its number in 8 bytes.
 	rows    opstate.Map
@@ -38,7 +41,7 @@ type Ordered struct {
 	marks opstate.Cursor
 	frame slidingFrame
 
-	val, out, position []byte
+	val, out, position, totals []byte
 }
 
 // newOrdered returns an Ordered with one sort value for each element of descending. All aggregates must retract. With a
@@ -47,7 +50,8 @@ func newOrdered(f Frame, descending []bool, h opstate.Horizon) *Ordered {
 	order := rowOrder{descending}
 	return &Ordered{
 		values: newFrameValues(f), sortKeys: len(descending), order: order, horizon: h,
-		rows: opstate.Map{Order: order}, changed: opstate.Marks{Map: opstate.Map{Order: order}},
+		resumes: f.Cumulative() && f.sums() && h.Retention == 0,
+		rows:    opstate.Map{Order: order}, changed: opstate.Marks{Map: opstate.Map{Order: order}},
 	}
 }
 
@@ -84,8 +88,8 @@ func (o *Ordered) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	if err = o.load(c, old); err == nil {
 		err = o.apply(c, key)
 	}
-	for o.marks.Seek(&o.changed.Map, nil); err == nil && o.marks.Valid(); {
-		err = o.repair(c, o.marks.Entry().Key)
+	if err == nil {
+		err = o.repairAll(c)
 	}
 	if err == nil && o.horizon.Retention > 0 {
 		err = o.forget(c)
@@ -199,6 +203,9 @@ func (o *Ordered) add(r *overRow, retract bool) error {
 
 // count returns how many stored rows equal row.
 func (o *Ordered) count(row []byte) int64 {
+	if _, exists := o.rows.Get(numbered(row, 1)); !exists { // the scan would step over all deleted rows before it
+		return 0
+	}
 	for e := range o.rows.Before(numbered(row, math.MaxUint64)) {
 		if stored, n := splitNumbered(e.Key); bytes.Equal(stored, row) {
 			return int64(n)

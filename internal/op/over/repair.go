@@ -3,6 +3,7 @@ package over
 import (
 	"bytes"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -14,6 +15,23 @@ type slidingFrame struct {
 	oldest, row, next opstate.Cursor
 	left, at, entered int64    // the numbers of those rows
 	earlier           [][]byte // for lag: the arguments of the latest rows, by their numbers modulo the longest lag
+}
+
+// repairAll recomputes the rows that the marks affect. The accumulators of a cumulative frame hold all rows of the key,
+// before and afterwards.
+func (o *Ordered) repairAll(c *plan.KeyContext) error {
+	if o.resumes {
+		o.totals = o.values.save(o.totals[:0])
+	}
+	for o.marks.Seek(&o.changed.Map, nil); o.marks.Valid(); {
+		if err := o.repair(c, o.marks.Entry().Key); err != nil {
+			return err
+		}
+	}
+	if o.resumes {
+		return o.values.load(c.Index, enc.NewReader(o.totals))
+	}
+	return nil
 }
 
 // repair recomputes the consecutive rows that the first mark affects, together with those of the next marks if their
@@ -41,13 +59,18 @@ func (o *Ordered) repair(c *plan.KeyContext, mark []byte) error {
 		if err != nil {
 			return err
 		}
-		unaffected := mark == nil && distance > o.reach() && !o.values.Cumulative() && !o.inRange(&last, &r)
+		beyondReach := mark == nil && distance > o.reach()
+		unaffected := beyondReach && !o.values.Cumulative() && !o.inRange(&last, &r)
 		if unaffected && (f.at == skipped || !o.peers(&previous, &r)) {
 			return nil
 		}
 		if f.at >= skipped {
-			if err := o.publish(c, &r); err != nil {
+			changed, err := o.publish(c, &r)
+			if err != nil {
 				return err
+			}
+			if o.resumes && beyondReach && !changed { // no row changes before the next mark
+				return nil
 			}
 		}
 		f.remember(r.args, o.values.maxLag)
@@ -61,7 +84,11 @@ func (o *Ordered) repair(c *plan.KeyContext, mark []byte) error {
 // rows precede those.
 func (o *Ordered) rewind(c *plan.KeyContext, change *overRow) (skipped int64, _ error) {
 	start := change.key
+	var preceding []byte // the cells of the row before the change
 	for e := range o.rows.Before(change.key) {
+		if preceding == nil {
+			preceding = e.Value
+		}
 		r, err := o.decode(e.Key, nil)
 		if err != nil {
 			return 0, err
@@ -83,9 +110,12 @@ func (o *Ordered) rewind(c *plan.KeyContext, change *overRow) (skipped int64, _ 
 		o.scratch.Restart(c.Index)
 		return skipped, o.values.load(&o.scratch.Index, nil)
 	}
-	// The accumulators hold all rows of the key, and will again after its last row.
 	f.next.Seek(&o.rows, change.key)
 	f.entered = skipped
+	if o.resumes {
+		return skipped, o.values.resume(preceding)
+	}
+	// The accumulators hold all rows of the key, and will again after its last row.
 	for e := range o.rows.From(change.key) {
 		r, err := o.decode(e.Key, nil)
 		if err == nil {
@@ -141,9 +171,9 @@ func (o *Ordered) slide(current *overRow) error {
 }
 
 // publish stores and emits the results of the current row, unless they are unchanged.
-func (o *Ordered) publish(c *plan.KeyContext, r *overRow) error {
+func (o *Ordered) publish(c *plan.KeyContext, r *overRow) (changed bool, _ error) {
 	if err := o.slide(r); err != nil {
-		return err
+		return false, err
 	}
 	f := &o.frame
 	cells, err := o.values.appendCells(nil, func(n int64) []byte {
@@ -153,8 +183,8 @@ func (o *Ordered) publish(c *plan.KeyContext, r *overRow) error {
 		return f.earlier[(f.at-n)%o.values.maxLag]
 	})
 	if err != nil || bytes.Equal(cells, r.cells) {
-		return err
+		return false, err
 	}
 	o.rows.Set(r.key, cells)
-	return o.emit(c, r.key, r.cells, cells)
+	return true, o.emit(c, r.key, r.cells, cells)
 }

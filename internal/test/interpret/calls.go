@@ -40,6 +40,14 @@ func (e *evaluation) call(c algebra.Call, rows []row) value.Value {
 		return value.IntOf(int64(len(slices.CompactFunc(values, func(a, b value.Value) bool { return value.Compare(a, b) == 0 }))))
 	case fn == aggfunc.CollectBy:
 		return value.ListOf(values)
+	case fn.Sorts:
+		return value.ListOf(e.shortList(fn, c.Param, values))
+	case fn == aggfunc.SumCounts:
+		var sum int64
+		for _, v := range values {
+			sum += v.Int()
+		}
+		return value.IntOf(sum)
 	case len(values) == 0:
 		return value.NullValue()
 	case fn == aggfunc.Min, fn == aggfunc.MinBy:
@@ -57,6 +65,37 @@ func (e *evaluation) call(c algebra.Call, rows []row) value.Value {
 		return value.NullValue()
 	}
 	return results[0]
+}
+
+// shortList computes a function that lists some of a group's sorted entries.
+func (e *evaluation) shortList(fn *aggfunc.Func, param string, entries []value.Value) (listed []value.Value) {
+	switch {
+	case len(entries) == 0:
+		return nil
+	case fn == aggfunc.CollectDistinct:
+		return slices.CompactFunc(entries, func(a, b value.Value) bool { return value.Compare(a, b) == 0 })
+	case fn == aggfunc.Mode:
+		key := func(entry value.Value) string { return string(aggfunc.Entry(entry.Bytes()).Key()) }
+		counts := map[string]int{}
+		for _, entry := range entries {
+			counts[key(entry)]++
+		}
+		return []value.Value{slices.MaxFunc(entries, func(a, b value.Value) int { return counts[key(a)] - counts[key(b)] })}
+	}
+	at := func(i int64) value.Value {
+		v, err := aggfunc.Entry(entries[i].Bytes()).Value()
+		e.fail(err)
+		return v
+	}
+	for _, p := range aggfunc.DecodePercentiles(param) {
+		i, fraction := p.Position(int64(len(entries)))
+		v := at(i)
+		if fraction > 0 {
+			v = value.FloatOf(aggfunc.Interpolate(v.Float(), at(i+1).Float(), fraction))
+		}
+		listed = append(listed, value.BytesOf(aggfunc.NewEntry(nil, v)))
+	}
+	return listed
 }
 
 // sortedArguments returns the first argument of a call for each row, ordered by the last argument and then by itself.

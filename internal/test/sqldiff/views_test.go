@@ -3,6 +3,7 @@ package sqldiff
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -24,6 +25,9 @@ type view struct {
 // pipelineFile returns a file with the views, and a sink of the changes to the first one.
 func pipelineFile(views []view) string {
 	var b strings.Builder
+	if slices.ContainsFunc(views, func(v view) bool { return strings.Contains(v.query, "COLLATE") }) {
+		b.WriteString("SET lc_collate = 'C';\n")
+	}
 	for _, t := range tables {
 		fmt.Fprintf(&b, "%s WITH (%s);\n", t.definition(), t.options())
 	}
