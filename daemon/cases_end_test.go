@@ -68,7 +68,10 @@ func TestHold(t *testing.T) {
 			addr = st.Listen
 			return !st.Ready && st.Failing && st.LastError != nil && strings.Contains(strings.Join(st.Reasons, " "), cause) && addr != ""
 		})
-		for path, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
+		for path, want := range map[string]int{
+			"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable,
+			"/readyz?migrating=ok": http.StatusServiceUnavailable,
+		} {
 			resp, err := http.Get("http://" + addr + path)
 			if err != nil {
 				t.Fatal(err)

@@ -27,6 +27,10 @@ func (r *replicated) advancesBeforeItIsReady(p *pod, customer string) {
 		status, body := p.get("/readyz")
 		return status != http.StatusOK && strings.Contains(body, "automatic migration: waiting for the copy")
 	})
+	r.until("the chart's probe succeeds", func() bool {
+		status, _ := p.get("/readyz?migrating=ok")
+		return status == http.StatusOK
+	})
 	r.sql("UPDATE orders SET customer = '" + customer + "'")
 	r.until("the old view advances", func() bool {
 		_, body := p.get("/api/v1/states/revenue")

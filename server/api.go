@@ -44,7 +44,8 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) {
 	st := s.backend.Status(r.Context())
 	w.Header().Set("Content-Type", textType)
-	if st.Ready || r.URL.Query().Get("standby") == "ok" && s.healthyReplica(&st) {
+	accepts := func(parameter string) bool { return r.URL.Query().Get(parameter) == "ok" }
+	if st.Ready || accepts("standby") && s.healthyReplica(&st) || accepts("migrating") && s.servesWhileMigrating() {
 		fmt.Fprintln(w, "ready")
 		return
 	}
@@ -63,6 +64,12 @@ func (s *Server) readiness(w http.ResponseWriter, r *http.Request, reader bool) 
 	default:
 		fmt.Fprintln(w, "not ready")
 	}
+}
+
+// servesWhileMigrating reports whether the process answers from the previous version while it prepares its own.
+func (s *Server) servesWhileMigrating() bool {
+	b, ok := s.backend.(interface{ ServesWhileMigrating() bool })
+	return ok && b.ServesWhileMigrating()
 }
 
 // Replica is a Backend that can stand by.

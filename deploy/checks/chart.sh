@@ -177,6 +177,7 @@ check_chart() {
   kubectl create secret tls tls --cert "$TMP/tls.crt" --key "$TMP/tls.key"
 
   install_chart plain statefulset "${volume[@]}"
+  kubectl get pod plain -o json | jq -e '.spec.containers[0].readinessProbe.httpGet.path == "/readyz?migrating=ok"'
   helm upgrade plain "$CHART" --reuse-values --set image.tag=next >/dev/null
   refuses 'lose the state' helm upgrade plain "$CHART" --reuse-values "${postgres[@]}" --set storage.mode=postgres
   helm upgrade plain "$CHART" --reuse-values "${postgres[@]}" >/dev/null

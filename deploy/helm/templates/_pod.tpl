@@ -99,8 +99,11 @@ spec:
         timeoutSeconds: 5
         failureThreshold: 6
       {{- /* Plain /readyz is 503 on a standby. Unready standbys would block every rollout and every node drain. */}}
+      {{- $ready := ternary "/readyz?standby=ok" "/readyz" $standby }}
+      {{- /* It is also 503 while a start fills a view, and the only pod of a volume must keep getting reads. */}}
+      {{- if not $diskless }}{{ $ready = "/readyz?migrating=ok" }}{{ end }}
       readinessProbe:
-        httpGet: {path: {{ ternary "/readyz?standby=ok" "/readyz" $standby | quote }}, port: metrics}
+        httpGet: {path: {{ quote $ready }}, port: metrics}
         timeoutSeconds: 5
       terminationMessagePolicy: FallbackToLogsOnError
       resources: {{- toYaml .Values.resources | nindent 8 }}

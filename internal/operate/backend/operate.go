@@ -55,6 +55,9 @@ func (b *Backend) PauseMaster(ctx context.Context, paused bool) error {
 // StandingBy implements server.Replica.
 func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
 
+// ServesWhileMigrating serves the route readyz.
+func (b *Backend) ServesWhileMigrating() bool { return run.ServesWhileMigrating(b.h.Supervisor()) }
+
 // Savepoints implements server.Operator.
 func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {
 	place, err := b.target().Savepoints(ctx, "")
