@@ -166,6 +166,18 @@ func (db *DB) readBase(txid batch.Txid) (info baseInfo, err error) {
 //
 // Commits wait while the hard links are created, but not while SSTables are written or anything is read.
 func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
+	return db.makeBase(ctx, now, keepExisting)
+}
+
+// onExisting says what becomes of a base that has the txid of a new one.
+type onExisting bool
+
+const (
+	keepExisting    onExisting = false
+	replaceExisting onExisting = true
+)
+
+func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting) (Base, error) {
 	db.basing.Lock()
 	defer db.basing.Unlock()
 	if db.opts.ReadOnly {
@@ -179,7 +191,7 @@ func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
 	if err != nil {
 		return Base{}, err
 	}
-	if info, err := db.readBase(txid); err == nil {
+	if info, err := db.readBase(txid); err == nil && existing == keepExisting {
 		return info.base(), db.sweepBases()
 	}
 	info := baseInfo{Format: baseInfoVersion, Pipeline: db.format.Pipeline, Txid: txid, Created: now.UTC().Truncate(time.Second)}
@@ -195,13 +207,17 @@ func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
 		return Base{}, err
 	}
 	whole := db.baseDir(baseName(txid))
-	if err := db.opts.FS.RemoveAll(whole); err != nil { // one that can't be read
+	// A crash between the renames leaves no base of this txid. The next run makes one if replays need it.
+	if err := db.opts.FS.Rename(whole, whole+basePartial); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Base{}, err
 	}
 	if err := db.opts.FS.Rename(making, whole); err != nil {
 		return Base{}, err
 	}
-	return info.base(), syncDir(db.opts.FS, db.opts.FS.PathJoin(db.opts.Dir, BasesDir))
+	if err := syncDir(db.opts.FS, db.opts.FS.PathJoin(db.opts.Dir, BasesDir)); err != nil {
+		return Base{}, err
+	}
+	return info.base(), db.sweepBases()
 }
 
 // chainAt is the ledger's digest as of a txid whose entry is there.

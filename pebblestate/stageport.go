@@ -12,6 +12,8 @@ func init() {
 		NewFillFile:   newFillFile,
 		StoreOf:       storeOf,
 		PlanOf:        planOf,
+		DiskUsage:     diskUsage,
+		Reclaim:       reclaim,
 	})
 }
 

@@ -47,6 +47,10 @@ paths:
           in: query
           description: Also accept a leader, or a standby that has found the lock held, unless it is failing or stopping
           schema: {enum: [ok]}
+        - name: migrating
+          in: query
+          description: Also accept a process that answers from the previous version during the migration at its start
+          schema: {enum: [ok]}
       responses:
         "200": {description: Batches can be processed, content: {text/plain: {}}}
         "503": {description: One reason per line. Callers without a role get only a code., content: {text/plain: {}}}
@@ -502,6 +506,42 @@ paths:
                   txid: {type: integer, description: Of the change's ledger entry; 0 if it needed none}
                   changes: {type: array, items: {type: string}}
                   stalled: {$ref: "#/components/schemas/Error"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/disk:
+    get:
+      summary: The disk space of this process's store and base snapshots
+      x-role: reader
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [store_bytes, bases, base_bytes]
+                properties:
+                  store_bytes: {type: integer}
+                  bases: {type: integer}
+                  base_bytes: {type: integer, description: Of the files that only base snapshots keep}
+        default: {$ref: "#/components/responses/Error"}
+  /api/v1/reclaim:
+    post:
+      summary: Free the disk space of removed views and base snapshots
+      description: >-
+        Replaces this process's base snapshots by one of the present txid. Earlier txids may then need a savepoint to be
+        replayed or queried.
+      x-role: operator
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [bytes, base_txid]
+                properties:
+                  bytes: {type: integer}
+                  base_txid: {type: integer, description: Of the remaining base snapshot; 0 if there is none}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/resync:
     post:

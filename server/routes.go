@@ -78,6 +78,8 @@ func (s *Server) routes() []route {
 		{"DELETE /api/v1/verify", RoleReader, answer(s, c.light, s.cancelVerifying)},
 		{"GET /api/v1/savepoints", RoleReader, answer(s, c.external, savepoints)},
 		{"POST /api/v1/savepoints", RoleOperator, answer(s, c.save, createSavepoint)},
+		{"GET /api/v1/disk", RoleReader, answer(s, c.scan, diskUsage)},
+		{"POST /api/v1/reclaim", RoleOperator, answer(s, c.save, reclaim)},
 		{"POST /api/v1/pause", RoleOperator, needs(s, s.pause)},
 		{"POST /api/v1/resume", RoleOperator, needs(s, s.resume)},
 		{"POST /api/v1/reload", RoleOperator, answer(s, c.reload, reload)},

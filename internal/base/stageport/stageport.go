@@ -1,10 +1,11 @@
-// Package stageport gives fills and readers the operations of package pebblestate that are not meant for users. That
+// Package stageport gives the runtime the operations of package pebblestate that are not meant for users. That
 // package imports this one, so its types appear here as type parameters.
 package stageport
 
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -24,6 +25,19 @@ type Watch[Snapshot any] interface {
 	Close()
 }
 
+// Usage is like server.DiskUsage.
+type Usage struct {
+	StoreBytes int64
+	Bases      int
+	BaseBytes  int64
+}
+
+// Reclaimed is like server.Reclaimed.
+type Reclaimed struct {
+	Bytes int64
+	Base  batch.Txid
+}
+
 // Operations are documented at the functions of the same names in package pebblestate.
 type Operations[DB, Snapshot, Migration, File any] struct {
 	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64) (DB, error)
@@ -32,6 +46,8 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	NewFillFile   func(DB) (File, error)
 	StoreOf       func(Snapshot) DB
 	PlanOf        func(Snapshot) (sum uint64, definition []byte, _ error)
+	DiskUsage     func(DB) (Usage, error)
+	Reclaim       func(context.Context, DB) (Reclaimed, error)
 }
 
 var registered any

@@ -132,7 +132,7 @@ func (p Program) root(a *app) *cobra.Command {
 		a.remote(a.reads(lagCommand(a))), a.offline(a.remote(a.reads(explainCommand(a)))),
 		a.offline(a.reads(replayCommand(a))), a.offline(a.remote(a.reads(diffCommand(a)))),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
-		a.remote(resyncCommand(a)), detachCommand(a),
+		a.remote(resyncCommand(a)), detachCommand(a), a.remote(reclaimCommand(a)),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a),
 		a.remote(deadLettersCommand(a), "reinject"), transactionsCommand(a),
 	)

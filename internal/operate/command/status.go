@@ -64,18 +64,21 @@ func printReport(
 		return printStatus(w, st, format)
 	}
 	operators, unavailable := client.Operators(ctx)
+	disk := diskUsageOf(ctx, client)
 	if format == FormatJSON {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
 		return enc.Encode(struct {
 			*server.Status
 			Operators []server.OperatorStats `json:"operators,omitempty"`
-		}{st, operators})
+			Disk      *server.DiskUsage      `json:"disk,omitempty"`
+		}{st, operators, disk})
 	}
 	if err := printStatus(w, st, format); err != nil {
 		return err
 	}
 	w = safetext.NewWriter(w)
+	printBases(w, disk)
 	if unavailable != nil {
 		_, err := fmt.Fprintf(w, "\noperators are not shown: %v\n", unavailable)
 		return err

@@ -326,6 +326,8 @@ var routes = []route{
 	{pattern: "POST /api/v1/resync"},
 	{pattern: "POST /api/v1/resync/dry-run"},
 	{pattern: "POST /api/v1/reload"},
+	{pattern: "GET /api/v1/disk"},
+	{pattern: "POST /api/v1/reclaim"},
 	{pattern: "POST /api/v1/stop"},
 }
 

@@ -1,0 +1,37 @@
+package run
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
+
+var errLeftDirectory = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+	errors.New("this process does not have its data directory open"),
+	"retry when it is ready, or run the command on its machine with the pipeline's file")
+
+// DiskUsage returns the disk space that a run's store and its base snapshots take.
+func DiskUsage(s *Supervisor) (stageport.Usage, error) { return inDirectory(s.store, stores.DiskUsage) }
+
+// Reclaim frees the disk space of removed states and of base snapshots. It changes no row, so a standby can do it too.
+func Reclaim(ctx context.Context, s *Supervisor) (stageport.Reclaimed, error) {
+	return inDirectory(s.store, func(db *pebblestate.DB) (stageport.Reclaimed, error) { return stores.Reclaim(ctx, db) })
+}
+
+// inDirectory is like read, and fails while reads go to a copy of the store.
+func inDirectory[T any](s *Store, f func(*pebblestate.DB) (T, error)) (T, error) {
+	return read(s, func(db *pebblestate.DB) (none T, _ error) {
+		s.mu.Lock()
+		isOwn := s.db == db && s.phase != storeCopied
+		s.mu.Unlock()
+		if !isOwn {
+			return none, errLeftDirectory
+		}
+		return f(db)
+	})
+}

@@ -1,0 +1,174 @@
+package pebblestate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/base/stageport"
+)
+
+// The rows of a removed state stay on disk in the SSTables that have not been compacted since, and in those that bases
+// link to. Even the base of the migration that has removed the state has them.
+
+// diskUsage returns the size of the store's SSTables, and that of the files which only bases have. It reads no rows.
+func diskUsage(db *DB) (u stageport.Usage, _ error) {
+	counted, err := db.liveTables()
+	if err != nil {
+		return u, err
+	}
+	for f := range counted { // order: a sum
+		u.StoreBytes += f.Size
+	}
+	bases, err := db.Bases()
+	if err != nil {
+		return u, err
+	}
+	for _, b := range bases {
+		info, err := db.readBase(b.Txid)
+		if errors.Is(err, fs.ErrNotExist) { // it has just been removed
+			continue
+		}
+		if err != nil {
+			return u, err
+		}
+		u.Bases++
+		for _, f := range info.Files {
+			if !counted[f] {
+				u.BaseBytes += f.Size
+			}
+			counted[f] = isTable(f.Path) // the other files are copies
+		}
+	}
+	return u, nil
+}
+
+// liveTables returns the set of the store's SSTables, as a base would list them.
+func (db *DB) liveTables() (map[baseFile]bool, error) {
+	found := make(chan [][]pebble.SSTableInfo, 1) // background may return before its function does
+	err := db.background(func() error {
+		levels, err := pebbleOf(db).SSTables()
+		found <- levels
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	tables := map[baseFile]bool{}
+	for _, level := range <-found {
+		for i := range level {
+			name := level[i].BackingSSTNum.String() + ".sst"
+			st, err := db.opts.FS.Stat(db.opts.FS.PathJoin(db.opts.Dir, dbName, name))
+			if errors.Is(err, fs.ErrNotExist) { // it has just been compacted
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
+			tables[baseFile{Path: dbName + "/" + name, Size: st.Size()}] = true
+		}
+	}
+	return tables, nil
+}
+
+// reclaim compacts the rows of removed states away, and replaces all bases by one of the last committed batch. Commits
+// continue meanwhile.
+func reclaim(ctx context.Context, db *DB) (r stageport.Reclaimed, _ error) {
+	before, err := diskUsage(db)
+	if err != nil {
+		return r, err
+	}
+	// This comes first because it needs no free space.
+	if r.Base, err = db.keepNewestBase(); err != nil {
+		return r, err
+	}
+	if db.Placement().Generation == 0 { // a cluster's rows are in its slots, and its bases are copies of them
+		if err := db.compactRemoved(ctx, before.StoreBytes); err != nil {
+			return r, err
+		}
+		if before.Bases > 0 {
+			if r.Base, err = db.renewBase(ctx); err != nil {
+				return r, err
+			}
+		}
+	}
+	after, err := diskUsage(db)
+	r.Bytes = max(0, before.StoreBytes+before.BaseBytes-after.StoreBytes-after.BaseBytes)
+	return r, err
+}
+
+// keepNewestBase removes all other bases, and returns its txid. That is 0 if there is none.
+func (db *DB) keepNewestBase() (batch.Txid, error) {
+	bases, err := db.Bases()
+	if err != nil {
+		return 0, err
+	}
+	var newest batch.Txid
+	if len(bases) > 0 {
+		newest = bases[len(bases)-1].Txid
+	}
+	return newest, db.RemoveBases(newest) // also what a crash has left of one
+}
+
+// renewBase replaces all bases by one that links to the present SSTables, and returns its txid.
+func (db *DB) renewBase(ctx context.Context) (batch.Txid, error) {
+	b, err := db.makeBase(ctx, time.Now(), replaceExisting)
+	if err != nil {
+		return 0, err
+	}
+	return b.Txid, db.RemoveBases(b.Txid)
+}
+
+// compactRemoved compacts the keys that belong to no state. At worst that rewrites all other keys, so it needs room for
+// them. storeBytes is the size of all SSTables.
+func (db *DB) compactRemoved(ctx context.Context, storeBytes int64) error {
+	v := db.current.Load()
+	if v == nil {
+		return ErrClosed
+	}
+	spans := spansBetween(v.states)
+	return db.background(func() error {
+		kept := storeBytes
+		for _, span := range spans {
+			removed, err := pebbleOf(db).EstimateDiskUsage(span[0], span[1])
+			if err != nil {
+				return err
+			}
+			kept = max(0, kept-int64(removed))
+		}
+		if hasRoom := checkFree(&db.opts, kept) == nil; !hasRoom {
+			db.opts.Logger.Warn("the disk has no room for a compaction, so only base snapshots are freed", "needed_bytes", kept)
+			return nil
+		}
+		for _, span := range spans {
+			if err := pebbleOf(db).Compact(ctx, span[0], span[1], false); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// spansBetween returns the spans of the rows' keys that none of some states has.
+func spansBetween(states map[string]*table) (spans [][2][]byte) {
+	prefixes := [][]byte{{kindRow + 1}}
+	for _, t := range states { // order: they are sorted
+		prefixes = append(prefixes, t.prefix)
+	}
+	sorting.Sort(prefixes, bytes.Compare)
+	start := rowPrefix(1)
+	for _, prefix := range prefixes {
+		if bytes.Compare(start, prefix) < 0 {
+			spans = append(spans, [2][]byte{start, prefix})
+		}
+		start = enc.PrefixEnd(prefix)
+	}
+	return spans
+}
