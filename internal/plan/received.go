@@ -17,6 +17,8 @@ type Received struct {
 	Table  receiver.Table
 	// Layout describes the declared columns, with their types. If it changes, the table is copied again.
 	Layout string
+	// ColumnLayouts is like Layout for each column. It is set if the table can lose columns without being copied again.
+	ColumnLayouts map[string]string
 	// State names the state that has the table's rows.
 	State string
 	// Readers maps each state that is computed from the table to the columns that it depends on. If it is nil, all

@@ -107,6 +107,7 @@ func (s *session) reviewTable(ctx context.Context, t receiver.Table, now *relati
 // advance brings the state of a table without faults to its present definition, or else notes a gap. It reports whether
 // the state must be saved.
 func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked, now *relation, horizon uint32) (changed bool, _ error) {
+	known.forgetRemovedColumns(t)
 	lost, err := known.noteLosses(ctx, s.control, t, now)
 	if err != nil {
 		return false, err
@@ -160,7 +161,7 @@ func (s *session) settle(ctx context.Context) error {
 	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {
 		switch g := s.state.Tables[source].gap(); {
 		case g.cause == "":
-		case g.doubtful || s.db.heals():
+		case g.doubtful || s.db.heals() || s.isNarrowed(source):
 			s.env.Logger.Warn("changes of a table may have been missed, so it is copied again", "table", source, "cause", g.cause)
 			s.state.untrack(source, g.cause)
 		default:

@@ -27,7 +27,21 @@ func receivedOf(s *decl.Source) *plan.Received {
 	db, _ := r.Server.(pgsource.Database)
 	r.Table.Follows = db.Follow
 	r.Table.IgnoresRowSecurity = db.IgnoreRowSecurity
+	if s.Decode.InSQL {
+		r.ColumnLayouts = columnLayouts(s.Decode)
+	}
 	return r
+}
+
+// columnLayouts describes how each column is decoded.
+func columnLayouts(all decl.Decode) map[string]string {
+	layouts := map[string]string{}
+	for _, t := range all.Types {
+		one := all
+		one.Types = []decl.Type{t}
+		layouts[t.Name] = one.Text()
+	}
+	return layouts
 }
 
 // checkReplicatedTable checks a table that reads such a source. It is a copy of the database's, and nothing else.

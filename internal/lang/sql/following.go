@@ -32,7 +32,7 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		columns, isRead := read[table.Source]
 		table.Unread = !isRead
 		for _, c := range s.table(table.Source).Columns {
-			source.Layout += fmt.Sprintf("; %s %s", c.Name, s.layoutType(s.table(table.Source), c))
+			addToLayout(source, c.Name, s.layoutType(s.table(table.Source), c))
 			isKey := slices.Contains(table.Key, c.Name)
 			declared := table.Types[c.Name]
 			declared.NotNull = c.NotNull && !isKey
@@ -46,9 +46,27 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		}
 		s.describeGenerated(pl, source, columns)
 	}
+	for _, source := range pl.Sources {
+		if source.Received != nil && !canLoseColumns(source) {
+			source.Received.ColumnLayouts = nil
+		}
+	}
 	for _, a := range s.content.Adopted {
 		pl.Definition.Adopted = append(pl.Definition.Adopted, a.Adoption)
 	}
+}
+
+// addToLayout makes a change of a column's type a reason to copy its table again.
+func addToLayout(source *plan.Received, column, typeName string) {
+	text := fmt.Sprintf("; %s %s", column, typeName)
+	source.Layout += text
+	source.ColumnLayouts[column] += text
+}
+
+// canLoseColumns reports whether deleting columns from a table's stored rows has the same result as a copy. It does not
+// if rows are identified by all their values, or if some may have been rejected for a value in a deleted column.
+func canLoseColumns(source *plan.Source) bool {
+	return len(source.Received.Table.Key) > 0 && source.OnBad == plan.Stop
 }
 
 // describeGenerated is describeFollowing for the columns that queries compute. read names those that views and sinks read.
@@ -66,7 +84,7 @@ func (s *script) describeGenerated(pl *plan.Plan, source *plan.Received, read []
 			pl.Following.Edits[table.Source] = append(pl.Following.Edits[table.Source], s.editFor(a, c))
 		}
 		if g.Converted { // a copy checks the database's values
-			source.Layout += fmt.Sprintf("; %s %s", c.Name, c.Type)
+			addToLayout(source, c.Name, c.Type.String())
 		}
 		table.Types[c.Name] = declared
 	}

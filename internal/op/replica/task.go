@@ -100,6 +100,10 @@ func (t *task) Process(c *batch.Chunk) error {
 	} else {
 		t.setColumns(c.Fields)
 	}
+	if slices.ContainsFunc(t.values, func(f field) bool { return f.cell < 0 }) {
+		// A fill reruns records from a time when the table had fewer columns, so the others need a load.
+		t.load = enc.AppendList(nil, t.columns, enc.AppendString)
+	}
 	for i := range c.Records {
 		r := &c.Records[i]
 		t.mem.Reset()

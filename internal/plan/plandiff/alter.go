@@ -19,6 +19,12 @@ type Alteration struct {
 	Emptied bool
 }
 
+// OnlyDrops reports whether a table with a key loses some columns, and keeps the values of all others.
+func (a *Alteration) OnlyDrops() bool {
+	isNew := func(c state.Column) bool { return !slices.Contains(a.Was.Values, c) }
+	return len(a.Is.Values) < len(a.Was.Values) && !slices.ContainsFunc(a.Is.Values, isNew) && !isKeyedByRow(&a.Is)
+}
+
 // IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
 func IsTable(d *plan.Definition, name string) bool {
 	owner := d.Roles.Owner(name)
@@ -41,7 +47,7 @@ func (r *resolver) alterTables() {
 			continue
 		}
 		means := strings.Join(changes, "; ")
-		if resent {
+		if resent && !a.OnlyDrops() {
 			means = meansRecopied
 		}
 		r.adoptColumns(&a, &source)

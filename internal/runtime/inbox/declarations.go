@@ -2,6 +2,7 @@ package inbox
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
@@ -33,6 +34,8 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 
 func declarationOf(s *plan.Received, since int64) declared {
 	d := declared{Layout: layoutOf(s), Since: since, Generated: map[string]string{}}
+	d.Identity = tableIdentity(s)
+	d.Columns = s.ColumnLayouts
 	for _, g := range s.Table.Generated {
 		d.Generated[g.Name] = conversionOf(g.Type)
 	}
@@ -44,6 +47,23 @@ func declarationOf(s *plan.Received, since int64) declared {
 func (d declared) suits(s *plan.Received) bool {
 	return d.Layout == layoutOf(s) && !slices.ContainsFunc(s.Table.Generated, d.isRetyped)
 }
+
+// narrowsTo reports whether a source differs from a declaration only in having fewer columns. Its table then needs no copy:
+// the migration rewrites the stored rows, and the pending records name their columns.
+func (d declared) narrowsTo(s *plan.Received) bool {
+	hasFewer := s.ColumnLayouts != nil && len(s.ColumnLayouts) < len(d.Columns)
+	if !hasFewer || d.Identity != tableIdentity(s) {
+		return false
+	}
+	for name, layout := range s.ColumnLayouts { // order: any one decides
+		if d.Columns[name] != layout {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(s.Table.Generated, d.isRetyped)
+}
+
+func tableIdentity(s *plan.Received) string { return fmt.Sprintf("%q %q", s.Table.Name, s.Table.Key) }
 
 // conversionOf returns a text that two types share if they give a generated column the same values, as far as those fit.
 func conversionOf(t sqltype.Type) string {

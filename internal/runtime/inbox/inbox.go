@@ -35,6 +35,9 @@ type Config struct {
 	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not
 	// block.
 	Wake func()
+
+	// staged names the sources whose tables a fill has just copied: see Staged.Finish.
+	staged []string
 }
 
 const (
@@ -211,7 +214,9 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.Committed
 		l.Since = was.Since
-		if !was.suits(l.source) || emptied || superseded {
+		isWhole := len(unloaded) == 0 && l.Logged() == nil
+		narrowed := was.narrowsTo(l.source) && isWhole && !slices.Contains(in.cfg.staged, table.Source)
+		if !was.suits(l.source) && !narrowed || emptied || superseded {
 			l.Since = l.end
 		}
 		is := declarationOf(l.source, l.Since)

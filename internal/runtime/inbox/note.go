@@ -39,6 +39,9 @@ type note struct {
 type declared struct {
 	Layout string `json:"layout"`
 	Since  int64  `json:"since"`
+	// Identity is the table's name and key, and Columns is plan.Received.ColumnLayouts. Earlier releases stored neither.
+	Identity string            `json:"identity,omitempty"`
+	Columns  map[string]string `json:"columns,omitempty"`
 	// Generated has conversionOf for the generated columns, by name. Earlier releases did not store it.
 	Generated map[string]string `json:"generated,omitempty"`
 	// CheckedAt is the number of segments that the batches must have read before those columns can be read: see AwaitsCheck.

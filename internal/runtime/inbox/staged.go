@@ -45,9 +45,8 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
-		l := in.byPart[s.Partition()]
 		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error it has all columns
-		return l != nil && declarationOf(l.source, 0).suits(s) && len(lost) == 0
+		return in.hasRowsFor(s) && len(lost) == 0
 	})
 	if len(copied) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
 		return nil, nil
@@ -59,6 +58,18 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	s := &Staged{in: in, all: sources, copied: copied}
 	s.fork.Store(f)
 	return s, nil
+}
+
+// hasRowsFor reports whether a source of the next version can continue a table of this one.
+func (in *Inbox) hasRowsFor(s *plan.Received) bool {
+	l := in.byPart[s.Partition()]
+	if l == nil {
+		return false
+	}
+	was := declarationOf(l.source, 0)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return was.suits(s) || was.narrowsTo(s) && l.Logged() == nil
 }
 
 // Sources names the sources that are being copied.
@@ -201,6 +212,7 @@ func (s *Staged) pass(ctx context.Context, f *fork, e extent, yield func(string,
 func (s *Staged) Finish(ctx context.Context) error {
 	cfg := s.in.cfg
 	cfg.Sources = s.all
+	cfg.staged = s.Sources()
 	head, err := cfg.DB().Store().Load(ctx)
 	if err != nil {
 		return err

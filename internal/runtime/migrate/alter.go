@@ -27,7 +27,7 @@ func (a *Altered) rewrites() (all []rewrite) {
 		case table, plan.RoleMirror.Of(table):
 			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return convert.Row(row) }})
 		case plan.RoleLoad.Of(table):
-			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return replica.LoadedOnly(row, &a.Is) }})
+			all = append(all, rewrite{s, a.convertLoaded})
 		case plan.RolePositions.Of(table):
 			all = append(all, rewrite{s, convert.Position})
 		case plan.RoleMoves.Of(table):
@@ -35,6 +35,16 @@ func (a *Altered) rewrites() (all []rewrite) {
 		}
 	}
 	return all
+}
+
+// convertLoaded reduces the list of loaded columns to those whose values the table keeps. The list can have more than the
+// table had, because records that were pending when it lost a column still name that.
+func (a *Altered) convertLoaded(_, row []byte) ([]byte, error) {
+	row, err := replica.LoadedOnly(row, &a.Was)
+	if err != nil {
+		return nil, err
+	}
+	return replica.LoadedOnly(row, &a.Is)
 }
 
 // alterationOf returns the conversion of a table's rows. It is not safe for concurrent use.

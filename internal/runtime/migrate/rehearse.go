@@ -146,7 +146,8 @@ func (r *resolution) awaitsInput(sinkName string) bool {
 		known := slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool {
 			return cmp.Or(r.decisions.Sources[was.Name], was.Name) == source
 		})
-		return !known || slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return a.Is.Name == source })
+		a := r.alterationOf(source)
+		return !known || a != nil && !a.OnlyDrops()
 	})
 }
 
