@@ -59,6 +59,25 @@ func TestPostgresReloadWithFewerColumnsCopiesNothing(t *testing.T) {
 	}
 }
 
+func TestPostgresTakeoverWithFewerColumnsCopiesNothing(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createNotes)
+	settings := r.withJournal("60s")
+	r.declareScores(settings)
+	old := r.startReplica()
+	r.followsOn(old)
+	r.declareNotes(settings)
+	next := r.startReplica()
+	next.awaitReady()
+	old.terminate(0)
+	r.sql(changeNotes)
+	r.until("it has switched", func() bool { return next.status().Ready })
+	r.followsOn(next)
+	migrations := strings.Join(next.j.migrations(), "\n")
+	r.tells(migrations, "alter notes")
+	r.lacks(migrations, "fetch")
+}
+
 func TestPostgresColumnsLeaveAndReturnWhileStopped(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*replicated){
@@ -100,6 +119,20 @@ func TestPostgresRemovingATroublesomeColumnHeals(t *testing.T) {
 		r.declareNotes(settings)
 		r.catchesUp()
 	})
+	t.Run("it is lost", func(t *testing.T) {
+		t.Parallel()
+		const settings = "SET migration.auto = true; SET connections.postgres.follow_schema = true;"
+		r := newReplicated(t, createNotes)
+		r.declareNotes(settings + "CREATE VIEW scores AS SELECT score FROM notes;")
+		r.catchesUp()
+		r.sql(changeNotes, "ALTER TABLE notes DROP score")
+		r.tells(r.catchesUp(), "cannot read column score")
+		r.declareNotes(settings)
+		r.lacks(r.copiesNothing(), "cannot read column score")
+		r.sql("ALTER TABLE notes ADD score int DEFAULT 5")
+		r.declareScores(settings)
+		r.catchesUp()
+	})
 	t.Run("it has a gap", func(t *testing.T) {
 		t.Parallel()
 		const settings = "SET migration.auto = true;"
@@ -107,7 +140,7 @@ func TestPostgresRemovingATroublesomeColumnHeals(t *testing.T) {
 		r.declareScores(settings)
 		r.catchesUp()
 		r.sql("ALTER TABLE notes DROP score; ALTER TABLE notes ADD score int", changeNotes)
-		r.tells(r.run(1), "dropped and added again")
+		r.refused(4, "dropped and added again")
 		r.declareNotes(settings)
 		r.catchesUp()
 	})

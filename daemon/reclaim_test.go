@@ -42,6 +42,8 @@ func TestReclaimFreesARemovedView(t *testing.T) {
 			r.does("reload")
 			declare()
 			r.does("reload")
+			r.sql("DELETE FROM t WHERE id = 6")
+			r.follows()
 			r.tells(r.does("status"), "more in 2 base snapshots")
 			before := r.sstableBytes()
 
@@ -55,7 +57,7 @@ func TestReclaimFreesARemovedView(t *testing.T) {
 			r.until("the files are deleted", func() bool { return r.sstableBytes() < before/5 })
 			r.sql("DELETE FROM t WHERE id = 7")
 			r.follows()
-			r.tells(r.does("replay", "--verify"), "equal")
+			r.tells(r.does("replay", "--verify"), "the earliest replay since then", "equal")
 		})
 	}
 }

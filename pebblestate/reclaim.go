@@ -10,9 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 )
 
 // The rows of a removed state stay on disk in the SSTables that have not been compacted since, and in those that bases
@@ -147,13 +149,32 @@ func (db *DB) compactRemoved(ctx context.Context, storeBytes int64) error {
 			db.opts.Logger.Warn("the disk has no room for a compaction, so only base snapshots are freed", "needed_bytes", kept)
 			return nil
 		}
+		if err := pebbleOf(db).Flush(); err != nil {
+			return err
+		}
 		for _, span := range spans {
 			if err := pebbleOf(db).Compact(ctx, span[0], span[1], false); err != nil {
 				return err
 			}
 		}
-		return nil
+		return db.awaitCompactions(ctx)
 	})
+}
+
+// awaitCompactions waits for the compactions that follow a flush or a deletion, because a new base would keep their input.
+// It gives up after half a minute, since those of a busy store never end.
+func (db *DB) awaitCompactions(ctx context.Context) error {
+	for range 30 * time.Second / compactionPoll {
+		if err := delay.Sleep(ctx, compactionPoll); err != nil {
+			return err
+		}
+		m := pebbleOf(db).Metrics()
+		knowsDeletions := m.Table.InitialStatsCollectionComplete && m.Table.PendingStatsCollectionCount == 0
+		if knowsDeletions && !upkeep.CallsForCompaction(m) {
+			break
+		}
+	}
+	return nil
 }
 
 // spansBetween returns the spans of the rows' keys that none of some states has.

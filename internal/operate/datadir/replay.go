@@ -110,6 +110,8 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress replay.P
 	for _, c := range []*replay.PlanChange{rep.Since, rep.Behind} {
 		switch {
 		case c == nil:
+		case c == rep.Since && rep.From > c.Txid+1 && rep.From > o.From:
+			t.notef("%s; the earliest replay since then begins after txid %d", c, rep.From-1)
 		case rep.From > rep.To:
 			t.notef("%s, and no batch has committed since", c)
 		default:
