@@ -93,7 +93,11 @@ func TestPostgresAnyDeclarationIsReloaded(t *testing.T) {
 	} {
 		t.Log(columns)
 		declare(columns)
-		r.tells(r.does("reload"), "table orders: it is copied")
+		want := "table orders: it is copied"
+		if i == 0 {
+			want = "table orders: the values of column amount are deleted"
+		}
+		r.tells(r.does("reload"), want)
 		r.sql(fmt.Sprintf("UPDATE orders SET customer = 'd' WHERE id = %d", i+1))
 		r.follows()
 	}

@@ -183,3 +183,17 @@ func TestOnlyALoadRecordsTheColumns(t *testing.T) {
 	s.source.Received.Table.Columns = []string{"id", "b", "c"}
 	lacks("c")
 }
+
+// A fill can rerun the records of a time when a column had been removed without a load.
+func TestRecordsWithoutAColumnLeaveItUnloaded(t *testing.T) {
+	s := newStore(t, testTable(true))
+	s.check(s.apply(rowchange.Change{Op: rowchange.Load}, set("1 2 3")))
+	whole := *s.source.Received
+	s.source.Received.Table.Columns = []string{"id", "a"}
+	s.check(s.apply(set("2 2")))
+	get := func(ctx context.Context, _ string, key []byte) ([]byte, bool, error) { return s.load.Get(ctx, key) }
+	unloaded, _, err := Unloaded(t.Context(), get, &whole)
+	if err != nil || !slices.Equal(unloaded, []string{"b"}) {
+		t.Errorf("the unloaded columns are %q: %v", unloaded, err)
+	}
+}
