@@ -54,6 +54,10 @@ func TestPostgresReloadWithFewerColumnsCopiesNothing(t *testing.T) {
 	r.declareScores("")
 	r.does("reload")
 	r.follows()
+	r.declareNotes("")
+	r.does("reload")
+	r.sql(changeNotes)
+	r.follows()
 	if _, log := stop(); strings.Count(log, "a table is copied") != 1 {
 		t.Errorf("only the column that has returned needs a copy:\n%s", log)
 	}

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -31,6 +32,7 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		table := &source.Table
 		columns, isRead := read[table.Source]
 		table.Unread = !isRead
+		source.ColumnLayouts = maps.Clone(source.ColumnLayouts) // other compilations of the file share it
 		for _, c := range s.table(table.Source).Columns {
 			addToLayout(source, c.Name, s.layoutType(s.table(table.Source), c))
 			isKey := slices.Contains(table.Key, c.Name)
