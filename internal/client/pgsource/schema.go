@@ -63,6 +63,10 @@ type SchemaTable struct {
 	// HasPolicies says that row-level security is enabled. Exempt then has the roles that it does not apply to.
 	HasPolicies bool     `json:"has_policies"`
 	Exempt      []uint32 `json:"exempt"`
+	// Unique has the columns of each unique index that covers all rows and has no expression.
+	Unique [][]string `json:"unique"`
+	// Rows is the server's estimate. It is not positive if there is none.
+	Rows int64 `json:"rows"`
 
 	// Key is the key to declare. It is empty if there is none.
 	Key []string `json:"-"`
@@ -83,6 +87,8 @@ type SchemaColumn struct {
 	Needs   []uint32 `json:"needs"` // the OIDs of the Schema.Types in its type
 	NotNull bool     `json:"not_null"`
 	IsEnum  bool     `json:"is_enum"`
+	// Distinct is the server's estimate of the number of values. It is not positive if there is none.
+	Distinct int64 `json:"distinct"`
 	// Generated is the expression of a generated column, and GeneratedNeeds what that refers to.
 	Generated      string `json:"generated"`
 	GeneratedNeeds Needs  `json:"-"`

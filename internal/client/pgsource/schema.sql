@@ -1,6 +1,6 @@
 -- Describes the tables and types of a database as one document: see the type Schema.
 WITH RECURSIVE tables AS (
-  SELECT c.oid, n.nspname, c.relname, c.relowner, c.relrowsecurity, c.relforcerowsecurity
+  SELECT c.oid, n.nspname, c.relname, c.relowner, c.relrowsecurity, c.relforcerowsecurity, c.relkind, c.reltuples
   FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
@@ -46,6 +46,12 @@ SELECT json_build_object(
   'tables', (
     SELECT json_agg(json_build_object(
       'schema', t.nspname, 'name', t.relname, 'has_policies', t.relrowsecurity,
+      'rows', t.reltuples::int8,
+      'unique', (
+        SELECT json_agg(DISTINCT ARRAY(
+          SELECT attname FROM unnest(x.indkey) WITH ORDINALITY k (number, place)
+          JOIN pg_attribute ON attrelid = x.indrelid AND attnum = number WHERE place <= x.indnkeyatts ORDER BY place))
+        FROM pg_index x WHERE x.indrelid = t.oid AND x.indisunique AND x.indisvalid AND x.indpred IS NULL AND x.indexprs IS NULL),
       'exempt', (
         SELECT json_agg(r.oid::int8) FROM pg_roles r WHERE t.relrowsecurity
           AND (r.rolsuper OR r.rolbypassrls OR NOT t.relforcerowsecurity AND pg_has_role(r.oid, t.relowner, 'USAGE'))),
@@ -54,6 +60,10 @@ SELECT json_build_object(
           'name', a.attname, 'not_null', a.attnotnull, 'needs', needs.types, 'is_enum', y.typtype = 'e',
           'type', json_build_object(
             'full', format_type(a.atttypid, a.atttypmod), 'plain', format_type(a.atttypid, -1), 'dimensions', a.attndims),
+          'distinct', (
+            -- A negative number is a fraction of the rows.
+            SELECT (CASE WHEN n_distinct < 0 THEN -n_distinct * t.reltuples ELSE n_distinct END)::int8 FROM pg_stats s
+            WHERE (s.schemaname, s.tablename, s.attname, s.inherited) = (t.nspname, t.relname, a.attname, t.relkind = 'p')),
           'generated', CASE WHEN a.attgenerated <> '' THEN (
             SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = t.oid AND adnum = a.attnum) END
           ) ORDER BY a.attnum)

@@ -20,6 +20,9 @@ type Columns struct {
 	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
 	// operators in that form. Later rules that would change those operators leave them alone.
 	Frozen map[string]Age
+	// Hints has those by which the joins of each view and shared subtree are ordered, by its name. One without an entry has
+	// those of its reader.
+	Hints map[string]Hints
 	// PlanLayer returns the plan of a bound layer. Without it, a plan keeps its bound layers, and cannot be run.
 	PlanLayer func(*Layer) (*Layer, error)
 
@@ -33,6 +36,7 @@ type Columns struct {
 func (cs *Columns) Fork() *Columns {
 	fork := *cs
 	fork.Frozen = maps.Clone(cs.Frozen)
+	fork.Hints = maps.Clone(cs.Hints)
 	fork.shared = slices.Clone(cs.shared)
 	fork.references = maps.Clone(cs.references)
 	return &fork
@@ -88,6 +92,7 @@ func (r Renaming) Node(n *Node) *Node {
 	c := n.Copy()
 	c.Exprs, c.Keys, c.Columns = r.Exprs(n.Exprs), r.All(n.Keys), each(n.Columns, r.All)
 	c.Ties, c.Time = r.All(n.Ties), r.Of(n.Time)
+	c.Known = n.Known.renamed(r)
 	c.Into = each(n.Into, func(x Column) Column { return Column{r.Of(x.ID), x.Name, x.Type} })
 	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, r.Exprs(x.Args)} })
 	c.Order = each(n.Order, func(x Sort) Sort { return Sort{r.Of(x.Column), x.Descending} })

@@ -140,6 +140,11 @@ type Node struct {
 	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
 	// there is one. Release d8447103 and earlier ones had none.
 	KeepsOrder bool `json:",omitempty"`
+	// Hints is set in the root of a stored plan, to those by which its joins were ordered. Later readers of the view need
+	// them to arrive at the same operators.
+	Hints Hints `json:",omitempty"`
+	// Known is set by WithKeysOf.
+	Known *KnownKeys `json:",omitempty"`
 
 	Settings
 

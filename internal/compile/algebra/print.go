@@ -86,6 +86,9 @@ func (p *printer) text(n *Node) string {
 	case Filter:
 		return "filter " + p.conditions(n.Exprs)
 	case Project:
+		if n.Known != nil {
+			return "keep the keys of the joined rows"
+		}
 		return "project " + p.definitions(n.Into, each(n.Exprs, p.expr))
 	case Unnest:
 		return "unnest " + p.expr(n.Exprs[0]) + " as " + into

@@ -237,7 +237,10 @@ func (n *Node) factsOf(unfiltered bool) *facts {
 	}
 	if *cached == nil {
 		f := n.deriveFacts(unfiltered)
-		if !n.IsStep() {
+		if n.Known != nil {
+			f.keys = slices.Clip(n.Known.keys(unfiltered))
+		}
+		if !n.IsStep() || n.Known != nil {
 			for _, key := range f.keys {
 				f.add(key, IDs(p.columns)...)
 			}

@@ -58,3 +58,12 @@ func HasLayers(text []byte) bool {
 	var s struct{ Version int }
 	return json.Unmarshal(text, &s) == nil && s.Version == layeredVersion
 }
+
+// StoredHints returns the Hints in the root of a result of Marshal. It returns nil for a text that Unmarshal refuses to parse.
+func StoredHints(text []byte) Hints {
+	var s struct{ Root struct{ Hints Hints } }
+	if json.Unmarshal(text, &s) != nil {
+		return nil
+	}
+	return s.Root.Hints
+}

@@ -28,7 +28,7 @@ func asOfLookups(root *node, columns *algebra.Columns) *node {
 		if top.Contains((*node).ReadsClock) { // the version that a row has found could change
 			return n
 		}
-		versions, conditions, ok := unnester{columns}.lift(top.In[0], left)
+		versions, conditions, ok := unnester{columns: columns}.lift(top.In[0], left)
 		if !ok || left.EventTime() == 0 || len(versions.Free()) > 0 ||
 			!slices.Equal(top.Order, []algebra.Sort{{Column: versions.EventTime(), Descending: true}}) {
 			return n

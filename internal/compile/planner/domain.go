@@ -11,11 +11,12 @@ import (
 // values of the outer columns that the subquery reads. It is joined in below the nodes that read them, and each node
 // above keeps the rows of different values apart.
 type domain struct {
-	columns *algebra.Columns
-	outer   []id
-	all     *node // has at least the values that occur, each once
-	copies  int   // of nodes, so far
-	shared  []evaluated
+	columns  *algebra.Columns
+	unnester unnester
+	outer    []id
+	all      *node // has at least the values that occur, each once
+	copies   int   // of nodes, so far
+	shared   []evaluated
 	// guards says that the domain has only the rows for which the subquery may be evaluated. The domain is then also
 	// joined in below the nodes that read queries further out.
 	guards bool
@@ -24,13 +25,13 @@ type domain struct {
 }
 
 // newDomain returns the domain of the subquery right in a join of the given kind.
-func newDomain(columns *algebra.Columns, kind algebra.Kind, left, right *node) *domain {
+func newDomain(u unnester, kind algebra.Kind, left, right *node) *domain {
 	outer, _ := split(right.Free(), left.Has)
 	if !right.Contains((*node).CanFail) { // further values do no harm
 		left, _ = supplier(left, outer)
 	}
 	all := &node{Op: algebra.Aggregate, In: []*node{withoutSubqueries(left, outer, !kind.Pairs())}, Keys: outer}
-	return &domain{columns: columns, outer: outer, all: all}
+	return &domain{columns: u.columns, unnester: u, outer: outer, all: all}
 }
 
 // withoutSubqueries returns n without the left joins at its top that add none of the columns. Otherwise each subquery of
@@ -130,7 +131,7 @@ func (d *domain) reference(n *node) (*node, []id) {
 		all := d.columns.Shared()
 		subtree := all[slices.IndexFunc(all, func(s *node) bool { return s.Name == n.Name })]
 		rows, renamed := d.columns.Clone(subtree.In[0].Rewrite(algebra.Rename(subtree.Keys, n.Keys).Node))
-		rows = unnestSubqueries(pushFilters(expandOrdinality(rows, d.columns), d.columns), d.columns)
+		rows = d.unnester.rewrite(pushFilters(expandOrdinality(rows, d.columns), d.columns))
 		rows, values := d.evaluate(rows)
 		e := evaluated{n, d.columns.Share(rows), values, renamed}
 		i = len(d.shared)

@@ -36,7 +36,7 @@ func (g *joinGraph) guessSizes() {
 	refers := make([][]int, len(g.parts))
 	for i, from := range g.parts {
 		for j, to := range g.parts {
-			if on, _ := g.between(from.node, to.node); i != j && looksUp(from.node, to.node, on) && !looksUp(to.node, from.node, on) {
+			if on, _ := g.between(from.node, to.node); i != j && g.looksUp(from.node, to.node, on) && !g.looksUp(to.node, from.node, on) {
 				refers[i] = append(refers[i], j)
 			}
 		}
@@ -52,19 +52,19 @@ func (g *joinGraph) guessSizes() {
 	for i, p := range g.parts {
 		kept := keptBy(p.node)
 		g.parts[i].estimate = estimate{rows: 1000 * math.Pow(10, float64(heights[i])) * kept, kept: kept}
-		if p.node.Unique() {
+		if g.assumed(p.node).Unique() {
 			g.parts[i].rows = 1
 		}
 	}
 }
 
-// looksUp reports whether a join's equalities give each row of from at most one match.
-func looksUp(from, to *node, on []*expr) bool {
+// looksUp reports whether a join's equalities should give each row of from at most one match.
+func (h *hinted) looksUp(from, to *node, on []*expr) bool {
 	key := matchedColumns(on, from, to)
-	return len(key) > 0 && to.Unique(key...)
+	return len(key) > 0 && h.assumed(to).Unique(key...)
 }
 
-func estimateJoin(left, right part, on []*expr) estimate {
+func (h *hinted) estimateJoin(left, right part, on []*expr) estimate {
 	keys, others := split(on, func(c *expr) bool {
 		_, ok := equalityBetween(c, left.node.Has, right.node.Has)
 		return ok
@@ -75,7 +75,7 @@ func estimateJoin(left, right part, on []*expr) estimate {
 	}
 	e.rows *= selectivity(keys...)
 	for _, pair := range [][2]part{{left, right}, {right, left}} {
-		if from, to := pair[0], pair[1]; looksUp(from.node, to.node, keys) {
+		if from, to := pair[0], pair[1]; h.looksUp(from.node, to.node, keys) {
 			e.risk, e.rows = onKey, min(e.rows, from.rows*to.kept)
 		}
 	}
@@ -83,7 +83,7 @@ func estimateJoin(left, right part, on []*expr) estimate {
 	return e
 }
 
-func estimateAttached(left part, join *node) estimate {
+func (h *hinted) estimateAttached(left part, join *node) estimate {
 	right := join.In[1]
 	e, factor := left.estimate, 10.0
 	e.risk = manyToMany
@@ -100,7 +100,7 @@ func estimateAttached(left part, join *node) estimate {
 		if join.Kind == algebra.Semi {
 			factor *= keptBy(right)
 		}
-	case looksUp(left.node, right, join.Exprs):
+	case h.looksUp(left.node, right, join.Exprs):
 		e.risk, factor = onKey, 1.5 // it makes the rows wider and drops none, so it follows the joins that may
 	}
 	e.rows, e.kept = e.rows*factor, e.kept*min(factor, 1)

@@ -15,14 +15,16 @@ const maxJoined = 100
 // orderJoins reorders each group of adjacent joins. A join stores both its inputs, so the aim is small intermediate
 // results. It repeatedly joins the two parts whose result it expects to be smallest (see estimate), and prefers joins on
 // keys to all others. The written order breaks ties. A join that an aggregate can share comes first (shareJoin).
+// Where no join is on a key, leastGrowing chooses.
 //
 // Left, semi and anti joins keep their right sides, and attach to any part that has the columns of their conditions. A
 // left join whose condition can fail stays where it is, because an earlier join may drop the rows for which it does.
-func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n, columns, false) }
+func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n, columns, 0, nil) }
 
-// orderJoinsIn is orderJoins for a subtree. frozen says that it is part of a frozen view.
-func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
-	frozen = frozen || ageOf(n, columns) >= algebra.BeforeCompleteKeys
+// orderJoinsIn is orderJoins for a subtree. age and hints are those of the view that it is part of.
+func orderJoinsIn(n *node, columns *algebra.Columns, age algebra.Age, hints algebra.Hints) *node {
+	age = max(age, ageOf(n, columns))
+	hints = hintsOf(n, columns, hints)
 	var g joinGraph
 	if n.Op == algebra.Join || n.Op == algebra.Filter {
 		g.collect(n)
@@ -30,20 +32,25 @@ func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
 	if size := len(g.parts) + len(g.attachments); size < 2 || size > maxJoined {
 		n = n.On(slices.Clone(n.In)...)
 		for i, in := range n.In {
-			n.In[i] = orderJoinsIn(in, columns, frozen)
+			n.In[i] = orderJoinsIn(in, columns, age, hints)
 		}
 		return n
 	}
 	first, second, shares := 0, 0, false
-	if !frozen {
+	if age < algebra.BeforeCompleteKeys {
 		first, second, shares = g.shareJoin(columns)
 	}
 	for i, p := range g.parts {
-		g.parts[i].node = g.complete(orderJoinsIn(p.node, columns, frozen), nil)
+		g.parts[i].node = g.complete(orderJoinsIn(p.node, columns, age, hints), nil)
 	}
 	for i, a := range g.attachments {
-		g.attachments[i] = a.On(a.In[0], orderJoinsIn(a.In[1], columns, frozen))
+		g.attachments[i] = a.On(a.In[0], orderJoinsIn(a.In[1], columns, age, hints))
 	}
+	weighsGrowth := age < algebra.BeforeSeeks && len(g.parts)+len(g.attachments) > 2 && !g.mayJoinByTime()
+	if !weighsGrowth {
+		hints = nil
+	}
+	g.hinted = newHinted(hints)
 	g.guessSizes()
 	if shares {
 		g.pair(first, second).take()
@@ -52,7 +59,11 @@ func orderJoinsIn(n *node, columns *algebra.Columns, frozen bool) *node {
 		if columns.Limit.Reached() {
 			return n
 		}
-		g.best().take()
+		next := g.best()
+		if weighsGrowth && next.growth != nil {
+			next = g.leastGrowing(next, columns.Once)
+		}
+		next.take()
 	}
 	return g.parts[0].node
 }
@@ -63,6 +74,7 @@ type joinGraph struct {
 	attachments []*node   // joins that are not inner; their left inputs are ignored
 	equal       [][]*expr // sets of columns that must all be equal; within a part they already are
 	conditions  []*expr   // the others that have not been applied yet
+	*hinted
 }
 
 // part is an input, or the join of some.
@@ -142,17 +154,23 @@ func (g *joinGraph) complete(n, before *node) *node {
 type move struct {
 	estimate
 	take func()
+	// growth is set for an inner join in which rows of both sides can have many matches.
+	growth func() float64
 }
 
 // pair returns the move that joins part i with the later part j.
 func (g *joinGraph) pair(i, j int) move {
 	left, right := g.parts[i], g.parts[j]
 	on, remaining := g.between(left.node, right.node)
-	e := estimateJoin(left, right, on)
-	return move{e, func() {
+	e := g.estimateJoin(left, right, on)
+	m := move{estimate: e, take: func() {
 		g.parts[i] = part{algebra.NewJoin(algebra.Inner, left.node, right.node, on...), e}
 		g.parts, g.conditions = slices.Delete(g.parts, j, j+1), remaining
 	}}
+	if e.risk == manyToMany && !g.assumed(left.node).Unique() && !g.assumed(right.node).Unique() {
+		m.growth = func() float64 { return g.growth(left.node, right.node, on) }
+	}
+	return m
 }
 
 func (g *joinGraph) best() (best move) {
@@ -172,8 +190,8 @@ func (g *joinGraph) best() (best move) {
 			if !left.node.HasAll(needed) {
 				continue
 			}
-			e := estimateAttached(left, a)
-			consider(move{e, func() {
+			e := g.estimateAttached(left, a)
+			consider(move{estimate: e, take: func() {
 				g.parts[i] = part{g.complete(a.On(left.node, a.In[1]), left.node), e}
 				g.attachments = slices.Delete(g.attachments, k, k+1)
 			}})

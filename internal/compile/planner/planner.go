@@ -1,8 +1,8 @@
 // Package planner rewrites the tree of a bound SQL query into one that the operators can maintain cheaply.
 //
 // Each rule is one function from a tree to a tree, in a file of its own. The file of the same name in testdata shows
-// trees before and after it. The planner has no statistics: keys and filters are its evidence. It is a pure function,
-// so a query's plan does not depend on the other queries of its pipeline.
+// trees before and after it. Keys, filters and the algebra.Hints of tables are the planner's evidence. It is a pure
+// function, so a query's plan does not depend on the other queries of its pipeline.
 package planner
 
 import (
@@ -45,6 +45,7 @@ var Rules = []Rule{
 	{"push_filters", pushFilters},
 	{"prune_columns", pruneColumns},
 	{"order_joins", orderJoins},
+	{"seek_alternatives", seekAlternatives},
 	{"choose_join_keys", chooseJoinKeys},
 	{"close_keys", closeKeys},
 	{"order_conditions", orderConditions},

@@ -13,6 +13,7 @@ func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*nod
 	read := map[string][]id{} // of the subtrees that are still to be planned
 	for {
 		freezeShared(trees[len(trees)-1], columns, 0)
+		hintShared(trees[len(trees)-1], columns, nil)
 		trees[len(trees)-1].Contains(func(n *node) bool {
 			if n.Op == algebra.Shared {
 				read[n.Name] = append(read[n.Name], n.From...)

@@ -18,16 +18,25 @@ import (
 // The first two ways evaluate the subquery's expressions for more rows than the query says. Where one of them could then
 // fail, only the third way is right.
 func unnestSubqueries(root *node, columns *algebra.Columns) *node {
-	u := unnester{columns}
-	return root.Rewrite(func(n *node) *node {
-		if n.Op != algebra.Join || n.Size() > MaxNodes {
-			return n
-		}
-		return u.join(n.Kind, n.In[0], n.In[1], n.Exprs)
-	})
+	return unnester{columns: columns}.rewrite(root)
 }
 
-type unnester struct{ columns *algebra.Columns }
+type unnester struct {
+	columns *algebra.Columns
+	age     algebra.Age // of the view that it is in
+}
+
+func (u unnester) rewrite(n *node) *node {
+	u.age = max(u.age, ageOf(n, u.columns))
+	n = n.On(slices.Clone(n.In)...)
+	for i, in := range n.In {
+		n.In[i] = u.rewrite(in)
+	}
+	if n.Op != algebra.Join || n.Size() > MaxNodes {
+		return n
+	}
+	return u.join(n.Kind, n.In[0], n.In[1], n.Exprs)
+}
 
 // isConstant reports whether the rows of n come from no table and no operator.
 func isConstant(n *node) bool {
@@ -37,7 +46,7 @@ func isConstant(n *node) bool {
 
 func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	if guards := guardsOf(kind, left, right, on); guards != nil {
-		d := newDomain(u.columns, kind, algebra.Where(left, guards...), right)
+		d := newDomain(u, kind, algebra.Where(left, guards...), right)
 		d.guards = true
 		return d.attach(kind, left, right, on)
 	}
@@ -46,15 +55,31 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	case kind == algebra.Inner && isConstant(left):
 		left, right = right, left
 	default:
-		return algebra.NewJoin(kind, left, right, on...)
+		return u.joinIndependent(kind, left, right, nil, on)
 	}
 	if n := u.peel(kind, left, right, on); n != nil {
 		return n
 	}
 	if independent, conditions, ok := u.lift(right, left); ok && !failsOnceSelected(right, left) {
-		return algebra.NewJoin(kind, left, independent, slices.Concat(conditions, on)...)
+		return u.joinIndependent(kind, left, independent, conditions, on)
 	}
-	return newDomain(u.columns, kind, left, right).attach(kind, left, right, on)
+	return newDomain(u, kind, left, right).attach(kind, left, right, on)
+}
+
+// joinIndependent joins a right side that does not read the left side, on the conditions that have been lifted out of it
+// and on others. If two of its parts must equal the same value of the left side, it tells them to equal each other.
+// Nothing else may relate them, as with the rows of a subquery and the aggregate of a window over those rows.
+func (u unnester) joinIndependent(kind algebra.Kind, left, right *node, lifted, on []*expr) *node {
+	keys := equalitiesOf(lifted, left, right)
+	isReordered := kind == algebra.Inner && len(lifted) == 0 // orderJoins relates the parts
+	if !isReordered && kind != algebra.Full && !right.Contains((*node).CanFail) {
+		safe, _ := split(equalitiesOf(on, left, right), func(eq equality) bool { return harmless(eq.r) })
+		keys = append(keys, safe...)
+	}
+	if u.age < algebra.BeforeSeeks {
+		right = algebra.Where(right, equatedOnRight(keys)...)
+	}
+	return algebra.NewJoin(kind, left, right, slices.Concat(lifted, on)...)
 }
 
 // guardsOf returns the conditions of a left join that keep a subquery away from rows for which it could fail.

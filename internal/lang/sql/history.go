@@ -8,13 +8,24 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // historyOf relates a bound query to what earlier releases made of it.
 func (s *script) historyOf(q *query) plan.QueryHistory {
-	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root), Earlier: s.earlierForms(q.Bound)}
+	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
+	earlier := s.earlierForms(q.Bound)
+	h.Earlier = func(stored plan.QueryPlan) (corrections []string, ok bool) {
+		lacking, ok := earlier(stored)
+		for _, name := range lacking {
+			if name != sqlexpr.ZeroOffsets {
+				corrections = append(corrections, name)
+			}
+		}
+		return corrections, ok
+	}
 	if len(q.Bound.Tolerated) > 0 {
 		m := q.Bound.Tolerated[0]
 		line, column := s.content.Position(m.Offset)
@@ -25,7 +36,7 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	return h
 }
 
-// earlierForms returns plan.QueryHistory.Earlier.
+// earlierForms returns the search for the binding that a stored query has. That gives its sqlquery.Query.Lacks.
 func (s *script) earlierForms(bound *sqlquery.Query) func(plan.QueryPlan) ([]string, bool) {
 	digests := map[*sqlquery.Query]string{}
 	find := func(q *sqlquery.Query, digest string) (lacking []string, ok bool) {
@@ -71,7 +82,7 @@ func (s *script) bindingToPlan(q *query) *sqlquery.Query {
 func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
 	return func(yield func(*algebra.Node) bool) {
 		for bound := range q.Bound.Bindings {
-			if root, err := s.planTree(bound.Root, bound.IDs.Fork(), age); err == nil && !yield(root) {
+			if root, err := s.planTree(bound.Root, bound.IDs.Fork(), age, s.hints[q.Name]); err == nil && !yield(root) {
 				return
 			}
 		}
@@ -80,9 +91,9 @@ func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
 
 // retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest.
 // It also returns the plans that it has tried.
-func (s *script) retracePlan(q *query, stored *algebra.Node) (_ algebra.Age, tried []*algebra.Node) {
+func (s *script) retracePlan(q *query, stored *algebra.Node, oldest algebra.Age) (_ algebra.Age, tried []*algebra.Node) {
 	wanted := lower.Fingerprint(stored)
-	for age := range algebra.OldestAge + 1 {
+	for age := range oldest + 1 {
 		for root := range s.plansAt(q, age) {
 			tried = append(tried, root)
 			if lower.Fingerprint(root) == wanted {
@@ -90,7 +101,7 @@ func (s *script) retracePlan(q *query, stored *algebra.Node) (_ algebra.Age, tri
 			}
 		}
 	}
-	return algebra.OldestAge, tried
+	return oldest, tried
 }
 
 // Correct implements pipeline.Computation.

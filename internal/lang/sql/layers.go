@@ -19,16 +19,26 @@ import (
 
 // layers holds the plans of the algebra.Layers of a file.
 type layers struct {
-	planned  map[*algebra.Layer]*algebra.Layer // by the bound one
-	ofViews  map[*algebra.Node]*algebra.Node   // the new plans of queries, by the input of their bound root
-	byDigest map[string]*algebra.Layer         // planned or loaded
-	byView   map[string][]*algebra.Layer       // planned
-	encoded  map[string][]byte                 // by digest; it includes all those of the store
+	planned  map[layerVersion]*algebra.Layer
+	ofViews  map[*algebra.Node]*algebra.Node // the new plans of queries, by the input of their bound root
+	byDigest map[string]*algebra.Layer       // planned or loaded
+	byView   map[string][]*algebra.Layer     // planned
+	encoded  map[string][]byte               // by digest; it includes all those of the store
 }
+
+// layerVersion is all that decides the plan of a layer.
+type layerVersion struct {
+	bound *algebra.Layer
+	age   algebra.Age
+	hints string // printed
+}
+
+// oldestWithLayers is the age of the first release that had layers.
+const oldestWithLayers = algebra.BeforeSeeks
 
 func newLayers(chosen []plan.QueryPlan) layers {
 	ls := layers{
-		planned: map[*algebra.Layer]*algebra.Layer{}, byDigest: map[string]*algebra.Layer{},
+		planned: map[layerVersion]*algebra.Layer{}, byDigest: map[string]*algebra.Layer{},
 		ofViews: map[*algebra.Node]*algebra.Node{},
 		byView:  map[string][]*algebra.Layer{}, encoded: map[string][]byte{},
 	}
@@ -46,16 +56,26 @@ func (ls *layers) add(digest string, root *algebra.Node) *algebra.Layer {
 	return l
 }
 
-// planLayer implements algebra.Columns.PlanLayer.
-func (s *script) planLayer(bound *algebra.Layer) (*algebra.Layer, error) {
-	if l := s.layers.planned[bound]; l != nil {
+// planLayer implements algebra.Columns.PlanLayer. age and hints are those of the reader. They apply to a plain view, which
+// has no stored plan of its own.
+func (s *script) planLayer(bound *algebra.Layer, age algebra.Age, hints algebra.Hints) (*algebra.Layer, error) {
+	name := bound.Root.Name
+	version := layerVersion{bound: bound}
+	if bound.Plain {
+		age = min(age, oldestWithLayers)
+		hints = hints.For(bound.Root)
+		version = layerVersion{bound, age, fmt.Sprint(hints)}
+	} else {
+		age = s.ages[name]
+		hints = s.hints[name]
+	}
+	if l := s.layers.planned[version]; l != nil {
 		return l, nil
 	}
-	name := bound.Root.Name
 	root := s.layers.ofViews[bound.Root.In[0]]
 	if root == nil || root.Name != name || !slices.Equal(root.Columns[0], bound.Columns) {
 		var err error
-		if root, err = s.planTree(bound.Root, bound.IDs.Fork(), s.ages[name]); err != nil {
+		if root, err = s.planTree(bound.Root, bound.IDs.Fork(), age, hints); err != nil {
 			return nil, err
 		}
 	}
@@ -66,7 +86,7 @@ func (s *script) planLayer(bound *algebra.Layer) (*algebra.Layer, error) {
 	sum := sha256.Sum256(encoded)
 	l := s.layers.add(hex.EncodeToString(sum[:16]), root)
 	s.layers.encoded[l.Digest] = encoded
-	s.layers.planned[bound] = l
+	s.layers.planned[version] = l
 	s.layers.byView[name] = append(s.layers.byView[name], l)
 	return l, nil
 }

@@ -30,7 +30,7 @@ func plansWithCopies(t *testing.T, views string) (c plan.Choices) {
 		if bound.WithCopies != nil {
 			bound = bound.WithCopies()
 		}
-		root, err := s.planTree(bound.Root, bound.IDs, 0)
+		root, err := s.planTree(bound.Root, bound.IDs, 0, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -32,7 +34,7 @@ func (s *script) computeOnRead(view *query, cause error, chosen []plan.QueryPlan
 				"%s cannot have an index: it is computed on read, because %s", view.Name, reason)
 		}
 	}
-	rest, err := s.split(view, s.bindingToPlan(view), chosen)
+	rest, err := s.split(view, s.bindingToSplit(view, view, chosen), chosen)
 	if err != nil {
 		s.reportUnplanned(view, err)
 		return
@@ -57,6 +59,29 @@ func describeOnRead(rest *sqlquery.OnRead, reason string) string {
 		return "computed on read, because " + reason
 	}
 	return "computed on read from " + humanize.And(rest.Reads) + ", because " + reason
+}
+
+// bindingToSplit returns the binding for split. q is the view or its sorted copy. Parts have no earlier forms, so they must
+// keep the digests that stores have.
+func (s *script) bindingToSplit(view, q *query, chosen []plan.QueryPlan) *sqlquery.Query {
+	bound := s.bindingToPlan(q)
+	for earlier := range bound.Bindings {
+		earlier = cmp.Or(earlier.PartlyGuarded, earlier)
+		if slices.Equal(earlier.Lacks, []string{sqlexpr.ZeroOffsets}) && s.hasStoredParts(view, earlier, chosen) {
+			return earlier
+		}
+	}
+	return cmp.Or(bound.PartlyGuarded, bound)
+}
+
+// hasStoredParts reports whether all parts of a binding have stored plans.
+func (s *script) hasStoredParts(view *query, bound *sqlquery.Query, chosen []plan.QueryPlan) bool {
+	p := &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
+	if _, err := bound.Split(p); err != nil {
+		return false
+	}
+	isNew := func(part *query) bool { return !slices.ContainsFunc(chosen, s.historyOf(part).Matches) }
+	return len(p.all) > 0 && !slices.ContainsFunc(p.all, isNew)
 }
 
 // split adds the parts of a binding of a view or of its sorted copy, and returns what readers compute from them.

@@ -79,9 +79,10 @@ func hasState(item lower.Item) bool   { return item.HasState }
 func isOfStream(item lower.Item) bool { return item.OfStream }
 
 // isEncodedAs reports whether a new plan is exactly the one that has been chosen for a query.
-func isEncodedAs(root *algebra.Node, q *query) bool {
+func (s *script) isEncodedAs(root *algebra.Node, q *query) bool {
 	root = root.Copy()
 	root.KeepsOrder = !q.sink
+	root.Hints = s.hints[q.Name]
 	encoded, err := algebra.Marshal(root)
 	return err == nil && bytes.Equal(encoded, q.chosen.Plan)
 }

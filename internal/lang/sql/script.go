@@ -53,10 +53,13 @@ type script struct {
 	localeUses localeUses
 	complete   []string // see completeTables
 
+	declaredHints algebra.Hints // for the queries that have no stored plan
+
 	layers layers
 	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
 	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
 	ages       map[string]algebra.Age
+	hints      map[string]algebra.Hints
 	lacking    map[string][]string // corrections
 	withCopies map[string]bool     // see keepCopies
 
@@ -142,6 +145,8 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	}
 	s.layers = newLayers(kept.QueryPlans)
 	s.ages = map[string]algebra.Age{}
+	s.hints = map[string]algebra.Hints{}
+	s.declaredHints = s.content.Declarations.Hints()
 	s.lacking = map[string][]string{}
 	s.withCopies = map[string]bool{}
 	s.parts = map[string][]string{}
@@ -181,8 +186,8 @@ func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	case !q.sink:
 		s.keepOrder(q, chosen)
 	}
-	if lacking, _ := q.history.Match(q.chosen); lacking != nil {
-		s.lacking[q.Name] = lacking
+	if q.chosen.Query != q.history.Query {
+		s.lacking[q.Name], _ = s.earlierForms(q.Bound)(q.chosen)
 	}
 	s.queries = append(s.queries, q)
 }
@@ -208,12 +213,14 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	if bound != q.Bound {
 		q.chosen.Query = lower.Fingerprint(bound.Root)
 	}
-	root, err := s.planTree(bound.Root, bound.IDs, 0)
+	s.hints[q.Name] = s.hintsFor(bound.Root)
+	root, err := s.planTree(bound.Root, bound.IDs, 0, s.hints[q.Name])
 	if err != nil {
 		return err
 	}
 	s.layers.ofViews[bound.Root.In[0]] = root.Copy()
 	root.KeepsOrder = !q.sink
+	root.Hints = s.hints[q.Name]
 	if q.chosen.Plan, err = algebra.Marshal(root); err != nil {
 		return err
 	}
@@ -221,14 +228,26 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	return nil
 }
 
+// hintsFor returns the hints by which a new plan of a query orders its joins.
+func (s *script) hintsFor(bound *algebra.Node) algebra.Hints {
+	if !anyJoin.Finds(bound) {
+		return nil
+	}
+	return s.declaredHints.For(bound)
+}
+
+var anyJoin = &algebra.Search{Matches: func(n *algebra.Node) bool { return n.Op == algebra.Join }}
+
 // loadPlan gives a query the stored plan that has been chosen for it, unless that is outlived.
 func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 	if q.isStopped() {
 		return nil
 	}
+	s.hints[q.Name] = algebra.StoredHints(q.chosen.Plan)
 	var fresh []*algebra.Node
-	hasLayers := algebra.HasLayers(q.chosen.Plan)
-	if hasLayers {
+	oldest := algebra.OldestAge
+	if algebra.HasLayers(q.chosen.Plan) {
+		oldest = oldestWithLayers
 		fresh = slices.Collect(s.plansAt(q, 0))
 	}
 	root, err := s.decodePlan(q.chosen.Plan, fresh)
@@ -237,11 +256,8 @@ func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 			"this build cannot run the stored plan of %s: %v", q.Name, err)
 		return nil
 	}
-	var age algebra.Age
-	if !hasLayers { // no earlier release had them
-		age, fresh = s.retracePlan(q, root)
-	}
-	if plan.KeepingOf(q.chosen) == "" && len(fresh) > 0 && !isEncodedAs(fresh[0], q) {
+	age, fresh := s.retracePlan(q, root, oldest)
+	if plan.KeepingOf(q.chosen) == "" && len(fresh) > 0 && !s.isEncodedAs(fresh[0], q) {
 		if outlived := s.outlivedPlan(q, root, fresh); outlived != nil {
 			return outlived
 		}
@@ -258,10 +274,13 @@ func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 }
 
 // planTree plans a bound query or layer with the rules of an age, whether or not it has a stored plan.
-func (s *script) planTree(bound *algebra.Node, ids *algebra.Columns, age algebra.Age) (*algebra.Node, error) {
+func (s *script) planTree(bound *algebra.Node, ids *algebra.Columns, age algebra.Age, hints algebra.Hints) (*algebra.Node, error) {
 	ids.Frozen = maps.Clone(s.ages)
 	ids.Frozen[bound.Name] = age
-	ids.PlanLayer = s.planLayer
+	ids.Hints = map[string]algebra.Hints{}
+	maps.Copy(ids.Hints, s.hints)
+	ids.Hints[bound.Name] = hints
+	ids.PlanLayer = func(l *algebra.Layer) (*algebra.Layer, error) { return s.planLayer(l, age, hints) }
 	root, err := planner.Plan(bound, ids)
 	if err != nil {
 		return nil, err

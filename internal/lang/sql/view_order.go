@@ -52,8 +52,7 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 	if !planner.NeedsSplit(cause) {
 		return cause
 	}
-	// Parts have no earlier forms, so they must keep the digests that stores have.
-	rest, err := s.split(view, s.bindingToPlan(sorted).PartlyGuarded, chosen)
+	rest, err := s.split(view, s.bindingToSplit(view, sorted, chosen), chosen)
 	if err != nil {
 		return err
 	}

@@ -100,6 +100,7 @@ func (d *declaredTable) statement() string {
 	for _, remark := range d.remarks {
 		t.comment(remark)
 	}
+	constraints := d.constraints()
 	t.line("CREATE TABLE %s (", qualified(d.Name))
 	for i, c := range d.columns {
 		line := parse.Identifier(c.Name) + " " + c.as
@@ -112,7 +113,7 @@ func (d *declaredTable) statement() string {
 		if c.Generated != "" {
 			line += " GENERATED ALWAYS AS (" + c.Generated + ") STORED"
 		}
-		if i < len(d.columns)-1 || len(d.Key) > 0 {
+		if i < len(d.columns)-1 || len(constraints) > 0 {
 			line += ","
 		}
 		if c.as != c.Type.Full || c.Type.Dimensions > 1 {
@@ -121,18 +122,14 @@ func (d *declaredTable) statement() string {
 		}
 		t.line("  %s", line)
 	}
-	if len(d.Key) > 0 {
-		key := make([]string, len(d.Key))
-		for i, name := range d.Key {
-			key[i] = parse.Identifier(name)
-		}
-		t.line("  PRIMARY KEY (%s)", strings.Join(key, ", "))
+	if len(constraints) > 0 {
+		t.line("  %s", strings.Join(constraints, ",\n  "))
 	}
 	options := "connector = 'postgres'"
 	if d.acknowledged {
 		options += ", ignore_row_security = true"
 	}
-	t.line(") WITH (%s);", options)
+	t.line(") WITH (%s);", options+d.estimates())
 	return parse.EscapeCarriageReturns(t.String())
 }
 

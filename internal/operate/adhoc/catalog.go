@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -43,6 +44,7 @@ type Catalog struct {
 	routines  sqlexpr.Routines  // those of the file
 	overrides sqlexpr.Overrides
 	zoned     func() []string // see sqlquery.Declarations; may be nil
+	hints     algebra.Hints
 	plans     cache
 
 	// These describe the snapshots that it is valid for.
@@ -115,6 +117,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides
 		c.zoned = declared.Zoned
+		c.hints = declared.Hints()
 		exists := func(name string) bool { return !e.answers.Omits(snap, name) }
 		for _, view := range declared.PlainViews(c.relations, exists) {
 			if c.byName[view.Name] == nil { // otherwise it reads a stream, and the rows from when it was materialized are kept

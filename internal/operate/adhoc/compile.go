@@ -120,6 +120,7 @@ func (b *binding) plan(q *compiled, bound *sqlquery.AdHoc) error {
 	}
 	read := algebra.Distinct(slices.Concat(algebra.ColumnsOf(query.Results...), algebra.Sorted(bound.Order))...)
 	root := &algebra.Node{Op: algebra.View, Name: "query", In: []*algebra.Node{bound.Rows}, Columns: [][]algebra.ID{read, nil}}
+	bound.IDs.Hints = map[string]algebra.Hints{root.Name: b.catalog.hints}
 	var err error
 	if query.Root, err = planner.Plan(root, bound.IDs); err != nil {
 		return execute.Invalid(err, "use fewer subqueries")

@@ -33,8 +33,13 @@ const (
 	ParsedCasts = "parsed-casts"
 )
 
+// ZeroOffsets binds the bounds 0 PRECEDING and 0 FOLLOWING of a frame as CURRENT ROW. It changes the tree as a correction
+// does, but only the cost of a query. So a store that lacks it is not out of date.
+const ZeroOffsets = "zero-offsets"
+
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
+	{ZeroOffsets},
 	{ICUCase},
 	{CompositeFields, HstoreJSON, NumericScale, Overloads, ParsedCasts},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},

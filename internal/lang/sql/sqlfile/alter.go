@@ -135,7 +135,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 	return true
 }
 
-// noteIndex skips an index on a table. It remembers a unique one, which may become the primary key later.
+// noteIndex skips an index on a table. It remembers a unique one, which is a hint and may become the primary key later.
 func (r *reader) noteIndex(s *ast.IndexStmt) (onTable bool) {
 	t := r.findTable(s.Relation)
 	if t == nil {
@@ -150,6 +150,9 @@ func (r *reader) noteIndex(s *ast.IndexStmt) (onTable bool) {
 		columns = append(columns, n.GetIndexElem().GetName())
 	}
 	t.indexes[s.Idxname] = columns
+	if s.WhereClause == nil && !slices.Contains(columns, "") {
+		t.noteUnique(columns)
+	}
 	return true
 }
 
@@ -202,6 +205,7 @@ func (r *reader) renameColumn(t *Table, old, name string, at int) {
 	if i := r.column(t.Relation, old, at); i >= 0 {
 		t.Columns[i].Name = name
 		t.renameInGenerated(old, name)
+		t.renameInUnique(old, name)
 	}
 	if i := slices.Index(t.Key, old); i >= 0 {
 		t.Key[i] = name

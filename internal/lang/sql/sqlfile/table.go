@@ -146,6 +146,9 @@ func (r *reader) constraint(t *Table, c *ast.Constraint, columns []string) (reli
 	switch at := int(c.Location); {
 	case c.Contype == ast.ConstrType_CONSTR_PRIMARY:
 		r.primaryKey(t, c, columns)
+	case c.Contype == ast.ConstrType_CONSTR_UNIQUE:
+		t.noteUnique(columns)
+		return false
 	case c.Contype == ast.ConstrType_CONSTR_GENERATED:
 		t.generated[columns[0]] = c.RawExpr
 	case c.Contype == ast.ConstrType_CONSTR_NOTNULL && !c.SkipValidation, c.Contype == ast.ConstrType_CONSTR_IDENTITY:
@@ -223,6 +226,7 @@ func (r *reader) declareTable(t *Table) {
 	} else {
 		r.checkKeyTypes(t)
 		r.eventTime(t)
+		r.takeEstimates(t)
 		t.Duplicates = t.Key == nil && hasChanges(t.Options) && !slices.ContainsFunc(t.Columns, isColumn(catalog.OpField))
 	}
 	if _, ok := r.declare(t.Relation); ok && !t.sink {

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // The bits of ast.WindowDef.FrameOptions. The bit for the end of a frame is twice that for its start.
@@ -105,7 +106,28 @@ func (w *windows) frame(def *ast.WindowDef, order []sortKey) frame {
 	if f.mode == byGroups && len(order) == 0 {
 		w.Errorf(pgerror.WindowingError, at, "", "GROUPS needs an ORDER BY")
 	}
-	return f
+	return w.withoutZeroOffsets(f, at)
+}
+
+// withoutZeroOffsets replaces 0 PRECEDING and 0 FOLLOWING by CURRENT ROW, up to which the operator computes frames.
+func (w *windows) withoutZeroOffsets(f frame, at int) frame {
+	plain := f
+	changed := false
+	for _, b := range []*bound{&plain.start, &plain.end} {
+		if b.hasOffset() && !b.offset.Bad() && b.offset.X.Equal(w.zero(b.offset.Type, at).X) {
+			*b = bound{side: current}
+			changed = true
+		}
+	}
+	isEmpty := plain.start.side > plain.end.side // as from 1 FOLLOWING to 0 FOLLOWING
+	if isEmpty || !changed || !w.Corrects(sqlexpr.ZeroOffsets) {
+		return f
+	}
+	return plain
+}
+
+func (w *windows) zero(t sqlfunc.Type, at int) sqlfunc.Value {
+	return w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at)
 }
 
 func (w *windows) bound(mode frameMode, options int32, offset *ast.Node, order []sortKey) bound {
@@ -151,7 +173,7 @@ func (w *windows) distance(n *ast.Node, of sqlfunc.Value) sqlfunc.Value {
 		v = w.Cast(v, of.Type, sqlfunc.Implicit, at)
 	}
 	v = w.Cast(v, t, sqlfunc.Implicit, at)
-	zero := w.Cast(sqlfunc.Constant(sqlfunc.Text, value.StringOf("0")), t, sqlfunc.Explicit, at)
+	zero := w.zero(t, at)
 	if w.Parameters.Defers(v) {
 		v = zero
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
@@ -29,6 +30,17 @@ type Declarations struct {
 	OnRead map[string]*OnRead
 	Orders map[string]ViewOrder
 	Parts  []string
+}
+
+// Hints returns those of the tables that have some.
+func (d *Declarations) Hints() algebra.Hints {
+	all := algebra.Hints{}
+	for _, r := range d.Relations {
+		if !r.Hints.IsEmpty() {
+			all[r.Name] = r.Hints
+		}
+	}
+	return all
 }
 
 // PlainViews returns the views that are not stored, for the catalog of ad hoc queries. They read the states in that

@@ -50,6 +50,7 @@ type Relation struct {
 	Time    string   // the column of a table that holds the event time
 	// Duplicates is set for a table whose rows change although it has no Key.
 	Duplicates bool
+	Hints      algebra.TableHints
 
 	Select       *ast.SelectStmt // nil for a table
 	Aliases      []string        // rename the first results

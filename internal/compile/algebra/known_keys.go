@@ -1,0 +1,32 @@
+package algebra
+
+// KnownKeys are keys of a node's rows that do not follow from its inputs. They replace those that do.
+type KnownKeys struct {
+	All [][]ID
+	// Unfiltered are those that rely on no filter and no constant: see Node.KeepsKeys.
+	Unfiltered [][]ID
+}
+
+// WithKeysOf returns n with the keys of a tree that has the same rows. A rewrite uses it where it would hide those keys.
+// They are held by a Project without columns, so the tree must not be pruned afterwards.
+func (n *Node) WithKeysOf(original *Node) *Node {
+	known := &KnownKeys{All: original.factsOf(false).keys, Unfiltered: original.factsOf(true).keys}
+	if len(known.All) == 0 {
+		return n
+	}
+	return &Node{Op: Project, In: []*Node{n}, Known: known}
+}
+
+func (k *KnownKeys) keys(unfiltered bool) [][]ID {
+	if unfiltered {
+		return k.Unfiltered
+	}
+	return k.All
+}
+
+func (k *KnownKeys) renamed(r Renaming) *KnownKeys {
+	if k == nil {
+		return nil
+	}
+	return &KnownKeys{All: each(k.All, r.All), Unfiltered: each(k.Unfiltered, r.All)}
+}

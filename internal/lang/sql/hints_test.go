@@ -1,0 +1,145 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+const (
+	tenantTables = `
+CREATE TABLE people (id int PRIMARY KEY, tenant int, email text) WITH (connector = 'file', paths = 'p', format = 'debezium');
+CREATE TABLE goods (id int PRIMARY KEY, tenant int, sku text) WITH (connector = 'file', paths = 'g', format = 'debezium');
+CREATE TABLE tickets (id int PRIMARY KEY, email text, sku text) WITH (connector = 'file', paths = 't', format = 'debezium');
+`
+	tenantQuery = `SELECT t.id, p.id AS person, g.id AS good FROM people p JOIN goods g ON g.tenant = p.tenant
+		JOIN tickets t ON t.email = p.email AND t.sku = g.sku`
+	uniqueEmails = "ALTER TABLE people ADD UNIQUE (email);"
+)
+
+func joinsOnTenantAlone(pl *plan.Plan) bool {
+	return strings.Contains(strings.Join(pl.Lines, "\n"), "by (p.tenant) = (g.tenant)")
+}
+
+func keyOfView(t *testing.T, pl *plan.Plan) string {
+	t.Helper()
+	for _, s := range pl.Definition.States {
+		if s.Schema.Name == "v" {
+			return fmt.Sprint(s.Schema.Key)
+		}
+	}
+	t.Fatal("there is no view v")
+	return ""
+}
+
+func TestHintsOrderJoinsAndKeepKeys(t *testing.T) {
+	const view = "CREATE MATERIALIZED VIEW v AS " + tenantQuery
+	key := keyOfView(t, compileSQL(t, tenantTables+view))
+	for hints, helps := range map[string]bool{
+		"":           false,
+		uniqueEmails: true,
+		uniqueEmails + "CREATE UNIQUE INDEX ON goods (sku);":                                                      true,
+		"CREATE UNIQUE INDEX ON goods (sku) WHERE id > 0;":                                                        false,
+		"ALTER TABLE people ADD UNIQUE (tenant, email);":                                                          false,
+		"ALTER TABLE goods RENAME sku TO x; CREATE UNIQUE INDEX ON goods (x); ALTER TABLE goods RENAME x TO sku;": true,
+		`ALTER TABLE people SET (estimated_rows = 1e4, estimated_distinct.tenant = 12, estimated_distinct.email = 9000);
+		ALTER TABLE goods SET (estimated_rows = 1000);
+		ALTER TABLE tickets SET (estimated_rows = 5000000000);`: true,
+	} {
+		pl := compileSQL(t, tenantTables+hints+view)
+		if joinsOnTenantAlone(pl) == helps {
+			t.Errorf("with %q:\n%s", hints, strings.Join(pl.Lines, "\n"))
+		}
+		if got := keyOfView(t, pl); got != key {
+			t.Errorf("with %q, the key is %s in place of %s", hints, got, key)
+		}
+	}
+}
+
+// requireSameOperators requires a file to keep the stored plans and the operators of another, also if it gets a further
+// reader of its view v.
+func requireSameOperators(t *testing.T, stored *plan.Plan, file string) {
+	t.Helper()
+	choices := plan.Choices{QueryPlans: slices.Concat(stored.Definition.Queries, stored.Definition.Layers)}
+	for _, reader := range []string{"", "CREATE MATERIALIZED VIEW reader AS SELECT * FROM v;"} {
+		pl, err := compileSQL(t, file+reader).Compile(choices)
+		if err != nil {
+			t.Fatal(err)
+		}
+		states := slices.DeleteFunc(stateNames(pl), func(name string) bool { return strings.HasPrefix(name, "reader") })
+		if !slices.Equal(states, stateNames(stored)) {
+			t.Errorf("%s turns %q into %q", file+reader, stateNames(stored), states)
+		}
+		if reader == "" && pl.Text != stored.Text {
+			t.Errorf("%s changes the plan's text", file)
+		}
+	}
+}
+
+func TestChangedHintsRefillNothing(t *testing.T) {
+	large := strings.Repeat(tenantQuery+" UNION ALL ", 15) + tenantQuery
+	plain := "CREATE VIEW p0 AS " + tenantQuery + ";"
+	for i := range 7 {
+		plain += fmt.Sprintf("CREATE VIEW p%d AS SELECT x.id, y.good FROM p%d x JOIN p%[2]d y USING (id);", i+1, i)
+	}
+	for name, views := range map[string]string{
+		"a copy":           "CREATE MATERIALIZED VIEW v AS " + tenantQuery + ";",
+		"a layer":          "CREATE MATERIALIZED VIEW w AS " + large + "; CREATE MATERIALIZED VIEW v AS TABLE w;",
+		"a shared subtree": "CREATE MATERIALIZED VIEW v AS WITH w AS (" + large + ") TABLE w UNION ALL TABLE w;",
+		"a plain layer":    plain + "CREATE MATERIALIZED VIEW v AS TABLE p7;",
+	} {
+		t.Run(name, func(t *testing.T) {
+			without, with := compileSQL(t, tenantTables+views), compileSQL(t, tenantTables+uniqueEmails+views)
+			if slices.Equal(stateNames(without), stateNames(with)) {
+				t.Fatal("the hint has no effect on a new plan")
+			}
+			requireSameOperators(t, without, tenantTables+uniqueEmails+views)
+			requireSameOperators(t, with, tenantTables+views)
+		})
+	}
+}
+
+func TestPlansBeforeSeeksAreKept(t *testing.T) {
+	for _, query := range []string{
+		"SELECT t.id, p.id AS person, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.id",
+		"SELECT t.id, p.id AS person, tenant FROM tickets t LEFT JOIN people p ON p.email IN (t.email, t.sku)",
+		"SELECT t.id, sku FROM tickets t WHERE EXISTS (SELECT FROM people p WHERE p.email IN (t.email, t.sku))",
+		"SELECT p.id, l.* FROM people p, LATERAL (SELECT sku, min(sku) OVER () FROM goods WHERE tenant = p.id LIMIT 1) l",
+		"SELECT id, sum(tenant) OVER (ORDER BY id ROWS BETWEEN 3 PRECEDING AND 0 FOLLOWING) FROM people",
+		tenantQuery + " WHERE t.id > 5",
+	} {
+		file := tenantTables + "CREATE MATERIALIZED VIEW v AS " + query + ";"
+		bindings := slices.Collect(sqlfile.Read("p.sql", file, nil, nil).Views[0].Bound.Bindings)
+		old := bindings[len(bindings)-1]
+		s := &script{ages: map[string]algebra.Age{}}
+		root, err := s.planTree(old.Root, old.IDs, algebra.BeforeSeeks, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		earlier := plan.QueryPlan{Name: "v", Query: lower.Fingerprint(old.Root)}
+		if earlier.Plan, err = algebra.Marshal(root); err != nil {
+			t.Fatal(err)
+		}
+		fresh := compileSQL(t, file)
+		stored, err := fresh.Compile(plan.Choices{QueryPlans: []plan.QueryPlan{earlier}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Equal(stateNames(stored), stateNames(fresh)) {
+			t.Errorf("%s: the earlier plan has the states of the present one", query)
+		}
+		if was, is := keyOfView(t, stored), keyOfView(t, fresh); was != is {
+			t.Errorf("%s: the key %s has become %s", query, was, is)
+		}
+		if lacking := fresh.CorrectionsOf(earlier); lacking != nil {
+			t.Errorf("%s: the earlier plan lacks %q", query, lacking)
+		}
+		requireSameOperators(t, stored, file)
+	}
+}
