@@ -85,19 +85,22 @@ func requireSameOperators(t *testing.T, stored *plan.Plan, file string) {
 func TestChangedHintsRefillNothing(t *testing.T) {
 	large := strings.Repeat(tenantQuery+" UNION ALL ", 15) + tenantQuery
 	plain := "CREATE VIEW p0 AS " + tenantQuery + ";"
-	for i := range 7 {
+	for i := range 5 {
 		plain += fmt.Sprintf("CREATE VIEW p%d AS SELECT x.id, y.good FROM p%d x JOIN p%[2]d y USING (id);", i+1, i)
 	}
 	for name, views := range map[string]string{
 		"a copy":           "CREATE MATERIALIZED VIEW v AS " + tenantQuery + ";",
 		"a layer":          "CREATE MATERIALIZED VIEW w AS " + large + "; CREATE MATERIALIZED VIEW v AS TABLE w;",
 		"a shared subtree": "CREATE MATERIALIZED VIEW v AS WITH w AS (" + large + ") TABLE w UNION ALL TABLE w;",
-		"a plain layer":    plain + "CREATE MATERIALIZED VIEW v AS TABLE p7;",
+		"a plain layer":    plain + "CREATE MATERIALIZED VIEW v AS TABLE p5;",
 	} {
 		t.Run(name, func(t *testing.T) {
 			without, with := compileSQL(t, tenantTables+views), compileSQL(t, tenantTables+uniqueEmails+views)
 			if slices.Equal(stateNames(without), stateNames(with)) {
 				t.Fatal("the hint has no effect on a new plan")
+			}
+			if strings.HasSuffix(name, "layer") && len(with.Definition.Layers) == 0 {
+				t.Fatal("the plan has no layer")
 			}
 			requireSameOperators(t, without, tenantTables+uniqueEmails+views)
 			requireSameOperators(t, with, tenantTables+views)
