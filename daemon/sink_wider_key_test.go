@@ -47,3 +47,18 @@ func TestAWiderKeyInSQLite(t *testing.T) {
 	j.outDBHas("SELECT k || ':' || n FROM one ORDER BY 1", "4:2", "7:1")
 	j.outDBHas("SELECT k || shop || n FROM two ORDER BY 1", "4south2", "7north1")
 }
+
+func TestAWiderKeyIsRefusedWhileAColumnWithoutATypeHasIntegers(t *testing.T) {
+	t.Parallel()
+	j := salesJob(t, `CREATE TABLE o WITH (connector = 'sqlite', path = 'out.db', table = 'o', key = 'k')
+		AS SELECT id AS k, count(*) AS n FROM sales GROUP BY 1;`)
+	j.outDBHas("CREATE TABLE o (k NOT NULL PRIMARY KEY, n integer)")
+	j.run(0)
+	j.replace("id AS k", "id::numeric AS k")
+	const remedy = `UPDATE "o" SET "k" = CAST("k" AS TEXT)`
+	j.tells(j.exitsWith(2, "migrate"), remedy)
+	j.outDBHas(remedy)
+	j.succeeds("migrate")
+	j.run(0)
+	j.outDBHas("SELECT k FROM o ORDER BY 1", "1", "2", "3")
+}

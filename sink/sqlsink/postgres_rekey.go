@@ -35,11 +35,12 @@ func (s *Sink) beginRekey(ctx context.Context, tx *transaction) (rekeys bool, _ 
 		inKey := func(c timeCast) bool { return slices.Contains(s.shape.key, c.column) }
 		rekeys = slices.ContainsFunc(slices.Concat(former, s.shape.times), inKey)
 	}
-	widened := func(column string) bool {
-		return s.former.Types[column].Kind == "int" && s.form.Types[column].Kind == "decimal"
-	}
-	if !rekeys && !slices.ContainsFunc(s.former.Key, widened) {
+	widened := s.widenedKeys()
+	if !rekeys && len(widened) == 0 {
 		return false, nil
+	}
+	if err := s.checkWidened(ctx, tx, widened); err != nil {
+		return false, err
 	}
 	return rekeys, s.keys.clearForRekey(ctx, tx)
 }

@@ -20,13 +20,13 @@ const (
 	turn = 50 * time.Millisecond
 )
 
-// CatchUp runs rounds for as long as they get shorter. If they stay long, it slows the batches down, by calling hold with
-// true and false in turn. The batches are not held when it returns.
-func CatchUp(env *Env, round func() error, hold func(bool)) error {
+// CatchUp runs rounds for as long as they get shorter. If they stay long, it slows the batches down, by calling block with
+// true and false in turn. The batches are not blocked when it returns.
+func CatchUp(env *Env, round func() error, block func(bool)) error {
 	previous, slowdown := time.Duration(math.MaxInt64), 0
 	for {
 		began := time.Now() // clock: no result depends on the number of rounds
-		stop := slowDown(slowdown, hold)
+		stop := slowDown(slowdown, block)
 		err := round()
 		stop()
 		took := time.Since(began) // clock: likewise
@@ -49,18 +49,18 @@ func CatchUp(env *Env, round func() error, hold func(bool)) error {
 }
 
 // slowDown lets the batches run for one of every 2^level turns, until stop is called.
-func slowDown(level int, hold func(bool)) (stop func()) {
+func slowDown(level int, block func(bool)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var holding sync.WaitGroup
-	holding.Go(func() {
+	var blocking sync.WaitGroup
+	blocking.Go(func() {
 		for level > 0 && delay.Sleep(ctx, turn) == nil {
-			hold(true)
+			block(true)
 			_ = delay.Sleep(ctx, turn<<level-turn) // the loop checks ctx
-			hold(false)
+			block(false)
 		}
 	})
 	return func() {
 		cancel()
-		holding.Wait()
+		blocking.Wait()
 	}
 }
