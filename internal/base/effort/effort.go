@@ -89,9 +89,16 @@ type stage struct {
 	meters int   // that are running
 
 	// These were taken when it became active.
-	since   time.Time
+	since   time.Duration
 	disk    Disk
 	written int64
+}
+
+var started = time.Now() // clock: no result depends on it
+
+// uptime reads only the monotonic clock, which takes half as long as time.Now.
+func uptime() time.Duration {
+	return time.Since(started) // clock: no result depends on it
 }
 
 type tallyKey struct{}
@@ -115,7 +122,7 @@ func (t *Tally) Usage() []Usage {
 func (s *stage) current() Usage {
 	u := s.usage
 	if u.Active {
-		u.Worked += time.Since(s.since) // clock: no result depends on it
+		u.Worked += uptime() - s.since
 		u.Spilled += max(s.disk.Written()-s.written, 0)
 	}
 	return u
@@ -125,18 +132,26 @@ func (s *stage) current() Usage {
 func (t *Tally) enter(number int, disk Disk) *stage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at, found := slices.BinarySearchFunc(t.stages, number, func(s *stage, n int) int { return s.usage.Stage - n })
-	if !found {
-		t.stages = slices.Insert(t.stages, at, &stage{usage: Usage{Stage: number}})
-	}
-	s := t.stages[at]
+	s := t.stageOf(number)
 	s.meters++
 	if s.meters == 1 {
 		s.usage.Active = true
-		s.since = time.Now() // clock: no result depends on it
+		s.since = uptime()
 		s.disk, s.written = disk, disk.Written()
 	}
 	return s
+}
+
+// stageOf finds or adds a stage. It is nearly always the last one, or follows that. The caller holds t.mu.
+func (t *Tally) stageOf(number int) *stage {
+	at := len(t.stages)
+	for at > 0 && t.stages[at-1].usage.Stage >= number {
+		at--
+	}
+	if at == len(t.stages) || t.stages[at].usage.Stage != number {
+		t.stages = slices.Insert(t.stages, at, &stage{usage: Usage{Stage: number}})
+	}
+	return t.stages[at]
 }
 
 // leave notes that a meter has ended. The caller holds the tally's lock.

@@ -174,7 +174,7 @@ func (m *Meter) Check() {
 		m.topRows = n
 	}
 	// The first reports come sooner, so that a stage with a few slow rows shows progress too.
-	step := min(m.reported.since(rows{})/2, reportRows)
+	step := min(m.reported.since(rows{})+4*checkRows, reportRows)
 	if m.tally != nil && now.since(m.reported) > step {
 		m.tally.mu.Lock()
 		m.report()
