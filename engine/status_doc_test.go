@@ -28,6 +28,7 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 		Rejections{},
 		OpenWindows{},
 		FailedView{},
+		SlowWork{},
 		DatabaseStatus{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)

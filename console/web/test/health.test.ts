@@ -129,6 +129,15 @@ test("a load shows its progress", () => {
   assert.equal(healthOf({ ...running, databases: [idle] }, samples).label, "Healthy");
 });
 
+test("a slow batch is a warning that names its step, and a slow fill is not", () => {
+  const work = { seconds: 12, rows_examined: 9, rows_emitted: 9, spilled_bytes: 0, message: "the join takes long" };
+  const samples = history(() => ({}));
+  const health = healthOf({ ...running, slow: [{ ...work, txid: 7 }] }, samples);
+  assert.equal(health.label, "Slow batch");
+  assert.equal(health.detail, "The join takes long.");
+  assert.equal(healthOf({ ...running, slow: [work] }, samples).label, "Healthy");
+});
+
 test("a failed view is a warning that names its row", () => {
   const failed_views = [{ name: "prices", rows: 3, row: "table orders, key 7", cause: "division by zero" }];
   const health = healthOf(

@@ -129,6 +129,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		}
 	}
 	if format == FormatTable {
+		for _, slow := range st.Slow {
+			fmt.Fprintf(w, "slow: %s\n", slow.Message)
+		}
 		for _, v := range st.FailedViews {
 			fmt.Fprintln(w, failedViewText(v))
 		}

@@ -70,7 +70,7 @@ func (s *Supervisor) obstacleTo(ctx context.Context, p *plan.Plan) *monitor.Work
 			continue
 		}
 		busiest := progress.Busiest()
-		isLong := switching && busiest.Worked >= dropAfter || slow != nil && slow.txid == w.Txid
+		isLong := switching && busiest.Worked >= dropAfter || slow != nil && slow.working == w.Txid
 		if isLong && (cancelled || editReaches(w.Plan, p, busiest.Stage)) {
 			return w
 		}

@@ -2,9 +2,11 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -33,6 +35,20 @@ type slowWork struct {
 	plan     *plan.Plan
 	outline  *plan.Outline // see monitor.Describe
 	progress monitor.Progress
+	// working is the batch that progress belongs to. It is txid, unless a later batch has taken the threads for reading.
+	working batch.Txid
+}
+
+// consider takes the progress of a batch if that explains more of the time.
+func (w *slowWork) consider(txid batch.Txid, progress monitor.Progress) {
+	if progress.Busiest().Worked > w.progress.Busiest().Worked {
+		w.working, w.progress = txid, progress
+	}
+}
+
+// isWaiting reports whether a batch that is being processed has no active stage.
+func (w *slowWork) isWaiting() bool {
+	return !w.committing && !slices.ContainsFunc(w.progress, func(u effort.Usage) bool { return u.Active })
 }
 
 // hasCulprit reports whether a stage explains the time. Otherwise the batch waits, for example for a sink.
@@ -67,6 +83,9 @@ func (w *slowWork) cause() string {
 	}
 	if !w.hasCulprit() {
 		return text
+	}
+	if w.working != w.txid {
+		text += fmt.Sprint(", behind batch ", w.working)
 	}
 	u := w.progress.Busiest()
 	return fmt.Sprintf("%s: %s has taken %s, examined %s and emitted %s; %s MiB spilled to disk",

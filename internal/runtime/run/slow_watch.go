@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
@@ -153,19 +154,24 @@ func (w *slowWatch) oldestBatch(ctx context.Context, t *termState) *slowWork {
 		return nil
 	}
 	slow.committing = planned && stats.InFlight[0].Phase > coordinator.PhaseProcessing
-	slow.progress = w.s.progressOf(ctx, slow)
+	slow.consider(slow.txid, w.s.progressOf(ctx, slow.plan, slow.txid))
+	for _, later := range stats.InFlight {
+		if later.Txid > slow.txid && slow.isWaiting() {
+			slow.consider(later.Txid, w.s.progressOf(ctx, slow.plan, later.Txid))
+		}
+	}
 	slow.elapsed = max(slow.elapsed, slow.progress.Busiest().Worked)
 	return slow
 }
 
 // progressOf returns that of the longest attempt at a batch.
-func (s *Supervisor) progressOf(ctx context.Context, slow *slowWork) monitor.Progress {
+func (s *Supervisor) progressOf(ctx context.Context, p *plan.Plan, txid batch.Txid) monitor.Progress {
 	if s.member != nil {
 		ctx, cancel := context.WithTimeout(ctx, slotsWait)
 		defer cancel()
-		return s.member.Progress(ctx, slow.txid)
+		return s.member.Progress(ctx, txid)
 	}
-	if work := s.monitor.Longest(slow.txid, 0); work != nil && work.Plan == slow.plan {
+	if work := s.monitor.Longest(txid, 0); work != nil && work.Plan == p {
 		return work.Usage()
 	}
 	return nil
@@ -175,11 +181,11 @@ func (s *Supervisor) progressOf(ctx context.Context, slow *slowWork) monitor.Pro
 func (s *Supervisor) slowSlots() (slow *slowWork) {
 	for _, work := range s.monitor.Running() {
 		elapsed := time.Since(work.Began)
-		if work.Fill || elapsed < s.slow.threshold() {
+		if work.Fill || elapsed < s.slow.threshold() || len(work.Usage()) == 0 {
 			continue
 		}
 		if slow == nil || work.Txid < slow.txid {
-			slow = &slowWork{txid: work.Txid, elapsed: elapsed, plan: work.Plan, outline: work.Plan.Outline}
+			slow = &slowWork{txid: work.Txid, working: work.Txid, elapsed: elapsed, plan: work.Plan, outline: work.Plan.Outline}
 		}
 		if work.Txid == slow.txid && work.Plan == slow.plan {
 			slow.progress = slow.progress.Add(work.Usage())

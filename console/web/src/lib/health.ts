@@ -44,6 +44,7 @@ export function withMaster(own: Status): Status {
   return {
     ...own,
     ...{ mirrors, sinks, savepoints, ledger, rejected, batch_seconds },
+    slow: master.slow ?? own.slow,
     ready: own.ready && master.ready,
     reasons: [...new Set([...(own.reasons ?? []), ...(master.reasons ?? [])])],
     warnings: [...new Set([...(own.warnings ?? []), ...(master.warnings ?? [])])],
@@ -67,6 +68,7 @@ export function healthOf(status: Status, samples: Sample[]): Health {
       detail: sentence(error.message),
       remedy: error.remedy,
       record: error.record,
+      footnote: slowBatch(status)?.detail,
     };
   }
   if (status.stopping) {
@@ -85,7 +87,7 @@ export function healthOf(status: Status, samples: Sample[]): Health {
       detail: "No batch begins until the pipeline is resumed or restarted.",
     };
   }
-  const waiting = status.cluster && slotsMissing(status.cluster);
+  const waiting = (status.cluster && slotsMissing(status.cluster)) ?? slowBatch(status);
   if (waiting) return waiting;
   if (!status.ready) {
     const reasons = status.reasons ?? [];
@@ -127,6 +129,17 @@ export function healthAfter(last: Status | undefined, ended: boolean): Health {
     title: "Disconnected: what you see may be out of date",
     detail: `The daemon does not answer, and has reported no failure. ${reconnects}`,
     remedy: "check that it is running and that this browser can reach it; if it has crashed, its log has the cause",
+  };
+}
+
+function slowBatch({ slow = [] }: Status): Health | undefined {
+  const batch = slow.find((work) => work.txid !== undefined);
+  if (!batch) return undefined;
+  return {
+    tone: "warn",
+    label: "Slow batch",
+    title: "All results wait for one batch",
+    detail: sentence(batch.message),
   };
 }
 

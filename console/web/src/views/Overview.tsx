@@ -85,8 +85,14 @@ function Problems({ status }: { status: Status }) {
     ...(status.mirrors ?? []).map((m) => ({ title: `Offsets are not reaching ${m.name}`, error: m.error })),
     { title: "The scheduled savepoint failed", error: status.savepoints?.error },
   ];
+  const fill = status.slow?.find((work) => work.txid === undefined);
   return (
     <>
+      {fill && (
+        <Notice tone="info" title="A fill is running">
+          {sentence(fill.message)}
+        </Notice>
+      )}
       {failures.map(
         ({ title, error }) =>
           error && (
