@@ -12,6 +12,9 @@ type QueryHistory struct {
 	// Outlives, if set, reports whether a plan that a store has for this query under another name would be an
 	// OutlivedPlan. layers are that store's Definition.Layers.
 	Outlives func(stored QueryPlan, layers []QueryPlan) bool
+	// AfterEdit, if set, takes the stored plan of another version of this query. If a new plan would needlessly give up
+	// its states of a stream, it returns a plan of this version that keeps them.
+	AfterEdit func(stored QueryPlan, layers []QueryPlan) (_ QueryPlan, ok bool)
 	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
 	Mistake error
 	// Reason has the cause and the remedy of Mistake, without its position.

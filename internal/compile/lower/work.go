@@ -22,7 +22,8 @@ type Item struct {
 	CanFail bool
 	// OfStream says that a table without stored rows feeds it.
 	OfStream bool
-	// HasState says that it is a relation whose operator stores rows, other than a table.
+	// HasState says that it is a relation whose operator stores rows, other than a table, or the result of one of
+	// its aggregate functions.
 	HasState bool
 	// Table and Column are set for the column of a table, before or after its conversion. Decoded is its type before
 	// that.
@@ -194,6 +195,7 @@ func (v *survey) addColumn(c *class, column label) {
 		v.addColumns(c, d.expr.Columns())
 	case d.call != nil:
 		item.CanFail = canFail(d.call.Args...)
+		item.HasState = true
 		v.addColumns(c.in[0], algebra.ColumnsOf(d.call.Args...))
 	case d.from != nil:
 		for side, from := range d.from {

@@ -110,6 +110,7 @@ func (s *script) Correct(pl *plan.Plan) {
 		h := q.history
 		if q.root != nil {
 			h.Outlives = s.outlives(q)
+			h.AfterEdit = s.afterEdit(q)
 		}
 		pl.QueryHistory = append(pl.QueryHistory, h)
 	}

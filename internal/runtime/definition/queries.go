@@ -61,6 +61,7 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 			plan.SetKeeping(&choices.QueryPlans[i], "")
 		}
 	}
+	choices.QueryPlans = c.withEditedStreams(choices.QueryPlans)
 	choices.Joins = c.joinLayout(rebuilt)
 	choices.QueryPlans = append(choices.QueryPlans, c.Was.Layers...)
 	p, err := c.Plan.Compile(choices)
@@ -68,6 +69,26 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 		return nil, err
 	}
 	return c.keepingInherited(p, choices)
+}
+
+// withEditedStreams adds the results of plan.QueryHistory.AfterEdit to the stored plans that stay. It adds none while one
+// of those lacks a correction, because its readers must lack that too.
+func (c *Change) withEditedStreams(kept []plan.QueryPlan) []plan.QueryPlan {
+	if slices.ContainsFunc(kept, func(q plan.QueryPlan) bool { return c.Plan.CorrectionsOf(q) != nil }) {
+		return kept
+	}
+	for _, h := range c.Plan.QueryHistory {
+		was := c.Was.Query(h.Name)
+		isReplanned := was != nil && was.Query != h.Query && !slices.ContainsFunc(kept, h.Matches)
+		if !isReplanned || plan.KeepingOf(*was) != "" || h.AfterEdit == nil {
+			continue
+		}
+		if next, ok := h.AfterEdit(*was, c.Was.Layers); ok {
+			kept = slices.DeleteFunc(kept, func(q plan.QueryPlan) bool { return q.Name == h.Name })
+			kept = append(kept, next)
+		}
+	}
+	return kept
 }
 
 // keepingCurrentQueries is keepingQueries without the stored plans that a correction has outdated.
