@@ -59,7 +59,7 @@ const (
 	CodeViewFailed            Code = "view_failed"            // a view can't be read, because its query fails on a row
 	CodeChangesMissed         Code = "changes_missed"         // changes of a source database were or may have been missed
 	CodeLoading               Code = "loading"                // a table that a read needs is still being copied
-	CodeSuspended             Code = "suspended"              // a table that a read needs no longer matches its declaration
+	CodeSuspended             Code = "suspended"              // a table no longer matches its declaration, or a view has run away
 
 	CodeSinkAhead   Code = "sink_ahead"   // a sink's destination holds a batch that the store has neither committed nor recorded
 	CodeSinkBehind  Code = "sink_behind"  // a sink's destination lacks output that the store recorded as written

@@ -35,6 +35,8 @@ type migrating struct {
 	serial int      // counts the events
 	undo   []string // end the faults
 	broken []string // the views that those concern
+	// ranAway says that the view twins has rows with which it cannot be computed.
+	ranAway bool
 }
 
 const createEvents = `; UPDATE orders SET note = 0;
@@ -45,7 +47,7 @@ const createEvents = `; UPDATE orders SET note = 0;
 		BEGIN INSERT INTO public.tridentd_wrong VALUES (NEW.wrong); RETURN NEW; END $$;
 	CREATE TRIGGER audit AFTER INSERT OR UPDATE ON tridentd_books FOR EACH ROW WHEN (NEW.wrong IS DISTINCT FROM 0)
 		EXECUTE FUNCTION audit();
-	CREATE TABLE beats (id int PRIMARY KEY, n int); INSERT INTO beats VALUES (1, 0);` + positiveOut
+	CREATE TABLE beats (id int PRIMARY KEY, n int); INSERT INTO beats VALUES (1, 0);` + positiveOut + createCallers
 
 // booksSink has zero in every state of the database.
 const booksSink = `CREATE TABLE tridentd_books (id int PRIMARY KEY, wrong bigint) WITH (connector = 'postgres', table = 'tridentd_books');
@@ -88,7 +90,7 @@ func (m *migrating) events() []func() {
 		change("CREATE TABLE e# (LIKE events); INSERT INTO e# VALUES (#, 1, #), (#, -1, -#)",
 			"ALTER TABLE events ATTACH PARTITION e# FOR VALUES FROM (#) TO (# + 1)"),
 		change("CREATE TABLE e# PARTITION OF events FOR VALUES FROM (#) TO (# + 1); INSERT INTO events VALUES (#, 1, 0), (#, -1, 0)"),
-		m.dropPartition, m.dropPartition, m.rescale, m.swap, m.refuseRow, m.refuseRow,
+		m.dropPartition, m.dropPartition, m.rescale, m.swap, m.refuseRow, m.refuseRow, m.runAway, m.runAway,
 		change("SELECT pg_terminate_backend(active_pid) FROM " + ourSlots),
 	}
 	if *schemaFor == 0 { // a new process would hide a leak
@@ -119,6 +121,11 @@ func (m *migrating) endRefusal() {
 		})
 		m.change("UPDATE orders SET n = # WHERE id = 4")
 	}
+}
+
+func (m *migrating) runAway() {
+	m.change(addBlankPhones + " ON CONFLICT DO NOTHING")
+	m.ranAway = true
 }
 
 func (m *migrating) disturbServer() {
@@ -196,7 +203,7 @@ func (m *migrating) checkViews() {
 		}
 	}
 	for _, view := range slices.Sorted(maps.Keys(m.views)) {
-		broken := slices.Contains(m.broken, view)
+		broken := slices.Contains(m.broken, view) || view == "twins" && m.ranAway
 		m.awaitNo(func() string {
 			out := read("SELECT coalesce(json_agg(whole), '[]') FROM " + view + " whole")
 			switch {
@@ -237,7 +244,9 @@ func changeSchemaAtRandom(t *testing.T, seed uint64) {
 	if *schemaFor > 0 {
 		settings = "SET connections.postgres.check_every = '1s'; SET ledger.retention.age = '2m';"
 	}
-	m.write(settings + booksSink + []string{storeUsed, ""}[seed%2])
+	m.write(settings + booksSink + twinsSink + []string{storeUsed, ""}[seed%2])
+	m.addView("twins", twinRows)
+	m.replace("VIEW twins AS", "VIEW twins WITH (timeout = '100ms') AS")
 	m.addView("days", "SELECT day, count(*) AS n, max(n) AS top FROM events GROUP BY day")
 	m.launch(anyPostgresPort, "--listen", "127.0.0.1:0")
 	m.heals()
@@ -267,7 +276,12 @@ func (m *migrating) round() {
 	writer.Wait()
 	m.checkViews()
 	m.endRefusal()
+	if m.ranAway {
+		m.correctPhones()
+		m.ranAway = false
+	}
 	m.heals(m.undo...)
+	m.awaitNo(m.twinsSinkDifference)
 	m.undo, m.broken = nil, nil
 	if wrong := m.answer("TABLE tridentd_wrong"); wrong != nil {
 		m.t.Fatalf("the sink has got states that the database was never in: %v\n%s", wrong, m.process.errs.String())

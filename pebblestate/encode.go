@@ -32,6 +32,8 @@ const (
 	correctedVersion = 8
 	// heldVersion adds HeldSinks before the checksum. Only entries that hold a sink have it.
 	heldVersion = 9
+	// suspendedVersion adds Suspensions before the checksum. Only entries that skip an operator have it.
+	suspendedVersion = 10
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -137,13 +139,19 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	for i := range e.Refusals {
 		b = appendRefusal(b, &e.Refusals[i])
 	}
-	if len(e.Corrected)+len(e.HeldSinks) > 0 {
+	if len(e.Corrected)+len(e.HeldSinks)+len(e.Suspensions) > 0 {
 		b[begin] = correctedVersion
 		b = enc.AppendList(b, e.Corrected, enc.AppendString)
 	}
-	if len(e.HeldSinks) > 0 {
+	if len(e.HeldSinks)+len(e.Suspensions) > 0 {
 		b[begin] = heldVersion
 		b = enc.AppendList(b, e.HeldSinks, enc.AppendString)
+	}
+	if len(e.Suspensions) > 0 {
+		b[begin] = suspendedVersion
+		b = enc.AppendList(b, e.Suspensions, func(b []byte, s txstate.Suspension) []byte {
+			return enc.AppendString(enc.AppendString(b, s.Operator), s.Cause)
+		})
 	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
@@ -170,8 +178,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > heldVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, heldVersion)
+	if r.Err() == nil && (version < plainVersion || version > suspendedVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, suspendedVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -232,7 +240,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -252,6 +260,11 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		}
 		if version >= heldVersion {
 			e.HeldSinks = readSlice(r, 1, r.String)
+		}
+		if version >= suspendedVersion {
+			e.Suspensions = readSlice(r, 2, func() txstate.Suspension {
+				return txstate.Suspension{Operator: r.String(), Cause: r.String()}
+			})
 		}
 	}
 	return e, r.Done()

@@ -224,7 +224,7 @@ func TestPositionRoundTrip(t *testing.T) {
 
 func TestUnknownVersions(t *testing.T) {
 	e := appendEntry(nil, &goldenEntry)
-	e[0] = heldVersion + 1
+	e[0] = suspendedVersion + 1
 	p := appendPosition(nil, &goldenPosition)
 	p[0] = positionVersion + 1
 	_, eerr := decodeEntry(e)
@@ -264,4 +264,13 @@ func FuzzDecode(f *testing.F) {
 		readRecord(r)
 		scanRecords(b)
 	})
+}
+
+func TestEntryWithSuspensions(t *testing.T) {
+	want := goldenEntry.Clone()
+	want.Suspensions = []txstate.Suspension{{Operator: "join.1", Cause: "is late"}, {Operator: "join.2"}}
+	got, err := decodeEntry(appendEntry(nil, &want))
+	if err != nil || !reflect.DeepEqual(got.Suspensions, want.Suspensions) || got.HeldSinks != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }

@@ -10,11 +10,21 @@ func init() {
 		MigrateStaged: migrateStaged,
 		NewWatch:      newWatch,
 		NewFillFile:   newFillFile,
+		FreeBytes:     freeBytes,
 		StoreOf:       storeOf,
 		PlanOf:        planOf,
 		DiskUsage:     diskUsage,
 		Reclaim:       reclaim,
 	})
+}
+
+// freeBytes returns how much more may be written to the store's device, or -1 if that is unknown.
+func freeBytes(db *DB) int64 {
+	usage, err := db.opts.FS.GetDiskUsage(db.opts.Dir)
+	if err != nil {
+		return -1
+	}
+	return max(int64(usage.AvailBytes)-max(db.opts.MinFreeBytes, 0), 0)
 }
 
 // storeOf returns the store of a snapshot.

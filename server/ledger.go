@@ -42,11 +42,13 @@ type LedgerEntry struct {
 	Migrated   []string          `json:"migrated,omitempty"`   // what migrate did
 	Corrected  []string          `json:"corrected,omitempty"`  // corrections under which a later release finished the batch
 	HeldSinks  []string          `json:"held_sinks,omitempty"` // sinks whose changes a later batch writes
-	Semantics  txstate.Semantics `json:"semantics"`            // the version of the rules that produced the batch
-	Build      string            `json:"build"`
-	Arch       string            `json:"arch"` // of Build: architecture and its level
-	Plan       string            `json:"plan"`
-	Took       PhaseSeconds      `json:"took_seconds"`
+	// SkippedOperators says why each operator of a suspended view was skipped, by its name.
+	SkippedOperators map[string]string `json:"skipped_operators,omitempty"`
+	Semantics        txstate.Semantics `json:"semantics"` // the version of the rules that produced the batch
+	Build            string            `json:"build"`
+	Arch             string            `json:"arch"` // of Build: architecture and its level
+	Plan             string            `json:"plan"`
+	Took             PhaseSeconds      `json:"took_seconds"`
 }
 
 // LedgerRange is one partition's part.
@@ -127,7 +129,8 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 		Ranges: make([]LedgerRange, len(e.Ranges)), States: make([]LedgerState, len(e.States)),
 		Chain: digestText(e.Chain), Reset: e.Reset, Imported: e.Imported, Migrated: e.Migrated, Build: e.Build, Arch: archOf(e.Build), Plan: digestText(e.Plan),
 		Semantics: e.Semantics, Corrected: e.Corrected, HeldSinks: e.HeldSinks,
-		Took: PhaseSecondsOf(e.Took),
+		SkippedOperators: skippedOperators(e.Suspensions),
+		Took:             PhaseSecondsOf(e.Took),
 	}
 	if n := e.Counts.Filtered; n != txstate.Uncounted {
 		out.Filtered = &n
@@ -190,3 +193,14 @@ func archOf(build string) string {
 }
 
 func digestText(v uint64) string { return fmt.Sprintf("%016x", v) }
+
+func skippedOperators(all []txstate.Suspension) map[string]string {
+	if len(all) == 0 {
+		return nil
+	}
+	causes := map[string]string{}
+	for _, s := range all {
+		causes[s.Operator] = s.Cause
+	}
+	return causes
+}

@@ -1146,6 +1146,7 @@ components:
         migrated: {type: array, items: {type: string}}
         corrected: {type: array, items: {type: string}, description: The corrections under which a later release finished the batch.}
         held_sinks: {type: array, items: {type: string}, description: The sinks whose changes a later batch writes.}
+        skipped_operators: {type: object, additionalProperties: {type: string}, description: Why each operator of a suspended view was skipped.}
         semantics: {type: integer}
         build: {type: string}
         arch: {type: string}

@@ -68,5 +68,6 @@ func (e *Entry) Clone() Entry {
 	c.Refusals = slices.Clone(e.Refusals)
 	c.Corrected = slices.Clone(e.Corrected)
 	c.HeldSinks = slices.Clone(e.HeldSinks)
+	c.Suspensions = slices.Clone(e.Suspensions)
 	return c
 }

@@ -123,6 +123,14 @@ type Entry struct {
 	// HeldSinks names the sinks whose changes the batch stored instead of writing them, sorted. The next batch that
 	// does not hold a sink writes its net changes.
 	HeldSinks []string
+	// Suspensions lists the operators that the batch skipped, in the order of the plan. It skipped all that follow them too.
+	Suspensions []Suspension
+}
+
+// Suspension is an operator of a view in SQL that has exceeded its timeout, the memory limit or its share of the disk.
+type Suspension struct {
+	Operator string
+	Cause    string // for people, in words that follow the operator's name
 }
 
 // Snapshot is the content of the record at startup.

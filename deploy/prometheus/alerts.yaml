@@ -114,6 +114,14 @@ groups:
           summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read, because it fails on a row."
           runbook: runbook.md#tridentdviewfailed
 
+      - alert: TridentdViewSuspended
+        expr: max by (namespace, job, pipeline, view) (tridentd_view_suspended) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read, because it has run away."
+          runbook: runbook.md#tridentdviewsuspended
+
       - alert: TridentdSlotRetainsLog
         expr: max by (namespace, job, pipeline, database) (tridentd_database_retained_bytes) > 5 * 1024^3
         for: 15m

@@ -220,6 +220,18 @@ tests:
           - {labels: '{alertname="TridentdViewFailed", pipeline="p", view="prices"}', value: 1}
       - {expr: *firing, eval_time: 13m, exp_samples: []}
 
+  - name: a view is suspended and heals
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_view_suspended{pipeline="p", instance="a", view="pairs"}', values: _x5 1x5 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="TridentdViewSuspended", pipeline="p", view="pairs"}', value: 1}
+      - {expr: *firing, eval_time: 13m, exp_samples: []}
+
   - name: a replication slot that retains much log
     interval: 1m
     input_series:

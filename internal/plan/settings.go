@@ -37,6 +37,8 @@ type RunSettings struct {
 	AutoMigration bool
 	// MaxStaleness is the staleness from which reads fail, unless the reader sets another; 0 for none.
 	MaxStaleness time.Duration
+	// ViewTimeouts say when a view is suspended.
+	ViewTimeouts ViewTimeouts
 	// Declared has a digest of the value of each setting in a pipeline file, by its path, such as "ledger.kafka" or
 	// "sources.orders". A reload compares them. It is nil for a pipeline in Go.
 	Declared map[string]uint64

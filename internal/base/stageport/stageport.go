@@ -44,6 +44,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
 	NewWatch      func(DB) Watch[Snapshot]
 	NewFillFile   func(DB) (File, error)
+	FreeBytes     func(DB) int64
 	StoreOf       func(Snapshot) DB
 	PlanOf        func(Snapshot) (sum uint64, definition []byte, _ error)
 	DiskUsage     func(DB) (Usage, error)

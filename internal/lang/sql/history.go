@@ -118,6 +118,7 @@ func (s *script) Correct(pl *plan.Plan) {
 	s.describeFollowing(pl)
 	s.planTombstones(pl)
 	pl.MaxStaleness = s.maxStaleness
+	pl.ViewTimeouts = s.viewTimeouts
 }
 
 // warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.

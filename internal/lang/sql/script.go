@@ -69,6 +69,7 @@ type script struct {
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 	maxStaleness  time.Duration
+	viewTimeouts  plan.ViewTimeouts
 
 	// These have what store = 'used' has removed from content.
 	unused   []*sqlfile.Table

@@ -30,6 +30,7 @@ func grammar() *setting.Field {
 	g.Fields = append(g.Fields, &setting.Field{Name: "tridentd", Kind: setting.Object, Fields: []*setting.Field{
 		{Name: "max_staleness", Kind: setting.Duration, Doc: "The default of the readers' setting of that name."},
 	}})
+	g.Fields = append(g.Fields, viewTimeoutField())
 	allowAnyName(g)
 	allowPostgresOptions(g)
 	source, sink := g.Child("sources").Item, g.Child("sinks").Item
@@ -85,7 +86,9 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	s.checkPurpose()
 	g.Child("states").Item.Child("latest").Child("key").Required = false // a table can have duplicates instead
 	g.Child("sources").Required = false                                  // checkPurpose has reported it
-	n := s.reading(&setting.Reader{Reporter: s.Reporter, Env: env}, root)(g, "the file", diag.Pos{})
+	reader := &setting.Reader{Reporter: s.Reporter, Env: env}
+	n := s.reading(reader, root)(g, "the file", diag.Pos{})
+	s.readViewTimeouts(reader, n)
 	if limit := n.Get("tridentd").Get("max_staleness"); limit != nil {
 		s.maxStaleness = limit.Duration
 	}

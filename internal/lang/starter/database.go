@@ -181,6 +181,8 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 	t.comment("When the database's schema changes, wider types are adopted, and only the views that need something that is\n" +
 		"gone give an error. Tables whose changes were missed are copied again.")
 	t.line("SET connections.postgres.follow_schema = true;")
+	t.comment("A view that multiplies the rows of a change for this long is suspended, so that the others continue.")
+	t.line("SET view_timeout = '30s';")
 	t.comment("It is an error if a view would miss a column or an inheritance child that this file lacks.")
 	t.line("SET connections.postgres.complete = true;")
 	if f.views != nil {

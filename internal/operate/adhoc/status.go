@@ -3,6 +3,7 @@ package adhoc
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -222,7 +224,9 @@ func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pe
 		if err == nil && t.Name != s.name {
 			err = stored.CheckDerivable()
 		}
-		switch {
+		switch _, ranAway := errors.AsType[*runaway.Error](err); {
+		case ranAway:
+			return staleness.Suspended, err.Error()
 		case batch.CodeOf(err) == batch.CodeLoading:
 			return staleness.Loading, report.WithSlowBatch(err.Error())
 		case err != nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -90,7 +91,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		return server.Reload{}, err
 	}
 	if content == f.Running() && p.Sum() == was.AsWritten().Sum() && len(p.Statics) == 0 { // static tables are read again
-		return server.Reload{}, nil
+		return server.Reload{Changes: run.RetrySuspended(s)}, nil
 	}
 	settings := run.ChangedSettings(was, p)
 	if err := datadir.CheckConnectors(ctx, b.targetOf(p), new(b.Status(ctx)), settings, checkTimeout); err != nil {
@@ -102,6 +103,12 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		if section, _, _ := strings.Cut(path, "."); !slices.Contains(describedSections, section) {
 			result.Changes = append(result.Changes, "setting "+path+": changed")
 		}
+	}
+	if !maps.Equal(was.ViewTimeouts.Own, p.ViewTimeouts.Own) {
+		result.Changes = append(result.Changes, "the timeouts of views: changed")
+	}
+	if err == nil {
+		result.Changes = append(result.Changes, run.RetrySuspended(s)...)
 	}
 	if done.Stalled != nil {
 		result.Stalled = server.ErrorStatusOf(p.Speller().Error(done.Stalled), time.Now())

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -263,6 +264,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	for _, name := range e.HeldSinks {
 		put("held sink", "%s", name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.SkippedOperators)) {
+		put("skipped", "%s %s", name, e.SkippedOperators[name])
 	}
 	for _, name := range e.Corrected {
 		put("corrected", "%s", name)

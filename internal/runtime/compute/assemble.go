@@ -35,6 +35,8 @@ type Result struct {
 	Outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
 	Changes []*sink.Output // as Plan.ExternalStates, if they are delivered; without epoch and chain
 	Carry   Carry
+	// Schemas are those of the states that the batch writes although SchemasOf does not list them.
+	Schemas []state.Schema
 	// Reworded is set if a digest was taken from the batch's record because it covers text that has since changed.
 	Reworded bool
 	// Corrected is set if a correction has changed the result of a recorded batch. Its sinks keep the recorded chains.
@@ -65,6 +67,7 @@ func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *st
 	if len(p.Windowed) > 0 {
 		p.assembleWindows(res, before)
 	}
+	p.assembleSuspended(res)
 	res.addReadable(out.timerSet(p.Shards))
 	slices.SortFunc(res.Sets, byState)
 	if invariant.Enabled {
@@ -111,6 +114,7 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
 		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.Counts, States: p.stateDigests(res),
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
+		Suspensions: j.Suspended.Causes(),
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,

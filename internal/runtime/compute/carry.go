@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -25,6 +26,8 @@ type Carry struct {
 	Wakes   Wakes
 	// Failing has the rows of those failure states that hold a sink, by name. It is nil until the executor has read them.
 	Failing map[string]*failing.Error
+	// Suspended has the operators that runaway.State lists. Wakes has no hints for them.
+	Suspended *runaway.Set
 	// hasTotals says that an earlier batch of the run has visited every plan.Total, so that their rows exist. It is not
 	// stored.
 	hasTotals bool
@@ -71,6 +74,12 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 			return c, err
 		}
 	}
+	suspended, err := runaway.Read(ctx, db)
+	if err != nil {
+		return c, err
+	}
+	c.Suspended = suspended.In(p.plan)
+	c.Wakes = p.silence(nil, c.Suspended)
 	c.Given, err = LoadGiven(ctx, p.plan, db)
 	return c, err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -16,6 +17,7 @@ type Job struct {
 	Semantics txstate.Semantics
 	Record    *Record         // nil unless the batch reruns a recorded one
 	HeldSinks []string        // as in txstate.Entry
+	Suspended *runaway.Set    // the operators that it skips
 	Tables    []any           // the static tables, as Plan.Statics
 	Versions  []*TableVersion // what they are built from
 	Contents  []*TableVersion // the table versions that this batch is the first to use

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
 )
@@ -81,12 +82,15 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 	}
 	step := &Step{Job: j, prior: prior, out: out}
 	for i := agenda.next(0); i >= 0; i = agenda.next(i + 1) {
+		if s.skips(j, i) {
+			continue
+		}
 		if err := persistsBefore(s.plan.Exchanges[i]); err != nil {
 			return nil, err
 		}
 		*step = s.StepAhead(step, i, out.tasks)
 		if err := advance(i, func() ([]Task, error) { return s.runnerOf(j).RunExchange(ctx, step) }); err != nil {
-			return nil, err
+			return nil, runaway.Locate(err, s.plan.Exchanges[i])
 		}
 	}
 	exchanged := len(out.tasks)

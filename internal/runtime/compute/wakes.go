@@ -96,10 +96,13 @@ func (e *WakeEditor) Finished() Wakes {
 }
 
 // AssertWakes checks the hints of the last committed batch against the stored timers.
-func (p *Program) AssertWakes(ctx context.Context, db Store, wakes Wakes) {
+func (p *Program) AssertWakes(ctx context.Context, db Store, c Carry) {
 	for _, st := range p.Operators {
 		name := st.Schema.Name
-		hint, known := wakes.Of(name)
+		if c.Suspended.States().Has(name) {
+			continue
+		}
+		hint, known := c.Wakes.Of(name)
 		first, err := FirstTimer(ctx, db, name)
 		invariant.Check(!known || err != nil || hint <= first, "state %s has a timer at %d, before its hint %d", name, first, hint)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -52,6 +53,9 @@ func (c *Change) isIncomplete(ctx context.Context, db Reader, name string) (bool
 	}
 	if q := c.Was.Query(name); q != nil && plan.KeepingOf(*q) == plan.KeptUnreadable {
 		return true, nil
+	}
+	if suspended, err := runaway.Read(ctx, db); err != nil || suspended.Has(name) {
+		return true, err
 	}
 	snap, err := db.Snapshot()
 	if err != nil {

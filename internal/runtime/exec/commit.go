@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -65,9 +66,9 @@ func (c *committer) write(f func() error) error {
 	return f()
 }
 
-// commitOf is what a batch writes, without positions and schemas.
+// commitOf is what a batch writes, without positions and the plan's schemas.
 func (c *committer) commitOf(res *compute.Result, e *txstate.Entry) pebblestate.Commit {
-	commit := pebblestate.Commit{Entry: *e, Sets: res.Sets, Keep: c.plan.Ledger.Changes}
+	commit := pebblestate.Commit{Entry: *e, Sets: res.Sets, Schemas: res.Schemas, Keep: c.plan.Ledger.Changes}
 	for _, content := range res.Job.Contents {
 		commit.Statics = append(commit.Statics, content.Table)
 	}
@@ -90,7 +91,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		commits[i].Positions = c.positionsOf(e, b.Carry.Times, joined)
 		commits[i].Input = c.sources.inboxes.inputOf(b.Job.Batch, read)
 	}
-	commits[0].Schemas = c.schemas
+	commits[0].Schemas = slices.Concat(c.schemas, commits[0].Schemas)
 	if c.targets.Any() {
 		if invariant.Enabled {
 			invariant.Check(c.line.record(head.Txid+1) != nil, "txid %d is delivered before it is recorded", head.Txid+1)
@@ -117,7 +118,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		c.assertPlanStored(ctx)
 	}
 	if invariant.Enabled && c.remote == nil {
-		c.program.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry.Wakes)
+		c.program.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry)
 	}
 	return entries, nil
 }

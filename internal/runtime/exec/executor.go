@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -35,6 +36,7 @@ type Executor struct {
 	check     *recordCheck
 	committer *committer
 	profiler  *profiler
+	guard     *runaway.Guard // nil unless the executor may suspend views
 
 	planning sync.Mutex // held by Plan, and by Settle while it reopens the store; taken before planner.mu
 
@@ -100,6 +102,7 @@ func New(cfg Config) *Executor {
 		check:     &recordCheck{env: e, targets: all},
 		committer: &committer{env: e, line: line, sources: sources, targets: all},
 		profiler:  newProfiler(cfg.Plan),
+		guard:     e.newGuard(),
 	}
 }
 

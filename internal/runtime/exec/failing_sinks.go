@@ -101,11 +101,11 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 	return nil
 }
 
-// isHeldByFailure reports whether the query of a sink fails after some batch or has an outlived plan, or that of a
-// sink which is tied to it.
+// isHeldByFailure reports whether the query of a sink fails after some batch, is suspended or has an outlived plan, or
+// that of a sink which is tied to it.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
 	return slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
-		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil
+		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil || after.Suspended.Of(tied) != nil
 	})
 }
 

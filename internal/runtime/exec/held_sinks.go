@@ -84,6 +84,8 @@ func (p *planner) findCauses(ranges []batch.Range) lifecycle.Planning {
 	for _, s := range p.holds.sinks {
 		if p.holds.outlived[s.Name] != nil {
 			found[s.Name] = lifecycle.Cause{Kind: lifecycle.Outlived}
+		} else if e := p.suspended.Load().Of(s.Name); e != nil {
+			found[s.Name] = holdFor(e)
 		} else if failed := p.holds.failureOf(s.Name, &head.Carry); failed != nil {
 			found[s.Name] = lifecycle.Cause{Kind: lifecycle.QueryFails, Detail: failed.Error()}
 		}

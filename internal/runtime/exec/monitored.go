@@ -16,6 +16,7 @@ func (x *Executor) processMonitored(ctx context.Context, f *flight) error {
 		f.work = &monitor.Work{Plan: x.plan, Txid: f.job.Txid, Recorded: f.fixed}
 		ctx = x.cfg.Monitor.Begin(ctx, f.work)
 		defer x.cfg.Monitor.End(f.work)
+		defer x.watchViews(f)()
 	}
 	// Sorts and merges on disk have no meter. They end at their next block once the space has failed.
 	space := f.job.Space

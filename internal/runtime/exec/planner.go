@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -33,6 +34,8 @@ type planner struct {
 	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
 	backlog backlog
 	holds   sinkHolds
+	// suspended has the operators that the next batch skips. Writers hold mu.
+	suspended atomic.Pointer[runaway.Set]
 	// firstBatch is fixed once open has returned.
 	firstBatch firstBatch
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
@@ -108,9 +111,11 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		}
 	}
 	j, rec := &compute.Job{Batch: b, Semantics: p.program.Semantics()}, p.line.record(b.Txid)
+	j.Suspended = p.suspended.Load()
 	if recorded && rec != nil {
 		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
 		j.HeldSinks = rec.HeldSinks
+		j.Suspended = p.skippedBy(&rec.Entry)
 	} else if !recorded {
 		j.HeldSinks = p.holds.now().Held()
 	} else if p.cfg.Delivery.Deliver { // the write of its record has failed

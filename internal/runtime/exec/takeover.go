@@ -42,6 +42,9 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err := x.restore(ctx, &snap); err != nil {
 		return snap, err
 	}
+	if err := x.Suspended().Check(); err != nil && x.cfg.Delivery.Deliver {
+		return snap, err
+	}
 	c.schemas, err = definition.Adopt(ctx, x.db(), definition.Adoption{
 		Plan: x.plan, Sum: x.cfg.PlanSum, Txid: snap.Txid, Replaying: x.cfg.replaying(), Logger: x.log, Now: x.cfg.Now,
 	})
@@ -87,6 +90,10 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 	}
 	x.check.corrections.Store(&applied)
 	x.planner.reset(snap, c, records)
+	x.planner.suspend(c.Suspended.Causes()...)
+	for _, e := range snap.Recorded {
+		x.planner.suspend(e.Suspensions...)
+	}
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 )
 
 // If a batch on trial (lifecycle.Trials) fails on its rows, the sink is held or the added source is paused, and the batch is
@@ -80,7 +81,11 @@ func (x *Executor) avoid(f *flight, sink string, failure error) {
 
 // processFailed returns the error for a batch whose computation has failed.
 func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) error {
+	if x.suspendCulprit(f, failure) {
+		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
+	}
 	b, sink := f.job.Batch, x.encodingSink(failure)
+	failure = runaway.NameView(x.plan, failure)
 	failure = x.located(x.sources.locate(ctx, b, failure), b.Txid)
 	if f.fixed || !x.canAvoid(f, sink, failure) {
 		return x.sources.inboxes.postponed(b, failure)

@@ -27,6 +27,9 @@ func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, i
 		return nil, err
 	}
 	for _, s := range p.Sources {
+		if p.Skipped[s.Results.Name] { // its rows are out of date, and all that read them are skipped too
+			continue
+		}
 		in := inputOf(s.Results.Rows().Schema.Name)
 		in.results = s.Results
 		if i := slices.IndexFunc(o.followers, func(f *follower) bool { return f.inputs[0].Store == in.Store }); i >= 0 {

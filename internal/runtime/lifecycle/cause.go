@@ -3,7 +3,7 @@ package lifecycle
 // Cause says why a sink is held or a table is paused. The zero value is no cause.
 type Cause struct {
 	Kind    Kind
-	Subject string // the table, view or other sink that Kind speaks of
+	Subject string // the table or other sink that Kind speaks of
 	Detail  string // the text of the error, if there is one
 }
 
@@ -31,7 +31,7 @@ func (c Cause) String() string {
 		TableAdded:     "table " + c.Subject + " has been added and is still being read",
 		TablePaused:    "the added table " + c.Subject + " is paused",
 		TableSuspended: "table " + c.Subject + " is suspended",
-		ViewSuspended:  "view " + c.Subject + " is suspended",
+		ViewSuspended:  "its query is suspended",
 		QueryFails:     "its query fails",
 		Rehearsed:      "a reload is trying the rows that replace its own",
 		Tied:           "it shares a table or a foreign key with sink " + c.Subject + ", which is held",

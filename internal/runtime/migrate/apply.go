@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -48,6 +49,8 @@ type Edits struct {
 	Begin []state.Schema
 	// Staged has the new rows for Filled, Reorder, Alter and Reindex, as of the last txid.
 	Staged []fill.StagedState
+	// Suspended replaces the rows of runaway.State, unless it is nil.
+	Suspended runaway.Record
 	// Digests gives the ledger entry the digests of the states of Filled, which takes a scan of them.
 	Digests bool
 	Build   string

@@ -26,6 +26,10 @@ func (f *filling) clocks(ctx context.Context, p *plan.Plan, last bool) (present 
 			continue
 		}
 		name, at := st.Schema.Name, present
+		if f.wasSuspended.Has(name) { // no state that stays readable has seen its rows
+			all[name] = at.UnixNano()
+			continue
+		}
 		timer, err := compute.FirstTimer(ctx, f.env.Host, name)
 		if err != nil {
 			return present, nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -28,6 +29,10 @@ type filling struct {
 	rounds  int    // that have ended
 	closers []io.Closer
 	mapped  *pebblestate.DB // has the results of all mappings; nil if there are none
+
+	wasSuspended runaway.Record // before the migration
+	suspended    *runaway.Set   // after it
+	freeBefore   int64          // see runaway.Fill
 }
 
 // step runs one round of a part of a fill. last says that no batch commits before the switch.
@@ -39,7 +44,7 @@ func (m *migration) newFilling(db *pebblestate.DB, r *resolution, e Edits) *fill
 	if m.o.reloading { // batches come first
 		env.Procs = max(runtime.GOMAXPROCS(0)-1, 1)
 	}
-	return &filling{migration: m, env: env, r: r, edits: e}
+	return &filling{migration: m, env: env, r: r, edits: e, freeBefore: fill.Stores.FreeBytes(db)}
 }
 
 // memory divides the memory that a fill may use.
@@ -97,6 +102,9 @@ func (f *filling) followsBatches() bool {
 
 // addSteps adds the steps for all edits, after any that copy tables from a database.
 func (f *filling) addSteps(ctx context.Context) error {
+	if err := f.decideSuspended(ctx); err != nil {
+		return err
+	}
 	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addComputation, f.addIndexes} {
 		if err := add(ctx); err != nil {
 			return err
@@ -175,7 +183,7 @@ func (f *filling) round(ctx context.Context, last bool) error {
 		f.now = now.Round(0)
 	}
 	for _, run := range f.steps {
-		if err := run(ctx, last); err != nil {
+		if err := f.guarded(ctx, run, last); err != nil {
 			return err
 		}
 	}
@@ -185,6 +193,9 @@ func (f *filling) round(ctx context.Context, last bool) error {
 
 // finish runs the last round, and switches the store to the new rows unless a sink's table refuses them.
 func (f *filling) finish(ctx context.Context) error {
+	if err := f.decideSuspended(ctx); err != nil {
+		return err
+	}
 	if err := f.round(ctx, true); err != nil {
 		return err
 	}
@@ -203,6 +214,14 @@ func (f *filling) finish(ctx context.Context) error {
 
 // apply fills db and switches it, while no batch runs.
 func (m *migration) apply(ctx context.Context, db *pebblestate.DB, e Edits, r *resolution) error {
+	for {
+		if err := m.tryApply(ctx, db, e, r); !learnToSkip(&m.o.skipped, err) {
+			return err
+		}
+	}
+}
+
+func (m *migration) tryApply(ctx context.Context, db *pebblestate.DB, e Edits, r *resolution) error {
 	if _, err := db.DiscardStaged(); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -48,6 +49,8 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	f.closers = append(f.closers, closerFunc(stop))
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
+	// The ledger can have batches on which another view has run away.
+	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
 	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },

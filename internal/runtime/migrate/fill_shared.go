@@ -22,7 +22,7 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 	for inputs := f.Plan.FillPlanner.States(filled).Sources; len(inputs) > 0; {
 		in := inputs[0]
 		inputs = inputs[1:]
-		if seen[in.ID] {
+		if seen[in.ID] || f.suspended.Skips(in.Results.Name) {
 			continue
 		}
 		seen[in.ID] = true

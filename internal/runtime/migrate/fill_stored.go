@@ -34,6 +34,7 @@ func (f *filling) addFromStored(ctx context.Context) error {
 	} else {
 		d = f.Plan.FillPlanner.States(states)
 	}
+	d.Skipped = f.skippedExchanges()
 	db, err := f.addOperators(ctx, withPoliciesOf(f.Plan, d), f.inputOf)
 	if err != nil {
 		return err

@@ -36,6 +36,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Target is a changed pipeline and the location of its data.
@@ -82,6 +83,10 @@ type Options struct {
 	Automatic bool
 
 	reloading bool // the migration has a ledger entry even if a start would need none
+	// healing is Reload.Healing.
+	healing *Healing
+	// skipped has the operators that have run away in earlier attempts at the fill.
+	skipped []txstate.Suspension
 }
 
 // Decides reports whether the options hold a user's decision.

@@ -25,6 +25,9 @@ import (
 
 // rehearse refuses a migration whose first batch a table would not accept. e has the computed rows.
 func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) error {
+	if m.o.healing != nil { // a refused row must only hold its sink, and not keep the views suspended
+		return nil
+	}
 	f, err := newSwitchRows(ctx, db, e)
 	if err != nil {
 		return err
@@ -84,7 +87,7 @@ func (r *resolution) replacedSinks() (names []string) {
 func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, error) {
 	was, is := r.change.Was.Sink(name), r.change.Is.Sink(name)
 	// At a takeover, a refusal would end one replica after the other. If the rows fail, the run holds the sink instead.
-	if is == nil || m.takesOver || r.awaitsInput(name) {
+	if is == nil || m.takesOver || r.awaitsInput(name) || f.Suspended.Has(is.State) {
 		return is != nil, nil
 	}
 	for _, failures := range failing.OfSink(&r.change.Is, *is) {

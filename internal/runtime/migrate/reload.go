@@ -11,12 +11,13 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Batches is what a reload needs of the running version.
 type Batches interface {
-	// Hold keeps new batches from beginning, or lets them again.
-	Hold(held bool)
+	// Block keeps new batches from beginning, or lets them again.
+	Block(blocked bool)
 	// HoldSinks keeps the batches from writing to some sinks, as far as those can be held.
 	HoldSinks(names []string) (release func())
 	// Age returns that of the oldest batch in flight, or 0.
@@ -31,6 +32,8 @@ type Batches interface {
 // Fill does most of the work while batches run, and Switch the rest while they wait. It is not safe for concurrent use.
 type Reload struct {
 	Run
+	// Healing is nil for an edit.
+	Healing *Healing
 
 	filling  *filling // nil unless Fill has prepared the switch
 	copies   []Copy
@@ -43,6 +46,7 @@ type Reload struct {
 	// These are what earlier attempts have found out.
 	needsLoad bool
 	uncopied  *uncopiedError
+	skipped   []txstate.Suspension
 }
 
 // ErrFillAgain means that a Switch has changed nothing, and needs another Fill.
@@ -73,14 +77,14 @@ func (c *Reload) Fill(ctx context.Context, batches Batches) error {
 		return nil
 	}
 	err := c.fill(ctx, batches)
-	if c.learn(err) {
+	for c.learn(err) {
 		c.Close()
 		err = c.fill(ctx, batches)
 	}
 	return misfit(c.Plan, err)
 }
 
-// learn reports whether another way to get the database's tables can avoid an error, and chooses that way.
+// learn reports whether another way to fill can avoid an error, and chooses that way.
 func (c *Reload) learn(err error) bool {
 	if uncopied, ok := errors.AsType[*uncopiedError](err); ok && c.uncopied == nil {
 		c.uncopied = uncopied
@@ -91,11 +95,18 @@ func (c *Reload) learn(err error) bool {
 		c.needsLoad = true
 		return true
 	}
-	return false
+	return learnToSkip(&c.skipped, err)
+}
+
+func (c *Reload) options() Options {
+	o := reloading
+	o.healing = c.Healing
+	o.skipped = c.skipped
+	return o
 }
 
 func (c *Reload) fill(ctx context.Context, batches Batches) error {
-	m := c.migration(reloading)
+	m := c.migration(c.options())
 	m.running = true
 	c.layout = layoutOf(c.DB)
 	result, r, e, err := m.decideInPlace(ctx)
@@ -128,14 +139,14 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 		}
 		return err
 	}
-	if err := fill.CatchUp(&f.env, round, batches.Hold); err != nil || len(f.r.Resends) == 0 {
+	if err := fill.CatchUp(&f.env, round, batches.Block); err != nil || len(f.r.Resends) == 0 || c.Healing != nil {
 		return err
 	}
 	// A refusal may be due to rows that other sinks have changed since the round, so the switch tries again.
 	release := batches.HoldSinks(f.r.replacedSinks())
 	f.rehearsed = f.rehearse(ctx, c.DB, &f.edits, f.r) == nil
 	release()
-	return fill.CatchUp(&f.env, round, batches.Hold)
+	return fill.CatchUp(&f.env, round, batches.Block)
 }
 
 // addTables adds the steps that copy tables from a database.
@@ -144,7 +155,7 @@ func (c *Reload) addTables(ctx context.Context, batches Batches) (err error) {
 	switch {
 	case c.uncopied != nil:
 		return f.addSnapshot(ctx, c.uncopied)
-	case c.needsLoad || !f.Plan.IsSQL():
+	case c.needsLoad || !f.Plan.IsSQL() || c.Healing != nil:
 		return nil
 	}
 	if c.copies, err = batches.Copy(ctx, f.Plan); err != nil || len(c.copies) == 0 {
@@ -173,7 +184,7 @@ func (c *Reload) Switch(ctx context.Context) (Result, error) {
 }
 
 func (c *Reload) switchStore(ctx context.Context) (Result, error) {
-	m, f := c.migration(reloading), c.filling
+	m, f := c.migration(c.options()), c.filling
 	if f == nil {
 		return m.inPlace(ctx, m.apply)
 	}

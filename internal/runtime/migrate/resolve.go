@@ -182,6 +182,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		return nil, err
 	}
 	all := r.decisions
+	all.Fill = o.healing.states(pl)
 	if c.HasCommitted {
 		all = c.WithReplanned(all)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -86,6 +87,9 @@ func (f *switchRows) complete(m *pebblestate.Migration) error {
 		if f.stagedIn(s.Name) == nil {
 			f.fill(s, concat())
 		}
+	}
+	if f.Suspended != nil {
+		f.fill(runaway.Schema(), suspendedRows(f.Suspended))
 	}
 	m.Writes = map[string][]state.Write{}
 	for _, index := range indexes() {

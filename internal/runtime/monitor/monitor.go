@@ -134,13 +134,7 @@ func exchangeOf(p *plan.Plan, stage int) *plan.Exchange {
 	return nil
 }
 
-// KeyText returns the key with the most rows as messages show it, or "" if there is none.
-func (w *Work) KeyText(u effort.Usage) string {
-	text, _ := KeyOf(w.Plan, u)
-	return text
-}
-
-// KeyOf is Work.KeyText for any usage of a plan. ok tells an empty text from the lack of a key.
+// KeyOf returns the key with the most rows as messages show it. ok tells an empty text from the lack of a key.
 func KeyOf(p *plan.Plan, u effort.Usage) (text string, ok bool) {
 	e := exchangeOf(p, u.Stage)
 	if e == nil || e.FormatKey == nil || len(u.Key) == 0 {

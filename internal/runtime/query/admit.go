@@ -9,13 +9,14 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
 // Admit returns the error that a reader of some states gets instead of their rows, or nil. The snapshot must show that
-// this version has computed them, that the tables beneath them are loaded and not suspended, that no row fails, and
-// that their totals have rows. Every way of reading results calls it, on the snapshot that it reads.
+// this version has computed them and skipped no batch, that the tables beneath them are loaded and not suspended, that
+// no row fails, and that their totals have rows. Every way of reading results calls it, on the snapshot that it reads.
 func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
 	if err := a.outlived.Check(states); err != nil {
 		return err
@@ -24,6 +25,9 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 		return err
 	}
 	if err := a.checkRemovedIncomplete(states); err != nil {
+		return err
+	}
+	if err := runaway.Admit(ctx, snap, a.Outline(), states); err != nil {
 		return err
 	}
 	if err := a.checkSuspended(snap, states); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -33,8 +34,11 @@ func (a *Answers) Evidence(snap *pebblestate.Snapshot, state string) (all []Evid
 			all = append(all, Evidence{State: t.state, Key: t.key, Admits: isPresent})
 		}
 	}
+	isAbsent := func(_ context.Context, value []byte) (bool, error) { return value == nil, nil }
+	if _, exists := snap.Schema(runaway.State); exists && !plan.IsEngineState(state) {
+		all = append(all, Evidence{State: runaway.State, Key: runaway.Key(state), Admits: isAbsent})
+	}
 	if failures, tracked := snap.Schema(plan.RoleFailures.Of(state)); tracked {
-		isAbsent := func(_ context.Context, value []byte) (bool, error) { return value == nil, nil }
 		for _, name := range failing.WithUpstream(failures) {
 			all = append(all, Evidence{State: name, Key: failing.Key, Admits: isAbsent})
 		}

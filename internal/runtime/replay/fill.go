@@ -257,6 +257,7 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	sorting.Stable(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	e.Watermarks, e.Semantics = nil, txstate.CurrentSemantics // recomputed, with all corrections
 	e.HeldSinks = nil
+	e.Suspensions = nil
 	for i := range e.Drain {
 		e.Drain[i].Source = name(e.Drain[i].Source)
 	}

@@ -116,6 +116,10 @@ func (t *term) serveAdoptions(ctx context.Context) (stop func()) {
 // one table cannot hold up the others.
 func (t *term) adoptDue(ctx context.Context) {
 	s := t.s
+	if len(t.adoptions.takeDue(PlanOf(s))) == 0 {
+		return
+	}
+	defer s.reloads.healing.yield()()
 	s.reloads.turn.Lock()
 	defer s.reloads.turn.Unlock()
 	due := t.adoptions.takeDue(PlanOf(s))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -105,6 +106,8 @@ func (f *feed) publish(txid batch.Txid, sets []*state.WriteSet) {
 		w.seen = txid
 		i := slices.IndexFunc(sets, func(s *state.WriteSet) bool { return s.State == w.o.State })
 		switch {
+		case suspends(sets, w.o.State): // the next update has the error
+			w.lost = true
 		case i < 0 || txid <= w.at || w.lost:
 		case f.keyless || sets[i].Spilled != nil:
 			w.lost = true
@@ -113,6 +116,16 @@ func (f *feed) publish(txid batch.Txid, sets []*state.WriteSet) {
 		}
 		w.signal()
 	}
+}
+
+// suspends reports whether a batch with the given writes suspends a state.
+func suspends(sets []*state.WriteSet, name string) bool {
+	i := slices.IndexFunc(sets, func(s *state.WriteSet) bool { return s.State == runaway.State })
+	if i < 0 {
+		return false
+	}
+	_, found, err := sets[i].Find(runaway.Key(name))
+	return found || err != nil
 }
 
 // followed is like publish for the batches after txid from, up to txid to, that a worker has read from the journal.

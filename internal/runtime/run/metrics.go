@@ -186,6 +186,9 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	if x := m.run.health.get().term.get().exec; x != nil {
 		m.sampled.collectMissingWatermarks(ch, PlanOf(m.run).Sources, x.Watermarks())
 	}
+	for _, view := range m.run.suspendedViewNames() {
+		samples(ch).gauge(m.sampled.view.suspended, 1, view)
+	}
 	if c := m.run.Cluster(); c != nil {
 		m.sampled.cluster.collect(ch, c)
 	}

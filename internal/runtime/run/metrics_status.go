@@ -23,7 +23,7 @@ type statusMetrics struct {
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
-	view      struct{ failed, rows *prometheus.Desc }
+	view      struct{ suspended, failed, rows *prometheus.Desc }
 	database  databaseMetrics
 	cluster   clusterMetrics
 	operators operatorMetrics
@@ -62,6 +62,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.watermark.lag = desc("watermark_lag_seconds", "The present time minus the watermark.", "source")
 	m.watermark.missing = desc("watermark_missing", "1 while a source with event time has no watermark yet.", "source")
 
+	m.view.suspended = desc("view_suspended", "1 while the view is suspended, because it has run away.", "view")
 	m.view.failed = desc("views_failed", "Views that cannot be read, because their query fails on a row.")
 	m.view.rows = desc("view_failing_rows", "Rows that keep a view from being read; absent while it can be read.", "view")
 

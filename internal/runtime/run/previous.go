@@ -203,6 +203,7 @@ func (r *startingReload) outlastRivals(ctx context.Context, s *Supervisor, over 
 }
 
 func (r *startingReload) attempt(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
+	defer s.reloads.healing.yield()()
 	// The holder of the turn may wait for a term that has stopped taking requests.
 	for r.rivals.Load() > 0 || !s.reloads.turn.TryLock() {
 		if !expires(stalledPoll, ctx.Done()) {

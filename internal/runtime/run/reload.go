@@ -106,6 +106,7 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
 	resume := s.reloads.starting.Load().giveWayTo(p)
 	defer resume()
+	defer s.reloads.healing.yield()()
 	stopDropping := s.dropSlowBatches(ctx, p) // the holder of the turn may wait for the same batch
 	s.reloads.turn.Lock()
 	stopDropping()
@@ -119,6 +120,11 @@ func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text
 
 // reloadInTurn is Reload for a caller that holds s.reloads.turn. over is closed when no term will take its request.
 func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string), over <-chan struct{}) (Reloaded, error) {
+	defer s.dropSlowBatches(ctx, p)()
+	return newReloadWork(ctx, s, p, progress).run(s, over)
+}
+
+func newReloadWork(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) *reloadWork {
 	w := new(reloadWork)
 	report := func(text string) {
 		s.log.Debug("reloading", "step", text)
@@ -129,9 +135,13 @@ func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress fun
 		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
 		Reconnected: reconnectedSinks(PlanOf(s), p), TakesOver: s.cfg.Standby,
 	}
+	return w
+}
+
+// run fills and switches. The caller holds s.reloads.turn.
+func (w *reloadWork) run(s *Supervisor, over <-chan struct{}) (Reloaded, error) {
 	defer s.store.filling.Store(nil)
 	defer w.stop()
-	defer s.dropSlowBatches(ctx, p)()
 	for {
 		if err := w.fill(s); err != nil {
 			return Reloaded{}, err
@@ -192,6 +202,7 @@ type reloads struct {
 	dropped atomic.Pointer[exec.Executor]
 	// starting is nil unless the term has begun with the previous version.
 	starting atomic.Pointer[startingReload]
+	healing  healControl
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	waiting *reloadRequest
@@ -242,6 +253,7 @@ func (q *reloads) resumed() {
 // connectAndReload calls connect, and again after each reload, until the term ends.
 func (t *term) connectAndReload(ctx, leased context.Context) error {
 	s := t.s
+	defer t.healViews(leased)()
 	for {
 		t.retrier.reloading = s.reloads.signal()
 		if err := t.connect(ctx, leased); err != nil || t.isEnding(leased) {

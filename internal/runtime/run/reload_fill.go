@@ -48,6 +48,9 @@ func (w *reloadWork) fill(s *Supervisor) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	x := s.health.get().term.get().exec
+	if x == nil && w.reload.Healing != nil { // batches must never wait for a whole try
+		return errInterrupted
+	}
 	if x == nil {
 		return nil
 	}
@@ -109,8 +112,8 @@ type runningBatches struct {
 	cancel context.CancelCauseFunc // of the fill
 }
 
-func (b runningBatches) Hold(held bool) {
-	b.s.reloads.slowing.Store(held)
+func (b runningBatches) Block(blocked bool) {
+	b.s.reloads.slowing.Store(blocked)
 	b.x.Wake()
 }
 

@@ -13,7 +13,7 @@ import (
 func editReaches(was, is *plan.Plan, stage int) bool {
 	name := monitor.StageName(was, stage)
 	switch {
-	case slices.Contains(ChangedSettings(was, is), "view_timeout"):
+	case !was.ViewTimeouts.Equal(is.ViewTimeouts):
 		return true
 	case was.IsSQL():
 		return changesQueries(was.Outline, is.Outline, relationsIn(was.Outline, name))

@@ -55,6 +55,7 @@ func (s *Supervisor) Status() Status {
 		}
 		st.addPartitions(t.exec, t.plan)
 		st.addDatabases(t.exec, t.plan)
+		st.addSuspendedViews(t.exec)
 		st.addSinks(t.exec, t.plan)
 		st.Watermarks = t.exec.Watermarks()
 	case fatal.err != nil:

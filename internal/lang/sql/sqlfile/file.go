@@ -62,7 +62,7 @@ type Query struct {
 	At   int
 	// Bound is nil if the query has a mistake.
 	Bound *sqlquery.Query
-	// Options and Key are those of a sink. Key is its PRIMARY KEY, if it declares one.
+	// Options are those after WITH. Key is the PRIMARY KEY of a sink, if it declares one.
 	Options []Option
 	Key     []string
 	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it
@@ -350,12 +350,13 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
+	other := slices.IndexFunc(q.Options, func(o Option) bool { return o.Name() != "timeout" })
 	switch {
 	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
 		r.errorf(rel.At, "remove it", "WITH NO DATA is not supported")
-	case rel.Materialized && len(q.Options) > 0:
-		r.errorf(q.Options[0].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
-			"a materialized view takes no options")
+	case rel.Materialized && other >= 0:
+		r.errorf(q.Options[other].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
+			"a materialized view takes only the option timeout")
 	case !rel.Materialized:
 		rel.Unreadable, rel.KeepsBytes = isSink, r.writesBytes(q.Options)
 	}

@@ -35,7 +35,12 @@ func (f *File) divide() divided {
 		if pieces == nil {
 			return divided{}
 		}
+		isView := s.Stmt.GetCreateTableAsStmt() != nil && s.Stmt.GetCreateTableAsStmt().Objtype == ast.ObjectType_OBJECT_MATVIEW
 		for _, p := range pieces {
+			if isView { // its timeout is no secret, and a later file need not have one
+				d.script = append(d.script, plan.ScriptPart{Text: p.Text + p.Options})
+				continue
+			}
 			if other, repeated := d.options[p.Subject]; repeated && other != p.Options {
 				return divided{}
 			}
