@@ -817,6 +817,21 @@ components:
               remedy: {type: string}
         warnings: {type: array, items: {type: string}}
         databases: {type: array, items: {$ref: "#/components/schemas/Database"}}
+        slow:
+          description: The batch and the fill that have run for ten seconds or more, or have timed out.
+          type: array
+          items:
+            type: object
+            required: [seconds, rows_examined, rows_emitted, spilled_bytes, message]
+            properties:
+              txid: {type: integer, description: Absent for a fill}
+              seconds: {type: number}
+              step: {type: string, description: The step that has taken the most time. Absent if the batch only waits}
+              operator: {type: string, description: The source or the operator of that step}
+              rows_examined: {type: integer, description: By that step so far}
+              rows_emitted: {type: integer}
+              spilled_bytes: {type: integer, description: By all steps so far}
+              message: {type: string, description: "All this in one line, with the key that has the most rows"}
         failed_views:
           description: The views that cannot be read, because their query fails on a row. Reading one gives 409.
           type: array
