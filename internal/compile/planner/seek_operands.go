@@ -13,36 +13,39 @@ import (
 // its other conditions, so a failure must wait for such a pair. A row whose operand fails therefore satisfies the sought
 // condition with any other row, and a check in the place of the original condition evaluates the operand again.
 
-// overColumns makes the sides compute the operands. It returns the condition in the form that algebra.Settings.Seeks
-// requires, and the checks that raise the failures.
-func (q inequality) overColumns(sides [2]*soughtSide) (sought *expr, checks []*expr) {
+// overColumns makes the sides compute the operands, and returns the condition as algebra.Settings.Seeks requires it.
+func (q inequality) overColumns(sides [2]*soughtSide) *expr {
 	var values [2]*expr
+	var opens []*expr
+	for i, s := range sides {
+		values[i] = s.value(q.operands[i])
+		reasons := slices.Clone(q.unless[i])
+		if mayFail(q.operands[i]) {
+			reasons = append(reasons, s.failed(q.operands[i]))
+		}
+		if len(reasons) > 0 {
+			opens = append(opens, s.column("open", sqlfunc.Or(reasons...)))
+		}
+	}
+	comparison := sqlfunc.Compare(q.op, values[q.lesser], values[1-q.lesser])
+	return sqlfunc.Or(slices.Insert(opens, 0, comparison)...)
+}
+
+// checks returns the conditions that raise the failures of the operands.
+func (q inequality) checks(sides [2]*soughtSide) (all []*expr) {
 	var alternatives []*expr
-	var opens [2][]*expr
 	for i, s := range sides {
 		if len(q.unless[i]) > 0 {
-			opens[i] = []*expr{s.column("open", sqlfunc.Or(q.unless[i]...))}
-			alternatives = append(alternatives, opens[i]...)
+			alternatives = append(alternatives, s.column("open", sqlfunc.Or(q.unless[i]...)))
 		}
 	}
 	for i, s := range sides {
-		operand := q.operands[i]
-		if !mayFail(operand) {
-			values[i] = s.column("bound", operand)
-			continue
-		}
-		var failed, raise *expr
-		values[i], failed, raise = s.try(operand)
-		opens[i] = append(opens[i], failed)
-		checks = append(checks, sqlfunc.Or(slices.Concat(alternatives, []*expr{sqlfunc.Not(failed), raise})...))
-	}
-	terms := []*expr{sqlfunc.Compare(q.op, values[q.lesser], values[1-q.lesser])}
-	for i, s := range sides {
-		if len(opens[i]) > 0 {
-			terms = append(terms, s.column("open", sqlfunc.Or(opens[i]...)))
+		if operand := q.operands[i]; mayFail(operand) {
+			check := []*expr{sqlfunc.Not(s.failed(operand)), s.raise(operand)}
+			all = append(all, sqlfunc.Or(slices.Concat(alternatives, check)...))
 		}
 	}
-	return sqlfunc.Or(terms...), checks
+	return all
 }
 
 // mayFail is sqlfunc.CanFail, and is also true of a function that may have no result for an infinite time.
@@ -77,17 +80,28 @@ func (s *soughtSide) column(name string, e *expr) *expr {
 	return rows.Ref(ids[0])
 }
 
-// try adds columns for the value of an operand, and for whether it has failed. In that case raise is a condition that
-// fails likewise. It reads copies of the operand's columns that are null in all other rows, so that the join does not
-// store them, and a change of them only moves a bound.
-func (s *soughtSide) try(operand *expr) (value, failed, raise *expr) {
-	value = s.column("bound", sqlfunc.Try(operand))
+// value returns a column with the value of an operand, or with null where that fails.
+func (s *soughtSide) value(operand *expr) *expr {
+	if mayFail(operand) {
+		operand = sqlfunc.Try(operand)
+	}
+	return s.column("bound", operand)
+}
+
+// failed returns a column that says whether an operand fails.
+func (s *soughtSide) failed(operand *expr) *expr {
 	fails := sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(operand)))
-	failed = s.column("failed", sqlfunc.And(sqlfunc.IsNull(value), fails))
+	return s.column("failed", sqlfunc.And(sqlfunc.IsNull(s.value(operand)), fails))
+}
+
+// raise returns a condition that repeats the failure of an operand. It reads copies of the operand's columns that are null
+// in all other rows. The join thus does not store their values, and a change of them only moves a bound.
+func (s *soughtSide) raise(operand *expr) *expr {
+	failed := s.failed(operand)
 	copies := algebra.Renaming{}
 	for _, c := range operand.Columns() {
 		original := s.rows.Ref(c)
 		copies[c] = s.column("cause", sqlfunc.If(failed, original, algebra.Null(original.Type.Type))).Column
 	}
-	return value, failed, sqlfunc.IsNull(copies.Expr(operand))
+	return sqlfunc.IsNull(copies.Expr(operand))
 }

@@ -77,8 +77,12 @@ func inequalityOf(join *node, condition *expr) (q inequality, ok bool) {
 
 // chooseInequalities returns the conditions that a join should seek: one, or two of one type in opposite directions.
 func chooseInequalities(join *node, conditions []*expr) []inequality {
-	var all []inequality
+	var implied []*expr
 	for _, c := range conditions {
+		implied = append(implied, sqlfunc.SeparateDifference(c)...)
+	}
+	var all []inequality
+	for _, c := range slices.Concat(conditions, implied) {
 		if q, ok := inequalityOf(join, c); ok {
 			all = append(all, q)
 		}
@@ -122,16 +126,14 @@ func narrowness(join *node, choice []inequality) (rank int) {
 // seeking returns a join on all of the conditions that seeks the chosen ones.
 func seeking(join *node, conditions []*expr, chosen []inequality, columns *algebra.Columns) *node {
 	sides := [2]*soughtSide{{rows: join.In[0], columns: columns}, {rows: join.In[1], columns: columns}}
-	var sought, rest []*expr
-	for _, c := range conditions {
-		i := slices.IndexFunc(chosen, func(q inequality) bool { return q.condition == c })
-		if i < 0 {
-			rest = append(rest, c)
-			continue
+	var sought []*expr
+	rest := slices.Clone(conditions)
+	for _, q := range chosen {
+		i := slices.Index(rest, q.condition)
+		if i >= 0 { // otherwise it is implied by a condition, which stays
+			rest = slices.Replace(rest, i, i+1, q.checks(sides)...)
 		}
-		limit, checks := chosen[i].overColumns(sides)
-		sought = append(sought, limit)
-		rest = append(rest, checks...)
+		sought = append(sought, q.overColumns(sides))
 	}
 	join = join.On(sides[0].rows, sides[1].rows)
 	join.Exprs = sought

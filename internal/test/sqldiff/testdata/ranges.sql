@@ -2,7 +2,7 @@
 SELECT id FROM b JOIN (SELECT ok, avg(x) AS usual FROM b GROUP BY 1) g USING (ok) WHERE x > 1.1 * usual;
 SELECT id FROM a WHERE x >= (SELECT avg(x) FROM a o WHERE o.s = a.s);
 SELECT k, x FROM e WHERE at > (SELECT max(at) - interval '40 seconds' FROM e o WHERE o.k = e.k);
-SELECT id FROM b WHERE x < (SELECT count(*) FROM e WHERE e.k = b.aid);
+SELECT id FROM b WHERE x < (SELECT sum(x) FROM e WHERE e.k = b.aid);
 SELECT id FROM (SELECT id, x, avg(x) OVER (PARTITION BY ok) AS usual FROM b) o WHERE x > usual;
 SELECT g.p, count(b.id) AS n FROM (SELECT p, min(x) AS least, max(x) AS most FROM c GROUP BY 1) g
 LEFT JOIN b ON b.x BETWEEN least AND most GROUP BY 1;
@@ -11,6 +11,12 @@ SELECT a.id, b.id AS other FROM b JOIN a ON (a.x IS NULL OR a.x <= b.aid) AND (a
 SELECT l.id, r.id AS other FROM a l JOIN a r ON l.id < r.id AND l.x <= r.y AND r.x <= l.y;
 SELECT l.id, r.id AS other FROM a l LEFT JOIN a r ON l.x <= r.x AND r.y <= l.y;
 SELECT l.k, r.s FROM e l JOIN e r ON r.at > l.at AND r.at <= l.at + interval '20 seconds';
+-- Limits on a difference.
+SELECT a.id, e.k FROM a JOIN e ON e.at - a.at BETWEEN interval '-20 seconds' AND interval '40 seconds';
+SELECT a.id, e.k FROM a LEFT JOIN e ON abs(extract(epoch FROM a.at - e.at)) <= 20;
+SELECT l.id, r.id AS other FROM b l JOIN b r ON abs(l.born - r.born) < 2;
+SELECT id FROM a WHERE NOT EXISTS (SELECT FROM c WHERE abs(c.q - a.y) <= 1 AND c.p = a.x);
+SELECT a.id, b.id AS other FROM a JOIN b ON 1 < a.x - b.x AND a.x - b.x < 9223372036854775807;
 -- The operands fail only in pairs that another condition drops.
 SELECT a.id, b.id AS other FROM a JOIN b ON b.x < a.x AND b.aid < 12 / a.x;
 SELECT a.id, b.id AS other FROM a LEFT JOIN b ON b.x + 1 = a.x AND b.aid < 12 / a.x;
