@@ -5,6 +5,8 @@ type KnownKeys struct {
 	All [][]ID
 	// Unfiltered are those that rely on no filter and no constant: see Node.KeepsKeys.
 	Unfiltered [][]ID
+	// Rows that agree on the columns From also agree on the columns To.
+	From, To []ID `json:",omitempty"`
 }
 
 // WithKeysOf returns n with the keys of a tree that has the same rows. A rewrite uses it where it would hide those keys.
@@ -14,6 +16,12 @@ func (n *Node) WithKeysOf(original *Node) *Node {
 	if len(known.All) == 0 {
 		return n
 	}
+	return &Node{Op: Project, In: []*Node{n}, Known: known}
+}
+
+// WithDependency is like WithKeysOf, for the fact that the columns from determine the columns to.
+func (n *Node) WithDependency(from, to []ID) *Node {
+	known := &KnownKeys{All: n.factsOf(false).keys, Unfiltered: n.factsOf(true).keys, From: from, To: to}
 	return &Node{Op: Project, In: []*Node{n}, Known: known}
 }
 
@@ -28,5 +36,5 @@ func (k *KnownKeys) renamed(r Renaming) *KnownKeys {
 	if k == nil {
 		return nil
 	}
-	return &KnownKeys{All: each(k.All, r.All), Unfiltered: each(k.Unfiltered, r.All)}
+	return &KnownKeys{All: each(k.All, r.All), Unfiltered: each(k.Unfiltered, r.All), From: r.All(k.From), To: r.All(k.To)}
 }

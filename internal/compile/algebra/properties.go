@@ -239,6 +239,7 @@ func (n *Node) factsOf(unfiltered bool) *facts {
 		f := n.deriveFacts(unfiltered)
 		if n.Known != nil {
 			f.keys = slices.Clip(n.Known.keys(unfiltered))
+			f.add(n.Known.From, n.Known.To...)
 		}
 		if !n.IsStep() || n.Known != nil {
 			for _, key := range f.keys {

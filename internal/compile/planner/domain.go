@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -69,6 +70,30 @@ func supplier(n *node, columns []id) (_ *node, belowJoin bool) {
 		return s, true
 	}
 	return n, false
+}
+
+// readingOneSide makes a subquery that reads both sides of an inner join read only one, if the join equates the other
+// columns with some of that side. Its domain then does not need the pairs of the join.
+func readingOneSide(outer, subquery *node) *node {
+	read, _ := split(subquery.Free(), outer.Has)
+	source, _ := supplier(outer, read)
+	join := belowSteps(source)
+	if join.Op != algebra.Join || join.Kind != algebra.Inner {
+		return subquery
+	}
+	for side, in := range join.In {
+		renamed := algebra.Renaming{}
+		for _, eq := range equalitiesOf(join.Exprs, in, join.In[1-side]) {
+			isIdentical := slices.Contains([]vec.Kind{vec.Bool, vec.Int, vec.String, vec.Bytes, vec.Time}, eq.l.Type.Kind)
+			if isIdentical && eq.l.Column != 0 && eq.r.Column != 0 {
+				renamed[eq.r.Column] = eq.l.Column
+			}
+		}
+		if in.HasAll(renamed.All(read)) {
+			return subquery.Rewrite(renamed.Node)
+		}
+	}
+	return subquery
 }
 
 // values returns a new copy of the domain, and its columns.

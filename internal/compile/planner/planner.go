@@ -49,6 +49,7 @@ var Rules = []Rule{
 	{"choose_join_keys", chooseJoinKeys},
 	{"close_keys", closeKeys},
 	{"order_conditions", orderConditions},
+	{"seek_nearest", seekNearest},
 	{"seek_ranges", seekRanges},
 }
 

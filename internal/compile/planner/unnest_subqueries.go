@@ -63,6 +63,9 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	if independent, conditions, ok := u.lift(right, left); ok && !failsOnceSelected(right, left) {
 		return u.joinIndependent(kind, left, independent, conditions, on)
 	}
+	if u.age < algebra.BeforeSeeks && !right.Contains((*node).CanFail) {
+		right = readingOneSide(left, right)
+	}
 	return newDomain(u, kind, left, right).attach(kind, left, right, on)
 }
 

@@ -89,6 +89,11 @@ func TestAlternativeKeysThatFail(t *testing.T) {
 	} {
 		views = append(views, view{name: fmt.Sprint("v", i), query: query})
 	}
+	compareRecoveries(t, views)
+}
+
+// compareRecoveries checks that the views fail just while PostgreSQL's queries do, and that each recovers at some time.
+func compareRecoveries(t *testing.T, views []view) {
 	pg, seen, text := newOracle(t), newRecoveries(), failingFile("", views)
 	for seed := *first; seed < *first+max(*seeds, 3); seed++ {
 		r := rand.New(rand.NewPCG(seed, 5))

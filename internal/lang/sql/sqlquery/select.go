@@ -247,16 +247,7 @@ func (b *binder) isOverOneRow(n *ast.Node) bool {
 
 // same reports whether two values are computed in the same way.
 func same(a, b sqlfunc.Value) bool {
-	return !a.Bad() && !b.Bad() && a.Type == b.Type && a.Collation.Name == b.Collation.Name && sameExpr(a.X, b.X)
-}
-
-// sameExpr is scalar.Expr.Equal without regard to what is known about nulls.
-func sameExpr(a, b *expr) bool {
-	nullable := func(e *expr) *expr {
-		e.Type.Nullable = true
-		return e
-	}
-	return a.Op == b.Op && a.Func == b.Func && a.Rewrite(nullable).Equal(b.Rewrite(nullable))
+	return !a.Bad() && !b.Bad() && a.Type == b.Type && a.Collation.Name == b.Collation.Name && sqlfunc.Same(a.X, b.X)
 }
 
 // position returns the index of the result that an item of ORDER BY, GROUP BY or DISTINCT ON names by its number or

@@ -336,7 +336,7 @@ func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) s
 		return sqlfunc.Value{}
 	}
 	i := slices.IndexFunc(w.sessions, func(s session) bool {
-		return slices.EqualFunc(s.partition, o.partition, same) && s.node.Windows.Gap == gap && sameExpr(s.node.Exprs[0], t.X)
+		return slices.EqualFunc(s.partition, o.partition, same) && s.node.Windows.Gap == gap && sqlfunc.Same(s.node.Exprs[0], t.X)
 	})
 	if i < 0 {
 		n := &algebra.Node{Op: algebra.Session, Exprs: []*expr{t.X}, Into: []algebra.Column{w.ids.New("session_start", types.Time.Type)}}
