@@ -128,3 +128,32 @@ func TestFailingBounds(t *testing.T) {
 		}
 	}
 }
+
+// An edited view is filled from the stored rows of its join, while the tables change.
+func TestRangeJoinsAreReloaded(t *testing.T) {
+	const edits = 2
+	pg := newOracle(t)
+	for seed := *first; seed < *first+max(*seeds, 1); seed++ {
+		r := rand.New(rand.NewPCG(seed, 77))
+		var now edition
+		for i, q := range []string{
+			"SELECT b.x AS c1, a.s FROM b JOIN a ON a.x <= b.aid AND (a.y IS NULL OR b.aid < a.y)",
+			"SELECT a.id AS c1, c.q FROM a LEFT JOIN c ON c.x BETWEEN a.x - 1 AND a.x",
+			"SELECT a.s AS c1 FROM a WHERE NOT EXISTS (SELECT FROM b WHERE b.aid = a.x AND b.x > a.y)",
+			"SELECT id AS c1 FROM b WHERE x > (SELECT avg(x) FROM b o WHERE o.ok = b.ok)",
+		} {
+			now.generated = append(now.generated, view{name: fmt.Sprint("v", i), query: q, sinkless: r.IntN(2) > 0})
+			now.forms = append(now.forms, r.IntN(2))
+		}
+		p := startFilling(t, newHistory(r, 2+5*edits), now.text())
+		for range edits {
+			for i, form := range now.forms {
+				now.forms[i] = max(form, 1)%3 + 1
+			}
+			p.reload(now.text())
+			p.commit()
+		}
+		p.stop()
+		compareStore(t, pg, p.files.dir, now.views(), p.history.content[p.steps-1])
+	}
+}
