@@ -168,7 +168,12 @@ func (db *DB) awaitCompactions(ctx context.Context) error {
 		if err := delay.Sleep(ctx, compactionPoll); err != nil {
 			return err
 		}
+		v, err := db.acquire() // Close waits for it; Metrics does not check whether Pebble is open
+		if err != nil {
+			return err
+		}
 		m := pebbleOf(db).Metrics()
+		db.release(v)
 		knowsDeletions := m.Table.InitialStatsCollectionComplete && m.Table.PendingStatsCollectionCount == 0
 		if knowsDeletions && !upkeep.CallsForCompaction(m) {
 			break

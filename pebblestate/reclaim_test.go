@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -57,5 +58,15 @@ func TestReclaimCrash(t *testing.T) {
 	}
 	if crashes < 5 {
 		t.Errorf("only %d crash points", crashes)
+	}
+}
+
+// A store can be closed or reopened while reclaim waits.
+func TestReclaimStopsWaitingForAClosedStore(t *testing.T) {
+	t.Parallel()
+	db := mustOpen(t, testOptions(vfs.NewMem()))
+	mustClose(t, db)
+	if err := db.awaitCompactions(t.Context()); !errors.Is(err, ErrClosed) {
+		t.Errorf("got %v", err)
 	}
 }

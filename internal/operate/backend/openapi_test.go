@@ -224,6 +224,8 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 201 POST savepoints
 400 POST savepoints?name=../up
 200 GET savepoints
+200 GET disk
+200 POST reclaim
 200 GET verify
 202 POST verify
 200 DELETE verify
