@@ -145,6 +145,24 @@ func TestASlowBatchIsNamedAndAReloadDropsIt(t *testing.T) {
 	w.recoversWith(strings.Replace(twins, "< 0", "< 0 AND a.phone <> 'none'", 1))
 }
 
+func TestASinkGetsTheRowsOfADroppedBatchOnce(t *testing.T) {
+	const sink = `CREATE TABLE ids WITH (connector = 'file', dir = 'out', changes.op = 'op', format = 'json') AS
+		SELECT id AS person FROM people WHERE id % 1000 = 0;`
+	w := newCrowdWorld(t)
+	w.runAway(twins + sink)
+	w.awaitSlow("view twins")
+	w.recoversWith(sink)
+	files, err := filepath.Glob(filepath.Join(w.dir, "out", "*.jsonl"))
+	w.check(err)
+	rows := 0
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		w.check(err)
+		rows += strings.Count(string(content), `"person"`)
+	}
+	w.equal("the rows of the sink", rows, crowd/1000)
+}
+
 func TestASlowFirstBatchNamesTheViewThatExpandsItsTable(t *testing.T) {
 	w := newCrowdWorld(t)
 	w.addCrowd()

@@ -33,6 +33,12 @@ func (p Progress) Busiest() effort.Usage {
 	return slices.MaxFunc(p, func(a, b effort.Usage) int { return cmp.Compare(a.Worked, b.Worked) })
 }
 
+// Current returns the busiest of the active stages, or the zero value if there is none.
+func (p Progress) Current() effort.Usage {
+	active := slices.DeleteFunc(slices.Clone(p), func(u effort.Usage) bool { return !u.Active })
+	return active.Busiest()
+}
+
 // StageName returns the name of a source, an exchange or a persist. A helper exchange has the name of its operator.
 func StageName(p *plan.Plan, stage int) string {
 	if stage < len(p.Sources) {

@@ -45,7 +45,7 @@ func (s *Supervisor) dropSlowBatches(ctx context.Context, p *plan.Plan) (stop fu
 			}
 			if s.reloads.dropped.Swap(x) != x {
 				s.log.Warn("the reload drops a slow batch; its input is read again afterwards", "txid", uint64(slow.Txid),
-					"step", monitor.Describe(slow.Plan, slow.Plan.Outline, slow.Usage().Busiest()))
+					"busiest_step", monitor.Describe(slow.Plan, slow.Plan.Outline, slow.Usage().Busiest()))
 				defer x.Wake()
 				defer s.reloads.dropped.CompareAndSwap(x, nil)
 			}
@@ -69,11 +69,19 @@ func (s *Supervisor) obstacleTo(ctx context.Context, p *plan.Plan) *monitor.Work
 		if w.Fill || w.Recorded || len(progress) == 0 {
 			continue
 		}
-		busiest := progress.Busiest()
-		isLong := switching && busiest.Worked >= dropAfter || slow != nil && slow.working == w.Txid
-		if isLong && (cancelled || editReaches(w.Plan, p, busiest.Stage)) {
+		isLong := switching && progress.Busiest().Worked >= dropAfter || slow != nil && slow.working == w.Txid
+		if isLong && (cancelled || editShortens(w.Plan, p, progress)) {
 			return w
 		}
 	}
 	return nil
+}
+
+// editShortens reports whether an edit reaches the busiest step of a batch, or a long one that is running. In a first load,
+// a step that runs away can take minutes to become the busiest.
+func editShortens(was, is *plan.Plan, progress monitor.Progress) bool {
+	if current := progress.Current(); current.Worked >= dropAfter && editReaches(was, is, current.Stage) {
+		return true
+	}
+	return editReaches(was, is, progress.Busiest().Stage)
 }

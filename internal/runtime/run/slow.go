@@ -25,6 +25,9 @@ type SlowWork struct {
 	Message      string
 }
 
+// longStep is the time after which a running step is named next to a finished one that has taken longer.
+const longStep = time.Second
+
 // slowWork is a sample of a batch or a fill. It is immutable once it is published.
 type slowWork struct {
 	txid       batch.Txid // 0 for a fill
@@ -53,12 +56,18 @@ func (w *slowWork) isWaiting() bool {
 
 // hasCulprit reports whether a stage explains the time. Otherwise the batch waits, for example for a sink.
 func (w *slowWork) hasCulprit() bool {
-	const share = 100
 	var worked time.Duration
 	for _, u := range w.progress {
 		worked += u.Worked
 	}
-	return len(w.progress) > 0 && (w.timedOut || worked >= w.elapsed/share)
+	switch {
+	case len(w.progress) == 0:
+		return false
+	case w.committing: // a large result takes long to commit, but has also taken long to compute
+		return worked >= w.elapsed/5
+	default: // the progress is that of one attempt, or of one step on each slot
+		return w.timedOut || worked >= w.elapsed/100
+	}
 }
 
 func (w *slowWork) spilled() (bytes int64) {
@@ -87,10 +96,19 @@ func (w *slowWork) cause() string {
 	if w.working != w.txid {
 		text += fmt.Sprint(", behind batch ", w.working)
 	}
-	u := w.progress.Busiest()
-	return fmt.Sprintf("%s: %s has taken %s, examined %s and emitted %s; %s MiB spilled to disk",
-		text, monitor.Describe(w.plan, w.outline, u), u.Worked.Round(100*time.Millisecond),
-		humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted), humanize.Int(w.spilled()>>20))
+	busiest := w.progress.Busiest()
+	text += ": " + w.describe(busiest)
+	if current := w.progress.Current(); !busiest.Active && current.Worked >= longStep {
+		text += "; now " + w.describe(current)
+	}
+	return fmt.Sprintf("%s; %s MiB spilled to disk", text, humanize.Int(w.spilled()>>20))
+}
+
+// describe names the step of a stage, with its time and its rows.
+func (w *slowWork) describe(u effort.Usage) string {
+	return fmt.Sprintf("%s has taken %s, examined %s and emitted %s",
+		monitor.Describe(w.plan, w.outline, u), u.Worked.Round(100*time.Millisecond),
+		humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted))
 }
 
 // report returns the sample as Status shows it.

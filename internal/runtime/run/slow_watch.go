@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -139,7 +140,7 @@ func (w *slowWatch) oldestBatch(ctx context.Context, t *termState) *slowWork {
 	slow := &slowWork{txid: stats.Committed + 1, plan: t.exec.RunningPlan()}
 	slow.outline = slow.plan.Outline
 	if f := stats.Failing; f != nil {
-		slow.timedOut = f.Txid == slow.txid && f.Code == batch.CodeTimeout && f.Phase == coordinator.PhaseProcessing
+		slow.timedOut = f.Txid == slow.txid && isProcessingTimeout(f.Err)
 	}
 	planned := len(stats.InFlight) > 0 && stats.InFlight[0].Phase > coordinator.PhasePlanning
 	if !planned && !slow.timedOut {
@@ -164,7 +165,14 @@ func (w *slowWatch) oldestBatch(ctx context.Context, t *termState) *slowWork {
 	return slow
 }
 
-// progressOf returns that of the longest attempt at a batch.
+// isProcessingTimeout reports whether batch.timeout has ended the processing of a batch. The timeout of a request to a
+// server has the same code.
+func isProcessingTimeout(err error) bool {
+	e, ok := errors.AsType[*batch.Error](err)
+	return ok && e.Code == batch.CodeTimeout && e.Op == coordinator.PhaseProcessing.String()
+}
+
+// progressOf returns the progress of the longest attempt at a batch.
 func (s *Supervisor) progressOf(ctx context.Context, p *plan.Plan, txid batch.Txid) monitor.Progress {
 	if s.member != nil {
 		ctx, cancel := context.WithTimeout(ctx, slotsWait)
