@@ -56,6 +56,10 @@ func (b *deltaBuffers) shrink() {
 // the order of its shard.
 const deltaBytes = 40
 
+// maxUnspilled is the size from which the deltas of one task spill even if the budget has room. Growing, grouping and
+// writing a buffer cannot be cancelled, and take seconds for gigabytes.
+const maxUnspilled = 512 << 20
+
 const fewDeltas = 16
 
 // An arena is underused if it is larger than keptBytes plus keptTimes its content.
@@ -131,7 +135,7 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 		key: uint32(off), keyLen: uint32(len(key)),
 		valLen: uint32(len(value)), shard: uint32(shard),
 	})
-	if d.account.Over(d.size()) {
+	if size := d.size(); d.account.Over(size) || size > maxUnspilled && d.account.Space() != nil {
 		d.relieve()
 		return d.account.Space().Err()
 	}
