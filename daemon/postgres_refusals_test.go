@@ -5,6 +5,7 @@ package daemon_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -75,6 +76,36 @@ func TestPostgresMissingPartitionHoldsItsSink(t *testing.T) {
 	f.awaitWarning("sink parts is held")
 	f.sql("CREATE TABLE rest PARTITION OF parts DEFAULT")
 	f.awaitSame("TABLE parts", plain)
+}
+
+// These faults also fail each claim of the sink.
+func TestPostgresAlteredDestinationHoldsOnlyItsSink(t *testing.T) {
+	t.Parallel()
+	const plain = "SELECT id, n FROM orders"
+	for name, c := range map[string]struct{ fault, repair string }{
+		"table":  {"ALTER TABLE tridentd_out RENAME TO gone", "ALTER TABLE gone RENAME TO tridentd_out"},
+		"column": {"ALTER TABLE tridentd_out RENAME n TO gone", "ALTER TABLE tridentd_out RENAME gone TO n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFollowing(t, checkSoon+postgresSinkOf("other", "", plain))
+			f.launch("--listen", "127.0.0.1:0")
+			f.heals()
+			f.sql(c.fault, "DELETE FROM orders WHERE id = 4; UPDATE orders SET n = n + 1")
+			f.awaitNo(func() string {
+				if strings.Count(f.process.errs.String(), "the sink is held, because") < 2 {
+					return "no retry has failed"
+				}
+				return ""
+			})
+			f.awaitWarning("sink tridentd_out is held")
+			f.sql("UPDATE orders SET n = n + 1 WHERE id = 3")
+			f.awaitSame("TABLE other", plain)
+			f.heals(c.repair)
+			f.process.inOrder()
+			f.does("replay", "--verify")
+		})
+	}
 }
 
 func TestPostgresRefusedRowStopsARunThatDoesNotFollowTheSchema(t *testing.T) {

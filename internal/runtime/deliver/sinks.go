@@ -25,6 +25,10 @@ type target struct {
 	name     string
 	progress sink.Progress // as the target holds it; valid if claimed
 	claimed  bool          // no failure since the last Claim
+	// inDoubt is set from a commit that has failed until the next claim. Only then can progress be out of date.
+	inDoubt bool
+	// interrupted is the last batch whose commit has failed. A target that is at least once may have a part of it.
+	interrupted batch.Txid
 	// external is set for the table of an external state. Its name is compute.OutsideName.
 	external bool
 	// divisible is set if slots can deliver its output.
@@ -155,6 +159,7 @@ func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 	}
 	t.found(p)
 	t.claimed = true
+	t.inDoubt = false
 	return nil
 }
 
@@ -272,6 +277,7 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 		}
 		if !t.claimed {
 			if err := t.claim(ctx, c.epoch); err != nil {
+				c.failed = t.name
 				return nil, err
 			}
 		}
@@ -383,6 +389,12 @@ func (c *Targets) PutFirst(sinks []string) { c.first = sinks }
 // Failed names the target that has made the last call of Deliver fail, or returns "".
 func (c *Targets) Failed() string { return c.failed }
 
+// NeedsRepair reports whether the error of a sink says that its destination takes no rows until somebody corrects it.
+func NeedsRepair(err error) bool {
+	codes := []batch.Code{batch.CodeConfiguration, batch.CodeTopicMissing, batch.CodeUnauthorized}
+	return batch.KindOf(err) == batch.Permanent && slices.Contains(codes, batch.CodeOf(err))
+}
+
 // Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. No sink
 // may hold it. One that is at least once may have a part of it, unless a later change would have to take those rows back.
 func (c *Targets) Untouched(ctx context.Context, txid batch.Txid) (bool, error) {
@@ -390,12 +402,14 @@ func (c *Targets) Untouched(ctx context.Context, txid batch.Txid) (bool, error) 
 	defer c.delivering.Unlock()
 	for _, t := range c.sinks {
 		if !t.claimed {
-			if err := t.claim(ctx, c.epoch); err != nil {
+			// The fault that has failed the delivery, such as a missing table, may fail the claim too.
+			if err := t.claim(ctx, c.epoch); err != nil && (t.inDoubt || !NeedsRepair(err)) {
 				return false, err
 			}
 		}
 		def := c.cfg.Plan.Definition.Sink(t.name)
-		mayHaveChanges := t.name == c.failed && t.repeats() && def != nil && def.State != ""
+		hasFailed := t.name == c.failed || t.interrupted == txid
+		mayHaveChanges := hasFailed && t.repeats() && def != nil && def.State != ""
 		if t.progress.Txid >= txid || mayHaveChanges {
 			return false, nil
 		}

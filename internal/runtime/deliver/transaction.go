@@ -107,6 +107,10 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 func (tx *transaction) commit(ctx context.Context) error {
 	if err := tx.prepared.Commit(ctx); err != nil {
 		tx.setClaimed(false)
+		for _, d := range tx.deliveries {
+			d.inDoubt = true
+			d.interrupted = d.out.Txid
+		}
 		return tx.deliveries[0].blame(err)
 	}
 	for _, d := range tx.deliveries {

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 )
@@ -49,7 +50,7 @@ func faultOf(sink string, failure error) lifecycle.Fault {
 	switch code := batch.CodeOf(failure); {
 	case failsOnRows(failure), ofSink && code == batch.CodeBatchTooLarge:
 		return lifecycle.OfRows
-	case ofSink && code == batch.CodeConfiguration:
+	case ofSink && deliver.NeedsRepair(failure):
 		return lifecycle.OfDestination
 	}
 	return lifecycle.OfRun
