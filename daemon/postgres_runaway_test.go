@@ -4,6 +4,7 @@ package daemon_test
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -119,7 +120,7 @@ func TestPostgresSuspendsAndHealsARunawayView(t *testing.T) {
 			f.sql("UPDATE callers SET phone = 1")
 			f.suspendsOnly()
 			f.awaitNo(f.twinsSinkDifference)
-			f.process.inOrder()
+			f.shutDown()
 			f.does("replay", "--verify")
 		})
 	}
@@ -166,6 +167,112 @@ func TestPostgresEditsWhileAViewIsSuspended(t *testing.T) {
 	f.lacks(f.does("status"), "suspended")
 }
 
+func TestPostgresHealingLeavesOutNoFailingRow(t *testing.T) {
+	t.Parallel()
+	const ratios = "SELECT id, other, 100 / (id + other - 18) AS ratio FROM (" + twinRows + ") t"
+	begin := func(t *testing.T, policy string) *following {
+		t.Helper()
+		f := newCallers(t, "")
+		f.declareCallers(shortTimeout+"SET on_bad_record = '"+policy+"';", "ratios", ratios)
+		f.sql(addBlankPhones)
+		f.launch()
+		f.suspendsOnly("ratios")
+		f.sql("INSERT INTO callers VALUES (9, '9')")
+		f.correctPhones()
+		return f
+	}
+	awaitRefusal := func(f *following) {
+		f.eventually(func() bool { return strings.Contains(f.process.errs.String(), "division by zero") })
+		f.suspendsOnly("ratios")
+	}
+	t.Run("corrected", func(t *testing.T) {
+		t.Parallel()
+		f := begin(t, "skip")
+		awaitRefusal(f)
+		f.tells(f.process.errs.String(), "key 9", "rebuild the view")
+		f.sql("DELETE FROM callers WHERE id = 9")
+		f.correctPhones()
+		f.suspendsOnly()
+	})
+	t.Run("rebuilt", func(t *testing.T) {
+		t.Parallel()
+		f := begin(t, "skip")
+		awaitRefusal(f)
+		f.shutDown()
+		f.tells(f.does("migrate", "--rebuild", "ratios"), "has left out rows")
+		f.succeeds("query", "ratios")
+	})
+	t.Run("fail_view", func(t *testing.T) {
+		t.Parallel()
+		f := begin(t, "fail_view")
+		f.answers("TABLE ratios", true, "division by zero")
+		f.sql("DELETE FROM callers WHERE id = 9")
+		f.suspendsOnly()
+	})
+}
+
+func TestPostgresKillBeforeASuspensionCommits(t *testing.T) {
+	t.Parallel()
+	f := newCallers(t, shortTimeout+twinsSink+`
+		CREATE TABLE tridentd_ids (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'tridentd_ids');
+		INSERT INTO tridentd_ids SELECT id FROM callers WHERE id < 100;
+		CREATE TABLE tridentd_last (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'tridentd_last');
+		INSERT INTO tridentd_last SELECT id FROM callers WHERE id = 10100;`)
+	// The commit of an unrelated sink waits at a gate. By then its batch is recorded.
+	f.sql(`CREATE TABLE tridentd_ids (id int PRIMARY KEY);
+		ALTER TABLE tridentd_twins ADD FOREIGN KEY (id) REFERENCES tridentd_ids DEFERRABLE INITIALLY DEFERRED;
+		CREATE TABLE tridentd_last (id int PRIMARY KEY);
+		CREATE SEQUENCE gate;
+		CREATE FUNCTION await_gate() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+			WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.02); END LOOP;
+			RETURN NULL;
+		END $$;
+		CREATE CONSTRAINT TRIGGER gated AFTER INSERT ON tridentd_last INITIALLY DEFERRED
+			FOR EACH ROW EXECUTE FUNCTION await_gate()`)
+	f.launch()
+	f.suspendsOnly()
+	f.awaitNo(f.twinsSinkDifference)
+	f.sql(addBlankPhones + "; DELETE FROM callers WHERE id = 2")
+	f.until("the sink waits at the gate", func() bool {
+		return f.sql("SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'") != "0"
+	})
+	f.kill()
+	f.sql("SELECT nextval('gate')::text")
+	f.launch()
+	f.suspendsOnly("twins")
+	f.lacks(f.process.errs.String(), "would hold up")
+	f.tells(f.does("status"), "sink tridentd_twins is held", "sink tridentd_ids is held")
+
+	f.correctPhones()
+	f.suspendsOnly()
+	f.awaitNo(f.twinsSinkDifference)
+	f.shutDown()
+	f.does("replay", "--verify")
+}
+
+func TestPostgresSuspensionCoversIndexesPlainViewsAndSavepoints(t *testing.T) {
+	t.Parallel()
+	f := newCallers(t, shortTimeout)
+	f.launch()
+	f.suspendsOnly()
+	f.sql(addBlankPhones)
+	f.suspendsOnly("twins")
+	f.replace("CREATE MATERIALIZED VIEW ticked", `CREATE INDEX ON twins (other);
+		CREATE VIEW above AS SELECT id FROM twins; CREATE MATERIALIZED VIEW ticked`)
+	f.does("reload")
+	for _, query := range []string{"SELECT other FROM twins WHERE other = 3", "SELECT count(*) FROM twins", "TABLE above"} {
+		f.answers(query, true, "is suspended")
+	}
+	f.does("savepoint create", "--name", "during")
+	f.correctPhones()
+	f.suspendsOnly()
+	const indexed = "SELECT '<' || sum(id) || '>' FROM %s t WHERE other = 3"
+	f.answers(fmt.Sprintf(indexed, "twins"), false, f.sql(fmt.Sprintf(indexed, "("+twinRows+")")))
+	f.shutDown()
+	f.does("savepoint restore", "during", "--replace")
+	f.failsWith(batch.CodeSuspended, "query", "twins")
+}
+
 func TestPostgresStreamsLoseNoRowsToASuspension(t *testing.T) {
 	t.Parallel()
 	const calls = "CREATE TABLE calls (id int) WITH (connector = 'file', paths = 'calls.csv', format = 'csv');"
@@ -200,7 +307,7 @@ func TestPostgresStandbyOfASuspendedView(t *testing.T) {
 
 	leader.sql("TRUNCATE callers; INSERT INTO callers VALUES (7, 'x')")
 	leader.awaitState("called", "1")
-	leader.process.inOrder()
+	leader.shutDown()
 	standby.awaitState("twins", "7,7")
 }
 
@@ -248,4 +355,14 @@ func TestPostgresSuspendsAViewBeyondTheMemoryLimit(t *testing.T) {
 	f.answers("TABLE long", true, "has exceeded memory_limit")
 	f.correctPhones()
 	f.suspendsOnly()
+}
+
+// shutDown stops the process gracefully, and waits for its end.
+func (f *following) shutDown() {
+	f.t.Helper()
+	f.process.signal(os.Interrupt)
+	if code := f.process.exit(patience); code != 0 {
+		f.t.Fatalf("exit %d\n%s", code, f.process.errs.String())
+	}
+	f.process.inOrder()
 }

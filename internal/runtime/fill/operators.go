@@ -44,7 +44,10 @@ func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, i
 // Store returns the staged store that has the results.
 func (o *Operators) Store() *pebblestate.DB { return o.feeder.db }
 
-// Close closes that store.
+// HasRejected reports whether a policy has left out a failing row.
+func (o *Operators) HasRejected() bool { return o.feeder.rejected > 0 }
+
+// Close closes the staged store.
 func (o *Operators) Close() error {
 	for _, f := range o.followers {
 		f.close()

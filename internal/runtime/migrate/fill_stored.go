@@ -26,7 +26,7 @@ func (f *filling) addFromStored(ctx context.Context) error {
 	states = slices.Concat(states, repeated)
 	var d *plan.Plan
 	var tolerated []plan.Tolerated
-	if f.Plan.IsSQL() && stopsAtFailures(f.Plan) {
+	if f.Plan.IsSQL() && f.refusesFailures() {
 		d, tolerated = f.Plan.FillPlanner.Tolerant(states)
 		for _, name := range repeated { // the running operator has dealt with its failing rows
 			tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
@@ -35,7 +35,7 @@ func (f *filling) addFromStored(ctx context.Context) error {
 		d = f.Plan.FillPlanner.States(states)
 	}
 	d.Skipped = f.skippedExchanges()
-	db, err := f.addOperators(ctx, withPoliciesOf(f.Plan, d), f.inputOf)
+	db, err := f.addOperators(ctx, f.withPolicies(d), f.inputOf)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,14 @@ func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(s
 		if err != nil {
 			return err
 		}
-		return f.explain(operators.Round(ctx, at, clocks))
+		if err := operators.Round(ctx, at, clocks); err != nil {
+			return f.explain(err)
+		}
+		if last && operators.HasRejected() && slices.ContainsFunc(f.r.Filled, f.wasSuspended.Has) {
+			f.warnf("the fill of %s has left out rows on which a query fails; "+
+				"those that arrived during the suspension are not among the rejected rows", f.subject())
+		}
+		return nil
 	})
 	return operators.Store(), nil
 }
@@ -103,10 +110,18 @@ func (f *filling) checkFailures(ctx context.Context, db *pebblestate.DB, d *plan
 		if sources := f.uncopied(d); sources != nil {
 			return &uncopiedError{err, slices.Concat(sources, f.r.copied)}
 		}
+		f.adviseRebuild(err)
 		f.adviseTwoSteps(err)
 		return err
 	}
 	return nil
+}
+
+// adviseRebuild replaces the remedy for a failing row that a batch would have rejected, but that a healing refuses.
+func (f *filling) adviseRebuild(err error) {
+	if e, ok := errors.AsType[*batch.Error](err); ok && !stopsAtFailures(f.Plan) {
+		e.Remedy = "a fill cannot record a rejected row: correct or delete the row, or rebuild the view to leave it out"
+	}
 }
 
 // adviseTwoSteps adds a remedy to the failure of a query, if the fill has taken a new table for empty, or has read a
@@ -136,23 +151,26 @@ func stopsAtFailures(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
 }
 
-// withPoliciesOf gives the plan of a fill the name and the policies for bad rows of its pipeline.
-func withPoliciesOf(pl, d *plan.Plan) *plan.Plan {
-	// A row that a step fails on stops the migration if it would stop a run. Otherwise it is left out.
+// refusesFailures reports whether a failing row ends the fill, instead of being left out. A healing leaves out none: only
+// a batch can record a rejected row, and no batch has evaluated those that arrived during the suspension.
+func (f *filling) refusesFailures() bool { return stopsAtFailures(f.Plan) || f.o.healing != nil }
+
+// withPolicies gives the plan of a fill the name and the policies for bad rows of its pipeline.
+func (f *filling) withPolicies(d *plan.Plan) *plan.Plan {
 	onBad := plan.Skip
-	if stopsAtFailures(pl) {
+	if f.refusesFailures() {
 		onBad = plan.Stop
 	}
 	for _, s := range d.Sources {
 		s.OnBad = onBad
 	}
-	for _, p := range pl.StepPolicies {
+	for _, p := range f.Plan.StepPolicies {
 		if p.OnBad == plan.DeadLetter {
 			p.OnBad = plan.Skip
 		}
 		d.StepPolicies = append(d.StepPolicies, p)
 	}
-	d.Name = pl.Name
+	d.Name = f.Plan.Name
 	return d
 }
 

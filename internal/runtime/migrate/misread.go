@@ -27,7 +27,7 @@ func (f *filling) addTableCorrection(ctx context.Context) error {
 		f.provide(db, f.statesOfTable(f.edits.Filled, t.Source)...)
 	}
 	if way.Rest != nil {
-		db, err = f.addOperators(ctx, withPoliciesOf(f.Plan, way.Rest), f.inputOf)
+		db, err = f.addOperators(ctx, f.withPolicies(way.Rest), f.inputOf)
 	} else {
 		db, err = f.stage(ctx)
 	}
