@@ -6,20 +6,21 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // An edit that leaves a query's operators alone is filled from their states. If the planner has since learned better
-// operators, a new plan would need the input again, and that of a stream may be gone. Such a query is therefore planned
-// by the earlier rules, until the user rebuilds it.
+// operators, or the hints have changed, a new plan would need the input again, and that of a stream may be gone. Such a
+// query is therefore planned as it was before, until the user rebuilds it.
 
 // afterEdit returns plan.QueryHistory.AfterEdit.
 func (s *script) afterEdit(q *query) func(plan.QueryPlan, []plan.QueryPlan) (plan.QueryPlan, bool) {
 	return func(stored plan.QueryPlan, layers []plan.QueryPlan) (_ plan.QueryPlan, ok bool) {
 		s.rebinding.Lock()
 		defer s.rebinding.Unlock()
-		earlier := &script{functions: s.functions, layers: newLayers(layers), ages: map[string]algebra.Age{}}
-		was, err := earlier.decodePlan(stored.Plan, nil)
+		was, err := s.emptyOn(layers).decodePlan(stored.Plan, nil)
 		if err != nil {
 			return plan.QueryPlan{}, false
 		}
@@ -28,17 +29,56 @@ func (s *script) afterEdit(q *query) func(plan.QueryPlan, []plan.QueryPlan) (pla
 		if len(ofStreams) == 0 || s.newPlanHas(q, ofStreams) {
 			return plan.QueryPlan{}, false
 		}
-		for _, view := range q.Bound.Views {
-			earlier.ages[view] = algebra.BeforeSeeks
+		hints := algebra.StoredHints(stored.Plan)
+		for _, bound := range correctBindings(q.Bound) {
+			digest := lower.Fingerprint(bound.Root)
+			if digest == stored.Query { // the query is rebuilt, and not edited
+				break
+			}
+			for age := range algebra.BeforeSeeks + 1 {
+				root, err := s.emptyOn(layers).planWithViews(bound, age, hints)
+				if err != nil || !s.continues(root, work) || !hasAllLayers(layers, root) {
+					continue
+				}
+				root.KeepsOrder = !q.sink
+				root.Hints = hints
+				encoded, err := algebra.Marshal(root)
+				return plan.QueryPlan{Name: q.Name, Query: digest, Plan: encoded}, err == nil
+			}
 		}
-		root, err := earlier.planTree(q.Bound.Root, q.Bound.IDs.Fork(), algebra.BeforeSeeks, nil)
-		if err != nil || !s.continues(root, work) || !hasAllLayers(layers, root) {
-			return plan.QueryPlan{}, false
-		}
-		root.KeepsOrder = !q.sink
-		encoded, err := algebra.Marshal(root)
-		return plan.QueryPlan{Name: q.Name, Query: q.history.Query, Plan: encoded}, err == nil
+		return plan.QueryPlan{}, false
 	}
+}
+
+// emptyOn returns a script that has the layers of a store, and has planned nothing.
+func (s *script) emptyOn(layers []plan.QueryPlan) *script {
+	return &script{
+		functions: s.functions, layers: newLayers(layers),
+		ages: map[string]algebra.Age{}, hints: map[string]algebra.Hints{},
+	}
+}
+
+// correctBindings returns a query, and its earlier bindings that differ only in their cost.
+func correctBindings(q *sqlquery.Query) []*sqlquery.Query {
+	all := []*sqlquery.Query{q}
+	if q.Uncorrected == nil {
+		return all
+	}
+	for _, old := range q.Uncorrected() {
+		if slices.Equal(old.Lacks, []string{sqlexpr.ZeroOffsets}) {
+			all = append(all, old)
+		}
+	}
+	return all
+}
+
+// planWithViews plans a query, and gives the same age and hints to the views that it reads.
+func (s *script) planWithViews(bound *sqlquery.Query, age algebra.Age, hints algebra.Hints) (*algebra.Node, error) {
+	for _, view := range bound.Views {
+		s.ages[view] = age
+		s.hints[view] = hints
+	}
+	return s.planTree(bound.Root, bound.IDs.Fork(), age, hints)
 }
 
 // newPlanHas reports whether the present rules arrive at some work.
