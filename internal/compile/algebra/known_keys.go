@@ -1,5 +1,7 @@
 package algebra
 
+import "github.com/tridentd/tridentd/internal/compile/scalar"
+
 // KnownKeys are keys of a node's rows that do not follow from its inputs. They replace those that do.
 type KnownKeys struct {
 	All [][]ID
@@ -12,7 +14,7 @@ type KnownKeys struct {
 // WithKeysOf returns n with the keys of a tree that has the same rows. A rewrite uses it where it would hide those keys.
 // They are held by a Project without columns, so the tree must not be pruned afterwards.
 func (n *Node) WithKeysOf(original *Node) *Node {
-	known := &KnownKeys{All: original.factsOf(false).keys, Unfiltered: original.factsOf(true).keys}
+	known := original.knownKeys()
 	if len(known.All) == 0 {
 		return n
 	}
@@ -21,8 +23,19 @@ func (n *Node) WithKeysOf(original *Node) *Node {
 
 // WithDependency is like WithKeysOf, for the fact that the columns from determine the columns to.
 func (n *Node) WithDependency(from, to []ID) *Node {
-	known := &KnownKeys{All: n.factsOf(false).keys, Unfiltered: n.factsOf(true).keys, From: from, To: to}
+	known := n.knownKeys()
+	known.From, known.To = from, to
 	return &Node{Op: Project, In: []*Node{n}, Known: known}
+}
+
+// WithConstants is like WithKeysOf, and adds columns of the original that a rewrite has found to be constant. They do not
+// count as constants, because that would remove them from the key of a view.
+func (n *Node) WithConstants(original *Node, into []Column, values []*scalar.Expr) *Node {
+	return &Node{Op: Project, In: []*Node{n}, Into: into, Exprs: values, Known: original.knownKeys()}
+}
+
+func (n *Node) knownKeys() *KnownKeys {
+	return &KnownKeys{All: n.factsOf(false).keys, Unfiltered: n.factsOf(true).keys}
 }
 
 func (k *KnownKeys) keys(unfiltered bool) [][]ID {

@@ -86,7 +86,7 @@ func (p *printer) text(n *Node) string {
 	case Filter:
 		return "filter " + p.conditions(n.Exprs)
 	case Project:
-		if n.Known != nil {
+		if n.Known != nil && len(n.Into) == 0 {
 			return "keep the keys of the joined rows"
 		}
 		return "project " + p.definitions(n.Into, each(n.Exprs, p.expr))

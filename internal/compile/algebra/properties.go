@@ -273,6 +273,9 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 			f.addEqualities(n.Exprs, n.Has)
 		}
 	case Project:
+		if n.Known != nil { // see WithConstants
+			break
+		}
 		for i, e := range n.Exprs {
 			f.addEquality(n.Into[i].Ref(), e, n.Has)
 		}

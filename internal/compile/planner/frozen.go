@@ -25,6 +25,18 @@ func rewriteUnfrozen(n *node, columns *algebra.Columns, age algebra.Age, f func(
 	return f(n.On(inputs...))
 }
 
+// rewriteUnfrozenWithReads is rewriteUnfrozen, and also gives f the columns that are read above each node.
+func rewriteUnfrozenWithReads(n *node, read []id, columns *algebra.Columns, age algebra.Age, f func(*node, []id) *node) *node {
+	if ageOf(n, columns) >= age {
+		return n
+	}
+	var inputs []*node
+	for _, in := range n.In {
+		inputs = append(inputs, rewriteUnfrozenWithReads(in, append(read, n.Uses()...), columns, age, f))
+	}
+	return f(n.On(inputs...), read)
+}
+
 // freezeShared freezes the shared subtrees that the frozen parts of a tree refer to. age is that of the part that n is in.
 func freezeShared(n *node, columns *algebra.Columns, age algebra.Age) {
 	age = max(age, ageOf(n, columns))

@@ -69,12 +69,13 @@ func (s nearestSeeker) unmatched(filter *node, read []id) *node {
 	if len(tests) == 0 {
 		return nil
 	}
-	nulls := &node{Op: algebra.Project}
+	var absent []algebra.Column
+	var nulls []*expr
 	renamed := algebra.Renaming{}
 	for _, c := range join.In[1].Output() {
 		if slices.Contains(read, c.ID) || slices.Contains(algebra.ColumnsOf(others...), c.ID) {
-			nulls.Into = append(nulls.Into, c)
-			nulls.Exprs = append(nulls.Exprs, algebra.Null(c.Type))
+			absent = append(absent, c)
+			nulls = append(nulls, algebra.Null(c.Type))
 			renamed[c.ID] = s.columns.New(c.Name, c.Type).ID
 		}
 	}
@@ -84,8 +85,8 @@ func (s nearestSeeker) unmatched(filter *node, read []id) *node {
 	if rows == nil {
 		return nil
 	}
-	if len(nulls.Into) > 0 {
-		rows = nulls.On(rows)
+	if len(absent) > 0 {
+		rows = rows.WithConstants(join, absent, nulls)
 	}
 	return algebra.Where(rows, others...)
 }

@@ -18,7 +18,7 @@ func seekNearest(root *node, columns *algebra.Columns) *node {
 		return root
 	}
 	s := nearestSeeker{columns: columns, single: map[*node]int{}}
-	return s.rewrite(root, nil)
+	return rewriteUnfrozenWithReads(root, nil, columns, algebra.BeforeSeeks, s.rewrite)
 }
 
 type nearestSeeker struct {
@@ -27,15 +27,8 @@ type nearestSeeker struct {
 	single map[*node]int
 }
 
-// rewrite handles a subtree. read lists the columns that the nodes above it read.
+// rewrite handles a node whose inputs have been handled. read lists the columns that the nodes above it read.
 func (s nearestSeeker) rewrite(n *node, read []id) *node {
-	if ageOf(n, s.columns) >= algebra.BeforeSeeks {
-		return n
-	}
-	n = n.On(slices.Clone(n.In)...)
-	for i, in := range n.In {
-		n.In[i] = s.rewrite(in, append(read, n.Uses()...))
-	}
 	var better *node
 	switch {
 	case n.Op == algebra.Rank, n.Op == algebra.Aggregate:
@@ -66,7 +59,7 @@ func (s nearestSeeker) choose(n *node) *node {
 	case n.Total || !s.isUnique(in, n.Keys):
 		return n.On(in)
 	case n.Op == algebra.Rank:
-		return &node{Op: algebra.Project, In: []*node{in}, Into: n.Into, Exprs: []*expr{algebra.Int(1)}}
+		return in.WithConstants(n, n.Into, []*expr{algebra.Int(1)})
 	}
 	return &node{Op: algebra.Project, In: []*node{in}, Into: n.Into, Exprs: n.Expressions()} // the extremes of one value
 }

@@ -22,23 +22,29 @@ func TestNearestRowsKeepTheirKeys(t *testing.T) {
 		"SELECT o.id, o.note, max(l.n) FROM orders o JOIN lines l ON l.n < o.amount GROUP BY 1",
 		"SELECT DISTINCT ON (o.id) o.id, l.order_id, l.n FROM orders o JOIN lines l ON l.n < o.amount ORDER BY 1, 3 DESC",
 		"SELECT id, note, amount FROM orders o WHERE NOT EXISTS (SELECT FROM lines WHERE order_id = customer AND n > amount)",
+		"SELECT o.id, l.order_id, l.n FROM orders o LEFT JOIN lines l ON order_id = customer AND n > amount WHERE n IS NULL",
+		"SELECT place, note, count(*) FROM (SELECT note, row_number() OVER (PARTITION BY id ORDER BY n) AS place " +
+			"FROM orders JOIN lines ON n > amount) ranked WHERE place <= 1 GROUP BY 1, 2",
 	} {
-		keyAt := func(age algebra.Age) []int {
+		keysAt := func(age algebra.Age) (ofSink, ofView []int) {
 			q := bind(t, query)
 			q.IDs.Frozen = map[string]algebra.Age{"v": age}
 			root, err := planner.Plan(q.Root, q.IDs)
 			if err != nil {
 				t.Fatal(err)
 			}
-			key, ok := lower.WholeKeyAmong(root, []int{0, 1, 2})
+			ofView, _ = lower.KeyAmong(root, []int{0, 1, 2})
+			ofSink, ok := lower.WholeKeyAmong(root, []int{0, 1, 2})
 			isRewritten := root.Contains(func(n *algebra.Node) bool { return n.Known != nil })
 			if !ok || isRewritten != (age == 0) {
 				t.Errorf("at age %d, it has a key: %t, and is rewritten: %t\n%s", age, ok, isRewritten, root)
 			}
-			return key
+			return ofSink, ofView
 		}
-		if got, want := keyAt(0), keyAt(algebra.BeforeSeeks); !slices.Equal(got, want) {
-			t.Errorf("%s: the key is %v, and was %v", query, got, want)
+		sink, view := keysAt(0)
+		oldSink, oldView := keysAt(algebra.BeforeSeeks)
+		if !slices.Equal(sink, oldSink) || !slices.Equal(view, oldView) {
+			t.Errorf("%s: the keys of a sink and a view are %v and %v, and were %v and %v", query, sink, view, oldSink, oldView)
 		}
 	}
 }
