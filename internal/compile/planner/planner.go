@@ -50,6 +50,7 @@ var Rules = []Rule{
 	{"close_keys", closeKeys},
 	{"order_conditions", orderConditions},
 	{"seek_nearest", seekNearest},
+	{"complete_bounds", completeBounds},
 	{"seek_ranges", seekRanges},
 }
 

@@ -79,7 +79,9 @@ func inequalityOf(join *node, condition *expr) (q inequality, ok bool) {
 func chooseInequalities(join *node, conditions []*expr) []inequality {
 	var implied []*expr
 	for _, c := range conditions {
-		implied = append(implied, sqlfunc.SeparateDifference(c)...)
+		if _, isPlain := inequalityOf(join, c); !isPlain {
+			implied = append(implied, sqlfunc.ImpliedInequalities(c)...)
+		}
 	}
 	var all []inequality
 	for _, c := range slices.Concat(conditions, implied) {

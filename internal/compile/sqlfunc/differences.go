@@ -7,10 +7,10 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-// SeparateDifference returns comparisons of a with b that follow from the comparison of a - b, or of its absolute value,
+// separateDifference returns comparisons of a with b that follow from the comparison of a - b, or of its absolute value,
 // with a constant. For example, a - b < 5 implies a < b + 5. It takes integers and times, whose arithmetic is exact. The
 // results can overflow where e does not.
-func SeparateDifference(e *scalar.Expr) []*scalar.Expr {
+func separateDifference(e *scalar.Expr) []*scalar.Expr {
 	relation, difference, limit, ok := AsComparison(e)
 	if !ok || !isConstant(limit) || isNull(limit) {
 		return nil

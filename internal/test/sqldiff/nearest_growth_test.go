@@ -38,12 +38,18 @@ func TestNearestRowsCostWhatChanged(t *testing.T) {
 		"SELECT x.id, y.b FROM t x LEFT JOIN t y ON y.c = x.c AND y.a < x.a " +
 			"LEFT JOIN t z ON z.c = x.c AND z.a > y.a AND z.a < x.a WHERE z.id IS NULL",
 	} {
-		statement := "CREATE MATERIALIZED VIEW v AS " + query
-		load, insert := workOfLoadAndInsert(t, statement, 100)
-		largerLoad, laterInsert := workOfLoadAndInsert(t, statement, 400)
-		if insert == 0 || largerLoad > 6*load || 2*laterInsert > 3*insert {
-			t.Errorf("%s\nwith four times the rows, a load grows from %d to %d, and an insert from %d to %d",
-				query, load, largerLoad, insert, laterInsert)
-		}
+		checkLinearWork(t, query)
+	}
+}
+
+// checkLinearWork requires that the load of a view grows with its table, and that an insert does not.
+func checkLinearWork(t *testing.T, query string) {
+	t.Helper()
+	statement := "CREATE MATERIALIZED VIEW v AS " + query
+	load, insert := workOfLoadAndInsert(t, statement, 100)
+	largerLoad, laterInsert := workOfLoadAndInsert(t, statement, 400)
+	if insert == 0 || largerLoad > 6*load || 2*laterInsert > 3*insert {
+		t.Errorf("%s\nwith four times the rows, a load grows from %d to %d, and an insert from %d to %d",
+			query, load, largerLoad, insert, laterInsert)
 	}
 }

@@ -23,3 +23,12 @@ SELECT a.id, b.id AS other FROM a LEFT JOIN b ON b.x + 1 = a.x AND b.aid < 12 / 
 SELECT a.id, b.id AS other FROM a JOIN b ON b.until = a.at AND a.x < extract(year FROM b.until);
 -- The rules of a time zone give the results identities.
 SELECT b.id, a.at AT TIME ZONE 'Europe/Oslo' AS local FROM b LEFT JOIN a ON b.x BETWEEN a.x AND a.y;
+-- Bounds that have a default.
+SELECT id FROM a WHERE x > coalesce((SELECT avg(x) FROM b WHERE b.s = a.s), 1);
+SELECT k FROM e WHERE x >= (SELECT count(*) FROM b WHERE b.aid = e.k);
+SELECT b.id FROM b LEFT JOIN a ON a.id = b.aid WHERE a.y IS NULL OR b.x < a.y;
+-- Conditions that imply inequalities.
+SELECT l.id, r.id AS other FROM a l JOIN a r ON NOT (l.y < r.x OR l.x >= r.y);
+SELECT l.id, r.id AS other FROM a l LEFT JOIN a r ON greatest(l.x, r.x) < least(l.y, r.y);
+SELECT a.id, b.id AS other FROM b JOIN a ON b.x BETWEEN coalesce(a.x, b.x) AND coalesce(a.y, b.x);
+SELECT a.id, b.id AS other FROM b JOIN a ON (b.x, b.id) > (a.x, a.id) AND (b.x, b.id) < (a.y, a.id);
