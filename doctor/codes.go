@@ -22,4 +22,5 @@ const (
 	CodeMemory      batch.Code = "memory"           // memory is low for what the pipeline may use
 	CodeCollation   batch.Code = "collation"        // a database compares texts differently than the pipeline
 	CodeNotWritable batch.Code = "not_writable"     // a directory cannot be created or written to
+	CodeSlowPlan    batch.Code = "slow_plan"        // a rebuild would give a view a cheaper plan
 )

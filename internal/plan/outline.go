@@ -60,6 +60,10 @@ type Relation struct {
 	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says
 	// what to do.
 	Unreadable, Remedy string
+	// Costs has the costly steps of a materialized view or a sink, and Methods describes its plan. Both leave out the
+	// materialized views that it reads.
+	Costs   []Cost
+	Methods Methods
 }
 
 // RelationColumn is a column of a Relation. Its Type is spelled as in SQL.

@@ -94,7 +94,7 @@ func (r Renaming) Node(n *Node) *Node {
 	c.Ties, c.Time = r.All(n.Ties), r.Of(n.Time)
 	c.Known = n.Known.renamed(r)
 	c.Into = each(n.Into, func(x Column) Column { return Column{r.Of(x.ID), x.Name, x.Type} })
-	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, r.Exprs(x.Args)} })
+	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, r.Exprs(x.Args), x.At} })
 	c.Order = each(n.Order, func(x Sort) Sort { return Sort{r.Of(x.Column), x.Descending} })
 	return c
 }

@@ -145,6 +145,9 @@ type Node struct {
 	Hints Hints `json:",omitempty"`
 	// Known is set by WithKeysOf.
 	Known *KnownKeys `json:",omitempty"`
+	// Mentions has the offsets of the names in FROM that lead to an input of a query, through views and WITH queries. The
+	// outermost comes first. It affects only messages.
+	Mentions []int `json:"-"`
 
 	Settings
 
@@ -202,6 +205,7 @@ type Call struct {
 	Fn    string
 	Param string         `json:",omitempty"`
 	Args  []*scalar.Expr `json:",omitempty"`
+	At    int            `json:"-"` // the offset in the file, or 0; it affects only messages
 }
 
 // Equal reports whether two calls compute the same.
@@ -250,6 +254,11 @@ func (n *Node) IsStep() bool {
 	return n.Op == Filter || n.Op == Project || n.Op == Unnest || n.Op == Window
 }
 
+// IsInput reports whether a query takes the node's rows as they are, from a table or from another plan.
+func (n *Node) IsInput() bool {
+	return n.Op == Table || n.Op == View || n.Op == Reference || n.Op == Shared
+}
+
 // Expressions lists all expressions of the node itself.
 func (n *Node) Expressions() []*scalar.Expr {
 	all := slices.Clone(n.Exprs)
@@ -263,7 +272,7 @@ func (n *Node) Expressions() []*scalar.Expr {
 func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
 	c := n.Copy()
 	c.Exprs = each(n.Exprs, f)
-	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, each(x.Args, f)} })
+	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, each(x.Args, f), x.At} })
 	return c
 }
 

@@ -85,7 +85,8 @@ func (s shortener) replaceCalls(n *node) {
 			if _, exists := s.short[key]; exists {
 				continue
 			}
-			short := algebra.Call{Fn: use.Fn.Name, Args: call.Args[:1]} // the entry is null where the second argument is
+			// The entry is null where the second argument is.
+			short := algebra.Call{Fn: use.Fn.Name, Args: call.Args[:1], At: call.At}
 			if use.Fn == aggfunc.Percentiles {
 				short.Param = aggfunc.EncodePercentiles(s.percentiles(list.ID))
 			}

@@ -90,13 +90,14 @@ func (s *script) plansAt(q *query, age algebra.Age) iter.Seq[*algebra.Node] {
 }
 
 // retracePlan plans a query at rising ages until it arrives at the stored plan. It returns that age, or else the oldest.
-// It also returns the plans that it has tried.
+// It also returns the plans that it has tried, and sets q.retraced.
 func (s *script) retracePlan(q *query, stored *algebra.Node, oldest algebra.Age) (_ algebra.Age, tried []*algebra.Node) {
 	wanted := lower.Fingerprint(stored)
 	for age := range oldest + 1 {
 		for root := range s.plansAt(q, age) {
 			tried = append(tried, root)
 			if lower.Fingerprint(root) == wanted {
+				q.retraced = root
 				return age, tried
 			}
 		}

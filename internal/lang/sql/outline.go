@@ -42,6 +42,7 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 		}
 	}
 	addHelpers(o, pl.Exchanges)
+	s.describeCosts(o)
 	return o
 }
 

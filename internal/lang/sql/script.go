@@ -120,6 +120,9 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
+	// retraced equals a stored root, and has the offsets in the file that it lacks. It may be nil.
+	retraced *algebra.Node
+
 	partOf *sqlfile.Query         // the view for whose readers it is stored; nil if the file declares it
 	order  []sqlquery.OrderColumn // in which readers want its rows
 
@@ -207,6 +210,7 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 		}
 		s.outlived = append(s.outlived, *outlived)
 		q.Bound = written
+		q.retraced = nil
 		delete(s.withCopies, q.Name)
 		return s.plan(q, nil)
 	}

@@ -62,8 +62,13 @@ func (d *Database) SQL() (Written, error) {
 	}
 	f.admitViews(f.views)
 	f.inspectQueries()
+	text := f.text(f.tables, f.admitted, f.views)
+	costs, err := f.costNotes(text)
+	if err != nil {
+		return Written{}, err
+	}
 	return Written{
-		Text: f.text(f.tables, f.admitted, f.views), Commands: f.commands(f.admitted), Notes: f.notes(), Summary: f.summary(),
+		Text: text, Commands: f.commands(f.admitted), Notes: append(f.notes(), costs...), Summary: f.summary(),
 	}, nil
 }
 

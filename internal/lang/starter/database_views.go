@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // declaredView is a view of the database as the file has it.
@@ -228,6 +229,24 @@ func (f *databaseFile) summary() string {
 		return fmt.Sprintf("moved %d of %d views; the file has the others in comments, with the causes", moved, selected)
 	}
 	return fmt.Sprintf("moved %d of %d views", moved, selected)
+}
+
+// costNotes lists the costly steps of the views. It reads the final text, whose comments have moved their lines.
+func (f *databaseFile) costNotes(text []byte) (all []string, _ error) {
+	isCostly := func(r *plan.Relation) bool { return len(r.Costs) > 0 }
+	if f.outline == nil || !slices.ContainsFunc(f.outline.Relations, isCostly) {
+		return nil, nil
+	}
+	outline, err := f.Validate(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range outline.Relations {
+		for _, c := range r.Costs {
+			all = append(all, fmt.Sprintf("%s gets slower as the tables grow: %s", r.Label(), c))
+		}
+	}
+	return all, nil
 }
 
 // viewNotes lists the views that are left out, have a warning, or are not maintained entirely.

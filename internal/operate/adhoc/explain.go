@@ -38,8 +38,17 @@ func (s *statement) readExplainOptions(options []*ast.Node) error {
 	return nil
 }
 
-// explain returns the plan, and says which materialized views it computes.
-func (q *compiled) explain() []string { return slices.Concat(q.plan.Explain(), q.notes) }
+// explain returns the plan, and says which materialized views it computes, and which are costly to maintain.
+func (q *compiled) explain() []string {
+	lines := slices.Concat(q.plan.Explain(), q.notes)
+	o := q.catalog.outline
+	for _, r := range o.Upstream(q.named...) {
+		for _, c := range r.Costs {
+			lines = append(lines, fmt.Sprintf("maintaining %s gets slower as the tables grow: %s, %s", r.Label(), o.File, c))
+		}
+	}
+	return lines
+}
 
 // analyze runs a query, and emits its plan with what it has cost.
 func (e *Engine) analyze(

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -106,7 +107,14 @@ func OffsetsOf(
 // Findings implements server.Monitor.
 func (b *Backend) Findings(ctx context.Context) []server.Finding {
 	all := []server.Finding{}
-	for _, f := range datadir.ExamineRunning(ctx, b.target(), new(b.Status(ctx)), doctorTimeout) {
+	t := b.target()
+	status := b.Status(ctx)
+	found := datadir.ExamineRunning(ctx, t, &status, doctorTimeout)
+	if status.Ready && t.Plan.IsSQL() {
+		gains, err := run.Gains(ctx, b.h.Supervisor())
+		found = append(found, datadir.PlanFindings(t.Plan, gains, err)...)
+	}
+	for _, f := range found {
 		all = append(all, server.Finding{
 			Level: f.Level.String(), Subject: f.Subject, Code: f.Code, Text: f.Text, Remedy: f.Remedy,
 		})

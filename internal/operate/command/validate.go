@@ -60,10 +60,23 @@ func sections(pl *plan.Plan) []section {
 		{"cluster", "on the cluster", cluster},
 		{"kept", "what is kept", x.Kept},
 		{"unbounded", "state that can grow without bound", x.Unbounded},
+		{"cost", "steps that get slower as the tables grow", costRemarks(pl.Outline)},
 		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
 		{"guarantee", "what is guaranteed outside", x.Guarantees},
 		{"skipped", "statements that are skipped", pl.Report.Skipped},
 	}
+}
+
+func costRemarks(o *plan.Outline) (all []plan.Remark) {
+	if o == nil {
+		return nil
+	}
+	for _, r := range o.Relations {
+		for _, c := range r.Costs {
+			all = append(all, plan.Remark{What: r.Label(), Says: c.String()})
+		}
+	}
+	return all
 }
 
 // explain prints a plan for people.

@@ -19,15 +19,32 @@ import (
 // Examine checks the data directory, the machine and every server that the pipeline uses. The checks run concurrently,
 // and the findings are in the plan's order.
 func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Finding {
-	return examine(ctx, t, timeout, checkStore)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	findings, s := examine(ctx, t, timeout, checkStore)
+	isReadable := s.positions != nil && (s.ready || !s.running)
+	if !t.Plan.IsSQL() || !isReadable || ctx.Err() != nil {
+		return findings
+	}
+	// This comes last, because checkRecord opens the store too.
+	plans := begin(ctx, plansSubject, func(ctx context.Context) []doctor.Finding { return checkPlans(ctx, t, s.running) })
+	for _, f := range plans.wait(ctx) {
+		f.Level = doctor.Warn // also after a timeout
+		findings = append(findings, f)
+	}
+	return findings
 }
 
-// ExamineRunning is Examine within the process that runs the pipeline and has the given status.
+// ExamineRunning is Examine within the process that runs the pipeline and has the given status. It leaves out
+// the PlanFindings.
 func ExamineRunning(ctx context.Context, t *Target, st *server.Status, timeout time.Duration) []doctor.Finding {
-	return examine(ctx, t, timeout, func(context.Context, *Target) store { return runningStore("data "+t.Dir, st) })
+	findings, _ := examine(ctx, t, timeout, func(context.Context, *Target) store { return runningStore("data "+t.Dir, st) })
+	return findings
 }
 
-func examine(ctx context.Context, t *Target, timeout time.Duration, checkData func(context.Context, *Target) store) []doctor.Finding {
+func examine(
+	ctx context.Context, t *Target, timeout time.Duration, checkData func(context.Context, *Target) store,
+) ([]doctor.Finding, store) {
 	pl := t.Plan
 	ctx, cancel := context.WithTimeout(phrase.NewContext(ctx, pl.Speller()), timeout)
 	defer cancel()
@@ -101,7 +118,7 @@ func examine(ctx context.Context, t *Target, timeout time.Duration, checkData fu
 			return f.Code == batch.CodeStoreMissing && !slices.Contains(s.findings, f)
 		})
 	}
-	return distinct(findings)
+	return distinct(findings), s
 }
 
 // positionsOf returns the positions of one source. The result is nil only if there is no store.

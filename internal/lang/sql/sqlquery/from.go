@@ -52,7 +52,11 @@ func (k *block) both(left, right names) names {
 func (k *block) fromItem(n *ast.Node, before names) source {
 	switch n := n.Node.(type) {
 	case *ast.Node_RangeVar:
-		return k.rangeVar(n.RangeVar)
+		s := k.rangeVar(n.RangeVar)
+		if !k.ids.Once && !k.failed() {
+			addMention(s.node, int(n.RangeVar.Location))
+		}
+		return s
 	case *ast.Node_RangeSubselect:
 		s, outer := n.RangeSubselect.Subquery.GetSelectStmt(), k.outer
 		if n.RangeSubselect.Lateral {
@@ -69,6 +73,17 @@ func (k *block) fromItem(n *ast.Node, before names) source {
 	sampled := n.GetRangeTableSample().GetRelation().GetRangeVar()
 	alias := cmp.Or(sampled.GetAlias(), n.GetRangeTableFunc().GetAlias(), n.GetJsonTable().GetAlias())
 	return k.item(unknownRelation(), sampled.GetRelname(), alias, k.offset(n))
+}
+
+// addMention adds an offset to the Mentions of the inputs of a tree that only this binder has.
+func addMention(n *algebra.Node, at int) {
+	if n.IsInput() {
+		n.Mentions = append([]int{at}, n.Mentions...)
+		return
+	}
+	for _, in := range n.In {
+		addMention(in, at)
+	}
 }
 
 // item makes a relation visible under its name or its alias.

@@ -77,7 +77,10 @@ func finish(a *sqlfunc.Aggregate, add func(algebra.Call, types.Type) *expr) sqlf
 	return a.Finish(results)
 }
 
-func (g *grouping) call(c algebra.Call, t types.Type) *expr { return g.calls.add(g.ids, c, t) }
+func (g *grouping) call(c algebra.Call, t types.Type) *expr {
+	c.At = g.callAt
+	return g.calls.add(g.ids, c, t)
+}
 
 // maxGroupingSets limits how often a row is repeated.
 const maxGroupingSets = 256

@@ -252,6 +252,8 @@ type binder struct {
 
 	volatile bool     // a step with a volatile call has been made
 	varying  []string // the shared subtrees that make volatile calls for each row of an enclosing query
+
+	callAt int // the offset of the aggregate or window function that is being bound
 }
 
 // tolerate reports a mistake for Query.Tolerated. No store has an ad hoc query, so there it is a mistake like any other.

@@ -290,6 +290,7 @@ func (s *scope) Aggregate(call *ast.FuncCall) sqlfunc.Value {
 		return s.Errorf(pgerror.GroupingError, int(call.Location), hint,
 			"aggregate functions are not allowed in %s", s.clause)
 	}
+	defer s.enterCall(call)()
 	return s.groups.aggregate(call)
 }
 
@@ -303,7 +304,15 @@ func (s *scope) Window(call *ast.FuncCall) sqlfunc.Value {
 		return s.Errorf(code, int(call.Location), "compute it in a subquery",
 			"window functions are not allowed in %s", s.clause)
 	}
+	defer s.enterCall(call)()
 	return s.windows.call(call)
+}
+
+// enterCall sets callAt, and returns the function that restores it.
+func (b *binder) enterCall(call *ast.FuncCall) (leave func()) {
+	outer := b.callAt
+	b.callAt = int(call.Location)
+	return func() { b.callAt = outer }
 }
 
 // Other implements sqlexpr.Scope.

@@ -179,6 +179,7 @@ func (o *ordering) over(f frame, call algebra.Call, t types.Type) *expr {
 		i = len(o.frames)
 		o.frames = append(o.frames, &framed{frame: f})
 	}
+	call.At = o.callAt
 	return o.frames[i].add(o.ids, call, t)
 }
 

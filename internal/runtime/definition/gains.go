@@ -1,0 +1,102 @@
+package definition
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// Gain is a rebuild that gives some queries cheaper plans than their stored ones.
+type Gain struct {
+	Labels []string // of those views and sinks
+	Remedy phrase.Phrase
+}
+
+// Gains returns the rebuilds from which a store would gain. The queries over streams get one of their own, because only
+// that needs the input again. p may have the stored plans or new ones.
+func Gains(ctx context.Context, db Reader, p *plan.Plan) (all []Gain, err error) {
+	if len(p.QueryHistory) == 0 {
+		return nil, nil
+	}
+	if p, err = withNewPlans(p); err != nil {
+		return nil, err
+	}
+	c, err := ChangeOf(ctx, db, p)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := c.keepingQueries(nil)
+	if err != nil || kept == p {
+		return nil, err
+	}
+	ofTables, ofStreams := gainingQueries(kept.Outline, p.Outline)
+	for _, queries := range [][]*plan.Relation{ofTables, ofStreams} {
+		if len(queries) == 0 {
+			continue
+		}
+		gain, err := c.gainOf(queries)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, gain)
+	}
+	return all, nil
+}
+
+// withNewPlans returns a plan as it was before it took the stored plans of its queries.
+func withNewPlans(p *plan.Plan) (*plan.Plan, error) {
+	if p.Choices.QueryPlans == nil {
+		return p, nil
+	}
+	choices := p.Choices
+	choices.QueryPlans = nil
+	choices.Joins = plan.JoinLayout{}
+	compiled, err := p.Compiler(choices)
+	if err != nil {
+		return nil, err
+	}
+	fresh := *compiled // the compiler may share it
+	fresh.Compiler = p.Compiler
+	fresh.Choices = choices
+	return &fresh, nil
+}
+
+// gainingQueries lists the views and sinks whose new plans are cheaper. It includes their readers, whose stored plans
+// would keep the old operators running.
+func gainingQueries(stored, fresh *plan.Outline) (ofTables, ofStreams []*plan.Relation) {
+	gains := map[*plan.Relation]bool{}
+	for _, r := range fresh.Relations {
+		gains[r] = r.Methods.Beats(stored.Relation(r.Name).Methods)
+	}
+	isStream := func(r *plan.Relation) bool { return r.Kind == plan.KindTable && !r.Stored }
+	for _, r := range fresh.Relations {
+		isMaintained := r.Stored || r.Kind == plan.KindSink || len(r.Parts) > 0
+		switch read := fresh.Upstream(r.Name); {
+		case !isMaintained, !slices.ContainsFunc(read, func(r *plan.Relation) bool { return gains[r] }):
+		case slices.ContainsFunc(read, isStream):
+			ofStreams = append(ofStreams, r)
+		default:
+			ofTables = append(ofTables, r)
+		}
+	}
+	return ofTables, ofStreams
+}
+
+func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
+	var names []string
+	for _, r := range queries {
+		names = append(names, r.Name)
+		g.Labels = append(g.Labels, r.Label())
+	}
+	rebuilt := *c
+	if rebuilt.Plan, err = c.keepingQueries(names); err != nil {
+		return Gain{}, err
+	}
+	d, needsInput, _ := rebuilt.suggest(plandiff.Decisions{Rebuild: names})
+	g.Remedy = phrase.Of("%s%s", remedy.Migrate(flagsOf(new(c.migrationOf(d)))...), inputNeeded(d, needsInput))
+	return g, nil
+}
