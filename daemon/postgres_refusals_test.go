@@ -3,9 +3,14 @@
 package daemon_test
 
 import (
+	"crypto/rand"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -82,9 +87,9 @@ func TestPostgresMissingPartitionHoldsItsSink(t *testing.T) {
 func TestPostgresAlteredDestinationHoldsOnlyItsSink(t *testing.T) {
 	t.Parallel()
 	const plain = "SELECT id, n FROM orders"
-	for name, c := range map[string]struct{ fault, repair string }{
-		"table":  {"ALTER TABLE tridentd_out RENAME TO gone", "ALTER TABLE gone RENAME TO tridentd_out"},
-		"column": {"ALTER TABLE tridentd_out RENAME n TO gone", "ALTER TABLE tridentd_out RENAME gone TO n"},
+	for name, c := range map[string]struct{ fault, repair, remedy string }{
+		"table":  {"ALTER TABLE tridentd_out RENAME TO gone", "ALTER TABLE gone RENAME TO tridentd_out", "CREATE TABLE"},
+		"column": {"ALTER TABLE tridentd_out RENAME n TO gone", "ALTER TABLE tridentd_out RENAME gone TO n", "ADD COLUMN n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -98,7 +103,13 @@ func TestPostgresAlteredDestinationHoldsOnlyItsSink(t *testing.T) {
 				}
 				return ""
 			})
-			f.awaitWarning("sink tridentd_out is held")
+			f.awaitWarning("sink tridentd_out is held, because its destination needs repair")
+			f.awaitWarning(c.remedy)
+			f.addView("added", plain)
+			f.does("reload")
+			f.kill()
+			f.launch("--listen", "127.0.0.1:0")
+			f.awaitWarning(c.remedy)
 			f.sql("UPDATE orders SET n = n + 1 WHERE id = 3")
 			f.awaitSame("TABLE other", plain)
 			f.heals(c.repair)
@@ -106,6 +117,88 @@ func TestPostgresAlteredDestinationHoldsOnlyItsSink(t *testing.T) {
 			f.does("replay", "--verify")
 		})
 	}
+}
+
+func TestPostgresRecoveredBatchThatWasSentIsNotWithdrawn(t *testing.T) {
+	t.Parallel()
+	var hangs, received atomic.Bool
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if hangs.Swap(false) {
+			received.Store(true)
+			<-t.Context().Done()
+		}
+	}))
+	t.Cleanup(hook.Close)
+	f := newFollowing(t, "CREATE TABLE hook WITH (connector = 'http', changes.op = 'op', url = '"+hook.URL+"') AS SELECT id, n FROM orders;")
+	f.launch()
+	f.heals()
+	hangs.Store(true)
+	f.sql("UPDATE orders SET n = -1 WHERE id = 2")
+	f.awaitNo(func() string {
+		if !received.Load() {
+			return "the hook has not received the batch"
+		}
+		return ""
+	})
+	f.kill()
+	f.sql(positiveOut, "UPDATE orders SET n = 2 WHERE id = 2")
+	f.launch()
+	if code := f.process.exit(patience); code != 4 {
+		t.Fatalf("exit %d:\n%s", code, f.process.errs.String())
+	}
+	f.sql("ALTER TABLE tridentd_out DROP CONSTRAINT positive")
+	f.launch()
+	f.heals()
+}
+
+func TestPostgresRecreatedTableHoldsItsSinkUntilItIsFilled(t *testing.T) {
+	t.Parallel()
+	const plain = "SELECT id, n FROM orders"
+	for name, create := range map[string]string{
+		"by the user": "CREATE TABLE other (id int PRIMARY KEY, n int)",
+		"by the sink": "",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFollowing(t, postgresSinkOf("other", "", plain))
+			f.launch("--listen", "127.0.0.1:0")
+			f.heals()
+			f.sql("ALTER TABLE other ADD CHECK (n > 0)", "UPDATE orders SET n = -1 WHERE id = 2")
+			f.awaitWarning("sink other is held")
+			f.sql("DROP TABLE other;" + create)
+			f.awaitWarning("give the sink another name")
+			f.kill()
+			f.launch("--listen", "127.0.0.1:0")
+			f.awaitWarning("give the sink another name")
+			f.heals()
+			f.replace("CREATE TABLE other", "CREATE TABLE again")
+			f.does("reload")
+			f.awaitSame("TABLE other", plain)
+		})
+	}
+}
+
+func TestPostgresRevokedGrantHoldsOnlyItsSink(t *testing.T) {
+	t.Parallel()
+	const large = "SELECT id, n FROM orders WHERE n > 100"
+	f := &following{replicated: newReplicated(t, createApp)}
+	role := "writer_" + strings.ToLower(rand.Text())
+	f.sql("CREATE ROLE "+role+" LOGIN PASSWORD 'secret'", "CREATE SCHEMA AUTHORIZATION "+role)
+	t.Cleanup(func() { f.sql("DROP OWNED BY "+role, "DROP ROLE "+role) })
+	as, err := url.Parse(f.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	as.User = url.UserPassword(role, "secret")
+	table := role + ".other"
+	f.write(fmt.Sprintf("CREATE TABLE other WITH (connector = 'postgres', create_table = true, url = '%s', table = '%s') AS %s;", as, table, large))
+	f.launch("--listen", "127.0.0.1:0")
+	f.heals("UPDATE orders SET n = 101 WHERE id = 2")
+	f.heals("UPDATE orders SET n = 2 WHERE id = 2") // a table that is rightly empty must not prolong the hold
+	f.heals("REVOKE INSERT ON "+table+" FROM "+role, "UPDATE orders SET n = 101 WHERE id = 3")
+	f.awaitWarning("GRANT INSERT")
+	f.sql("GRANT INSERT ON " + table + " TO " + role)
+	f.awaitSame("TABLE "+table, large)
 }
 
 func TestPostgresRefusedRowStopsARunThatDoesNotFollowTheSchema(t *testing.T) {

@@ -47,8 +47,8 @@ func (s abilities) Connection() string {
 // Relation implements sinkport.Joiner.
 func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 	switch o, ok := other.(*Sink); {
-	case !ok, !s.hasDatabaseOf(o):
-	case s.sharesRowsWith(o):
+	case !ok, !s.hasDatabaseOf(o), s.shape.identity == "":
+	case s.met && o.met && s.sharesRowsWith(o):
 		return sinkport.SameRows
 	case o.shape.identity == s.shape.identity, s.refersTo(o), o.refersTo(s.Sink):
 		return sinkport.Tied

@@ -25,6 +25,20 @@ func (s *Sink) exists(ctx context.Context) (bool, error) {
 	return there, s.failure("looking for the table", err)
 }
 
+// IsEmpty implements sinkport.Readable.
+func (s abilities) IsEmpty(ctx context.Context) (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.shape.layout.secured { // a policy may hide the rows
+		return false, nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	var empty bool
+	err := s.db.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM "+sqldb.Quote(s.cfg.Table)+")").Scan(&empty)
+	return empty, s.withGrants(ctx, s.failure("looking for rows", err))
+}
+
 // tableDefinition is a table that can be created.
 type tableDefinition struct {
 	columns []Column // with Name, Type and NotNull

@@ -11,6 +11,7 @@ var (
 	_ sinkport.Formed    = abilities{}
 	_ sinkport.Rekeyer   = abilities{}
 	_ sinkport.Rehearser = abilities{}
+	_ sinkport.Readable  = abilities{}
 	_ sinkport.Typed     = abilities{}
 	_ sinkport.Joiner    = abilities{}
 )

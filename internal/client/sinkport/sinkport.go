@@ -87,3 +87,9 @@ type Typed interface {
 	// CheckTypes fails if a column of the destination does not suit its values. It needs no claim.
 	CheckTypes(ctx context.Context, columns []Column) error
 }
+
+// Readable is a sink that can look at the rows of its destination.
+type Readable interface {
+	// IsEmpty reports whether the destination of a claimed sink is known to have no rows.
+	IsEmpty(ctx context.Context) (bool, error)
+}

@@ -57,7 +57,13 @@ func (e *Edit) CheckProgress(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return inspect(ctx, opened, e.checkProgress)
+	canBeHeld := FollowsSchema(e.Plan) && hasState(e.Plan, e.Sink.Name)
+	return inspect(ctx, opened, func(p sink.Progress) error {
+		if canBeHeld && p.Epoch > 0 && p.Txid == 0 { // the address is right, and the table has been created again
+			return nil
+		}
+		return e.checkProgress(p)
+	})
 }
 
 // RehearseSample writes the first of the rows that an unchanged sink has received to its table, and rolls that back.

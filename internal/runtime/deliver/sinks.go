@@ -29,6 +29,8 @@ type target struct {
 	inDoubt bool
 	// interrupted is the last batch whose commit has failed. A target that is at least once may have a part of it.
 	interrupted batch.Txid
+	// unchecked is set while the destination may have been replaced unnoticed. See checkResumed.
+	unchecked bool
 	// external is set for the table of an external state. Its name is compute.OutsideName.
 	external bool
 	// divisible is set if slots can deliver its output.
@@ -70,6 +72,7 @@ func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 		if err != nil {
 			return 0, sinkError(s.Name, err)
 		}
+		t.progress = p
 		highest = max(highest, p.Epoch)
 	}
 	return highest, nil
@@ -113,8 +116,17 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			c.rekeys = true
 		}
 		t.recall(head.Given[i], c.epoch)
+		// checkResumed reports the faults of such a sink in the first batch, which then holds it.
+		canWait := c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) && head.Txid > 0 && t.progress.Epoch > 0
 		if err := t.claim(ctx, c.epoch); err != nil {
-			return err
+			if !canWait || !NeedsRepair(err) {
+				return err
+			}
+			c.cfg.Logger.Warn("starting without a sink whose destination needs repair", "sink", t.name, "error", err)
+			t.found(t.progress)
+		}
+		if canWait && t.progress.Txid == 0 {
+			continue
 		}
 		if c.startsOver(snap) && t.progress.Txid != 0 {
 			c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
@@ -240,6 +252,9 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
 	c.failed = ""
+	if err := c.checkResumed(ctx, head, res); err != nil {
+		return err
+	}
 	all, err := c.outputs(ctx, head, res)
 	if err != nil {
 		return err
@@ -388,31 +403,3 @@ func (c *Targets) PutFirst(sinks []string) { c.first = sinks }
 
 // Failed names the target that has made the last call of Deliver fail, or returns "".
 func (c *Targets) Failed() string { return c.failed }
-
-// NeedsRepair reports whether the error of a sink says that its destination takes no rows until somebody corrects it.
-func NeedsRepair(err error) bool {
-	codes := []batch.Code{batch.CodeConfiguration, batch.CodeTopicMissing, batch.CodeUnauthorized}
-	return batch.KindOf(err) == batch.Permanent && slices.Contains(codes, batch.CodeOf(err))
-}
-
-// Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. No sink
-// may hold it. One that is at least once may have a part of it, unless a later change would have to take those rows back.
-func (c *Targets) Untouched(ctx context.Context, txid batch.Txid) (bool, error) {
-	c.delivering.Lock()
-	defer c.delivering.Unlock()
-	for _, t := range c.sinks {
-		if !t.claimed {
-			// The fault that has failed the delivery, such as a missing table, may fail the claim too.
-			if err := t.claim(ctx, c.epoch); err != nil && (t.inDoubt || !NeedsRepair(err)) {
-				return false, err
-			}
-		}
-		def := c.cfg.Plan.Definition.Sink(t.name)
-		hasFailed := t.name == c.failed || t.interrupted == txid
-		mayHaveChanges := hasFailed && t.repeats() && def != nil && def.State != ""
-		if t.progress.Txid >= txid || mayHaveChanges {
-			return false, nil
-		}
-	}
-	return true, nil
-}

@@ -47,6 +47,8 @@ type Config struct {
 	// Store returns the local store. It is called for each use, because a store can be reopened.
 	Store  func() Store
 	Logger hclog.Logger
+	// HoldsBroken says that the run holds a sink whose destination needs repair, and so can start without it.
+	HoldsBroken bool
 }
 
 // Targets are the sinks and the tables of external states of one run. Its methods must not be called concurrently,
@@ -59,6 +61,8 @@ type Targets struct {
 	rekeys  bool
 	first   []string // see PutFirst
 	failed  string   // see Failed
+	// recovered is the batch that an earlier run may have begun to deliver, or 0.
+	recovered batch.Txid
 	// delivering is held during Deliver, which may still hang when a run that has stopped calls Settle.
 	delivering sync.Mutex
 }
@@ -87,6 +91,9 @@ func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
 // head. foreign reports whether another build or plan text has recorded a batch that is not committed.
 func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Snapshot, foreign func(batch.Txid) bool) error {
 	c.epoch = snap.Epoch
+	if len(snap.Recorded) > 0 {
+		c.recovered = snap.Txid + 1
+	}
 	if err := c.approveOverwrites(ctx, snap); err != nil {
 		return err
 	}

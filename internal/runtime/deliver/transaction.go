@@ -3,6 +3,7 @@ package deliver
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -136,6 +137,11 @@ func (tx *transaction) setClaimed(claimed bool) {
 	for _, d := range tx.deliveries {
 		d.claimed = claimed
 	}
+}
+
+// HasUnclaimed reports whether the next delivery may claim a sink, which can change the result of Ties.
+func (c *Targets) HasUnclaimed() bool {
+	return slices.ContainsFunc(c.sinks, func(t *target) bool { return !t.claimed })
 }
 
 // Ties lists, for each claimed sink, the others that write to its table or to one that a foreign key connects with it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -48,11 +49,11 @@ func TestUntouchedWhenAClaimFails(t *testing.T) {
 		failure := batch.NewError(batch.Permanent, code, "claim", errors.New("refused"), "")
 		broken := &target{name: "s", Sink: brokenSink{err: failure}}
 		c := targetsOf(broken)
-		if got, err := c.Untouched(t.Context(), 1); got != want || (err == nil) != want {
+		if got, err := c.Untouched(t.Context(), 1, nil); got != want || (err == nil) != want {
 			t.Errorf("%s: got %t, %v; want %t", code, got, err, want)
 		}
 		failCommit(t, broken, 1)
-		if got, err := c.Untouched(t.Context(), 1); got || err == nil {
+		if got, err := c.Untouched(t.Context(), 1, nil); got || err == nil {
 			t.Errorf("%s after a commit of unknown outcome: got %t, %v", code, got, err)
 		}
 	}
@@ -64,8 +65,25 @@ func TestABatchThatWasPartlySentIsNotUntouched(t *testing.T) {
 	failCommit(t, repeating, 1)
 	repeating.claimed = true
 	for txid, want := range map[batch.Txid]bool{1: false, 2: true} {
-		if got, err := targetsOf(repeating).Untouched(t.Context(), txid); got != want || err != nil {
+		if got, err := targetsOf(repeating).Untouched(t.Context(), txid, nil); got != want || err != nil {
 			t.Errorf("txid %d: got %t, %v; want %t", txid, got, err, want)
 		}
 	}
+}
+
+func TestARecoveredBatchMayHaveReachedTheSinksThatItHasRowsFor(t *testing.T) {
+	c := targetsOf(&target{name: "s", Sink: new(sink.Repeating)})
+	c.recovered = 1
+	expect := func(out *sink.Output, want bool) {
+		t.Helper()
+		res := new(compute.Result)
+		res.Outputs = []*sink.Output{out}
+		if got, err := c.Untouched(t.Context(), 1, res); got != want || err != nil {
+			t.Errorf("got %t, %v; want %t", got, err, want)
+		}
+	}
+	expect(new(sink.Output), false)
+	expect(nil, true)
+	c.Withdrawn()
+	expect(new(sink.Output), true)
 }

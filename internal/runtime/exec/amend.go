@@ -29,6 +29,9 @@ func (x *Executor) commitDelivered(ctx context.Context, f *flight) error {
 	}
 	targets := x.committer.targets
 	targets.PutFirst(x.sinksOnTrial(f))
+	if targets.HasUnclaimed() {
+		defer x.updateTies()
+	}
 	refused := x.refusedBySlots(f)
 	for {
 		if refused != nil {

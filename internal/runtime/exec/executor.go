@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
@@ -91,7 +92,8 @@ func New(cfg Config) *Executor {
 	line, sources := newTimeline(), newSources(len(cfg.Plan.Sources))
 	all := deliver.New(deliver.Config{
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
-		Store: func() deliver.Store { return e.db() },
+		Store:       func() deliver.Store { return e.db() },
+		HoldsBroken: trialsOf(&cfg) == lifecycle.EveryBatch,
 	})
 	planner := newPlanner(e, line, sources)
 	return &Executor{
@@ -111,7 +113,7 @@ func New(cfg Config) *Executor {
 func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	snap, err := x.takeOver(ctx)
 	if err == nil {
-		err = x.planner.openHolds(ctx, x.committer.targets.Ties())
+		err = x.planner.openHolds(ctx, x.committer.targets)
 	}
 	if err == nil {
 		err = x.planner.open(ctx, snap.Positions)

@@ -3,13 +3,13 @@ package exec
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
@@ -40,19 +40,24 @@ func (h *sinkHolds) step(ev lifecycle.Event) (actions []lifecycle.Action) {
 	return actions
 }
 
-// openHolds starts the machine from the last ledger entry. ties is the result of deliver.Targets.Ties.
-func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error {
+func trialsOf(cfg *Config) lifecycle.Trials {
+	switch {
+	case cfg.Bounded || !cfg.Delivery.Deliver:
+		return lifecycle.NoBatch
+	case deliver.FollowsSchema(cfg.Plan):
+		return lifecycle.EveryBatch
+	}
+	return lifecycle.AfterChanges
+}
+
+// openHolds starts the machine from the last ledger entry.
+func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error {
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()
 	h.outlived = definition.OutlivedSinks(p.plan)
 	h.failures = map[string][]string{}
-	follows := slices.ContainsFunc(p.plan.Sources, func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows })
-	switch {
-	case p.cfg.Bounded || !p.cfg.Delivery.Deliver:
-		h.machine.Trials = lifecycle.NoBatch
-	case follows:
-		h.machine.Trials = lifecycle.EveryBatch
-	}
+	h.machine.Trials = trialsOf(&p.cfg)
+	ties := targets.Ties()
 	var names []string
 	for _, s := range h.sinks {
 		h.machine.All = append(h.machine.All, lifecycle.Sink{Name: s.Name, Tables: s.Sources, Ties: ties[s.Name]})
@@ -65,10 +70,14 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	if head.Txid == 0 || len(h.sinks) == 0 {
 		return nil
 	}
+	if deliver.FollowsSchema(p.plan) {
+		targets.Recheck(names)
+	}
 	for last, err := range p.db().Store().Entries(ctx, head.Txid, head.Txid) {
 		if err != nil {
 			return err
 		}
+		targets.Recheck(last.HeldSinks)
 		if len(last.Migrated) == 0 { // a migration can leave a correction for any sink
 			names = last.HeldSinks
 		}
@@ -76,6 +85,9 @@ func (p *planner) openHolds(ctx context.Context, ties map[string][]string) error
 	}
 	return nil
 }
+
+// updateTies tells the machine of the ties of a table that was missing at the start.
+func (x *Executor) updateTies() { x.planner.holds.step(lifecycle.Tying(x.committer.targets.Ties())) }
 
 // findCauses reports what is wrong with the sinks and their tables after a batch with the given ranges.
 func (p *planner) findCauses(ranges []batch.Range) lifecycle.Planning {

@@ -50,7 +50,9 @@ func faultOf(sink string, failure error) lifecycle.Fault {
 	switch code := batch.CodeOf(failure); {
 	case failsOnRows(failure), ofSink && code == batch.CodeBatchTooLarge:
 		return lifecycle.OfRows
-	case ofSink && deliver.NeedsRepair(failure):
+	case errors.Is(failure, deliver.ErrEmptied):
+		return lifecycle.OfLostRows
+	case sink != "" && deliver.NeedsRepair(failure):
 		return lifecycle.OfDestination
 	}
 	return lifecycle.OfRun
@@ -64,14 +66,21 @@ func (x *Executor) canAvoid(f *flight, sink string, failure error) bool {
 // avoid reports a failed batch to the machine, which holds the sink or pauses the sources on trial.
 func (x *Executor) avoid(f *flight, sink string, failure error) {
 	holds := &x.planner.holds
+	failed := lifecycle.Failed{Batch: f.trial, Sink: sink, Fault: faultOf(sink, failure), Detail: failure.Error(), Now: x.cfg.Now()}
+	remedy := "correct the row, change the destination so that it accepts the row, or change the sink and reload"
 	if e, ok := errors.AsType[*batch.Error](failure); ok && slices.Contains(f.trial.Sinks, sink) {
-		failure = e.Err // its remedy is for a run that has stopped
+		failure = e.Err
+		failed.Detail = failure.Error()
+		if failed.Fault != lifecycle.OfRows && e.Remedy != "" { // the remedy for a row is for a run that has stopped
+			remedy = e.Remedy
+			failed.Detail += " (" + remedy + ")"
+		}
 	}
-	for _, a := range holds.step(lifecycle.Failed{Batch: f.trial, Sink: sink, Detail: failure.Error(), Now: x.cfg.Now()}) {
-		if a.Cause.Kind == lifecycle.Refused {
-			x.log.Error("the sink is held, because its destination refuses a row; views and unrelated sinks continue",
+	for _, a := range holds.step(failed) {
+		if a.Cause.Kind != lifecycle.TablePaused {
+			x.log.Error("the sink is held, because "+lifecycle.Cause{Kind: a.Cause.Kind}.String()+"; views and unrelated sinks continue",
 				"sink", sink, "held", strings.Join(holds.now().Group(sink), ", "), "error", failure, "retry_in", a.RetryIn,
-				"remedy", "correct the row, change the destination so that it accepts the row, or change the sink and reload")
+				"remedy", remedy)
 			continue
 		}
 		x.log.Error("an added table is paused, because a batch fails with its rows; the other tables continue",
@@ -121,7 +130,7 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 	if !x.canAvoid(f, sink, failure) {
 		return targets.AdviseAbandon(failure, txid)
 	}
-	untouched, err := targets.Untouched(ctx, txid)
+	untouched, err := targets.Untouched(ctx, txid, f.result)
 	if err != nil {
 		return err
 	}
@@ -131,9 +140,13 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 	if err := x.committer.write(func() error { return x.db().ForgetRecorded(ctx) }); err != nil {
 		// Only the next start can know whether the batch is still recorded, so no retry may deliver it.
 		x.log.Warn("cannot discard the batch that has failed", "txid", uint64(txid), "error", err)
+		if batch.KindOf(failure) == batch.Transient {
+			return batch.NewError(batch.Permanent, batch.CodeOf(failure), "", failure, "")
+		}
 		return failure
 	}
 	x.line.forgetRecords()
+	targets.Withdrawn()
 	x.avoid(f, sink, x.located(failure, txid))
 	return x.runAgain(txid, coordinator.ErrWithdrawn)
 }

@@ -15,6 +15,7 @@ const (
 	None Kind = iota
 	Outlived
 	Refused
+	Broken
 	TableAdded
 	TablePaused
 	TableSuspended
@@ -28,6 +29,7 @@ func (c Cause) String() string {
 	text := [...]string{
 		Outlived:       "its stored plan is out of date until you rebuild it",
 		Refused:        "its destination refuses a row",
+		Broken:         "its destination needs repair",
 		TableAdded:     "table " + c.Subject + " has been added and is still being read",
 		TablePaused:    "the added table " + c.Subject + " is paused",
 		TableSuspended: "table " + c.Subject + " is suspended",

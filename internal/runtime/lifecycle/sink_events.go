@@ -25,6 +25,7 @@ type (
 	Failed struct {
 		Batch  Batch
 		Sink   string // that has refused a row, or ""
+		Fault  Fault
 		Detail string
 		Now    time.Time
 	}
@@ -37,6 +38,8 @@ type (
 	Dropped struct{ Txid batch.Txid }
 	// Rehearsing names the sinks whose next version a reload is trying. It replaces the previous list.
 	Rehearsing []string
+	// Tying replaces Sink.Ties of all sinks, by name.
+	Tying map[string][]string
 )
 
 // Action holds a sink or pauses a table from the next batch on. Without a cause, it releases the sink.

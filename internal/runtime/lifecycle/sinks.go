@@ -71,12 +71,13 @@ const (
 	OfRun         Fault = iota // the coordinator retries the batch, or stops
 	OfRows                     // a query or a destination does not take some of them
 	OfDestination              // it cannot take valid rows, for example because it lacks a partition
+	OfLostRows                 // the destination lacks what the sink has written before a hold
 )
 
 // CanAvoid reports whether a failed batch is planned again without some rows. sink is the one that has failed, or "".
 func (m Sinks) CanAvoid(b Batch, sink string, fault Fault) bool {
 	if slices.Contains(b.Sinks, sink) {
-		return fault == OfRows || fault == OfDestination && m.Trials == EveryBatch
+		return fault == OfRows || fault == OfLostRows || fault == OfDestination && m.Trials == EveryBatch
 	}
 	return fault == OfRows && len(b.Tables) > 0
 }
@@ -167,6 +168,9 @@ func (ev Failed) apply(m *Sinks) (actions []Action) {
 	kind, names := TablePaused, ev.Batch.Tables
 	if slices.Contains(ev.Batch.Sinks, ev.Sink) {
 		kind, names = Refused, []string{ev.Sink}
+		if ev.Fault == OfDestination || ev.Fault == OfLostRows {
+			kind = Broken
+		}
 	}
 	for _, name := range names {
 		s := m.states[name]
@@ -191,6 +195,14 @@ func (ev Foreseen) apply(m *Sinks) []Action {
 
 func (ev Rehearsing) apply(m *Sinks) []Action {
 	m.rehearsed = ev
+	return nil
+}
+
+func (ev Tying) apply(m *Sinks) []Action {
+	m.All = slices.Clone(m.All)
+	for i, s := range m.All {
+		m.All[i].Ties = ev[s.Name]
+	}
 	return nil
 }
 
@@ -246,7 +258,7 @@ func (m Sinks) Why(name string, tables ...string) Cause {
 
 // NeedsBatch reports whether a batch must run even without data, because only a commit ends a failure or a refusal.
 func (m Sinks) NeedsBatch(txid batch.Txid) bool {
-	retries := func(s Sink) bool { return m.Why(s.Name).Kind == Refused && !m.IsHeld(s.Name) }
+	retries := func(s Sink) bool { return m.states[s.Name].refusal.Kind != None && !m.IsHeld(s.Name) }
 	return m.dropped == txid || slices.ContainsFunc(m.All, retries)
 }
 

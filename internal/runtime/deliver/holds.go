@@ -1,0 +1,149 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/op/upsert"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+)
+
+// This file has the checks at both ends of a hold: whether a failed batch can be withdrawn, and whether a destination
+// needs only the changes that it has missed.
+
+// ErrEmptied is wrapped by the error for a sink whose destination has lost all its rows.
+var ErrEmptied = errors.New("the destination has been emptied or created again, and lacks the rows that the sink has written")
+
+// NeedsRepair reports whether the error of a sink says that its destination takes no rows until somebody corrects it.
+func NeedsRepair(err error) bool {
+	switch batch.CodeOf(err) {
+	case batch.CodeUnauthorized:
+		return true
+	case batch.CodeConfiguration, batch.CodeTopicMissing:
+		return batch.KindOf(err) == batch.Permanent
+	}
+	return false
+}
+
+// FollowsSchema reports whether a pipeline has follow_schema, under which a fault of a destination holds its sink.
+func FollowsSchema(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows })
+}
+
+// hasState reports whether a sink is in SQL and its rows can change. Only such a sink can be held.
+func hasState(p *plan.Plan, sink string) bool {
+	def := p.Definition.Sink(sink)
+	return def != nil && def.State != ""
+}
+
+// Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. No sink
+// may hold it. One that is at least once may have a part of it, unless a later change would have to take those rows back.
+func (c *Targets) Untouched(ctx context.Context, txid batch.Txid, res *compute.Result) (bool, error) {
+	c.delivering.Lock()
+	defer c.delivering.Unlock()
+	for i, t := range c.sinks {
+		if !t.claimed {
+			// The fault that has failed the delivery, such as a missing table, may fail the claim too.
+			if err := t.claim(ctx, c.epoch); err != nil && (t.inDoubt || !NeedsRepair(err)) {
+				return false, err
+			}
+		}
+		hasFailed := t.name == c.failed || t.interrupted == txid
+		sentEarlier := txid == c.recovered && res.Outputs[i] != nil
+		mayHaveChanges := (hasFailed || sentEarlier) && t.repeats() && hasState(c.cfg.Plan, t.name)
+		if t.progress.Txid >= txid || mayHaveChanges {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// Withdrawn says that the recorded batches have been discarded, so that new ones will have their txids.
+func (c *Targets) Withdrawn() { c.recovered = 0 }
+
+// Recheck has the destinations of some sinks checked in the next batch that does not hold them.
+func (c *Targets) Recheck(sinks []string) {
+	for _, t := range c.sinks {
+		if slices.Contains(sinks, t.name) {
+			t.unchecked = true
+		}
+	}
+}
+
+// checkResumed checks the destinations of the sinks whose hold ends with a batch, even if it has no rows for them.
+func (c *Targets) checkResumed(ctx context.Context, head compute.Head, res *compute.Result) error {
+	held := res.Job.HeldSinks
+	c.Recheck(held)
+	for i, t := range c.sinks {
+		// Another sink may have a recovered batch, whose failure would then stop the run.
+		postponed := res.Job.Txid == c.recovered && res.Outputs[i] == nil
+		if !t.unchecked || postponed || slices.Contains(held, t.name) {
+			continue
+		}
+		if err := c.checkDestination(ctx, t, head.Given[i]); err != nil {
+			c.failed = t.name
+			return err
+		}
+		t.unchecked = false
+	}
+	return nil
+}
+
+func (c *Targets) checkDestination(ctx context.Context, t *target, given compute.Given) error {
+	if !t.claimed {
+		if err := t.claim(ctx, c.epoch); err != nil {
+			return err
+		}
+	}
+	emptied, err := c.isEmptied(ctx, t, given)
+	if err != nil {
+		t.claimed = false
+		return t.blame(err)
+	}
+	if emptied {
+		t.claimed = false // the user may restore the table and its progress
+		return t.blame(batch.NewError(batch.Permanent, batch.CodeSinkBehind, "", ErrEmptied,
+			"to write all rows again, give the sink another name, keep its destination, and reload"))
+	}
+	return nil
+}
+
+// isEmptied reports whether a destination has lost its progress, or is an empty table that should have rows. A table of
+// changes may be empty, because its readers can delete what they have processed.
+func (c *Targets) isEmptied(ctx context.Context, t *target, given compute.Given) (bool, error) {
+	if t.progress.Txid == 0 {
+		return given.Txid > 0, nil
+	}
+	def := c.cfg.Plan.Definition.Sink(t.name)
+	table, isTable := sinkport.As[sinkport.Readable](t.Sink)
+	matchesStore := t.progress.Txid == given.Txid && given.Txid > t.inherited.Txid && generationOf(c.cfg.Store()) == 0
+	if !isTable || !def.Upserts || !matchesStore {
+		return false, nil
+	}
+	if empty, err := table.IsEmpty(ctx); err != nil || !empty {
+		return false, err
+	}
+	return c.hasSettledRows(ctx, def.State)
+}
+
+// hasSettledRows reports whether the state of a sink that upserts has a row that is written and will not be sent again.
+func (c *Targets) hasSettledRows(ctx context.Context, state string) (bool, error) {
+	snap, err := c.cfg.Store().Snapshot()
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for stored, err := range snap.Scan(ctx, state, nil, nil) {
+		if err != nil {
+			return false, err
+		}
+		if row, err := upsert.Settled(stored.Value); err != nil || len(row) > 0 {
+			return len(row) > 0, err
+		}
+	}
+	return false, nil
+}
