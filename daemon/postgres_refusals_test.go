@@ -234,3 +234,26 @@ func TestPostgresWiderKeyOfASinkSuspendsNothing(t *testing.T) {
 	f.process.inOrder()
 	f.does("replay", "--verify")
 }
+
+// The leader creates the table of other again, and so resets its progress. That of tridentd_out stays missing.
+func TestPostgresStandbyTakesOverWithBrokenSinks(t *testing.T) {
+	t.Parallel()
+	leader := &following{replicated: newReplicated(t, createApp)}
+	ledger := fmt.Sprintf("SET ledger.postgres.url = '%s';", leader.server.Database(t))
+	leader.write(ledger + postgresSinkOf("other", "", "SELECT id, n FROM orders"))
+	leader.launch("--standby", "--listen", "127.0.0.1:0")
+	leader.heals()
+	leader.sql("DROP TABLE other; ALTER TABLE tridentd_out RENAME TO gone", "UPDATE orders SET n = n + 1 WHERE id = 2")
+	leader.awaitWarning("sink other is held")
+	leader.awaitWarning("sink tridentd_out is held")
+
+	standby := &following{replicated: new(*leader.replicated)}
+	standby.job = leader.elsewhere()
+	standby.launch("--standby", "--listen", "127.0.0.1:0")
+	standby.awaitRole("standby", 1)
+	leader.kill()
+	standby.awaitWarning("give the sink another name")
+	standby.awaitWarning("sink tridentd_out is held")
+	standby.sql("ALTER TABLE gone RENAME TO tridentd_out")
+	standby.awaitSame("TABLE tridentd_out", orderRows)
+}
