@@ -66,22 +66,37 @@ func withNewPlans(p *plan.Plan) (*plan.Plan, error) {
 }
 
 // gainingQueries lists the views and sinks whose new plans are cheaper. It includes their readers, whose stored plans
-// would keep the old operators running.
+// would keep the old operators running. For the same reason, ofStreams includes the queries that share a gain with it.
 func gainingQueries(stored, fresh *plan.Outline) (ofTables, ofStreams []*plan.Relation) {
 	gains := map[*plan.Relation]bool{}
 	for _, r := range fresh.Relations {
 		gains[r] = r.Methods.Beats(stored.Relation(r.Name).Methods)
 	}
 	isStream := func(r *plan.Relation) bool { return r.Kind == plan.KindTable && !r.Stored }
+	gainsOf := map[*plan.Relation][]*plan.Relation{}
 	for _, r := range fresh.Relations {
+		read := fresh.Upstream(r.Name)
+		gainsOf[r] = slices.DeleteFunc(slices.Clone(read), func(r *plan.Relation) bool { return !gains[r] })
 		isMaintained := r.Stored || r.Kind == plan.KindSink || len(r.Parts) > 0
-		switch read := fresh.Upstream(r.Name); {
-		case !isMaintained, !slices.ContainsFunc(read, func(r *plan.Relation) bool { return gains[r] }):
+		switch {
+		case !isMaintained, len(gainsOf[r]) == 0:
 		case slices.ContainsFunc(read, isStream):
 			ofStreams = append(ofStreams, r)
 		default:
 			ofTables = append(ofTables, r)
 		}
+	}
+	for i := 0; i < len(ofStreams); i++ {
+		isShared := func(gain *plan.Relation) bool { return slices.Contains(gainsOf[ofStreams[i]], gain) }
+		var separate []*plan.Relation
+		for _, r := range ofTables {
+			if slices.ContainsFunc(gainsOf[r], isShared) {
+				ofStreams = append(ofStreams, r)
+			} else {
+				separate = append(separate, r)
+			}
+		}
+		ofTables = separate
 	}
 	return ofTables, ofStreams
 }
@@ -97,6 +112,11 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 		return Gain{}, err
 	}
 	d, needsInput, _ := rebuilt.suggest(plandiff.Decisions{Rebuild: names})
+	if d.FromInput {
+		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
+			"the ledger has been trimmed, so a rebuild could lose rows")
+		return g, nil
+	}
 	g.Remedy = phrase.Of("%s%s", remedy.Migrate(flagsOf(new(c.migrationOf(d)))...), inputNeeded(d, needsInput))
 	return g, nil
 }
