@@ -44,8 +44,7 @@ func (w *costWalk) pairsMany(n *node, above surroundings) bool {
 	if n.Between != nil || n.Seeks == 2 || onlyCounts {
 		return false
 	}
-	isElement := func(d *node) bool { return d.Op == algebra.Unnest }
-	if hasKeyFrom(n, 0, isElement) && hasKeyFrom(n, 1, isElement) { // see seekAlternatives
+	if hasKeyFrom(n, 0, isUnnest) && hasKeyFrom(n, 1, isUnnest) { // see seekAlternatives
 		return false
 	}
 	return !w.hasFewRows(n.In[0], n.Columns[0], above.root) && !w.hasFewRows(n.In[1], n.Columns[1], above.root)

@@ -28,6 +28,9 @@ type unnester struct {
 
 func (u unnester) rewrite(n *node) *node {
 	u.age = max(u.age, ageOf(n, u.columns))
+	if u.age < algebra.BeforeSeeks {
+		n = withElementsFirst(n)
+	}
 	n = n.On(slices.Clone(n.In)...)
 	for i, in := range n.In {
 		n.In[i] = u.rewrite(in)
@@ -37,6 +40,30 @@ func (u unnester) rewrite(n *node) *node {
 	}
 	return u.join(n.Kind, n.In[0], n.In[1], n.Exprs)
 }
+
+// withElementsFirst regroups "p, (unnest(p.ids) JOIN t)" as "(p, unnest(p.ids)) JOIN t". Otherwise the Unnest would become a
+// step of t, and need all pairs of p and t. Expressions then see other rows, so none of them may fail.
+func withElementsFirst(n *node) *node {
+	if n.Op != algebra.Join || n.Kind != algebra.Inner {
+		return n
+	}
+	left, right := n.In[0], n.In[1]
+	if right.Op != algebra.Join || !startsWithElements(right, left) || n.CanFail() || right.Contains((*node).CanFail) {
+		return n
+	}
+	first := algebra.NewJoin(algebra.Inner, left, right.In[0])
+	return algebra.Where(right.On(first, right.In[1]), n.Exprs...)
+}
+
+// startsWithElements reports whether the first input of a chain of joins unnests a value of outer.
+func startsWithElements(n, outer *node) bool {
+	if n.Op == algebra.Join {
+		return n.Kind != algebra.Full && startsWithElements(n.In[0], outer)
+	}
+	return isConstant(n) && n.Reads(outer) && n.Contains(isUnnest)
+}
+
+func isUnnest(n *node) bool { return n.Op == algebra.Unnest }
 
 // isConstant reports whether the rows of n come from no table and no operator.
 func isConstant(n *node) bool {

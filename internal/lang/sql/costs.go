@@ -55,7 +55,8 @@ var costWords = map[planner.CostKind]struct{ step, does, ifKeyed, remedy string 
 	planner.TestedPairs: {
 		step: "the join", does: "tests each changed row against all rows of the other side", ifKeyed: " with the same key",
 		remedy: "compare a value of each side with = or, for tables with primary keys, BETWEEN; " +
-			"for an array, a document or a prefix, list its parts with CROSS JOIN unnest(...) or the like, and then join on those",
+			"for an array, a document or a prefix, list its parts with CROSS JOIN unnest(...) or the like, " +
+			"and join on those (a part that repeats then matches each time)",
 	},
 	planner.OpenRange: {
 		step: "the join", does: "pairs each row with all earlier or later rows", ifKeyed: " with the same key",

@@ -19,11 +19,15 @@ var costlyQueries = []struct {
 		"SELECT x.id, y.a FROM t x, t y WHERE y.id = 1",
 		"SELECT x.id, y.a FROM t x, (SELECT a FROM t WHERE b = 7 LIMIT 1) y",
 	}},
-	{query: "SELECT x.id FROM t x\n JOIN t y ON y.note = ANY (string_to_array(x.note, ','))", advice: "unnest", remedies: []string{
+	{query: "SELECT x.id FROM t x\n JOIN t y ON y.note = ANY (string_to_array(x.note, ','))", advice: "repeat", remedies: []string{
 		"SELECT x.id FROM t x CROSS JOIN unnest(string_to_array(x.note, ',')) part JOIN t y ON y.note = part",
+		"SELECT x.id FROM t x, unnest(string_to_array(x.note, ',')) part JOIN t y ON y.note = part",
+		"SELECT x.id FROM t x, unnest(ARRAY[x.a]) part JOIN t y ON y.id = part LEFT JOIN t z ON z.id = y.b",
+		`SELECT x.id FROM t x CROSS JOIN LATERAL (SELECT DISTINCT unnest(string_to_array(x.note, ','))) e (part)
+			JOIN t y ON y.note = part`,
 	}},
-	{query: "SELECT x.id FROM t x, unnest(ARRAY[x.a]) part\n JOIN t y ON y.id = part", advice: "CROSS JOIN", remedies: []string{
-		"SELECT x.id FROM t x CROSS JOIN unnest(ARRAY[x.a]) part JOIN t y ON y.id = part",
+	{query: "SELECT x.id FROM t x, unnest(ARRAY[x.a + 1 / (x.id + 9)]) part\n JOIN t y ON y.id = part", advice: "CROSS JOIN", remedies: []string{
+		"SELECT x.id FROM t x CROSS JOIN unnest(ARRAY[x.a + 1 / (x.id + 9)]) part JOIN t y ON y.id = part",
 	}},
 	{query: "SELECT x.id FROM t x\n LEFT JOIN t y ON x.note LIKE y.note || '%'", advice: "prefix", remedies: []string{
 		"SELECT x.id FROM t x CROSS JOIN generate_series(1, length(x.note)) n JOIN t y ON y.note = left(x.note, n)",
