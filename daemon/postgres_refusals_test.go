@@ -178,6 +178,19 @@ func TestPostgresRecreatedTableHoldsItsSinkUntilItIsFilled(t *testing.T) {
 	}
 }
 
+func TestPostgresReadersMayEmptyTheTableOfASink(t *testing.T) {
+	t.Parallel()
+	const plain = "SELECT id, n FROM orders"
+	f := newFollowing(t, postgresSinkOf("other", "", plain))
+	f.launch()
+	f.heals()
+	f.awaitSame("TABLE other", plain)
+	f.shutDown()
+	f.sql("DELETE FROM other", "UPDATE orders SET n = n + 1 WHERE id = 2")
+	f.launch()
+	f.awaitSame("TABLE other", plain+" WHERE id = 2")
+}
+
 func TestPostgresRevokedGrantHoldsOnlyItsSink(t *testing.T) {
 	t.Parallel()
 	const large = "SELECT id, n FROM orders WHERE n > 100"

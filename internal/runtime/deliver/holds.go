@@ -74,6 +74,16 @@ func (c *Targets) Recheck(sinks []string) {
 	}
 }
 
+// Suspect names sinks whose destinations have failed, so that somebody may replace their tables. Only for those does an
+// empty table prove a loss: otherwise its readers may delete the rows that they have processed.
+func (c *Targets) Suspect(sinks ...string) {
+	for _, t := range c.sinks {
+		if slices.Contains(sinks, t.name) {
+			t.suspected = true
+		}
+	}
+}
+
 // checkResumed checks the destinations of the sinks whose hold ends with a batch, even if it has no rows for them.
 func (c *Targets) checkResumed(ctx context.Context, head compute.Head, res *compute.Result) error {
 	held := res.Job.HeldSinks
@@ -89,6 +99,7 @@ func (c *Targets) checkResumed(ctx context.Context, head compute.Head, res *comp
 			return err
 		}
 		t.unchecked = false
+		t.suspected = false
 	}
 	return nil
 }
@@ -121,7 +132,7 @@ func (c *Targets) isEmptied(ctx context.Context, t *target, given compute.Given)
 	def := c.cfg.Plan.Definition.Sink(t.name)
 	table, isTable := sinkport.As[sinkport.Readable](t.Sink)
 	matchesStore := t.progress.Txid == given.Txid && given.Txid > t.inherited.Txid && generationOf(c.cfg.Store()) == 0
-	if !isTable || !def.Upserts || !matchesStore {
+	if !t.suspected || !isTable || !def.Upserts || !matchesStore {
 		return false, nil
 	}
 	if empty, err := table.IsEmpty(ctx); err != nil || !empty {

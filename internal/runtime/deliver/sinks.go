@@ -31,6 +31,8 @@ type target struct {
 	interrupted batch.Txid
 	// unchecked is set while the destination may have been replaced unnoticed. See checkResumed.
 	unchecked bool
+	// suspected is set by Suspect, until the destination has been checked.
+	suspected bool
 	// external is set for the table of an external state. Its name is compute.OutsideName.
 	external bool
 	// divisible is set if slots can deliver its output.

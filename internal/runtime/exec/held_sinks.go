@@ -78,6 +78,9 @@ func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error
 			return err
 		}
 		targets.Recheck(last.HeldSinks)
+		if deliver.FollowsSchema(p.plan) {
+			targets.Suspect(last.HeldSinks...) // the entry does not say why they were held
+		}
 		if len(last.Migrated) == 0 { // a migration can leave a correction for any sink
 			names = last.HeldSinks
 		}

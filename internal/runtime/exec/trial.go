@@ -147,6 +147,7 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 	}
 	x.line.forgetRecords()
 	targets.Withdrawn()
+	targets.Suspect(sink)
 	x.avoid(f, sink, x.located(failure, txid))
 	return x.runAgain(txid, coordinator.ErrWithdrawn)
 }
