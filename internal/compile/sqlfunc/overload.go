@@ -35,5 +35,19 @@ func PrefersDeclared(name string, params, args []Type) bool {
 	return slices.Equal(narrow(name, accepting(all, args), args), []*function{declared})
 }
 
+// RefusesCount reports whether a name is that of a built-in function or aggregate that never takes n arguments.
+func RefusesCount(name string, n int) bool {
+	overloads := byName[name]
+	switch {
+	case variadics[name] != nil, name == "unnest": // which takes several arrays in FROM
+		return false
+	case IsAggregate(name):
+		overloads = aggregates[name].overloads
+	case IsSetReturning(name):
+		overloads = setFunctions[name].overloads
+	}
+	return overloads != nil && !slices.ContainsFunc(overloads, func(f *function) bool { return len(f.params) == n })
+}
+
 // Instantiate replaces sqltype.Any in the type of a parameter or a result.
 func Instantiate(t, element Type) Type { return instantiate(t, element) }

@@ -65,7 +65,7 @@ func correctBindings(q *sqlquery.Query) []*sqlquery.Query {
 		return all
 	}
 	for _, old := range q.Uncorrected() {
-		if slices.Equal(old.Lacks, []string{sqlexpr.ZeroOffsets}) {
+		if sqlexpr.ChangeOnlyCosts(old.Lacks) {
 			all = append(all, old)
 		}
 	}

@@ -20,7 +20,7 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	h.Earlier = func(stored plan.QueryPlan) (corrections []string, ok bool) {
 		lacking, ok := earlier(stored)
 		for _, name := range lacking {
-			if name != sqlexpr.ZeroOffsets {
+			if sqlexpr.ChangesResults(name) {
 				corrections = append(corrections, name)
 			}
 		}

@@ -175,7 +175,7 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 	if err := cmp.Or(s.invisible(), s.foreignJoin()); err != nil {
 		return nil, err
 	}
-	tree, err := parser.ParseToTree(s.source())
+	tree, err := parser.ParseToTree(s.respelled())
 	if err != nil {
 		return nil, s.explain(s.locate(err))
 	}
@@ -190,6 +190,24 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 		raw.StmtLocation, raw.StmtLen = int32(s.start()), int32(len(s.source()))
 	}
 	return tree.Stmts, nil
+}
+
+// respelled returns the source with the synonym float for each double precision that may be a parameter without a name.
+// The parser would take double for the name. All offsets stay the same.
+func (s statement) respelled() string {
+	if beginsQuery(s.tokens[0].word) {
+		return s.source()
+	}
+	beforeParameter := []string{"(", ",", "in", "out", "inout", "variadic"}
+	source := []byte(s.source())
+	for i := 1; i+1 < len(s.tokens); i++ {
+		first, second := s.tokens[i], s.tokens[i+1]
+		if first.word == "double" && second.word == "precision" && slices.Contains(beforeParameter, s.tokens[i-1].word) {
+			copy(source[first.start-s.start():], "float ")
+			copy(source[second.start-s.start():], strings.Repeat(" ", len(second.word)))
+		}
+	}
+	return string(source)
 }
 
 // locate converts the parser's error. The parser reports a mistake inside a subquery at the subquery's first word, so

@@ -37,9 +37,23 @@ const (
 // does, but only the cost of a query. So a store that lacks it is not out of date.
 const ZeroOffsets = "zero-offsets"
 
+// NeedlessTies keeps a generated column that cannot be computed from breaking ties which its table's key has broken
+// already. Like ZeroOffsets, it changes no result.
+const NeedlessTies = "needless-ties"
+
+// ChangesResults reports whether a store that lacks a correction is out of date.
+func ChangesResults(correction string) bool {
+	return correction != ZeroOffsets && correction != NeedlessTies
+}
+
+// ChangeOnlyCosts reports whether there are some corrections, and none of them changes results.
+func ChangeOnlyCosts(corrections []string) bool {
+	return len(corrections) > 0 && !slices.ContainsFunc(corrections, ChangesResults)
+}
+
 // CorrectionsByRelease lists the corrections that each release has added, beginning with the newest release.
 var CorrectionsByRelease = [][]string{
-	{ZeroOffsets},
+	{NeedlessTies, ZeroOffsets},
 	{ICUCase},
 	{CompositeFields, HstoreJSON, NumericScale, Overloads, ParsedCasts},
 	{FloatOverflow, GroupingAliases, InfiniteCount, JSONBZero},

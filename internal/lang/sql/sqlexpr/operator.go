@@ -258,6 +258,9 @@ func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {
 
 // nullTest is true for a row if it is true for all of its values.
 func (b *Binder) nullTest(e *ast.NullTest, s Scope) sqlfunc.Value {
+	if v, ok := b.rowNullTest(e, s); ok {
+		return v
+	}
 	all := b.operand(e.Arg, s)
 	for i, v := range all {
 		if len(all) == 1 && !v.Type.Array && b.hasFields(v) {

@@ -3,6 +3,7 @@ package sqlexpr
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -34,7 +35,22 @@ func (b *Binder) CallsRoutine(call *ast.FuncCall) bool {
 	}
 	name := FuncName(call)
 	isBuiltin := (sqlfunc.IsAggregate(name) || sqlfunc.IsSetReturning(name)) && !sqlfunc.OnlyInExtension(name)
-	return isInOwnSchema(call) || !isBuiltin && !b.hasGoFunction(name) && !MayTakeRows(call) && !isSpecial(name)
+	isTaken := (isBuiltin || MayTakeRows(call) || isSpecial(name)) && !fitsNoBuiltin(call)
+	return isInOwnSchema(call) || !isTaken && !b.hasGoFunction(name)
+}
+
+// fitsNoBuiltin reports whether the form of a call rules out the built-in function of its name, whatever the types are.
+func fitsNoBuiltin(call *ast.FuncCall) bool {
+	name := FuncName(call)
+	switch {
+	case call.Over != nil, call.AggStar, call.AggWithinGroup, name == "row_to_json":
+		return false
+	case slices.Contains(strings.Fields(windowFunctions), name):
+		return true
+	case slices.Contains(clocks, name):
+		return len(call.Args) > 0
+	}
+	return !isSpecial(name) && sqlfunc.RefusesCount(name, len(call.Args))
 }
 
 func isInOwnSchema(call *ast.FuncCall) bool {

@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// A whole row has no type. It can be an argument of the functions that build JSON, and becomes JSON at once.
+// A whole row has no type. It can be an argument of the functions that build JSON, and becomes JSON at once. It
+// can also be counted, and tested for null.
 
 // Row is the row of a table or a subquery in FROM.
 type Row struct {
@@ -32,6 +33,10 @@ func (b *Binder) assumeOrder(row Row) {
 type RowScope interface {
 	// Row returns the row that t or t.* refers to. ok is false if the name means a column, or nothing.
 	Row(ref *ast.ColumnRef) (_ Row, ok bool)
+	// RowWitness returns a value that is null exactly where an outer join has not found that row.
+	RowWitness(ref *ast.ColumnRef) (_ sqlfunc.Value, ok bool)
+	// RowKey returns a column of that row's primary key. ok is also false if it has none.
+	RowKey(ref *ast.ColumnRef) (_ sqlfunc.Value, ok bool)
 }
 
 // rowTypes has the type to which each function converts a row.
@@ -50,6 +55,9 @@ func MayTakeRows(call *ast.FuncCall) bool {
 
 // arguments binds those of a call. hasRow reports whether one of them is a whole row.
 func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, hasRow bool) {
+	if v, ok := b.countedRow(call, s); ok {
+		return []sqlfunc.Value{v}, false
+	}
 	t, takesRows := rowTypes[FuncName(call)]
 	if inherited, ok := b.arraysOfRows[call]; ok {
 		t, takesRows = inherited, true
@@ -74,6 +82,53 @@ func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, ha
 		all = append(all, b.withObjects(v, t, position(n)))
 	}
 	return all, hasRow
+}
+
+// isArgument reports whether a node is the bare name of a parameter of the current function.
+func (b *Binder) isArgument(n *ast.Node) bool {
+	if len(n.GetColumnRef().GetFields()) != 1 {
+		return false
+	}
+	_, ok := b.NamedArgument(n.GetColumnRef())
+	return ok
+}
+
+// countedRow returns a value to count in place of the row in count(t.*). A row counts even if all its columns are null.
+func (b *Binder) countedRow(call *ast.FuncCall, s Scope) (_ sqlfunc.Value, ok bool) {
+	rows, hasRows := s.(RowScope)
+	if !hasRows || FuncName(call) != "count" || len(call.Args) != 1 || call.AggDistinct || b.isArgument(call.Args[0]) {
+		return sqlfunc.Value{}, false
+	}
+	return rows.RowWitness(call.Args[0].GetColumnRef())
+}
+
+// rowNullTest binds t IS NULL, which is true if all columns are null, or t IS NOT NULL, which is true if none is.
+func (b *Binder) rowNullTest(e *ast.NullTest, s Scope) (_ sqlfunc.Value, ok bool) {
+	rows, hasRows := s.(RowScope)
+	if !hasRows || b.isArgument(e.Arg) {
+		return sqlfunc.Value{}, false
+	}
+	ref, isNull := e.Arg.GetColumnRef(), e.Nulltesttype == ast.NullTestType_IS_NULL
+	test := func(v sqlfunc.Value) sqlfunc.Value {
+		if v.Bad() {
+			return v
+		}
+		return negateIf(!isNull, sqlfunc.Value{X: sqlfunc.IsNull(v.X), Type: sqlfunc.Bool})
+	}
+	if isNull {
+		if key, ok := rows.RowKey(ref); ok {
+			return test(key), true
+		}
+	}
+	row, ok := rows.Row(ref)
+	if !ok || len(row.Values) == 0 {
+		return sqlfunc.Value{}, false
+	}
+	var terms []sqlfunc.Value
+	for _, v := range row.Values {
+		terms = append(terms, test(v))
+	}
+	return combine(sqlfunc.And, terms...), true
 }
 
 // row binds t, t.* or ROW(…). The rows within it become values of the type t.

@@ -29,6 +29,7 @@ func (r *reader) bindGenerated(t *Table) *Table {
 		t.Columns[i].Generated = sqlquery.BindGenerated(b, inputs, c, t.generated[c.Name])
 		r.noteCalled(b)
 		if mistakes := b.Errors(); len(mistakes) > 0 {
+			t.Columns[i].Uncomputed = true
 			t.Uncomputed = append(t.Uncomputed,
 				fmt.Sprintf("the generated column %s of %s cannot be computed: %s", c.Name, t.Name, mistakes[0].Msg))
 			continue

@@ -203,7 +203,7 @@ type partitions struct {
 
 // build adds the ranks and the frames to the rows of n.
 func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
-	p.ties = ties(n, p.keys, p.exact, later)
+	p.ties = p.tiesOf(n, p.keys, p.exact, later)
 	peers := algebra.Distinct(slices.Concat(p.keys, algebra.Sorted(p.exact))...)
 	unique, tied := n.Unique(slices.Concat(p.keys, algebra.Sorted(p.sorted))...), !n.Unique(peers...)
 	passes := 0 // of the operator over the rows in their exact order

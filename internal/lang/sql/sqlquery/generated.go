@@ -123,6 +123,28 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 	return rows
 }
 
+// withoutUncomputed applies sqlexpr.NeedlessTies to the columns that order the rows of a node after the decided ones.
+func (b *binder) withoutUncomputed(in *algebra.Node, decided, ties []algebra.ID) []algebra.ID {
+	in.Contains(func(n *algebra.Node) bool {
+		if n.Op != algebra.Table || len(n.Keys) == 0 {
+			return false
+		}
+		t := withName(b.catalog, n.Name)
+		for _, c := range n.Into {
+			i := slices.Index(ties, c.ID)
+			if i < 0 || t == nil || !slices.ContainsFunc(t.Columns, func(o Column) bool { return o.Uncomputed && o.Name == c.Name }) {
+				continue
+			}
+			mayDiffer := func(key algebra.ID) bool { return !slices.Contains(decided, key) && !slices.Contains(ties[:i], key) }
+			if !slices.ContainsFunc(n.Keys, mayDiffer) && b.Corrects(sqlexpr.NeedlessTies) {
+				ties = slices.Delete(ties, i, i+1)
+			}
+		}
+		return false
+	})
+	return ties
+}
+
 // AddGenerated gives the states in the catalog of ad hoc queries the generated columns of their tables.
 func (d *Declarations) AddGenerated(states []*Relation) {
 	for _, table := range d.Relations {

@@ -189,7 +189,7 @@ func (k *block) top(r relation, partition []sqlfunc.Value, order []sortKey, rank
 		return slices.ContainsFunc(partition, func(v sqlfunc.Value) bool { return same(v, o.Value) })
 	}))
 	if ranking == algebra.RowNumber {
-		n.Ties = ties(in, n.Keys, n.Order, reads(r.values()...))
+		n.Ties = k.tiesOf(in, n.Keys, n.Order, reads(r.values()...))
 	}
 	n.In, n.Into = []*algebra.Node{in}, []algebra.Column{k.ids.New("place", types.Int.Type)}
 	return n
@@ -222,11 +222,12 @@ func (b *binder) sorted(n *algebra.Node, order []sortKey) (_ *algebra.Node, all 
 	return n, all
 }
 
-// ties returns algebra.Node.Ties, given the columns that are read later.
-func ties(in *algebra.Node, keys []algebra.ID, order []algebra.Sort, later []algebra.ID) []algebra.ID {
+// tiesOf returns algebra.Node.Ties, given the columns that are read later.
+func (b *binder) tiesOf(in *algebra.Node, keys []algebra.ID, order []algebra.Sort, later []algebra.ID) []algebra.ID {
 	decided := slices.Concat(keys, algebra.Sorted(order))
 	if in.Unique(decided...) {
 		return nil
 	}
-	return slices.DeleteFunc(algebra.Distinct(later...), func(id algebra.ID) bool { return !in.Has(id) || slices.Contains(decided, id) })
+	ties := slices.DeleteFunc(algebra.Distinct(later...), func(id algebra.ID) bool { return !in.Has(id) || slices.Contains(decided, id) })
+	return b.withoutUncomputed(in, decided, ties)
 }

@@ -38,6 +38,8 @@ type Column struct {
 	Collation string
 	// Generated is set for a column of a table that queries compute.
 	Generated *Generation
+	// Uncomputed is set instead if the expression is not supported.
+	Uncomputed bool
 }
 
 // Relation is a table or a named query.

@@ -36,32 +36,71 @@ func (s *scope) hasColumn(name string) bool {
 	return false
 }
 
-// Row implements sqlexpr.RowScope.
-func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
+// rowItem returns the item that t or t.* refers to, and its scope. It returns nil for any other reference.
+func (s *scope) rowItem(ref *ast.ColumnRef) (_ *item, owner *scope) {
 	qualifier, star := rowName(ref)
 	if qualifier == nil || !star && s.hasColumn(qualifier[0]) {
-		return row, false
+		return nil, nil
 	}
 	for owner := s; owner != nil; owner = owner.parent {
-		items := owner.names.qualified(qualifier)
-		if len(items) == 0 {
-			continue
+		switch items := owner.names.qualified(qualifier); len(items) {
+		case 0:
+		case 1:
+			return items[0], owner
+		default:
+			return nil, nil
 		}
-		it, at := items[0], int(ref.Location)
-		if it.table != nil {
-			row.Table = it.table.Name
-			s.Assume(sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: it.table.Name})
-		}
-		for _, e := range it.columns {
-			row.Names = append(row.Names, e.name)
-			row.Values = append(row.Values, s.readFrom(owner, e, at))
-		}
-		if it.witness != nil && it.witness.X.Type.Nullable {
-			row.Present = sqlfunc.NotNull(s.readFrom(owner, it.witness, at).X)
-		}
-		return row, len(items) == 1
 	}
-	return row, false
+	return nil, nil
+}
+
+// Row implements sqlexpr.RowScope.
+func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
+	it, owner := s.rowItem(ref)
+	if it == nil {
+		return row, false
+	}
+	at := int(ref.Location)
+	if it.table != nil {
+		row.Table = it.table.Name
+		s.Assume(sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: it.table.Name})
+	}
+	for _, e := range it.columns {
+		row.Names = append(row.Names, e.name)
+		row.Values = append(row.Values, s.readFrom(owner, e, at))
+	}
+	if it.witness != nil && it.witness.X.Type.Nullable {
+		row.Present = sqlfunc.NotNull(s.readFrom(owner, it.witness, at).X)
+	}
+	return row, true
+}
+
+// RowWitness implements sqlexpr.RowScope.
+func (s *scope) RowWitness(ref *ast.ColumnRef) (_ sqlfunc.Value, ok bool) {
+	switch it, owner := s.rowItem(ref); {
+	case it == nil:
+		return sqlfunc.Value{}, false
+	case it.scalar: // its row is its value
+		return s.readFrom(owner, it.columns[0], int(ref.Location)), true
+	case it.witness != nil:
+		return s.readFrom(owner, it.witness, int(ref.Location)), true
+	default:
+		s.countReference(owner)
+		return sqlfunc.Value{X: sqlfunc.True(), Type: sqlfunc.Bool}, true
+	}
+}
+
+// RowKey implements sqlexpr.RowScope.
+func (s *scope) RowKey(ref *ast.ColumnRef) (_ sqlfunc.Value, ok bool) {
+	it, owner := s.rowItem(ref)
+	if it == nil || len(it.key) == 0 {
+		return sqlfunc.Value{}, false
+	}
+	i := slices.IndexFunc(it.columns, func(e *entry) bool { return !e.Bad() && e.X.Column == it.key[0] })
+	if i < 0 {
+		return sqlfunc.Value{}, false
+	}
+	return s.readFrom(owner, it.columns[i], int(ref.Location)), true
 }
 
 // withWitnesses sets item.witness for a side of an outer join that may have no match. It returns the side's node, which
@@ -85,7 +124,7 @@ func (k *block) withWitnesses(side source, join *scope) *algebra.Node {
 func (k *block) mentionsRow(name string, join *scope) (found bool) {
 	parse.Walk(&ast.Node{Node: &ast.Node_SelectStmt{SelectStmt: k.stmt}}, func(n *ast.Node) bool {
 		args := n.GetRowExpr().GetArgs()
-		if call := n.GetFuncCall(); call != nil && sqlexpr.MayTakeRows(call) {
+		if call := n.GetFuncCall(); call != nil && (sqlexpr.MayTakeRows(call) || sqlexpr.FuncName(call) == "count") {
 			args = call.Args
 		}
 		for _, arg := range args {

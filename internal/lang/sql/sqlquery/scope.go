@@ -184,11 +184,15 @@ func (s *scope) find(path []string) (found []*entry, final *item) {
 
 // readFrom returns the value of a column of owner, which is s or a scope that encloses it, and counts the reference.
 func (s *scope) readFrom(owner *scope, e *entry, at int) sqlfunc.Value {
+	s.countReference(owner)
+	return owner.read(e, at)
+}
+
+func (s *scope) countReference(owner *scope) {
 	for inner := s; inner != owner; inner = inner.parent {
 		inner.foreign++
 	}
 	owner.own++
-	return owner.read(e, at)
 }
 
 // read returns the value of one of the scope's columns.
@@ -239,7 +243,7 @@ func (s *scope) noColumn(path []string, at int) sqlfunc.Value {
 			"there is no table %s here", path[0])
 	case slices.Contains(tables, path[0]):
 		return s.Errorf(pgerror.FeatureNotSupported, at, "list its columns, or write to_jsonb("+path[0]+")",
-			"%s is a whole row, which can only be converted to JSON", path[0])
+			"%s is a whole row, which can only be counted, tested for null or converted to JSON", path[0])
 	}
 	hint := sqlexpr.Suggest(path[0], columns)
 	if slices.ContainsFunc(s.stmt.TargetList, func(n *ast.Node) bool { return n.GetResTarget().Name == path[0] }) {
