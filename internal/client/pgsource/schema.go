@@ -65,6 +65,8 @@ type SchemaTable struct {
 	Exempt      []uint32 `json:"exempt"`
 	// Unique has the columns of each unique index that covers all rows and has no expression.
 	Unique [][]string `json:"unique"`
+	// Indexes has the columns of each index that serves equalities or ranges.
+	Indexes [][]IndexColumn `json:"indexes"`
 	// Rows is the server's estimate. It is not positive if there is none.
 	Rows int64 `json:"rows"`
 
@@ -78,6 +80,13 @@ type SchemaTable struct {
 	Member    string `json:"-"`
 	Owned     bool   `json:"-"`
 	Inherited bool   `json:"-"` // it has children that are not partitions
+}
+
+// IndexColumn is a column of an index.
+type IndexColumn struct {
+	Name       string `json:"name"` // empty for an expression
+	Descending bool   `json:"descending"`
+	NullsFirst bool   `json:"nulls_first"`
 }
 
 // SchemaColumn is a column of a table.

@@ -52,6 +52,14 @@ SELECT json_build_object(
           SELECT attname FROM unnest(x.indkey) WITH ORDINALITY k (number, place)
           JOIN pg_attribute ON attrelid = x.indrelid AND attnum = number WHERE place <= x.indnkeyatts ORDER BY place))
         FROM pg_index x WHERE x.indrelid = t.oid AND x.indisunique AND x.indisvalid AND x.indpred IS NULL AND x.indexprs IS NULL),
+      'indexes', (
+        SELECT json_agg((
+          SELECT json_agg(json_build_object(
+            'name', attname, 'descending', options & 1 <> 0, 'nulls_first', options & 2 <> 0) ORDER BY place)
+          FROM unnest(x.indkey::int2[], x.indoption::int2[]) WITH ORDINALITY k (number, options, place)
+          LEFT JOIN pg_attribute ON attrelid = x.indrelid AND attnum = number WHERE place <= x.indnkeyatts) ORDER BY i.relname)
+        FROM pg_index x JOIN pg_class i ON i.oid = x.indexrelid JOIN pg_am m ON m.oid = i.relam
+        WHERE x.indrelid = t.oid AND x.indisvalid AND m.amname IN ('btree', 'hash', 'brin')),
       'exempt', (
         SELECT json_agg(r.oid::int8) FROM pg_roles r WHERE t.relrowsecurity
           AND (r.rolsuper OR r.rolbypassrls OR NOT t.relforcerowsecurity AND pg_has_role(r.oid, t.relowner, 'USAGE'))),

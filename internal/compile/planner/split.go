@@ -29,6 +29,8 @@ func isRecursive(n *node) bool { return n.Op == algebra.Recursive }
 type Storage interface {
 	// ColumnsOf returns the names of the columns of a materialized view.
 	ColumnsOf(view string) []string
+	// CopiesRows reports whether even the rows that readers could take from a table or a view are to be in a part.
+	CopiesRows() bool
 	// Store adds a view with some columns of a tree that has not been planned. It returns an algebra.Table that has
 	// those columns, under the same IDs.
 	Store(rows *algebra.Node, columns []algebra.ID) *algebra.Node
@@ -108,13 +110,16 @@ func (s *splitter) split(n *node) *node {
 	if s.nodes > MaxNodes {
 		return n
 	}
-	if table := s.existing(n); table != nil {
+	copies := s.storage.CopiesRows()
+	if table := s.existing(n); table != nil && !copies {
 		return table
 	}
 	switch {
-	case projectsStoredRows(n): // a part would be little more than a copy
+	case projectsStoredRows(n) && !copies: // a part would be little more than a copy
 	case n.Op == algebra.Reference, s.isMaintainable(n):
 		return s.storage.Store(n, s.needed(n))
+	case n.Op == algebra.Table && isReadable(n): // it cannot be copied
+		return s.existing(n)
 	case n.Op == algebra.View:
 		return s.split(s.simplified(n.In[0]))
 	case n.Op == algebra.Shared:

@@ -28,17 +28,20 @@ func (s *script) computeOnRead(view *query, cause error, chosen []plan.QueryPlan
 	for _, m := range view.Bound.Tolerated { // no store has this view
 		s.Add(s.pos(m.Offset), m.Hint, "%s", m.Msg)
 	}
-	for _, x := range s.content.Indexes {
-		if x.View == view.Query {
-			s.Add(s.pos(x.At), "remove the index, or index a materialized view with the rest of the query, and read that",
-				"%s cannot have an index: it is computed on read, because %s", view.Name, reason)
-		}
-	}
-	rest, err := s.split(view, s.bindingToSplit(view, view, chosen), chosen)
+	bound := s.bindingToSplit(view, view, chosen)
+	p := s.newParts(view, bound)
+	p.copiesRows = s.needsCopyForIndexes(view, bound)
+	rest, err := s.split(p, chosen)
 	if err != nil {
 		s.reportUnplanned(view, err)
 		return
 	}
+	for _, x := range p.takeIndexes(rest) {
+		s.Add(s.pos(x.At), "remove the index, or begin it with a column that readers do not compute",
+			"%s cannot have an index on %s: that is computed on read, because %s",
+			view.Name, view.Bound.Columns[x.Columns[0].Position].Name, reason)
+	}
+	s.content.Indexes = append(s.content.Indexes, p.indexes...)
 	s.onRead[view.Name] = describeOnRead(rest, reason)
 	rest.Note = view.label() + " is " + s.onRead[view.Name]
 	s.content.Declarations.OnRead[view.Name] = rest
@@ -67,7 +70,7 @@ func (s *script) bindingToSplit(view, q *query, chosen []plan.QueryPlan) *sqlque
 	bound := s.bindingToPlan(q)
 	for earlier := range bound.Bindings {
 		earlier = cmp.Or(earlier.PartlyGuarded, earlier)
-		if slices.Equal(earlier.Lacks, []string{sqlexpr.ZeroOffsets}) && s.hasStoredParts(view, earlier, chosen) {
+		if sqlexpr.ChangeOnlyCosts(earlier.Lacks) && s.hasStoredParts(view, earlier, chosen) {
 			return earlier
 		}
 	}
@@ -76,7 +79,7 @@ func (s *script) bindingToSplit(view, q *query, chosen []plan.QueryPlan) *sqlque
 
 // hasStoredParts reports whether all parts of a binding have stored plans.
 func (s *script) hasStoredParts(view *query, bound *sqlquery.Query, chosen []plan.QueryPlan) bool {
-	p := &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
+	p := s.newParts(view, bound)
 	if _, err := bound.Split(p); err != nil {
 		return false
 	}
@@ -85,8 +88,7 @@ func (s *script) hasStoredParts(view *query, bound *sqlquery.Query, chosen []pla
 }
 
 // split adds the parts of a binding of a view or of its sorted copy, and returns what readers compute from them.
-func (s *script) split(view *query, bound *sqlquery.Query, chosen []plan.QueryPlan) (*sqlquery.OnRead, error) {
-	p := &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
+func (s *script) split(p *parts, chosen []plan.QueryPlan) (*sqlquery.OnRead, error) {
 	rest, err := p.bound.Split(p)
 	if err != nil {
 		return nil, err
@@ -123,7 +125,46 @@ type parts struct {
 	bound         *sqlquery.Query
 	all           []*query
 	byFingerprint map[string]*query
+	copiesRows    bool
+	indexes       []*sqlfile.Index // see takeIndexes
 }
+
+func (s *script) newParts(view *query, bound *sqlquery.Query) *parts {
+	return &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
+}
+
+// needsCopyForIndexes reports whether the usual parts of a view lack the first column of one of its indexes.
+func (s *script) needsCopyForIndexes(view *query, bound *sqlquery.Query) bool {
+	if !slices.ContainsFunc(s.content.Indexes, func(x *sqlfile.Index) bool { return x.View == view.Query }) {
+		return false
+	}
+	p := s.newParts(view, bound)
+	rest, err := bound.Split(p)
+	return err == nil && len(p.takeIndexes(rest)) > 0
+}
+
+// takeIndexes gives each index of the view to the part that has its leading columns. It returns those that fit no part.
+func (p *parts) takeIndexes(rest *sqlquery.OnRead) (unfit []*sqlfile.Index) {
+	for _, x := range p.file.Indexes {
+		if x.View == p.view.Query && !p.takeIndex(x, rest) {
+			unfit = append(unfit, x)
+		}
+	}
+	return unfit
+}
+
+func (p *parts) takeIndex(x *sqlfile.Index, rest *sqlquery.OnRead) bool {
+	for _, part := range p.all {
+		if columns := rest.IndexIn(part.Bound, x.Columns, p.file.Locale); columns != nil {
+			p.indexes = append(p.indexes, &sqlfile.Index{Name: x.Name, At: x.At, View: part.Query, Columns: columns})
+			return true
+		}
+	}
+	return false
+}
+
+// CopiesRows implements planner.Storage.
+func (p *parts) CopiesRows() bool { return p.copiesRows }
 
 // ColumnsOf implements planner.Storage.
 func (p *parts) ColumnsOf(view string) []string {

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -29,6 +30,10 @@ func grammar() *setting.Field {
 	g := decl.Grammar(&setting.Field{Name: "streams"}, &setting.Field{Name: "queries"}, &setting.Field{Name: "tests"})
 	g.Fields = append(g.Fields, &setting.Field{Name: "tridentd", Kind: setting.Object, Fields: []*setting.Field{
 		{Name: "max_staleness", Kind: setting.Duration, Doc: "The default of the readers' setting of that name."},
+		{
+			Name: "search_path", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
+			Doc: "The search path with which the readers' sessions begin.",
+		},
 	}})
 	g.Fields = append(g.Fields, viewTimeoutField())
 	allowAnyName(g)
@@ -91,6 +96,13 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	s.readViewTimeouts(reader, n)
 	if limit := n.Get("tridentd").Get("max_staleness"); limit != nil {
 		s.maxStaleness = limit.Duration
+	}
+	if path := n.Get("tridentd").Get("search_path"); path != nil {
+		var schemas []string
+		for _, schema := range path.List {
+			schemas = append(schemas, parse.Identifier(schema.Str()))
+		}
+		s.content.Declarations.SessionPath = strings.Join(schemas, ", ")
 	}
 	nameInputs(n)
 	return n

@@ -52,7 +52,7 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 	if !planner.NeedsSplit(cause) {
 		return cause
 	}
-	rest, err := s.split(view, s.bindingToSplit(view, sorted, chosen), chosen)
+	rest, err := s.split(s.newParts(view, s.bindingToSplit(view, sorted, chosen)), chosen)
 	if err != nil {
 		return err
 	}

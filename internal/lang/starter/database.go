@@ -203,6 +203,7 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 		t.line("SET connections.postgres.publication = %s;", sqldb.Literal(f.publicationName()))
 	}
 	f.locale(t)
+	f.sessionPath(t)
 	t.WriteString(f.prerequisites(f.needsOf(tables, views)))
 	for _, table := range tables {
 		t.line("")
@@ -252,6 +253,14 @@ func (f *databaseFile) locale(t *text) {
 	t.line("SET lc_collate = %s;", sqldb.Literal(collate))
 	if s.OrderDiffers {
 		t.line("-- The database orders some texts differently. doctor names the views whose rows can differ for that.")
+	}
+}
+
+// sessionPath writes the setting that lets readers name views as they do in the database.
+func (f *databaseFile) sessionPath(t *text) {
+	if path := f.Schema.SearchPath; path != "" && path != relname.Public {
+		t.line("\n-- Sessions begin with the database's search path.")
+		t.line("SET tridentd.search_path = %s;", parse.EscapeCarriageReturns(path))
 	}
 }
 

@@ -12,14 +12,17 @@ import (
 )
 
 // inspectQueries finds the differences from the database that only the bound queries of the moved views show. A query
-// includes the views that it reads, so their readers are treated alike.
+// includes the views that it reads, so their readers are treated alike. It also derives their indexes.
 func (f *databaseFile) inspectQueries() {
+	defer f.leaveOutUnnamed()
 	if len(f.moved) == 0 {
 		return
 	}
 	file := sqlfile.Read("", string(f.text(f.admitted, f.admitted, f.moved)), nil, nil)
+	queries := map[*declaredView]*sqlquery.Query{}
 	for _, v := range f.moved {
 		q := file.Definitions[v.String()].Bound
+		queries[v] = q
 		v.obstacle = f.obstacleToWholeRows(q)
 		if limitsUnorderedUnion(q.Root) {
 			v.warning = "it has a LIMIT over UNION ALL without ORDER BY. PostgreSQL usually takes the rows of the first " +
@@ -27,6 +30,7 @@ func (f *databaseFile) inspectQueries() {
 		}
 	}
 	f.moved = slices.DeleteFunc(f.moved, (*declaredView).isLeftOut)
+	f.deriveIndexes(queries)
 }
 
 // obstacleToWholeRows says why a whole row in a query would not be the database's, or returns "".

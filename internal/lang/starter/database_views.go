@@ -19,6 +19,7 @@ type declaredView struct {
 	*pgsource.SchemaView
 	statement
 	indexes []*statement
+	offered []string // further indexes, which are in comments
 }
 
 // statement is a CREATE VIEW or a CREATE INDEX that the file may be unable to have.
@@ -28,6 +29,8 @@ type statement struct {
 	warning     string // how its rows can differ from the database's; may be empty
 	first, last int    // its lines in the text that was written last
 }
+
+func (s *statement) has(p diag.Problem) bool { return s.first <= p.Line && p.Line <= s.last }
 
 func (f *databaseFile) declareView(v *pgsource.SchemaView) *declaredView {
 	d := &declaredView{SchemaView: v}
@@ -100,6 +103,8 @@ func (f *databaseFile) obstacleToReading(read pgsource.ColumnName) string {
 			"read a partition through its parent", read.Name)
 	case t.obstacles != nil:
 		return fmt.Sprintf("it reads the table %s, which is left out", read.Name)
+	case t.declaresUncomputed(read.Column): // validateViews decides
+		return ""
 	}
 	return t.unusable[read.Column]
 }
@@ -121,7 +126,7 @@ func (f *databaseFile) admitViews(views []*declaredView) {
 		return
 	}
 	all := slices.Concat(f.moved, views)
-	switch outline, err := f.Validate(f.text(f.admitted, f.admitted, all)); {
+	switch outline, err := f.validateViews(all); {
 	case err == nil:
 		f.moved = all
 		f.outline = outline
@@ -153,7 +158,7 @@ func blame(views []*declaredView, err error) (found bool) {
 	problems, _ := errors.AsType[diag.Problems](err)
 	for _, v := range views {
 		for _, s := range append([]*statement{&v.statement}, v.indexes...) {
-			i := slices.IndexFunc(problems, func(p diag.Problem) bool { return s.first <= p.Line && p.Line <= s.last })
+			i := slices.IndexFunc(problems, s.has)
 			if i >= 0 && v.isStored() && s.obstacle == "" {
 				s.obstacle = firstProblem(problems[i:])
 				found = true
@@ -173,7 +178,7 @@ func firstProblem(err error) string {
 
 func writeViews(t *text, views []*declaredView) {
 	if len(views) > 0 {
-		t.line("\n-- The database's views. Remove MATERIALIZED from one to compute it on each read, and store nothing for it.")
+		t.line("\n-- The database's views. Without MATERIALIZED and indexes, one stores nothing, but each read may scan its tables.")
 	}
 	for _, v := range views {
 		t.line("")
@@ -184,6 +189,10 @@ func writeViews(t *text, views []*declaredView) {
 			} else {
 				index.write(t)
 			}
+		}
+		if v.offered != nil {
+			t.comment("Its tables have these indexes too. Each would take about as much space as the view.")
+			t.comment(strings.Join(v.offered, "\n"))
 		}
 	}
 }

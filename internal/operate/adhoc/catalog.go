@@ -31,6 +31,8 @@ type Catalog struct {
 	Locale sqlfunc.Locale
 	// MaxStaleness is the default of the setting tridentd.max_staleness.
 	MaxStaleness time.Duration
+	// SessionPath is that of sqlquery.Declarations.
+	SessionPath string
 	// Types are the enums, domains and opaque types that a query can name.
 	Types sqlexpr.Types
 
@@ -116,6 +118,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		c.Types = declared.Types.Exported(declared.File, declared.Locale)
 		c.routines = declared.Routines
 		c.overrides = declared.Overrides
+		c.SessionPath = declared.SessionPath
 		c.zoned = declared.Zoned
 		c.hints = declared.Hints()
 		exists := func(name string) bool { return !e.answers.Omits(snap, name) }
@@ -131,6 +134,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 			}
 		}
 	}
+	c.watchScans()
 	c.Types = sqlquery.TypesOf(c.relations, c.Types)
 	c.MaxStaleness = e.answers.MaxStaleness()
 	c.addStatus(e.answers, e.costs)

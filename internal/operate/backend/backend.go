@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -133,6 +134,7 @@ func (b *Backend) Status(context.Context) server.Status {
 	st := StatusOf(b.sampler.replica.status(b.h))
 	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
 	st.Held = b.stopped.Load()
+	st.Warnings = slices.Concat(st.Warnings, b.advice())
 	if master := masterSummary(b.h); master != nil {
 		st.Cluster.MasterStatus = &master.Status
 		if len(master.Status.Slow) > 0 { // it covers all slots

@@ -74,7 +74,7 @@ func (s *session) admit(parameters map[string]string) error {
 		return err
 	}
 	v.release()
-	if s.defaults, err = startupSettings(v.catalog.Source.Locale, v.catalog.Source.MaxStaleness, parameters); err != nil {
+	if s.defaults, err = startupSettings(v.catalog.Source, parameters); err != nil {
 		return err
 	}
 	s.settings = s.defaults

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
+	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
 )
 
@@ -231,8 +232,9 @@ func (s *settings) size() (n int64) {
 	return n
 }
 
-// startupSettings returns the settings of a new session. locale and maxStaleness are the pipeline's.
-func startupSettings(locale sqlfunc.Locale, maxStaleness time.Duration, startup map[string]string) (s *settings, err error) {
+// startupSettings returns the settings of a new session.
+func startupSettings(pipeline *adhoc.Catalog, startup map[string]string) (s *settings, err error) {
+	locale := pipeline.Locale
 	s = &settings{
 		values: map[string]string{"TimeZone": cmp.Or(locale.Zone, "UTC")},
 		locale: locale, zone: locale.Location(), path: []string{"$user", "public"}, isolation: "read committed",
@@ -244,8 +246,11 @@ func startupSettings(locale sqlfunc.Locale, maxStaleness time.Duration, startup 
 	if err != nil {
 		return nil, err
 	}
-	if maxStaleness > 0 {
-		millis := min(max(maxStaleness.Milliseconds(), 1), math.MaxInt32)
+	if pipeline.SessionPath != "" {
+		changes = slices.Insert(changes, 0, assignment{name: "search_path", value: pipeline.SessionPath})
+	}
+	if pipeline.MaxStaleness > 0 {
+		millis := min(max(pipeline.MaxStaleness.Milliseconds(), 1), math.MaxInt32)
 		changes = slices.Insert(changes, 0, assignment{name: maxStalenessName, value: strconv.FormatInt(millis, 10)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(startup)) {

@@ -20,6 +20,8 @@ type SQL interface {
 	Answer(ctx context.Context, q SQLRequest, w RowWriter) error
 	// WithAnswers returns the SQL of another plan. The queries of both share their limits.
 	WithAnswers(a *Answers) SQL
+	// Advice returns a line for each index that the queries keep lacking.
+	Advice() []string
 }
 
 // SQLRequest is one ad hoc query.
@@ -88,6 +90,8 @@ func NewSQL(a *Answers, o SQLOptions) SQL {
 type withoutSQL struct{}
 
 func (s withoutSQL) WithAnswers(*Answers) SQL { return s }
+
+func (withoutSQL) Advice() []string { return nil }
 
 func (withoutSQL) Answer(context.Context, SQLRequest, RowWriter) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New("this program was built without SQL"),

@@ -67,6 +67,36 @@ func (o *OnRead) OrderIn(part *Query, locale sqlfunc.Locale) (all []OrderColumn)
 	return all
 }
 
+// IndexIn returns the leading columns of an index on the view that are plain columns of a part.
+func (o *OnRead) IndexIn(part *Query, index []OrderColumn, locale sqlfunc.Locale) (all []OrderColumn) {
+	for _, c := range index {
+		v := o.rest.columns[c.Position].Value
+		c.Position = slices.Index(part.Root.Columns[0], o.original(v.X.Column))
+		if c.Position < 0 || sqlfunc.CheckComparable(part.Columns[c.Position].Type) != nil {
+			break
+		}
+		c.Collation = cmp.Or(c.Collation, v.Collation.Name)
+		if locale.Collation != "" { // as in OrderIn
+			c.Collation = cmp.Or(locale.OrderOf(v.Type, c.Collation), collation.C)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// original returns the column of which another is only a copy, or else that one.
+func (o *OnRead) original(c algebra.ID) algebra.ID {
+	from := c
+	o.rest.node.Contains(func(n *algebra.Node) bool {
+		i := slices.Index(algebra.IDs(n.Into), c)
+		if i >= 0 && n.Op == algebra.Project && n.Exprs[i].Column != 0 {
+			from = o.original(n.Exprs[i].Column)
+		}
+		return i >= 0
+	})
+	return from
+}
+
 // computedOnRead binds a view that has an OnRead, which an ad hoc query reads at the given offset.
 func (b *binder) computedOnRead(v *Relation, at int) relation {
 	o, renamed := v.onRead, algebra.Renaming{}

@@ -24,6 +24,8 @@ type Declarations struct {
 	Results map[string][]Column
 	// Zoned names the queries whose rows depend on the time zone. It is safe for concurrent use.
 	Zoned func() []string
+	// SessionPath is the search_path with which sessions begin, as SQL. It is empty for the default.
+	SessionPath string
 
 	// The planning of the materialized views fills these. Each is in OnRead or, if it is stored, in Orders. Parts names
 	// the views that are stored for them.

@@ -125,16 +125,20 @@ func (a *access) describe() string {
 
 // chooseAccess returns the best way to read a stored table.
 func (p *Plan) chooseAccess(n *node, w want) (best *access) {
-	t := p.query.Tables[n.Name]
-	for _, by := range t.paths {
-		m := matcher{Plan: p, table: n, want: w, access: &access{path: by, inSlots: t.inSlots}}
-		m.matchConditions()
-		m.matchOrder()
-		if best == nil || slices.Compare(m.merit(w.limited), best.merit(w.limited)) > 0 {
-			best = m.access
+	for _, by := range p.query.Tables[n.Name].paths {
+		a := p.accessBy(by, n, w)
+		if best == nil || slices.Compare(a.merit(w.limited), best.merit(w.limited)) > 0 {
+			best = a
 		}
 	}
 	return best
+}
+
+func (p *Plan) accessBy(by *path, n *node, w want) *access {
+	m := matcher{Plan: p, table: n, want: w, access: &access{path: by, inSlots: p.query.Tables[n.Name].inSlots}}
+	m.matchConditions()
+	m.matchOrder()
+	return m.access
 }
 
 // matcher finds the access by one path.

@@ -16,6 +16,7 @@ type compiler struct {
 	// recursions are those that enclose the node that is being built, by name.
 	recursions map[string]*recursion
 	notes      map[*node]string // for Explain; otherwise nil
+	lastWatch  *scanWatch       // that was built; may be nil
 }
 
 func (c *compiler) note(n *node, text string) {

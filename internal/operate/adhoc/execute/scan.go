@@ -38,6 +38,7 @@ type scan struct {
 	keyColumns, valueColumns []*vec.Column
 	texts                    []scaledText
 
+	rowsRead int64 // in all runs
 	emit     consumer
 	capacity int // of the current block
 	// The rows of the block.
@@ -79,7 +80,7 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 		conversions = append(conversions, n.Exprs[i])
 	}
 	s.keyColumns, s.valueColumns = trimmed(columns[:keys]), trimmed(columns[keys:])
-	out := &rows{frame: s.frame, run: s.read, sorted: a.sorted}
+	out := &rows{frame: s.frame, run: c.watchScan(n, w, a, s), sorted: a.sorted}
 	for i, e := range a.equal {
 		if a.parts[i].form != asText { // all times of a day have the text of its date
 			out.satisfied = append(out.satisfied, e.term)
@@ -321,6 +322,7 @@ func (s *scan) flush() error {
 	}
 	work := s.n + s.stored/bytesPerWork
 	s.run.read += int64(s.n)
+	s.rowsRead += int64(s.n)
 	size := blockSize(s.n, len(s.columns), len(s.keyData)+len(s.valueData))
 	s.clear()
 	if err := s.fillScaledTexts(); err != nil {

@@ -371,7 +371,7 @@ func (c *compiler) project(in *rows, exprs []*expr, into []id) *rows {
 func (c *compiler) filter(n *node, need []id, w want) *rows {
 	in := c.input(n, need, w)
 	open := slices.DeleteFunc(slices.Clone(n.Exprs), func(e *expr) bool { return slices.Contains(in.satisfied, e) })
-	return c.newStep(in.frame, open, true).after(in)
+	return c.watchFilter(n, c.newStep(in.frame, open, true).after(in))
 }
 
 // failure is the error of an expression.

@@ -23,7 +23,8 @@ type Table struct {
 	supplied Supplier
 	stored   *query.Table
 	inSlots  bool
-	paths    []*path // the first is by the key
+	paths    []*path         // the first is by the key
+	missing  *missingIndexes // nil unless its scans are watched
 }
 
 // Supplied returns a table whose rows a function returns, in the representation of the columns' types.

@@ -1,0 +1,174 @@
+//go:build realsql
+
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// readsBy checks that a query gives the database's rows, and that its plan has a text.
+func (r *replicated) readsBy(query, access string) {
+	r.t.Helper()
+	r.tells(r.does("query", "--sql", "EXPLAIN "+query), access)
+	got := strings.Join(sortedRows(r.t, r.does("query", "--sql", query, "--format", "json")), "\n")
+	if want := strings.Join(r.answer(query), "\n"); got != want || want == "" {
+		r.t.Errorf("%s:\n got %s\nwant %s", query, got, want)
+	}
+}
+
+const createPosts = `CREATE TABLE users (id int PRIMARY KEY, name varchar(9) UNIQUE);
+	CREATE TABLE posts (id int PRIMARY KEY, hidden bool, user_id int, topic int, day date, title text, score numeric(6,1), secret int);
+	INSERT INTO users SELECT i, 'u' || i FROM generate_series(0, 9) i;
+	INSERT INTO posts SELECT i, i % 2 = 0, i % 10, i % 7, date '2024-01-01' + i, 't' || i, i, i FROM generate_series(1, 50) i;
+	CREATE INDEX ON posts (hidden); CREATE INDEX ON posts (user_id); CREATE INDEX ON posts (user_id, day DESC) INCLUDE (score);
+	CREATE INDEX ON posts (topic, secret) WHERE NOT hidden; CREATE INDEX ON posts (lower(title), day);
+	CREATE INDEX ON posts USING hash (title); CREATE INDEX ON posts (score);`
+
+func TestPostgresInitDerivesIndexes(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createPosts+`
+		CREATE VIEW feed AS SELECT p.id, hidden, user_id AS "Author", topic, day, name, title, score
+			FROM posts p LEFT JOIN users u ON u.id = user_id;
+		CREATE VIEW counted AS SELECT count(*) AS n, name, max(topic) AS topic FROM feed GROUP BY name;
+		CREATE VIEW united AS WITH p AS (TABLE posts) SELECT 1 AS kind, topic FROM p UNION ALL SELECT 2, secret FROM p;
+		CREATE VIEW stamped AS SELECT topic, title, now() AS at FROM posts;
+		CREATE VIEW either AS SELECT now() AS at, topic FROM posts UNION ALL SELECT now(), id FROM users;
+		CREATE MATERIALIZED VIEW stored AS SELECT id, topic FROM posts`)
+	text, messages := r.initialize("--views")
+	r.tells(messages, "moved 6 of 6")
+	r.tells(text, `;
+CREATE INDEX ON feed ("Author", day DESC);
+CREATE INDEX ON feed (topic);
+CREATE INDEX ON feed (name);
+CREATE INDEX ON feed (title);
+-- Its tables`, "-- CREATE INDEX ON feed (score);\n-- CREATE INDEX ON feed (hidden);\n")
+	r.lacks(text, "ON feed (id)", `("Author")`, "(day)", "ON counted (topic)", "ON stored", "ON either")
+	r.run(0)
+	r.sql("UPDATE posts SET user_id = 7, topic = 3 WHERE id < 5")
+	r.run(0)
+	r.readsBy(`SELECT id FROM feed WHERE "Author" = 7 ORDER BY day DESC LIMIT 7`, "(Author), in order")
+	r.readsBy("SELECT n FROM counted WHERE name = 'u7'", "by index")
+	r.readsBy("SELECT kind FROM united WHERE topic = 3", "by index")
+	r.readsBy("SELECT title FROM stamped WHERE topic = 3", "by index")
+}
+
+func TestPostgresKeepsTheIndexesOfAViewWithTheTime(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createPosts+`
+		CREATE MATERIALIZED VIEW sums AS SELECT now() AS refreshed, user_id, sum(score) AS total, max(title) AS last, min(day) AS since
+			FROM posts GROUP BY user_id;
+		CREATE INDEX by_total ON sums (total DESC); CREATE INDEX by_last ON sums (last, refreshed);
+		CREATE INDEX by_since ON sums (since);
+		CREATE MATERIALIZED VIEW copied AS SELECT id, topic + 1 AS next, now() AS refreshed FROM posts;
+		CREATE INDEX by_next ON copied (next);
+		CREATE MATERIALIZED VIEW above AS SELECT * FROM copied WHERE id > 3;
+		CREATE INDEX above_next ON above (next)`)
+	r.initialize("--views")
+	r.run(0)
+	r.sql(`UPDATE posts SET score = 900, topic = 3 WHERE id = 4;
+		REFRESH MATERIALIZED VIEW sums; REFRESH MATERIALIZED VIEW copied; REFRESH MATERIALIZED VIEW above`)
+	r.run(0)
+	r.readsBy("SELECT user_id FROM sums ORDER BY total DESC LIMIT 2", "by index by_total")
+	r.readsBy("SELECT user_id FROM sums WHERE last = 't7' AND refreshed <= now()", "by index by_last")
+	r.readsBy("SELECT user_id FROM sums WHERE since < '2024-01-04'", "by index by_since")
+	r.readsBy("SELECT id FROM above WHERE next = 4", "by index above_next")
+	const query = "SELECT id FROM copied WHERE next = 4"
+	r.readsBy(query, "by index by_next")
+
+	r.replaceInFile("CREATE INDEX by_next", "-- CREATE INDEX by_next")
+	r.run(0)
+	r.readsBy(query, "table posts")
+	r.replaceInFile("-- CREATE INDEX by_next", "CREATE INDEX by_next")
+	r.run(0)
+	r.readsBy(query, "by index by_next")
+}
+
+func TestPostgresStatusAdvisesIndexes(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, `CREATE TABLE events (id int PRIMARY KEY, "user" text, kind int, n int, at int);
+		INSERT INTO events SELECT i, 'u' || i % 500, i % 2, i, i FROM generate_series(1, 10000) i;
+		CREATE VIEW listed AS TABLE events`)
+	r.initialize("--views")
+	r.run(0)
+	r.start(anyPostgresPort)
+	conn := r.job.session()
+	repeat := func(times int, queries ...string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), strings.Repeat(strings.Join(queries, ";")+";", times)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const (
+		ofUser = `SELECT id FROM listed WHERE "user" = 'u77' AND n > 5`
+		latest = "SELECT id FROM listed ORDER BY at DESC LIMIT 3"
+	)
+	repeat(10, "SELECT count(*) FROM listed WHERE kind = 1", "SELECT id FROM listed WHERE n % 5000 = 0", "SELECT id FROM events WHERE n = 1")
+	repeat(9, ofUser, latest)
+	r.lacks(r.does("status"), "CREATE INDEX")
+	repeat(1, ofUser, latest)
+	advised := []string{`CREATE INDEX ON listed ("user", n);`, "CREATE INDEX ON listed (at DESC);"}
+	r.tells(r.does("status"), advised...)
+
+	r.replaceInFile("FROM public.events;", "FROM public.events;"+strings.Join(advised, ""))
+	r.does("reload")
+	r.lacks(r.does("status"), "CREATE INDEX")
+	r.readsBy(ofUser, "by index")
+	r.readsBy(latest, "by index")
+}
+
+func TestPostgresSessionsBeginWithTheSearchPath(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createShop+`; CREATE SCHEMA "My App";
+		CREATE VIEW shown AS SELECT min(id) FROM orders; CREATE VIEW "My App".shown AS SELECT max(id) FROM orders;
+		DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = "My App", public', current_database()); END $$`)
+	r.initialize("--views")
+	r.run(0)
+	r.start(anyPostgresPort)
+	ours, theirs := r.job.session(), r.session()
+	defer theirs.Close(t.Context())
+	for _, query := range []string{"SHOW search_path", "TABLE shown", "SET search_path = public; TABLE shown", "RESET ALL; TABLE shown"} {
+		if got, want := r.valueOn(ours, query), r.valueOn(theirs, query); got != want || want == "" {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+	r.replaceInFile(`search_path = "My App", public`, "search_path = public")
+	r.does("reload")
+	if got := r.valueOn(r.job.session(), "TABLE shown"); got != "1" {
+		t.Errorf("after a reload: got %q, want 1", got)
+	}
+}
+
+func TestPostgresInitTakesRowsOverloadsAndUnusedColumns(t *testing.T) {
+	t.Parallel()
+	views := map[string]string{
+		"counted": "SELECT o.id, count(d.*) AS n FROM orders o LEFT JOIN docs d ON d.owner = o.id GROUP BY o.id",
+		"without": "SELECT o.id FROM orders o LEFT JOIN docs d ON d.owner = o.id WHERE d IS NULL",
+		"filled":  "SELECT id FROM orders o WHERE o IS NOT NULL",
+		"rounded": "SELECT round(avg(amount / 8::float8), 2)::text AS mean FROM orders",
+		"floored": "SELECT at_least_nine(amount) AS n FROM orders",
+		"starred": "SELECT id FROM (SELECT * FROM docs) d",
+		"named":   "WITH d AS (SELECT * FROM docs) SELECT a.id, b.body FROM d a JOIN d b USING (owner)",
+		"firsts":  "SELECT body FROM (SELECT DISTINCT ON (owner) * FROM docs ORDER BY owner, body) d",
+		"ranked":  "SELECT body FROM (SELECT *, row_number() OVER (PARTITION BY owner ORDER BY body) n FROM docs) d WHERE n = 1",
+	}
+	r := newReplicated(t, createShop+`;
+		CREATE TABLE docs (id int PRIMARY KEY, owner int, body text, words tsvector GENERATED ALWAYS AS (to_tsvector('simple', body)) STORED);
+		INSERT INTO docs VALUES (1, 1, 'a'), (2, 1, 'b'), (3, 2, NULL);
+		CREATE FUNCTION round(double precision, int) RETURNS numeric LANGUAGE sql AS 'SELECT round($1::numeric, $2)';
+		CREATE FUNCTION max(int, int) RETURNS int RETURN greatest($1, $2);
+		CREATE FUNCTION rank(int) RETURNS int RETURN $1 + 1;
+		CREATE FUNCTION at_least_nine(int) RETURNS int LANGUAGE sql AS 'SELECT rank(max($1, 8))';
+		CREATE VIEW filtered AS SELECT id FROM (SELECT * FROM docs) d WHERE words IS NULL`)
+	for name, query := range views {
+		r.sql(`CREATE VIEW "` + name + `" AS ` + query)
+	}
+	_, messages := r.initialize("--views")
+	r.tells(messages, "moved 9 of 10", "view filtered: the generated column words")
+	r.views = views
+	r.catchesUp()
+	r.sql("UPDATE docs SET owner = 5 WHERE id = 1; DELETE FROM docs WHERE id = 3; UPDATE orders SET amount = NULL WHERE id = 2")
+	r.catchesUp()
+	_, _, refusal := r.command("query", "--sql", "SELECT words FROM docs")
+	r.tells(refusal, "column words of docs is not stored")
+}
