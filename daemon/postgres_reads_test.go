@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -82,6 +83,45 @@ func TestPostgresKeepsTheIndexesOfAViewWithTheTime(t *testing.T) {
 	r.replaceInFile("-- CREATE INDEX by_next", "CREATE INDEX by_next")
 	r.run(0)
 	r.readsBy(query, "by index by_next")
+}
+
+func TestPostgresIndexesEachTypeInAViewWithTheTime(t *testing.T) {
+	t.Parallel()
+	columns := [][2]string{
+		{"bytea", "ab"},
+		{"bytea[]", "{ab}"},
+		{"date[]", "{2024-01-01}"},
+		{"int[]", "{1}"},
+		{"numeric[]", "{1.50}"},
+		{"text[]", "{a}"},
+		{"interval[]", "{1 day}"},
+		{"timestamptz[]", "{infinity}"},
+		{"real[]", "{NaN}"},
+		{"jsonb", "2.0"},
+		{"interval", "1 day"},
+		{"real", "0.1"},
+		{"char(3)", "q"},
+		{"mood", "glad"},
+		{"time", "10:30"},
+		{"timestamp", "infinity"},
+		{"uuid", "c4ca4238-a0b9-2382-0dcc-509a6f75849b"},
+		{`text COLLATE "en-x-icu"`, "B"},
+	}
+	r := newReplicated(t, "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE things (id int PRIMARY KEY); INSERT INTO things VALUES (1)")
+	var indexes []string
+	for i, c := range columns {
+		r.sql(fmt.Sprintf("ALTER TABLE things ADD c%d %s; UPDATE things SET c%[1]d = '%[3]s'", i, c[0], c[1]))
+		indexes = append(indexes, fmt.Sprintf("CREATE INDEX ON stamped (c%d)", i))
+	}
+	r.sql("INSERT INTO things VALUES (2); CREATE MATERIALIZED VIEW stamped AS SELECT *, now() FROM things")
+	r.sql(indexes...)
+	text, _ := r.initialize("--views")
+	r.lacks(text, "Left out")
+	r.run(0)
+	for i, c := range columns {
+		r.readsBy(fmt.Sprintf("SELECT id FROM stamped WHERE c%d = '%s'", i, c[1]), "stamped (part 1)")
+	}
+	r.readsBy("SELECT id FROM stamped WHERE c0 = 'ab'", "by index")
 }
 
 func TestPostgresStatusAdvisesIndexes(t *testing.T) {

@@ -29,8 +29,8 @@ func isRecursive(n *node) bool { return n.Op == algebra.Recursive }
 type Storage interface {
 	// ColumnsOf returns the names of the columns of a materialized view.
 	ColumnsOf(view string) []string
-	// CopiesRows reports whether even the rows that readers could take from a table or a view are to be in a part.
-	CopiesRows() bool
+	// CopiesRows reports whether some rows are to be in a part even if readers could take them from a table or a view.
+	CopiesRows(rows *algebra.Node) bool
 	// Store adds a view with some columns of a tree that has not been planned. It returns an algebra.Table that has
 	// those columns, under the same IDs.
 	Store(rows *algebra.Node, columns []algebra.ID) *algebra.Node
@@ -110,7 +110,7 @@ func (s *splitter) split(n *node) *node {
 	if s.nodes > MaxNodes {
 		return n
 	}
-	copies := s.storage.CopiesRows()
+	copies := s.storage.CopiesRows(n)
 	if table := s.existing(n); table != nil && !copies {
 		return table
 	}

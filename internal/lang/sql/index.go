@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -35,6 +36,9 @@ func (s *script) newIndex(q *query, declared *sqlfile.Index) view.Index {
 		column := q.Bound.Columns[c.Position]
 		bare := sqlfunc.Column(1, column.Name, column.Type, true)
 		output := sqlfunc.Output(bare)
+		if values := q.Bound.Root.Columns; q.partOf != nil && slices.Equal(values[0], values[1]) { // see parts.Store
+			output = bare.X
+		}
 		indexed := view.IndexColumn{
 			IndexColumn: plan.IndexColumn{Name: column.Name, Descending: c.Descending, NullsFirst: c.NullsFirst},
 			Position:    c.Position, Stored: output.Type.Type,

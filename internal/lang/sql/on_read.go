@@ -30,7 +30,7 @@ func (s *script) computeOnRead(view *query, cause error, chosen []plan.QueryPlan
 	}
 	bound := s.bindingToSplit(view, view, chosen)
 	p := s.newParts(view, bound)
-	p.copiesRows = s.needsCopyForIndexes(view, bound)
+	p.copied = s.columnsToCopy(view, bound)
 	rest, err := s.split(p, chosen)
 	if err != nil {
 		s.reportUnplanned(view, err)
@@ -125,7 +125,7 @@ type parts struct {
 	bound         *sqlquery.Query
 	all           []*query
 	byFingerprint map[string]*query
-	copiesRows    bool
+	copied        []algebra.ID     // see columnsToCopy
 	indexes       []*sqlfile.Index // see takeIndexes
 }
 
@@ -133,14 +133,20 @@ func (s *script) newParts(view *query, bound *sqlquery.Query) *parts {
 	return &parts{file: s.content, view: view, bound: bound, byFingerprint: map[string]*query{}}
 }
 
-// needsCopyForIndexes reports whether the usual parts of a view lack the first column of one of its indexes.
-func (s *script) needsCopyForIndexes(view *query, bound *sqlquery.Query) bool {
+// columnsToCopy returns the first column of each index of a view that fits none of its usual parts.
+func (s *script) columnsToCopy(view *query, bound *sqlquery.Query) (all []algebra.ID) {
 	if !slices.ContainsFunc(s.content.Indexes, func(x *sqlfile.Index) bool { return x.View == view.Query }) {
-		return false
+		return nil
 	}
 	p := s.newParts(view, bound)
 	rest, err := bound.Split(p)
-	return err == nil && len(p.takeIndexes(rest)) > 0
+	if err != nil { // the caller's own split reports it
+		return nil
+	}
+	for _, x := range p.takeIndexes(rest) {
+		all = append(all, rest.Column(x.Columns[0].Position))
+	}
+	return all
 }
 
 // takeIndexes gives each index of the view to the part that has its leading columns. It returns those that fit no part.
@@ -164,7 +170,7 @@ func (p *parts) takeIndex(x *sqlfile.Index, rest *sqlquery.OnRead) bool {
 }
 
 // CopiesRows implements planner.Storage.
-func (p *parts) CopiesRows() bool { return p.copiesRows }
+func (p *parts) CopiesRows(rows *algebra.Node) bool { return slices.ContainsFunc(p.copied, rows.Has) }
 
 // ColumnsOf implements planner.Storage.
 func (p *parts) ColumnsOf(view string) []string {

@@ -71,7 +71,7 @@ func (o *OnRead) OrderIn(part *Query, locale sqlfunc.Locale) (all []OrderColumn)
 func (o *OnRead) IndexIn(part *Query, index []OrderColumn, locale sqlfunc.Locale) (all []OrderColumn) {
 	for _, c := range index {
 		v := o.rest.columns[c.Position].Value
-		c.Position = slices.Index(part.Root.Columns[0], o.original(v.X.Column))
+		c.Position = slices.Index(part.Root.Columns[0], o.Column(c.Position))
 		if c.Position < 0 || sqlfunc.CheckComparable(part.Columns[c.Position].Type) != nil {
 			break
 		}
@@ -82,6 +82,11 @@ func (o *OnRead) IndexIn(part *Query, index []OrderColumn, locale sqlfunc.Locale
 		all = append(all, c)
 	}
 	return all
+}
+
+// Column returns the column of the tree from which the view has the one at a position.
+func (o *OnRead) Column(position int) algebra.ID {
+	return o.original(o.rest.columns[position].X.Column)
 }
 
 // original returns the column of which another is only a copy, or else that one.
