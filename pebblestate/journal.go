@@ -36,6 +36,8 @@ type journaling struct {
 	// open ends when the database is closed, and with it the calls under way.
 	open  context.Context
 	close context.CancelFunc
+
+	collector *keyCollector // nil unless states of a follower are watched; guarded by DB.writing
 }
 
 // Pull brings the database in o.Dir up to date with o.Journal, creating it if necessary, without taking the journal's

@@ -42,7 +42,7 @@ func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err
 	if loaded {
 		db.baseImage(ctx)
 	}
-	if err := db.catchUp(v, loaded, func() { db.baseCopy(ctx) }); err != nil {
+	if err := db.catchUp(v, loaded, nil, func() { db.baseCopy(ctx) }); err != nil {
 		return nil, also(err, db.Close())
 	}
 	db.lock = lock
@@ -132,7 +132,8 @@ func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) 
 // catchUp applies the journal's writes after the database's mark. loaded means that the database is the journal's own
 // image, so that any mismatch is the journal's fault. The database is not in use yet, or the caller holds
 // db.writing. catchUp calls replanned after each write that sets the plan, when the database is exactly at that write.
-func (db *DB) catchUp(v txstate.JournalView, loaded bool, replanned func()) error {
+// keys may be nil.
+func (db *DB) catchUp(v txstate.JournalView, loaded bool, keys *keyCollector, replanned func()) error {
 	from, head := db.rec.mark, v.Head()
 	if from == head.End {
 		return nil
@@ -155,12 +156,18 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool, replanned func()) erro
 		if err != nil {
 			return misfit(err)
 		}
+		if err := collectBatch(keys, writes); err != nil {
+			return err
+		}
 		before := at
 		setsPlan := hasKey(writes, keyPlan)
 		at = behind(at, record)
 		switch {
 		case closing: // the parts must be stored first
 			if err = applyAt(db, b, before); err == nil {
+				err = keys.addParts()
+			}
+			if err == nil {
 				err = closeParts(db, writes, at)
 			}
 		case setsPlan || b.Len() >= loadBytes:

@@ -9,6 +9,7 @@ func init() {
 		OpenStaged:    openStaged,
 		MigrateStaged: migrateStaged,
 		NewWatch:      newWatch,
+		CollectKeys:   collectKeys,
 		NewFillFile:   newFillFile,
 		FreeBytes:     freeBytes,
 		StoreOf:       storeOf,

@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/reuse"
 )
 
 const (
@@ -36,18 +37,43 @@ func Survey(ctx context.Context, cfg Config, id string, env emitter.Env, q emitt
 	if cfg.Timeout == 0 || cfg.Timeout > surveyTimeout {
 		cfg.Timeout = surveyTimeout
 	}
+	pool, key := reuse.FromContext(ctx), surveyKey(id)
+	if kept, ok := pool.Take(key).(surveyClient); ok {
+		parts, err := kept.survey(ctx, q)
+		if err == nil && !slices.ContainsFunc(parts, func(p emitter.Survey) bool { return p.Err != nil }) {
+			pool.Put(key, kept)
+			return parts, nil
+		}
+		kept.Close() // its connections or what it knows of the brokers may be at fault
+	}
 	e, err := New(id, cfg, env)
 	if err != nil {
 		return nil, err
 	}
-	defer e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it has been used for questions only
+	c := surveyClient{e}
 	if e.client, err = kgo.NewClient(e.opts...); err != nil {
+		c.Close()
 		return nil, configError("kafka", "correct the client's options", "%w", err)
 	}
+	defer pool.Put(key, c)
+	return c.survey(ctx, q)
+}
+
+// surveyKey is the key of a surveyClient in a reuse.Pool: the name of its source.
+type surveyKey string
+
+// surveyClient is an emitter that has a client, but is never opened.
+type surveyClient struct{ e *Emitter }
+
+func (c surveyClient) Close() {
+	_ = c.e.Close(context.Background()) // it fails only if its context ends
+}
+
+func (c surveyClient) survey(ctx context.Context, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 	for tries := 0; ; tries++ {
-		s := &surveyor{e: e, q: q, saved: map[batch.Partition]batch.Position{}, first: len(q.Saved) == 0}
+		s := &surveyor{e: c.e, q: q, saved: map[batch.Partition]batch.Position{}, first: len(q.Saved) == 0}
 		for _, p := range q.Saved {
-			if p.Source == id && p.Topic != "" {
+			if p.Source == c.e.id && p.Topic != "" {
 				s.saved[p.Partition] = p
 			}
 		}

@@ -25,6 +25,14 @@ type Watch[Snapshot any] interface {
 	Close()
 }
 
+// Written is what a journal has changed in one state of a follower's store.
+type Written struct {
+	// Keys were written or deleted. They are in no order, and may repeat.
+	Keys [][]byte
+	// Unknown says that any row may have changed. Keys is then empty.
+	Unknown bool
+}
+
 // Usage is like server.DiskUsage.
 type Usage struct {
 	StoreBytes int64
@@ -43,6 +51,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64) (DB, error)
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
 	NewWatch      func(DB) Watch[Snapshot]
+	CollectKeys   func(_ DB, states []string) (finish func() (batch.Txid, map[string]Written))
 	NewFillFile   func(DB) (File, error)
 	FreeBytes     func(DB) int64
 	StoreOf       func(Snapshot) DB

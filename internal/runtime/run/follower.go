@@ -38,6 +38,7 @@ func (s *Supervisor) follow(ctx context.Context, refuse func(error)) (stop func(
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
+	s.conns.Open()
 	go func() {
 		defer close(done)
 		defer s.health.setFollowing(nil)
@@ -73,6 +74,7 @@ func (s *Supervisor) follow(ctx context.Context, refuse func(error)) (stop func(
 	return func() {
 		cancel()
 		<-done
+		s.conns.Close()
 	}
 }
 
@@ -124,7 +126,9 @@ func (s *Supervisor) followUntilFailure(ctx context.Context, c *comparison) erro
 func (s *Supervisor) followOnce(ctx context.Context, c *comparison) (err error) {
 	db, opened, changed := s.store.follower(), false, false
 	if db != nil {
+		publish := s.feed.collect(db)
 		changed, err = db.Follow(ctx)
+		publish()
 	} else if db, err = s.store.openWith(ctx, pebblestate.OpenFollower); err == nil {
 		opened = true
 		s.store.enter(storeFollowing, db)
@@ -184,7 +188,10 @@ func (s *Supervisor) promote(ctx context.Context) (*pebblestate.DB, error) {
 	if db == nil {
 		return nil, nil
 	}
-	switch err := db.Lead(ctx); {
+	publish := s.feed.collect(db)
+	err := db.Lead(ctx)
+	publish()
+	switch {
 	case errors.Is(err, pebblestate.ErrCannotFollow):
 		s.unfollow()
 		return nil, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/reuse"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -27,6 +28,7 @@ func (f *freshness) follows() bool {
 
 // queryAsStandby returns the ends of the sources that the leader has too. During a rollout, this process may have more.
 func (f *freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int64, error) {
+	ctx = reuse.NewContext(ctx, &f.s.conns)
 	stored, err := read(f.s.store, func(db *pebblestate.DB) (plan.Definition, error) {
 		p, known, err := db.Plan(ctx)
 		if err != nil {

@@ -19,8 +19,6 @@ import (
 var (
 	errStandby = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("this process is a standby, and has no data open"), "send the request to the leader")
-	errFollowing = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-		errors.New("this process is a standby, which does not report changes"), "send the request to the leader")
 	errWorkerLoading = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("this worker has not loaded the ledger yet"), "retry in a moment")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
@@ -213,14 +211,14 @@ func (s *Store) watchable() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.db == db && (s.phase == storeInUse || s.phase == storeFollowing && s.worker):
+	case s.db == db && (s.phase == storeInUse || s.phase == storeFollowing):
 		return nil
 	case s.phase == storeCopied:
 		return errCopied
 	case s.worker:
 		return errWorkerLoading
 	}
-	return errFollowing
+	return errStandby
 }
 
 // Explain replaces the error of a read from a database that was closed meanwhile with the reason why it was closed.

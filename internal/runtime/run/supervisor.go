@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/reuse"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -48,6 +49,7 @@ type Supervisor struct {
 	version   atomic.Pointer[version]
 	reloads   *reloads
 	freshness *freshness
+	conns     reuse.Pool                    // through which a standby queries the sources
 	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }
 
