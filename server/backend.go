@@ -94,6 +94,8 @@ type Status struct {
 
 	// Databases lists those whose tables the pipeline replicates. Only the process that runs the batches has them.
 	Databases []DatabaseStatus `json:"databases,omitempty"`
+	// Drift describes each view and function that a database has changed or dropped, and the pipeline's file has not.
+	Drift []string `json:"drift,omitempty"`
 
 	// Mirrors are the external copies of the committed positions. Only a mirror that stalls blocks batches, and Reasons
 	// then says so.

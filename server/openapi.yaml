@@ -817,6 +817,7 @@ components:
               remedy: {type: string}
         warnings: {type: array, items: {type: string}}
         databases: {type: array, items: {$ref: "#/components/schemas/Database"}}
+        drift: {type: array, items: {type: string}, description: The views and functions that only the database has changed}
         slow:
           description: The batch and the fill that have run for ten seconds or more, or have timed out.
           type: array

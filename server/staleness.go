@@ -35,6 +35,7 @@ func (s *Server) reportingStaleness(next http.HandlerFunc) http.HandlerFunc {
 				w.Header().Add(WarningHeader, safetext.EscapeLine(m.String()))
 			}
 		}}
+		reader.Warn = func(text string) { w.Header().Add(WarningHeader, safetext.EscapeLine(text)) }
 		next(w, r.WithContext(staleness.NewContext(r.Context(), reader)))
 	}
 }

@@ -24,6 +24,7 @@ type Report struct {
 	HeldSinks map[string]string
 	// SlowBatch describes the batch that all sources wait for, if it takes long.
 	SlowBatch string
+	Drift     Drift `json:"-"`
 }
 
 // WithSlowBatch adds SlowBatch to another cause of a delay. Either may be empty.
@@ -52,6 +53,7 @@ type Condition string
 const (
 	Current     Condition = "current"
 	Stale       Condition = "stale"
+	Drifted     Condition = "drifted"
 	Unknown     Condition = "unknown"
 	Loading     Condition = "loading"
 	Unavailable Condition = "unavailable"
@@ -143,6 +145,8 @@ type Reader struct {
 	Rewound bool
 	// Observe, if set, is called with the staleness of an accepted answer, before its first row.
 	Observe func(Measure)
+	// Warn, if set, is called with other warnings about that answer.
+	Warn func(text string)
 }
 
 // DefaultLimit stands for the limit that the pipeline's file sets.

@@ -135,6 +135,7 @@ func (x *examination) run(ctx context.Context) (err error) {
 	for i, t := range x.tables {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
+	x.fail(x.checkDrift(ctx))
 	x.suggestStoringLess()
 	for _, w := range filterWarnings(cat, x.control.version, nil) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)

@@ -67,6 +67,8 @@ type session struct {
 	suspended map[string]receiver.Suspension
 	// createdSlot says that prepare has created our slot.
 	createdSlot bool
+	// namesakeStamps has the stamps of the definitions that checkDrift has read. Nothing else uses it.
+	namesakeStamps map[string]string
 
 	// mu guards the fields below while the session streams, and is held during I/O.
 	mu      sync.Mutex
@@ -86,6 +88,9 @@ func (r *Receiver) Run(ctx context.Context, in receiver.Inbox) error {
 	s := &session{Receiver: r, in: in}
 	defer s.close()
 	err := s.prepare(ctx)
+	if err == nil {
+		err = s.checkDrift(ctx)
+	}
 	if err == nil {
 		err = s.load(ctx, s.state.Slot)
 	}

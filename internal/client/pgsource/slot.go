@@ -78,6 +78,7 @@ func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) erro
 	old := s.state
 	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
 	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults, Assumed: old.Assumed, Reconnects: true}
+	s.state.Namesakes = old.Namesakes
 	if !keepsName {
 		s.state.Slot = newSlotName(s.env.Pipeline)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -13,6 +14,9 @@ import (
 
 //go:embed stamps.sql
 var stampsQuery string
+
+//go:embed stamps_named.sql
+var namedStampsQuery string
 
 // Stamps summarize the definitions of a database. A stamp changes whenever its definition may have changed.
 type Stamps struct {
@@ -69,6 +73,22 @@ type namedStamp struct {
 	Stamp string
 }
 
+type namedStamps struct{ Views, Functions []namedStamp }
+
+// readNamedStamps returns only Stamps.Views and Stamps.Functions, which cost much less than the others.
+func readNamedStamps(ctx context.Context, c *conn) (Stamps, error) {
+	const op = "check the views and functions"
+	row, err := c.values(ctx, op, namedStampsQuery, 1)
+	if err != nil {
+		return Stamps{}, err
+	}
+	var found namedStamps
+	if err := json.Unmarshal([]byte(row[0]), &found); err != nil {
+		return Stamps{}, failure(op, err)
+	}
+	return Stamps{Views: stampsByName(found.Views), Functions: stampsByName(found.Functions)}, nil
+}
+
 func stampsByName(all []namedStamp) map[relname.Name]string {
 	stamps := make(map[relname.Name]string, len(all))
 	for _, s := range all {
@@ -80,14 +100,14 @@ func stampsByName(all []namedStamp) map[relname.Name]string {
 // Stamps returns the current ones. It neither waits for a migration nor delays one.
 func (w *Watcher) Stamps(ctx context.Context) (Stamps, error) {
 	const op = "check the definitions"
-	text, err := w.value(ctx, op, stampsQuery)
+	text, err := w.value(ctx, op, strings.Replace(stampsQuery, "$named", namedStampsQuery, 1))
 	if err != nil {
 		return Stamps{}, err
 	}
 	var found struct {
 		System, Database, Rest string
 		Timeline               int
-		Views, Functions       []namedStamp
+		Named                  namedStamps
 	}
 	if err := json.Unmarshal([]byte(text), &found); err != nil {
 		return Stamps{}, failure(op, err)
@@ -95,7 +115,7 @@ func (w *Watcher) Stamps(ctx context.Context) (Stamps, error) {
 	return Stamps{
 		Server:   fmt.Sprintf("database %s of system %s at %s", found.Database, found.System, w.db.hosts()),
 		Timeline: found.Timeline, Rest: found.Rest,
-		Views: stampsByName(found.Views), Functions: stampsByName(found.Functions),
+		Views: stampsByName(found.Named.Views), Functions: stampsByName(found.Named.Functions),
 	}, nil
 }
 

@@ -31,11 +31,5 @@ SELECT json_build_object(
   'system', (SELECT system_identifier::text FROM pg_control_system()),
   'database', current_database(),
   'timeline', ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int,
-  'views', (
-    SELECT json_agg(json_build_object('schema', c.nspname, 'name', c.relname, 'stamp', (r.oid, r.xmin)::text))
-    FROM relations c JOIN pg_rewrite r ON r.ev_class = c.oid AND r.ev_type = '1'),
-  'functions', (
-    SELECT json_agg(f) FROM (
-      SELECT n.nspname AS schema, p.proname AS name, string_agg((p.oid, p.xmin)::text, '' ORDER BY p.oid) AS stamp
-      FROM pg_proc p JOIN schemas n ON n.oid = p.pronamespace WHERE p.oid >= 16384 GROUP BY 1, 2) f),
+  'named', ($named),
   'rest', (SELECT sum(hashtextextended(item, 0))::text FROM rest))

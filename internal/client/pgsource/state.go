@@ -41,6 +41,8 @@ type state struct {
 	Missed map[string]string `json:"missed,omitempty"`
 	// Assumed names the assumptions that queries make and that have been true, by source. It outlasts a fault and a copy.
 	Assumed map[string][]string `json:"assumed,omitempty"`
+	// Namesakes outlasts those too: see drift.go.
+	Namesakes namesakeStates `json:"namesakes,omitempty"`
 }
 
 // tracked is a table that has been copied, and whose changes are followed.

@@ -27,6 +27,9 @@ func (s *session) watch(ctx context.Context) error {
 		if err := s.check(ctx); err != nil {
 			return err
 		}
+		if err := s.checkDrift(ctx); err != nil {
+			return err
+		}
 		if checks%2 == 1 {
 			continue
 		}

@@ -18,6 +18,8 @@ type Assumptions struct {
 	// Composites has the declared composite types, by column. It has nil for any other type.
 	Composites map[string]*Composite
 	Locale     *Locale
+	// Namesakes is the same for all tables of a file.
+	Namesakes []Namesake
 }
 
 // Composite is the declaration of a composite type.

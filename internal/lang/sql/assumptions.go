@@ -39,8 +39,10 @@ func (s *script) describeAssumptions(sources []*plan.Received) {
 		}
 	}
 	read := algebra.ReadColumns(slices.Concat(s.maintainedTrees(), s.content.PlainTrees)...)
+	namesakes := s.namesakes()
 	for _, source := range sources {
 		t := &source.Table
+		t.Namesakes = namesakes
 		t.Complete = slices.Contains(s.complete, t.Source)
 		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
 		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]

@@ -53,6 +53,9 @@ type script struct {
 	localeUses localeUses
 	complete   []string // see completeTables
 
+	input        sqlfile.Source  // of content
+	ignoresDrift map[string]bool // by view
+
 	declaredHints algebra.Hints // for the queries that have no stored plan
 
 	layers layers
@@ -142,6 +145,7 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
 	source := sqlfile.Source{Name: r.File, Text: r.Text, Functions: functions, KeepsBytes: keepsBytes, Adopted: kept.Adopted}
 	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
+	s.input = source
 	s.localeUses = newLocaleUses(source, s.content.Locale)
 	s.content.Declarations.Zoned = s.localeUses.zone
 	for _, e := range s.content.Errors {

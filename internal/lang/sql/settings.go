@@ -94,6 +94,7 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	reader := &setting.Reader{Reporter: s.Reporter, Env: env}
 	n := s.reading(reader, root)(g, "the file", diag.Pos{})
 	s.readViewTimeouts(reader, n)
+	s.readIgnoreDrift(reader)
 	if limit := n.Get("tridentd").Get("max_staleness"); limit != nil {
 		s.maxStaleness = limit.Duration
 	}

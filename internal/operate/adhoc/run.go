@@ -57,6 +57,7 @@ func (e *Engine) run(
 	if err := staleness.FromContext(ctx).Check(q.sources); err != nil {
 		return err
 	}
+	staleness.FromContext(ctx).WarnOfDrift(q.named...)
 	clock, err := value.FromTime(now.Truncate(time.Microsecond))
 	if err != nil {
 		return err

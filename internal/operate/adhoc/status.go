@@ -175,6 +175,9 @@ func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.V
 	reader := staleness.FromContext(ctx)
 	m := reader.Report.Measure(s.sources, reader.At)
 	condition, cause := s.trouble(ctx, reader.Report, snap)
+	if drifts := reader.Report.Drift.ByView[s.name]; condition == "" && len(drifts) > 0 {
+		condition, cause = staleness.Drifted, strings.Join(drifts, "; ")
+	}
 	var age, rows, bytes value.Value
 	if m.Known {
 		age = intervalOf(m.Age)

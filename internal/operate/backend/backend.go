@@ -129,12 +129,13 @@ func notFound(format string, args ...any) error {
 }
 
 // Status implements server.Backend.
-func (b *Backend) Status(context.Context) server.Status {
+func (b *Backend) Status(ctx context.Context) server.Status {
 	paused := b.h.Paused() // first, so that every batch that began before the pause is listed or has ended
 	st := StatusOf(b.sampler.replica.status(b.h))
 	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
 	st.Held = b.stopped.Load()
 	st.Warnings = slices.Concat(st.Warnings, b.advice())
+	st.Drift = run.Drift(ctx, b.h.Supervisor()).Causes
 	if master := masterSummary(b.h); master != nil {
 		st.Cluster.MasterStatus = &master.Status
 		if len(master.Status.Slow) > 0 { // it covers all slots
@@ -179,6 +180,7 @@ func (b *Backend) Query(ctx context.Context, name string, keys []string, w serve
 	if err := reader.Check(t.Sources()); err != nil {
 		return cmp.Or(t.Check(ctx), err)
 	}
+	reader.WarnOfDrift(t.Schema.Name)
 	return t.Write(ctx, keys, w)
 }
 

@@ -15,6 +15,12 @@ import (
 
 // Staleness implements query.Pipeline.
 func (b *Backend) Staleness(ctx context.Context, required bool) staleness.Report {
+	report := b.sourceStaleness(ctx, required)
+	report.Drift = run.Drift(ctx, b.h.Supervisor())
+	return report
+}
+
+func (b *Backend) sourceStaleness(ctx context.Context, required bool) staleness.Report {
 	switch own := b.staleness.Report(); {
 	case len(own.Sources) > 0, !b.IsStandby() && run.PlanOf(b.h.Supervisor()).Cluster == nil:
 		return own
@@ -126,7 +132,7 @@ func (b *Backend) relayReport(ctx context.Context, last staleness.Report) (_ sta
 const (
 	// relayEvery is the least time between two requests for a report. There are none without readers.
 	relayEvery = time.Second
-	// probeEvery replaces it on a standby whose readers have no limit, because a probe connects to the sources.
+	// probeEvery replaces it on a standby whose readers have no limit, because a probe queries the sources.
 	probeEvery = 10 * time.Second
 	// relayPatience is how long such readers wait for a request, if the last report is out of date.
 	relayPatience = 100 * time.Millisecond

@@ -133,6 +133,7 @@ func (b *Backend) withRows(ctx context.Context, sel server.Selection, f func(vie
 		if err := reader.Check(v.table.Sources()); err != nil {
 			return err
 		}
+		reader.WarnOfDrift(v.schema.Name)
 		return f(v)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
@@ -140,6 +141,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		}
 		for _, warning := range st.Warnings {
 			fmt.Fprintf(w, "warning: %s\n", warning)
+		}
+		for _, cause := range st.Drift {
+			fmt.Fprintf(w, "warning: %s; %s\n", cause, receiver.RemedyDrift)
 		}
 		for _, k := range st.Sinks {
 			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)

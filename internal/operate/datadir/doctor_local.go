@@ -151,6 +151,11 @@ func runningStore(subject string, st *server.Status) store {
 	if st.Cluster != nil {
 		s.findings = append(s.findings, clusterFinding(st.Cluster))
 	}
+	for _, cause := range st.Drift {
+		s.findings = append(s.findings, doctor.Finding{
+			Level: doctor.Warn, Subject: "postgres", Code: batch.CodeConfiguration, Text: cause, Remedy: receiver.RemedyDrift,
+		})
+	}
 	for _, m := range st.Mirrors {
 		if m.Error != nil {
 			s.findings = append(s.findings, doctor.Finding{

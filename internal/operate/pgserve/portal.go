@@ -294,12 +294,16 @@ func (s *session) warnAbout(plan *adhoc.Prepared) error {
 	warnings, err := plan.Warnings()
 	warnings = append(warnings, plan.ZoneWarnings(s.settings.locale)...)
 	for _, text := range warnings {
-		if !slices.Contains(s.warned, text) {
-			s.warned = append(s.warned, text)
-			s.warn(failure(pgerror.Warning, "%s", text))
-		}
+		s.warnOnce(text)
 	}
 	return err
+}
+
+func (s *session) warnOnce(text string) {
+	if !slices.Contains(s.warned, text) {
+		s.warned = append(s.warned, text)
+		s.warn(failure(pgerror.Warning, "%s", text))
+	}
 }
 
 func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done bool, err error) {

@@ -31,6 +31,7 @@ func (s *session) freshness(ctx context.Context) freshness {
 // checkingStaleness returns the context for a query that reads a view.
 func (s *session) checkingStaleness(ctx context.Context, v *view) context.Context {
 	r := &staleness.Reader{Report: v.freshness.report, At: v.freshness.at, Rewound: v.freshness.rewound}
+	r.Warn = s.warnOnce
 	if !v.freshness.caughtUp {
 		r.Limit = s.settings.maxStaleness
 		r.Observe = s.warnIfStale

@@ -49,7 +49,8 @@ type Supervisor struct {
 	version   atomic.Pointer[version]
 	reloads   *reloads
 	freshness *freshness
-	conns     reuse.Pool                    // through which a standby queries the sources
+	conns     reuse.Pool // through which a standby queries the sources
+	drift     driftCache
 	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }
 

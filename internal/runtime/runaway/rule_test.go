@@ -98,7 +98,7 @@ func TestInvalidTimeoutsAreRefused(t *testing.T) {
 		"timeout = 5":                    "a duration is a number and a unit",
 		"timeout = '-1s'":                "negative",
 		"timeout = '1s', timeout = '2s'": "given twice",
-		"time_out = '1s'":                "takes only the option timeout",
+		"time_out = '1s'":                "takes only the options timeout",
 	} {
 		_, err := sql.Parse("views.sql", []byte(strings.Replace(views, "timeout = 0", option, 1)), pipeline.Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -38,6 +38,8 @@ type File struct {
 	Adopted []Adopted
 	// Definitions has one for each view and sink, by name.
 	Definitions map[string]Definition
+	// ViewOptions has an entry for each plain or materialized view, by name.
+	ViewOptions map[string][]Option
 	// Declarations lets ad hoc queries read the plain views.
 	Declarations sqlquery.Declarations
 	// Errors are the mistakes of all statements. The rest of the file is incomplete if there are any.
@@ -54,7 +56,11 @@ type Definition struct {
 	At    int      // of the name, in the statement that has the query
 	Reads []string // see sqlquery.Query
 	Bound *sqlquery.Query
+	Calls []*sqlexpr.Routine // the declared functions that have been inlined
 }
+
+// IgnoreDrift is the option of a view that differs on purpose from the database's view of its name.
+const IgnoreDrift = "ignore_drift"
 
 // Query is a materialized view or a sink.
 type Query struct {
@@ -100,6 +106,7 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 		routines: sqlexpr.Routines{}, callers: map[relname.Name][]caller{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
+	r.ViewOptions = map[string][]Option{}
 	r.readLocale()
 	if locale != nil {
 		r.Locale = *locale
@@ -239,11 +246,13 @@ func (r *reader) statement(n *ast.Node, at int) {
 
 // view reads CREATE VIEW.
 func (r *reader) view(v *ast.ViewStmt, at int) {
-	if len(r.options(v.Options)) > 0 {
-		r.errorf(at, "remove them", "a view takes no options")
+	options := r.options(v.Options)
+	if slices.ContainsFunc(options, func(o Option) bool { return o.Name() != IgnoreDrift }) {
+		r.errorf(at, "remove the others", "a view takes only the option %s", IgnoreDrift)
 	}
 	rel := r.relation(v.View, v.Query, v.Aliases)
 	rel.Plain = true
+	r.ViewOptions[rel.Name] = options
 	var q *sqlquery.Query
 	if old := r.declared(rel.Name); v.Replace && old != nil && old.Select != nil && !old.Materialized && old.Unreadable == "" {
 		q = r.replace(old, rel)
@@ -317,7 +326,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	b := r.newBinder()
 	q := sqlquery.Bind(b, r.catalog, rel)
 	if q != nil {
-		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q}
+		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q, Calls: b.Called()}
 	}
 	r.noteCalled(b)
 	for _, e := range b.Errors() {
@@ -350,13 +359,13 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
-	other := slices.IndexFunc(q.Options, func(o Option) bool { return o.Name() != "timeout" })
+	other := slices.IndexFunc(q.Options, func(o Option) bool { return o.Name() != "timeout" && o.Name() != IgnoreDrift })
 	switch {
 	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
 		r.errorf(rel.At, "remove it", "WITH NO DATA is not supported")
 	case rel.Materialized && other >= 0:
 		r.errorf(q.Options[other].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
-			"a materialized view takes only the option timeout")
+			"a materialized view takes only the options timeout and %s", IgnoreDrift)
 	case !rel.Materialized:
 		rel.Unreadable, rel.KeepsBytes = isSink, r.writesBytes(q.Options)
 	}
@@ -364,6 +373,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	if q.Bound, ok = r.declare(rel); ok && rel.Materialized {
 		r.bindSorted(q)
 		r.Views = append(r.Views, q)
+		r.ViewOptions[q.Name] = q.Options
 	} else if ok {
 		r.bindForKeys(q, rel)
 		r.Sinks = append(r.Sinks, q)

@@ -37,7 +37,7 @@ func (f *File) divide() divided {
 		}
 		isView := s.Stmt.GetCreateTableAsStmt() != nil && s.Stmt.GetCreateTableAsStmt().Objtype == ast.ObjectType_OBJECT_MATVIEW
 		for _, p := range pieces {
-			if isView { // its timeout is no secret, and a later file need not have one
+			if isView || ignoresDrift(s.Stmt.GetViewStmt()) { // these options are no secrets, and a later file need not have them
 				d.script = append(d.script, plan.ScriptPart{Text: p.Text + p.Options})
 				continue
 			}
@@ -50,6 +50,11 @@ func (f *File) divide() divided {
 	}
 	d.settings = settings.String()
 	return d
+}
+
+// ignoresDrift reports whether a plain view has the option IgnoreDrift. v may be nil.
+func ignoresDrift(v *ast.ViewStmt) bool {
+	return slices.ContainsFunc(v.GetOptions(), func(n *ast.Node) bool { return n.GetDefElem().Defname == IgnoreDrift })
 }
 
 // isInScript reports whether a statement can affect the tables and queries of its file.
