@@ -16,7 +16,7 @@ import (
 )
 
 // ignoredOptions are those of PostgreSQL's EXPLAIN that only add or remove details.
-var ignoredOptions = []string{"verbose", "costs", "settings", "buffers", "wal", "timing", "summary"}
+var ignoredOptions = []string{"verbose", "settings", "buffers", "wal", "timing", "summary"}
 
 func (s *statement) readExplainOptions(options []*ast.Node) error {
 	for _, n := range options {
@@ -26,6 +26,8 @@ func (s *statement) readExplainOptions(options []*ast.Node) error {
 		switch {
 		case o.Defname == "analyze":
 			s.analyzes = !isOff
+		case o.Defname == "costs":
+			s.hidesCosts = isOff
 		case o.Defname == "format" && word == "text", slices.Contains(ignoredOptions, o.Defname):
 		default:
 			m := &parse.Error{
@@ -48,6 +50,18 @@ func (q *compiled) explain() []string {
 		}
 	}
 	return lines
+}
+
+// explain emits the plan of a query. The clients of PostgreSQL's protocol also get its costs.
+func (e *Engine) explain(ctx context.Context, snap *pebblestate.Snapshot, s *statement, q *compiled, emit func([]value.Value) error) error {
+	if s.form != typed || s.hidesCosts {
+		return emitLines(q.explain(), emit)
+	}
+	lines, err := e.explainWithCosts(ctx, snap, s, q)
+	if err != nil {
+		return err
+	}
+	return emitLines(lines, emit)
 }
 
 // analyze runs a query, and emits its plan with what it has cost.

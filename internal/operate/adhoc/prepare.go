@@ -63,6 +63,7 @@ type statement struct {
 	form  form
 	// explains says that the result is the plan of the query. With analyzes, the query also runs.
 	explains, analyzes bool
+	hidesCosts         bool
 }
 
 // form says in which representation a statement returns its values.

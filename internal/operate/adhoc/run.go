@@ -49,7 +49,7 @@ func (e *Engine) run(
 		return err
 	}
 	if s.explains && !s.analyzes {
-		return emitLines(q.explain(), emit)
+		return e.explain(ctx, snap, s, q, emit)
 	}
 	if err := q.admit(ctx, snap); err != nil {
 		return err

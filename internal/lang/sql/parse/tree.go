@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/sqlc-dev/oliphant/ast"
+	"google.golang.org/protobuf/proto"
 )
 
 // Walk calls visit for n and all its descendants, parents first. If visit returns false, the node's children are skipped.
@@ -15,6 +16,9 @@ func Walk(n *ast.Node, visit func(*ast.Node) bool) {
 		return !isNode || visit(n)
 	})
 }
+
+// Clone returns a copy of a query that may be modified.
+func Clone(query *ast.SelectStmt) *ast.SelectStmt { return proto.CloneOf(query) }
 
 // Location returns the offset of the first token of a node that has a location, or -1.
 func Location(n *ast.Node) int {
