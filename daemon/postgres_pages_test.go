@@ -19,6 +19,7 @@ func TestPagesWithPostgres(t *testing.T) {
 	for _, c := range []struct{ name, page, without, database string }{
 		{"README", "README.md", "", readmeOrders},
 		{"summary table", "docs/recipes/cdc-to-postgresql.md", "", readmeOrders},
+		{"joins", "docs/recipes/join-with-your-tables.md", "", readmeOrders},
 		{"tutorial with PostgreSQL", "docs/tutorial.md", `KAFKA_BROKERS|load\.sql`, ""},
 		{"tutorial with Kafka", "docs/tutorial.md", "DATABASE_URL", ""},
 	} {
@@ -57,11 +58,11 @@ func (p *pageTerminal) run(command string) string {
 		p.start(m[1])
 		return ""
 	}
-	const defaultPort = "-p 8543"
+	const defaultPort = "8543"
 	if strings.Contains(command, defaultPort) && p.port == "" {
 		p.t.Fatalf("%s: the page has not started a daemon", command)
 	}
-	return p.shell(p.env)(strings.ReplaceAll(command, defaultPort, "-p "+p.port))
+	return p.shell(p.env)(strings.ReplaceAll(command, defaultPort, p.port))
 }
 
 // start runs a pipeline until the test ends, and waits until it is ready.

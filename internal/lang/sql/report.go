@@ -177,6 +177,9 @@ func (s *script) warnOfLostZeros(q *query) {
 
 // keyText says what identifies the results.
 func (q *query) keyText() string {
+	if q.madeKey != nil {
+		return "keyed by (" + strings.Join(q.madeKey, ", ") + ")"
+	}
 	var all []int
 	for i := range q.Bound.Columns {
 		all = append(all, i)

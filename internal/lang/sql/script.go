@@ -132,6 +132,8 @@ type query struct {
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key
 
+	madeKey []string // the key that planWithKey has added or checks, if any
+
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
 	view    *rel.View // nil for a sink
@@ -183,7 +185,7 @@ func (s *script) pos(offset int) diag.Pos {
 func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	var err error
 	if q.Bound != nil {
-		err = s.plan(q, chosen)
+		err = s.planWithKey(q, chosen)
 	}
 	switch {
 	case planner.NeedsSplit(err) && !q.sink:

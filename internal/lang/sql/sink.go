@@ -100,14 +100,14 @@ func (w sqlSink) isPlainKey(columns []string) bool {
 
 // checkNullsOfKey refuses a key that is written as JSON if it may hold both SQL's null and JSON's. Two rows would then
 // replace each other.
-func (w sqlSink) checkNullsOfKey(key []string, columns []sqlquery.Column) *sqlfunc.Mistake {
-	allowsNulls := len(key) > 1 && w.kind != "sqlite"
+func (q *query) checkNullsOfKey(connector string, key []string, columns []sqlquery.Column) *sqlfunc.Mistake {
+	allowsNulls := len(key) > 1 && connector != "sqlite"
 	for _, c := range columns {
 		hasBothNulls := c.Type.Elem() == sqlfunc.JSONB && (c.Type.Array || allowsNulls && !c.NotNull)
-		if hasBothNulls && w.kind != "postgres" && slices.Contains(key, c.Name) {
+		if hasBothNulls && connector != "postgres" && slices.Contains(key, c.Name) {
 			return &sqlfunc.Mistake{
 				Msg: fmt.Sprintf("column %s is in the key of sink %s, and the connector %s writes SQL's null and "+
-					"JSON's null in it alike", c.Name, w.q.Name, w.kind),
+					"JSON's null in it alike", c.Name, q.Name, connector),
 				Hint: "cast it to text, also in GROUP BY",
 			}
 		}
@@ -131,15 +131,7 @@ func (w sqlSink) upsert() {
 			w.setKey(written)
 		}
 	}
-	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
-	if mistake != nil {
-		if root := q.planForKeys(); root != nil {
-			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
-		}
-		if mistake == nil {
-			mistake = w.checkNullsOfKey(slices.Concat(key, written), q.ForKeys.Columns) // one of the two is nil
-		}
-	}
+	key, mistake := q.provenKey(w.kind, written)
 	if mistake != nil {
 		w.Add(w.pos(at), mistake.Hint, "%s", mistake.Msg)
 	} else if key != nil {
@@ -148,6 +140,23 @@ func (w sqlSink) upsert() {
 	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
 		w.setKey(names[:1])
 	}
+}
+
+// provenKey is upsertKey for whichever plan of the sink shows the key.
+func (q *query) provenKey(connector string, written []string) ([]string, *sqlfunc.Mistake) {
+	if q.madeKey != nil {
+		return q.madeKey, nil
+	}
+	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
+	if mistake != nil {
+		if root := q.planForKeys(); root != nil {
+			key, mistake = q.upsertKey(root, q.ForKeys.Columns, written)
+		}
+		if mistake == nil {
+			mistake = q.checkNullsOfKey(connector, slices.Concat(key, written), q.ForKeys.Columns) // one of the two is nil
+		}
+	}
+	return key, mistake
 }
 
 // planForKeys returns a plan that shows the keys with an interval, a jsonb or an array; nil if there is none. See

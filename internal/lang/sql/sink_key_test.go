@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -48,6 +49,45 @@ CREATE TABLE result WITH (connector = 'sqlite', path = 'out.db', table = 't') AS
 		corrected := len(current.SinkCorrections()) > 0
 		if keyOf(current) != c.key || keyOf(old) != c.outdated || corrected != (c.key != c.outdated) {
 			t.Errorf("%s: the key is %q, and was %q; corrected: %t", c.query, keyOf(current), keyOf(old), corrected)
+		}
+	}
+}
+
+func TestOnlyASinkWithoutAKeyGetsOne(t *testing.T) {
+	const file = `
+CREATE TABLE sales (id int PRIMARY KEY, city text, doc json) WITH (connector = 'file', paths = 'a', format = 'json');
+CREATE TABLE clicks (url text) WITH (connector = 'file', paths = 'b', format = 'json');
+CREATE TABLE result %s WITH (connector = 'sqlite', path = 'out.db', table = 't' %s) %s`
+	const byCity = "AS SELECT city, count(*) FROM sales GROUP BY 1"
+	const insert = "; INSERT INTO result SELECT city FROM sales"
+	for _, c := range []struct{ columns, options, query, key, mistake string }{
+		{query: "AS SELECT id, city FROM sales", key: "id"},
+		{query: "AS SELECT url FROM clicks"},
+		{query: "AS SELECT url FROM clicks", options: ", key = 'url'", key: "url"},
+		{query: "AS SELECT url FROM clicks", options: ", key = 'tridentd_key'", key: "tridentd_key"},
+		{query: byCity, key: "tridentd_key"},
+		{query: byCity, options: ", key = 'city'", key: "city"},
+		{query: byCity, options: ", key = 'count'", key: "count"},
+		{query: byCity, options: ", changes.op = 'op'"},
+		{query: byCity, options: ", key = 'nope'", mistake: "use city"},
+		{query: insert, columns: "(name text)", key: "tridentd_key"},
+		{query: insert, columns: "(name text PRIMARY KEY)", key: "name"},
+		{query: "AS SELECT city AS tridentd_key FROM sales", mistake: "rename it"},
+		{query: "AS SELECT doc FROM sales", options: ", key = 'doc'", mistake: "compare"},
+	} {
+		p, err := sql.Parse("p.sql", fmt.Appendf(nil, file, c.columns, c.options, c.query), pipeline.Options{Dir: t.TempDir()})
+		if err != nil || c.mistake != "" {
+			if c.mistake == "" || !strings.Contains(fmt.Sprint(err), c.mistake) {
+				t.Errorf("%+v: got the error %v", c, err)
+			}
+			continue
+		}
+		compiled, err := p.Compile()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if key := strings.Join(compiled.Definition.SinkForms["result"].Key, " "); key != c.key {
+			t.Errorf("%+v: got the key %q", c, key)
 		}
 	}
 }

@@ -74,6 +74,8 @@ type Query struct {
 	// ForKeys is the result of sqlquery.BindForKeys for a sink that has an interval, a jsonb or an array. Otherwise it
 	// is nil.
 	ForKeys *sqlquery.Query
+	// BindWithKey calls sqlquery.BindWithKey for a sink. It returns either the query or its mistakes.
+	BindWithKey func(sqlquery.SinkKey) (*sqlquery.Query, []*parse.Error)
 	// Sorted has the result of sqlquery.BindWithSortKeys for a view that lacks keys of its ORDER BY. Otherwise it is nil.
 	Sorted *Query
 
@@ -338,8 +340,14 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	return q
 }
 
-// bindForKeys sets the ForKeys of a sink whose query has been bound.
+// bindForKeys sets ForKeys and BindWithKey for a sink whose query has been bound.
 func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
+	exprs := r.newBinder()
+	catalog := slices.Clone(r.catalog)
+	q.BindWithKey = func(key sqlquery.SinkKey) (*sqlquery.Query, []*parse.Error) {
+		bound := sqlquery.BindWithKey(exprs, catalog, rel, key)
+		return bound, exprs.Errors()
+	}
 	hasOtherKey := func(c sqlquery.Column) bool { return !c.Type.IsEqualityKey() || c.Type.IsExtension() }
 	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, hasOtherKey) {
 		q.ForKeys = sqlquery.BindForKeys(r.newBinder(), r.catalog, rel)

@@ -67,8 +67,9 @@ type Relation struct {
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
 
-	storesSortKeys bool   // see BindWithSortKeys
-	bound          *Query // the result of Bind, to which later queries can refer
+	sinkKey        SinkKey // see BindWithKey
+	storesSortKeys bool    // see BindWithSortKeys
+	bound          *Query  // the result of Bind, to which later queries can refer
 
 	// These are set in the catalog of ad hoc queries.
 	declaredIn *Declarations // for a view that is not stored
@@ -200,7 +201,7 @@ func bind(b *binder, r *Relation) *Query {
 	b.ids, b.views, b.at = new(algebra.Columns), map[*Relation]relation{}, r.At
 	b.reads = map[*Relation][]string{}
 	b.Tolerate = b.tolerate
-	result := b.stored(r, b.named(r))
+	result := b.stored(r, b.withSinkKey(r, b.named(r)))
 	if b.failed() {
 		return nil
 	}
@@ -221,7 +222,7 @@ func bind(b *binder, r *Relation) *Query {
 	q.Assumptions = b.Assumptions()
 	q.setResult(result)
 	for i, c := range result.columns {
-		declared := r.Columns != nil && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
+		declared := i < len(r.Columns) && slices.Contains(r.Key, r.Columns[i].Name) // a sink rejects a row without its key
 		q.Columns = append(q.Columns, Column{
 			Name: c.name, Type: c.Type, NotNull: declared || !c.X.Type.Nullable, At: c.at,
 			KeepsScale: slices.Contains(result.scaled, i), Collation: c.Collation.Name,
