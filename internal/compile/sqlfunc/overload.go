@@ -35,6 +35,24 @@ func PrefersDeclared(name string, params, args []Type) bool {
 	return slices.Equal(narrow(name, accepting(all, args), args), []*function{declared})
 }
 
+// Rivals reports whether a declared function with the given parameters fits the arguments of a call at least as well as
+// the built-in functions of its name. One with the same parameters hides it, unless winsTies is set.
+func Rivals(name string, params, args []Type, winsTies bool) bool {
+	declared := &function{name: name, params: params}
+	builtins := accepting(offered(name, overloadsOf(name), args), args)
+	if overloadsOf(name) == nil || IsOrderedSet(name) { // it has no complete signatures, and checks its arguments itself
+		builtins = []*function{{name: name, params: slices.Repeat([]Type{sqltype.Any}, len(args))}}
+	}
+	hides := func(f *function) bool {
+		return slices.EqualFunc(f.params, params, func(a, b Type) bool { return a.Extension().Is(b.Extension()) })
+	}
+	if !winsTies && slices.ContainsFunc(builtins, hides) {
+		return false
+	}
+	all := slices.Concat(builtins, accepting([]*function{declared}, args))
+	return slices.Contains(narrow(name, all, args), declared)
+}
+
 // RefusesCount reports whether a name is that of a built-in function or aggregate that never takes n arguments.
 func RefusesCount(name string, n int) bool {
 	overloads := byName[name]

@@ -132,7 +132,10 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	case name == "row_to_json":
 		return b.rowToJSON(call, s)
 	}
-	args, _ := b.arguments(call, s)
+	args, types, _ := b.arguments(call, s)
+	if MayTakeRows(call) && !anyBad(args...) {
+		b.checkOverloads(call, types)
+	}
 	return b.Call(name, at, args...)
 }
 
@@ -382,6 +385,7 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 	if !b.isPlain(call) || anyBad(args...) {
 		return nil
 	}
+	b.checkOverloads(call, argumentTypes(args...))
 	set, err := b.CorrectedLocale().NewSet(name, args...)
 	if b.report(at, err) || b.checked(sqlfunc.Value{X: set.List}, at).Bad() {
 		return nil
@@ -405,7 +409,8 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 			b.guards = append(b.guards, guard{input, c.Filter, sqlfunc.IsTrue})
 		}
 	}
-	c.Args, c.OfRows = b.arguments(call, input)
+	var types []argumentType
+	c.Args, types, c.OfRows = b.arguments(call, input)
 	for i, n := range call.Args {
 		c.Args[i] = b.checked(c.Args[i], position(n))
 		ok = ok && !c.Args[i].Bad()
@@ -414,6 +419,9 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		key := b.sortKey(n.GetSortBy(), input)
 		c.Order = append(c.Order, key)
 		ok = ok && !key.Bad()
+		if call.AggWithinGroup {
+			types = append(types, argumentType{typ: key.Type})
+		}
 	}
 	if call.AggFilter != nil && c.Filter == nil {
 		c.Filter = b.Condition(call.AggFilter, input, "FILTER")
@@ -422,6 +430,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 	if !ok || !b.wellFormed(call, c) {
 		return nil
 	}
+	b.checkOverloads(call, types)
 	if ListsRows(call) && !slices.ContainsFunc(order, sqlfunc.SortKey.Bad) {
 		c.Order = append(c.Order, order...)
 	}

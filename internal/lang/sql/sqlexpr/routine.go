@@ -26,16 +26,35 @@ type Routine struct {
 	Strict  bool
 	// Setting names a parameter that the function sets, and that can change its result. It may be empty.
 	Setting string
+	// CreatedAt is the offset of the statement that has declared its first version.
+	CreatedAt int
 
-	file *parse.File
-	at   int
-	body func() (*ast.SelectStmt, *parse.Error)
+	params []*ast.Node
+	file   *parse.File
+	at     int
+	body   func() (*ast.SelectStmt, *parse.Error)
 }
 
 // NewRoutine returns the function that a statement at an offset of a file declares.
 func NewRoutine(file *parse.File, s *ast.CreateFunctionStmt, at int) *Routine {
-	r := &Routine{Statement: s, file: file, at: at}
+	r := &Routine{Statement: s, CreatedAt: at, params: s.Parameters, file: file, at: at}
 	r.body = sync.OnceValues(r.parseBody)
+	return r
+}
+
+// NewAggregate returns the aggregate that a statement at an offset declares. Only its inputs are known.
+func NewAggregate(s *ast.DefineStmt, at int) *Routine {
+	r := &Routine{CreatedAt: at}
+	if len(s.Args) > 0 {
+		r.params = s.Args[0].GetList().GetItems()
+	}
+	for _, n := range s.Definition {
+		option := n.GetDefElem()
+		if t := option.GetArg().GetTypeName(); t != nil && option.Defname == "basetype" { // the old syntax
+			p := &ast.FunctionParameter{ArgType: t, Mode: ast.FunctionParameterMode_FUNC_PARAM_IN}
+			r.params = []*ast.Node{{Node: &ast.Node_FunctionParameter{FunctionParameter: p}}}
+		}
+	}
 	return r
 }
 
@@ -88,7 +107,7 @@ func (r *Routine) outputs() []*ast.FunctionParameter {
 }
 
 func (r *Routine) parameters(modes ...ast.FunctionParameterMode) (all []*ast.FunctionParameter) {
-	for _, n := range r.Statement.GetParameters() {
+	for _, n := range r.params {
 		if p := n.GetFunctionParameter(); slices.Contains(modes, p.Mode) {
 			all = append(all, p)
 		}

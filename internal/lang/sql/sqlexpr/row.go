@@ -53,17 +53,18 @@ func MayTakeRows(call *ast.FuncCall) bool {
 	return ok || FuncName(call) == "array_agg"
 }
 
-// arguments binds those of a call. hasRow reports whether one of them is a whole row.
-func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, hasRow bool) {
+// arguments binds those of a call. types are theirs before any conversion. hasRow reports whether one is a whole row.
+func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, types []argumentType, hasRow bool) {
 	if v, ok := b.countedRow(call, s); ok {
-		return []sqlfunc.Value{v}, false
+		return []sqlfunc.Value{v}, []argumentType{{typ: anyRow}}, false
 	}
 	t, takesRows := rowTypes[FuncName(call)]
 	if inherited, ok := b.arraysOfRows[call]; ok {
 		t, takesRows = inherited, true
 	}
 	if !takesRows {
-		return b.bindAll(call.Args, s), false
+		all = b.bindAll(call.Args, s)
+		return all, argumentTypes(all...), false
 	}
 	for _, n := range call.Args {
 		if inner := n.GetFuncCall(); inner != nil && FuncName(inner) == "array_agg" {
@@ -74,14 +75,20 @@ func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, ha
 		}
 		if row, ok := b.row(n, t, s); ok {
 			all = append(all, b.rowJSON(row, t, false, position(n)))
+			types = append(types, argumentType{anyRow, row.Table})
 			hasRow = true
 			continue
 		}
 		v := b.bind(n, s)
+		written := v.Type
+		if _, mayListRows := b.arraysOfRows[n.GetFuncCall()]; mayListRows && written == t.ArrayOf() {
+			written = anyRow.ArrayOf()
+		}
+		types = append(types, argumentType{typ: written})
 		hasRow = hasRow || b.hasFields(v)
 		all = append(all, b.withObjects(v, t, position(n)))
 	}
-	return all, hasRow
+	return all, types, hasRow
 }
 
 // isArgument reports whether a node is the bare name of a parameter of the current function.
@@ -184,6 +191,7 @@ func (b *Binder) rowToJSON(call *ast.FuncCall, s Scope) sqlfunc.Value {
 	if ok {
 		row, ok = b.row(call.Args[0], sqlfunc.JSON, s)
 	}
+	types := []argumentType{{anyRow, row.Table}, {typ: sqlfunc.Bool}}
 	if !ok {
 		args := b.bindAll(call.Args, s)
 		if len(args) == 0 || len(args) > 2 || args[0].Bad() || b.composite(args[0].Type) == nil {
@@ -191,6 +199,10 @@ func (b *Binder) rowToJSON(call *ast.FuncCall, s Scope) sqlfunc.Value {
 		}
 		row = b.fields(args[0], at)
 		row.Present = sqlfunc.HasFields(args[0])
+		types = argumentTypes(args...)
+	}
+	if isRecord := ok && row.Table == "" && call.Args[0].GetTypeCast() == nil; !isRecord { // which the built-in one fits exactly
+		b.checkOverloads(call, types[:len(call.Args)])
 	}
 	plain := b.rowJSON(row, sqlfunc.JSON, false, at)
 	if len(call.Args) == 1 {

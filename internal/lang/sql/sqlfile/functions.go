@@ -23,8 +23,7 @@ func (r *reader) functionStatement(n *ast.Node) {
 		r.createFunction(s.CreateFunctionStmt)
 	case *ast.Node_DefineStmt:
 		if s.DefineStmt.Kind == ast.ObjectType_OBJECT_AGGREGATE {
-			name := r.newTypeName(s.DefineStmt.Defnames)
-			r.routines[name] = append(r.routines[name], new(sqlexpr.Routine))
+			r.addRoutine(s.DefineStmt.Defnames, sqlexpr.NewAggregate(s.DefineStmt, r.at))
 		}
 	case *ast.Node_AlterFunctionStmt:
 		if _, f := r.findFunction(s.AlterFunctionStmt.Func); f != nil {
@@ -44,9 +43,17 @@ func (r *reader) createFunction(s *ast.CreateFunctionStmt) {
 		return
 	}
 	f := sqlexpr.NewRoutine(r.File.File, s, r.at)
-	f.SearchPath = r.binder.SearchPath
+	r.addRoutine(s.Funcname, f)
 	configure(f, s.Options)
-	name := r.newTypeName(s.Funcname)
+}
+
+// addRoutine adds a function or an aggregate, which replaces one with the same inputs.
+func (r *reader) addRoutine(written []*ast.Node, f *sqlexpr.Routine) {
+	f.SearchPath = r.binder.SearchPath
+	name := r.newTypeName(written)
+	if i := slices.IndexFunc(r.routines[name], f.HasInputsOf); i >= 0 {
+		f.CreatedAt = r.routines[name][i].CreatedAt
+	}
 	others := slices.DeleteFunc(r.routines[name], func(old *sqlexpr.Routine) bool { return old.HasInputsOf(f) })
 	r.routines[name] = append(others, f)
 }
@@ -84,7 +91,8 @@ func (r *reader) findFunction(object *ast.ObjectWithArgs) (relname.Name, *sqlexp
 	}
 	for _, name := range r.routines.Find(object.Objname, r.binder.SearchPath) {
 		for _, f := range r.routines[name] {
-			if object.ArgsUnspecified || f.Statement == nil || slices.EqualFunc(f.Inputs(), object.Objargs, hasType) {
+			hasUnknownInputs := f.Statement == nil && f.Inputs() == nil
+			if object.ArgsUnspecified || hasUnknownInputs || slices.EqualFunc(f.Inputs(), object.Objargs, hasType) {
 				return name, f
 			}
 		}

@@ -36,6 +36,7 @@ func (s *scope) records(f sqlexpr.RecordFunction, call *ast.FuncCall, definition
 		r.columns = append(r.columns, column{s.DefinedMember(object, def, s), def.Colname, int(def.Location)})
 	}
 	if table != nil {
+		s.CheckPopulateOverloads(call, f, table.Name)
 		s.broken = s.broken || table.Broken
 		for _, c := range table.Columns {
 			r.columns = append(r.columns, column{s.Member(object, c.Name, c.Type, at), c.Name, at})

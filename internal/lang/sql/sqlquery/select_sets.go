@@ -131,8 +131,12 @@ func readBy(step *algebra.Node) []algebra.ID {
 func (s *scope) unnestSeveral(call *ast.FuncCall, ordinality bool) (r relation) {
 	at := int(call.Location)
 	s.sets = new(setCalls)
+	name := call.Funcname
+	if len(name) == 1 { // PostgreSQL considers no declared function here
+		name = []*ast.Node{{Node: &ast.Node_String_{String_: &ast.String{Sval: "pg_catalog"}}}, name[0]}
+	}
 	for _, array := range call.Args {
-		one := &ast.FuncCall{Funcname: call.Funcname, Args: []*ast.Node{array}, Location: call.Location}
+		one := &ast.FuncCall{Funcname: name, Args: []*ast.Node{array}, Location: call.Location}
 		r.columns = append(r.columns, column{s.setResult(one).WithCollation(s.CollationOf(array)), "unnest", at})
 	}
 	r.order = s.sets.order()

@@ -1,0 +1,109 @@
+package sqlexpr
+
+import (
+	"slices"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+)
+
+// A call of an aggregate, a set-returning function or one that builds JSON shapes its query before the types of its
+// arguments are known, so it is bound as the built-in one. This file refuses it if PostgreSQL may choose a declared one.
+
+// argumentType is the type of an argument, which may be a whole row.
+type argumentType struct {
+	typ   sqlfunc.Type
+	table string // of a anyRow, if it is known
+}
+
+// anyRow stands for the type of a row.
+var anyRow = sqltype.Opaque("whole row")
+
+func argumentTypes(args ...sqlfunc.Value) (all []argumentType) {
+	for _, v := range args {
+		all = append(all, argumentType{typ: v.Type})
+	}
+	return all
+}
+
+// CheckPopulateOverloads is checkOverloads for a RecordFunction that populates the rows of a table.
+func (b *Binder) CheckPopulateOverloads(call *ast.FuncCall, f RecordFunction, table string) {
+	b.checkOverloads(call, []argumentType{{anyRow, table}, {typ: f.Input}})
+}
+
+// checkOverloads reports a call of a built-in function that may mean a declared function or aggregate.
+func (b *Binder) checkOverloads(call *ast.FuncCall, args []argumentType) {
+	at := int(call.Location)
+	for _, full := range b.Routines.Find(call.Funcname, b.SearchPath) {
+		for _, r := range b.Routines[full] {
+			if b.predates(at, r.CreatedAt) || !b.mayMean(call, args, r) {
+				continue
+			}
+			own := parse.Identifier(full.Schema) + "." + full.Name
+			builtin := "pg_catalog." + full.Name
+			if r.Statement == nil {
+				b.tolerate(pgerror.FeatureNotSupported, at, "write "+builtin+" if the built-in one is meant",
+					"this call fits %s, which is declared with CREATE AGGREGATE, and that is not supported", own)
+				return
+			}
+			b.tolerate(pgerror.FeatureNotSupported, at, "write "+own+", or "+builtin+" if the built-in one is meant",
+				"this call fits the declared function %s, which must be called with its schema", own)
+			return
+		}
+	}
+}
+
+// mayMean reports whether a routine fits a call, and no built-in function is known to take precedence.
+func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r *Routine) bool {
+	in := &invocation{Routine: r}
+	if call.AggWithinGroup { // the sorted values are arguments too
+		call = &ast.FuncCall{Funcname: call.Funcname, Args: slices.Concat(call.Args, call.AggOrder)}
+	}
+	if len(call.Args) != len(args) || !in.match(call) {
+		return false
+	}
+	b.findParameterTypes(in)
+	winsTies := false
+	types := make([]sqlfunc.Type, len(args))
+	for i, arg := range args {
+		written := r.Inputs()[in.positions[i]].ArgType
+		types[i] = arg.typ
+		if arg.typ.Elem() == anyRow && arg.typ.Array == in.types[i].Array && b.takesRow(r, written, arg.table) {
+			types[i] = in.types[i]
+		}
+		winsTies = winsTies || b.isBoundAsBase(r, written)
+	}
+	return sqlfunc.Rivals(FuncName(call), in.types, types, winsTies)
+}
+
+// takesRow reports whether a parameter's type is that of the rows of a table or, if table is empty, may be that of a row.
+func (b *Binder) takesRow(r *Routine, n *ast.TypeName, table string) bool {
+	parts := parse.Names(n.Names)
+	name := parts[len(parts)-1]
+	if table == "" || name == "record" {
+		_, builtIn := sqltype.BuiltIn(name)
+		return !builtIn && b.signatureType(r, n).Elem().IsOpaque()
+	}
+	schemas := r.SearchPath
+	if len(parts) > 1 {
+		schemas = parts[len(parts)-2 : len(parts)-1]
+	} else if schemas == nil {
+		schemas = []string{relname.Public}
+	}
+	return slices.ContainsFunc(schemas, func(schema string) bool {
+		return relname.Name{Schema: schema, Name: name}.String() == table
+	})
+}
+
+// isBoundAsBase reports whether a parameter's type is a domain or varchar. Their values have only the base type here,
+// so such a parameter may fit better than a built-in one of that type.
+func (b *Binder) isBoundAsBase(r *Routine, n *ast.TypeName) bool {
+	defer b.searching(r.SearchPath)()
+	t, isNoDomain := b.NewCastType(n)
+	return !isNoDomain || t.written == "varchar"
+}

@@ -1,0 +1,85 @@
+package sqlexpr_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+const overloadTables = `CREATE TYPE pair AS (a int, b int); CREATE DOMAIN cents AS int; CREATE TABLE u (n int);
+	CREATE TABLE t (n int, s text, d date, p pair, c cents, a int[], j json);`
+
+func TestCallsThatMeanAnOverloadAreNotBoundAsBuiltIn(t *testing.T) {
+	for _, c := range []struct {
+		declared, query string
+		refused         bool
+	}{
+		{"FUNCTION to_json(int)", "to_json(n) FROM t", true},
+		{"FUNCTION to_json(int)", "to_json(s) FROM t", false},
+		{"FUNCTION to_json(int)", "to_json(a) FROM t", false},
+		{"FUNCTION to_json(int)", "pg_catalog.to_json(n) FROM t", false},
+		{"FUNCTION to_json(int)", "public.to_json(n) FROM t", false},
+		{"FUNCTION to_json(int, int DEFAULT 0)", "to_json(n) FROM t", true},
+		{"FUNCTION to_json(anyelement)", "to_json(n) FROM t", false},
+		{"FUNCTION to_json(json)", "to_json(t) FROM t", false},
+		{"FUNCTION to_json(pair)", "to_json(p) FROM t", true},
+		{"FUNCTION to_json(pair)", "to_json(ROW(1, 2)::pair) FROM t", true},
+		{"FUNCTION to_json(t)", "to_json(x) FROM t x", true},
+		{"FUNCTION to_json(u)", "to_json(t) FROM t", false},
+		{"FUNCTION to_json(t[])", "to_json(array_agg(t)) FROM t", true},
+		{"FUNCTION row_to_json(t)", "row_to_json(t) FROM t", true},
+		{"FUNCTION row_to_json(t)", "row_to_json(x) FROM (SELECT n FROM t) x", false},
+		{"FUNCTION row_to_json(pair, bool)", "row_to_json(p, true) FROM t", true},
+		{"FUNCTION jsonb_build_object(text, int)", "jsonb_build_object('n', n) FROM t", true},
+		{"FUNCTION jsonb_build_object(text, int)", "jsonb_build_object('d', d) FROM t", false},
+		{"FUNCTION json_populate_record(u, json)", "1 FROM t, json_populate_record(NULL::u, j) r", true},
+		{"FUNCTION unnest(int[])", "unnest(a) FROM t", true},
+		{"FUNCTION unnest(int[])", "x FROM t, unnest(a) x", true},
+		{"FUNCTION unnest(int[])", "x FROM t, unnest(a, a) z (x, y)", false},
+		{"FUNCTION unnest(anyarray)", "unnest(a) FROM t", false},
+		{"FUNCTION generate_series(date, date, interval)", "generate_series(d, d, '1 day') FROM t", true},
+		{"FUNCTION generate_series(date, date, interval)", "generate_series(1, n, 2) FROM t", false},
+		{"FUNCTION count(text)", "count(s) FROM t", true},
+		{"FUNCTION count(text)", "count(*) + count(n) + count(t.*) FROM t", false},
+		{"FUNCTION count(t)", "count(t.*) FROM t", true},
+		{"FUNCTION sum(int)", "sum(n) FROM t", false},
+		{"AGGREGATE sum(text)", "sum(n) FROM t", false},
+		{"AGGREGATE sum(cents)", "sum(c) FROM t", true},
+		{"AGGREGATE max(uuid)", "max(s) FROM t", false},
+		{"AGGREGATE max(int[])", "max(a) FROM t", true},
+		{"AGGREGATE array_agg(int)", "array_agg(n) OVER () FROM t", true},
+		{"AGGREGATE array_agg(int)", "array_agg(s) FROM t", false},
+		{"AGGREGATE mode(anyelement)", "mode() WITHIN GROUP (ORDER BY n) FROM t", false},
+		{"AGGREGATE mode(ORDER BY int)", "mode() WITHIN GROUP (ORDER BY n) FROM t", true},
+	} {
+		body := " RETURNS int LANGUAGE sql AS 'SELECT 7';"
+		if strings.HasPrefix(c.declared, "AGGREGATE") {
+			body = " (sfunc = step, stype = int);"
+		}
+		checkRefusal(t, "CREATE "+c.declared+body+"CREATE MATERIALIZED VIEW v AS SELECT "+c.query, c.refused)
+	}
+}
+
+func TestWhichOverloadsAViewSees(t *testing.T) {
+	const (
+		function  = "CREATE OR REPLACE FUNCTION count(int) RETURNS int RETURN 7;"
+		aggregate = "CREATE AGGREGATE count (basetype = int, sfunc = int4pl, stype = int);"
+		ofText    = "CREATE AGGREGATE count(text) (sfunc = textcat, stype = text);"
+		view      = "CREATE MATERIALIZED VIEW v AS SELECT count(n) FROM t;"
+	)
+	checkRefusal(t, view+function, false)
+	checkRefusal(t, function+view+function, true)
+	checkRefusal(t, aggregate+ofText+"DROP AGGREGATE count(text);"+view, true)
+	checkRefusal(t, aggregate+ofText+"DROP AGGREGATE count(int);"+view, false)
+}
+
+func checkRefusal(t *testing.T, script string, refused bool) {
+	t.Helper()
+	file := sqlfile.Read("p.sql", overloadTables+script, nil, func(string) bool { return false })
+	if len(file.Errors) > 0 {
+		t.Errorf("%s: %v", script, file.Errors)
+	} else if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) > 0) != refused {
+		t.Errorf("%s: the mistakes are %v", script, mistakes)
+	}
+}
