@@ -4,8 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -97,21 +100,23 @@ func namesakesOf(tables []receiver.Table) []receiver.Namesake {
 	return tables[0].Namesakes
 }
 
-// readNamesakes returns the database's definitions by label, and an empty one where it has none. It leaves out the views
-// that are locked, and the definitions whose stamps are in seen. It adds the stamps of the others to seen.
-func readNamesakes(ctx context.Context, c *conn, namesakes []receiver.Namesake, seen map[string]string) (map[string]string, error) {
-	definitions := map[string]string{}
+// readNamesakes returns the database's definitions by label, and an empty one where it has none. It leaves out those
+// whose stamps are in seen, and warns of those that the server refuses to show. It adds the stamps of the others to seen.
+func readNamesakes(
+	ctx context.Context, c *conn, namesakes []receiver.Namesake, seen map[string]string,
+) (definitions map[string]string, unread []warning, _ error) {
+	definitions = map[string]string{}
 	if len(namesakes) == 0 {
-		return definitions, nil
+		return definitions, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
 	stamps, err := readNamedStamps(ctx, c)
 	if sqlState(err) == insufficientPrivilege { // a server can hide its functions, which no table needs
-		return definitions, nil
+		return definitions, []warning{notChecked("the views and functions", err)}, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, n := range namesakes {
 		stamp := stamps.Views[n.Name]
@@ -124,17 +129,30 @@ func readNamesakes(ctx context.Context, c *conn, namesakes []receiver.Namesake, 
 		var definition string
 		if stamp != "" {
 			definition, err = readNamesake(ctx, c, n)
-			if sqlState(err) != "" && !c.IsClosed() { // a migration has locked or just dropped it, so the next check reads it
+			if sqlState(err) != "" && !c.IsClosed() { // the next check tries again
+				unread = append(unread, notChecked(n.Label(), err))
 				continue
 			}
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 		definitions[n.Label()] = definition
 		seen[n.Label()] = stamp
 	}
-	return definitions, nil
+	return definitions, unread, nil
+}
+
+// notChecked describes the server's refusal to show a definition.
+func notChecked(subject string, err error) warning {
+	remedy := "a running pipeline tries again at each check; if this persists, look for a long migration"
+	if sqlState(err) == insufficientPrivilege {
+		remedy = "grant this user what the message names, or add WITH (ignore_drift = true) to the views"
+	}
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		err = refusal
+	}
+	return warning{text: fmt.Sprintf("%s could not be checked for drift: %v", subject, err), remedy: phrase.Plain(remedy)}
 }
 
 // overloadsQuery takes the schema and the name of some functions.
@@ -165,7 +183,7 @@ func (s *session) checkDrift(ctx context.Context) error {
 	namesakes := namesakesOf(s.tables)
 	s.mu.Lock()
 	before := s.state.Namesakes
-	definitions, err := readNamesakes(ctx, s.control, namesakes, s.namesakeStamps)
+	definitions, unread, err := readNamesakes(ctx, s.control, namesakes, s.namesakeStamps)
 	s.mu.Unlock()
 	if err != nil {
 		return err
@@ -173,6 +191,7 @@ func (s *session) checkDrift(ctx context.Context) error {
 	after := before.next(namesakes, definitions) // it may bind the file, for which no read should wait
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.warnOnce(unread)
 	for _, d := range after.drifts(namesakes) {
 		s.warnOnce([]warning{{text: d.Cause(), remedy: phrase.Plain(receiver.RemedyDrift)}})
 	}
@@ -185,11 +204,11 @@ func (s *session) checkDrift(ctx context.Context) error {
 
 // checkDrift reports what the next run would find. A process that runs has that in its status.
 func (x *examination) checkDrift(ctx context.Context) error {
-	if len(x.state.Namesakes) == 0 {
-		return nil
-	}
 	namesakes := namesakesOf(x.tables)
-	definitions, err := readNamesakes(ctx, x.control, namesakes, map[string]string{})
+	definitions, unread, err := readNamesakes(ctx, x.control, namesakes, map[string]string{})
+	for _, w := range unread {
+		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
+	}
 	for _, d := range x.state.Namesakes.next(namesakes, definitions).drifts(namesakes) {
 		x.warn(batch.CodeConfiguration, receiver.RemedyDrift, "%s", d.Cause())
 	}
