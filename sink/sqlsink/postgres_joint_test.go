@@ -94,3 +94,7 @@ func expectStop(t *testing.T, text string, err error) {
 		t.Fatalf("error %v, want a permanent one with %q", err, text)
 	}
 }
+
+func TestAddedKeysNeedTheirOwnTablesPostgres(t *testing.T) {
+	addedKeysNeedTheirOwnTables(t, server(t), "public.a")
+}

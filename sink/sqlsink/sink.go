@@ -184,6 +184,9 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err := s.identifyDatabase(ctx); err != nil {
 		return sink.Progress{}, s.failure("identifying the database", err)
 	}
+	if err := s.checkOwnTable(shape.relation); err != nil {
+		return sink.Progress{}, err
+	}
 	if err := s.endEarlierRuns(ctx, epoch); err != nil {
 		return sink.Progress{}, err
 	}

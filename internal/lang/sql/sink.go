@@ -23,6 +23,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	if c == nil {
 		return
 	}
+	s.checkOwnTable(q)
 	entry := root.below(q.At, "sinks", q.Name)
 	target := entry.below(q.At, c.Name)
 	format, hasFormat := s.single(q.Options, "format")

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/lower"
@@ -107,4 +108,34 @@ func (q *query) keyToAdd() sqlquery.SinkKey {
 		}
 	}
 	return sqlquery.NumberedKey{}
+}
+
+// checkOwnTable refuses a second sink with an added key in one table, because unrelated rows can have the same digest.
+// The digest omits the sink's name, since renaming a sink would then double its rows. If the table is spelled in two
+// ways, package sqlsink refuses the sink when it connects.
+func (s *script) checkOwnTable(q *query) {
+	if !q.addsKey() {
+		return
+	}
+	for _, other := range s.queries {
+		if other.At < q.At && other.addsKey() && maps.Equal(q.tableOptions(), other.tableOptions()) {
+			s.Add(s.pos(q.At), "combine their queries in one sink with UNION ALL, or give each its own table",
+				"sinks %s and %s write one table with the key %s, so they would overwrite each other's rows",
+				other.Name, q.Name, sqlquery.AddedKey)
+			return
+		}
+	}
+}
+
+func (q *query) addsKey() bool { return slices.Equal(q.madeKey, []string{sqlquery.AddedKey}) }
+
+// tableOptions returns the options that say which table a sink writes.
+func (q *query) tableOptions() map[string]string {
+	options := map[string]string{"table": q.Name}
+	for _, o := range q.Options {
+		if slices.Contains([]string{"connector", "url", "path", "table"}, o.Name()) {
+			options[o.Name()] = o.Values[0].Text
+		}
+	}
+	return options
 }

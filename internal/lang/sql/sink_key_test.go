@@ -91,3 +91,25 @@ CREATE TABLE result %s WITH (connector = 'sqlite', path = 'out.db', table = 't' 
 		}
 	}
 }
+
+func TestSinksWithAnAddedKeyCannotShareATable(t *testing.T) {
+	const file = `
+CREATE TABLE sales (id int PRIMARY KEY, n int) WITH (connector = 'file', paths = 'a', format = 'json');
+CREATE TABLE small WITH (connector = 'sqlite', path = 'out.db', table = 't') AS SELECT %s FROM sales WHERE n < 9;
+CREATE TABLE big WITH (connector = 'sqlite', %s) AS SELECT %[1]s FROM sales WHERE n >= 9`
+	for _, c := range []struct {
+		results, options string
+		refused          bool
+	}{
+		{"count(*)", "path = 'out.db', table = 't'", true},
+		{"n / 100 AS n", "table = 't', path = 'out.db', key = 'tridentd_key'", true},
+		{"count(*)", "path = 'out.db', table = 'other'", false},
+		{"count(*)", "path = 'other.db', table = 't'", false},
+		{"id", "path = 'out.db', table = 't'", false},
+	} {
+		_, err := sql.Parse("p.sql", fmt.Appendf(nil, file, c.results, c.options), pipeline.Options{Dir: t.TempDir()})
+		if c.refused != (err != nil) || err != nil && !strings.Contains(err.Error(), "small and big write one table") {
+			t.Errorf("%+v: got the error %v", c, err)
+		}
+	}
+}
