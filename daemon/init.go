@@ -30,6 +30,7 @@ type initFlags struct {
 	sql              bool
 
 	ignoreRowSecurity bool
+	follow            bool
 }
 
 const topicExample = "tridentd init --sql --topic orders --brokers 127.0.0.1:9092"
@@ -62,6 +63,7 @@ func initCommand() *cobra.Command {
 	command.NamesFlag(cmd, &f.excluded, "exclude-table", "leave out these tables of the database")
 	command.NamesFlag(cmd, &f.views, "views", "bring all views of the database, or those that match a pattern such as 'report_*'")
 	flags.Lookup("views").NoOptDefVal = allViews
+	flags.BoolVar(&f.follow, "follow", false, "with --views, write a short file that takes the views from the database as they change")
 	flags.BoolVar(&f.ignoreRowSecurity, "ignore-row-security", false,
 		"also bring the views that row-level security restricts, and accept that readers see all rows of them and their tables")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
@@ -88,6 +90,10 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
 	case !ofDatabase && f.ignoreRowSecurity:
 		return usage.Errorf("--ignore-row-security needs a URL that begins with postgres://")
+	case f.follow && f.views == nil:
+		return usage.Errorf("--follow needs --views")
+	case f.follow && (f.ignoreRowSecurity || len(f.tables)+len(f.excluded) > 0):
+		return usage.Errorf("--follow takes no --table, --exclude-table or --ignore-row-security; declare such tables and views in the file")
 	case !ofDatabase && f.views != nil:
 		return usage.Errorf("--views needs a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):

@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -17,9 +16,6 @@ import (
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/spec"
 )
 
 // resemblesDatabase matches the ways to name a database that init does not take, such as those of JDBC and SQLAlchemy.
@@ -57,14 +53,16 @@ func (f *initFlags) forDatabase(cmd *cobra.Command, url string) error {
 	if err != nil {
 		return err
 	}
-	d := starter.Database{Name: cmp.Or(f.name, pipelineName(schema.Database)), Schema: schema, Validate: validateForDatabase}
+	d := starter.Database{Name: cmp.Or(f.name, pipelineName(schema.Database)), Schema: schema, Validate: starter.Validate}
 	d.IgnoreRowSecurity = f.ignoreRowSecurity
 	d.File = d.Name + ".sql"
 	if f.writesNamedFile() {
 		d.Name, d.File = cmp.Or(f.name, pipelineName(stem(f.output))), f.output
 	}
-	written, err := d.SQL()
-	if err != nil {
+	var written starter.Written
+	if f.follow {
+		written = d.Following(f.views)
+	} else if written, err = d.SQL(); err != nil {
 		return err
 	}
 	for _, note := range written.Notes {
@@ -86,7 +84,7 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	unused := slices.Concat(f.tables, f.excluded)
 	var wanted pgsource.Selection
 	wanted.Table = func(table relname.Name, needed bool) bool {
-		matches := func(pattern string) bool { return matchesTable(pattern, table) }
+		matches := func(pattern string) bool { return pgsource.Matches(pattern, table) }
 		unused = slices.DeleteFunc(unused, matches)
 		// Reading a pipeline's journal or the progress of its sinks would make each batch cause another.
 		if strings.HasPrefix(table.Name, "tridentd_") && !slices.Contains(f.tables, table.String()) {
@@ -98,7 +96,7 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	unusedViews := slices.Clone(f.views)
 	if f.views != nil {
 		wanted.View = func(view relname.Name) bool {
-			matches := func(pattern string) bool { return matchesTable(pattern, view) }
+			matches := func(pattern string) bool { return pgsource.Matches(pattern, view) }
 			unusedViews = slices.DeleteFunc(unusedViews, matches)
 			return slices.ContainsFunc(f.views, matches)
 		}
@@ -107,6 +105,7 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	switch {
 	case err != nil:
 		return nil, err
+	case f.follow: // a later migration may create the views
 	case slices.Contains(unusedViews, allViews):
 		return nil, usage.Errorf("the database %s has no views; without --views, init declares its tables", schema.Database)
 	case len(unusedViews) > 0:
@@ -125,33 +124,4 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 		return nil, usage.Errorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
 	}
 	return schema, nil
-}
-
-// matchesTable reports whether a table has a name, or matches it as a valid pattern. The default schema is public.
-func matchesTable(pattern string, table relname.Name) bool {
-	wanted, ok := relname.Parse(pattern)
-	matches := func(pattern, name string) bool {
-		matched, _ := path.Match(pattern, strings.ReplaceAll(name, "/", "_")) // so that * matches a slash too
-		return matched || pattern == name
-	}
-	return ok && matches(wanted.Schema, table.Schema) && matches(wanted.Name, table.Name)
-}
-
-// validateForDatabase implements starter.Database.Validate.
-func validateForDatabase(text []byte) (*plan.Outline, error) {
-	env := func(name string) (string, bool) { return "postgres://localhost/any", name == starter.URLVariable }
-	p, err := spec.Parse("init.sql", text, spec.Options{Env: env})
-	if err != nil {
-		return nil, err
-	}
-	compiled, err := released.Unwrap(p.Plan())
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range compiled.QueryHistory {
-		if h.Mistake != nil { // the file is for a new store
-			return nil, errors.New(h.Reason)
-		}
-	}
-	return compiled.Outline, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/sql"
+	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/lang/yaml"
 	"github.com/tridentd/tridentd/internal/plan/released"
 )
@@ -41,7 +42,7 @@ func Load(path string, opts Options) (*Pipeline, error) {
 func Parse(name string, src []byte, opts Options) (*Pipeline, error) {
 	parse := yaml.Parse
 	if isSQL(name) {
-		parse = sql.Parse
+		parse = sql.Importer(starter.NewViewSource).Parse
 	}
 	p, err := parse(name, src, pipeline.Options(opts))
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 type Following struct {
 	// Retype implements Plan.WithTypes. It is nil unless a table follows its database's schema, or has a generated
 	// column.
-	Retype func([]receiver.Adoption) (*Plan, error)
+	Retype func(*Import, []receiver.Adoption) (*Plan, error)
+	// Views is nil unless the pipeline follows the views of a database. Retype is then set too.
+	Views *FollowedViews
 	// Written is nil, or for a result of Plan.WithTypes the plan with the declared types. The adoptions of a store apply
 	// only to that.
 	Written *Plan
@@ -41,20 +43,31 @@ func (p *Plan) AsWritten() *Plan { return cmp.Or(p.Following.Written, p) }
 // WithTypes compiles the pipeline with some adopted types, in place of those that p has. Of several for one column, the
 // last counts. The result has the settings of p, and the zero Choices.
 func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
+	return p.WithImport(p.Import(), adopted)
+}
+
+// WithImport is WithTypes that also replaces the import. A plan that follows no views ignores it.
+func (p *Plan) WithImport(i *Import, adopted []receiver.Adoption) (*Plan, error) {
 	var own []receiver.Adoption
 	for _, a := range adopted {
 		follows := func(s *Source) bool { return s.ID == a.Source && s.Received != nil && s.Received.Table.Follows }
 		own = slices.DeleteFunc(own, func(o receiver.Adoption) bool { return o.Source == a.Source && o.Column == a.Column })
-		if a.Ordinary || slices.ContainsFunc(p.Sources, follows) {
+		if a.Ordinary || p.Following.Views != nil || slices.ContainsFunc(p.Sources, follows) {
 			own = append(own, a)
 		}
 	}
-	q, err := p.AsWritten().Following.Retype(own)
+	q, err := p.AsWritten().Following.Retype(i, own)
 	if err != nil {
 		return nil, err
 	}
 	q.Name = p.Name
+	compiled := q.RunSettings
 	q.RunSettings = p.RunSettings
+	if p.Following.Views != nil { // these depend on which tables, views and sinks there are
+		q.Declared = compiled.Declared
+		q.ViewTimeouts = compiled.ViewTimeouts
+		q.Transactions = compiled.Transactions
+	}
 	q.Following.Written = p.AsWritten()
 	return q, nil
 }

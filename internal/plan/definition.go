@@ -53,6 +53,8 @@ type Definition struct {
 	// Adopted lists the columns that have their database's type in place of the declared one, oldest first. A query whose
 	// results depend on that has it in its plan, so a change to this field is not a change of the pipeline.
 	Adopted []receiver.Adoption `json:"adopted,omitempty"`
+	// Import has the views that are taken from a database, or is nil. Like Adopted, it is an input of the compilation.
+	Import *Import `json:"import,omitempty"`
 
 	// These three are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
 	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.

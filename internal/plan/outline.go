@@ -60,6 +60,8 @@ type Relation struct {
 	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says
 	// what to do.
 	Unreadable, Remedy string
+	// These are two such reasons under an Import. A Hidden relation only serves others, and a Refused one has a fault.
+	Hidden, Refused bool
 	// Costs has the costly steps of a materialized view or a sink, and Methods describes its plan. Both leave out the
 	// materialized views that it reads.
 	Costs   []Cost

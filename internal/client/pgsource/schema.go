@@ -79,6 +79,7 @@ type SchemaTable struct {
 	// Member is the table as CREATE PUBLICATION must name it.
 	Member    string `json:"-"`
 	Owned     bool   `json:"-"`
+	Published bool   `json:"-"` // Database.Publication has it
 	Inherited bool   `json:"-"` // it has children that are not partitions
 }
 
@@ -121,7 +122,7 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 		return nil, err
 	}
 	defer c.close()
-	row, err := c.values(ctx, op, schemaQuery, 1)
+	row, err := c.whenUnlocked(ctx, op, schemaQuery, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +153,7 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 	if len(s.Tables) == 0 {
 		return s, s.describeCollations(ctx, c, new(catalog))
 	}
-	return s, s.examineTables(ctx, c)
+	return s, s.examineTables(ctx, c, d.Publication)
 }
 
 func (s *Schema) addFault(err error) {
@@ -162,7 +163,7 @@ func (s *Schema) addFault(err error) {
 }
 
 // examineTables finds the keys of the tables, and makes the checks that a first session would make.
-func (s *Schema) examineTables(ctx context.Context, c *conn) error {
+func (s *Schema) examineTables(ctx context.Context, c *conn, publication string) error {
 	declared := make([]receiver.Table, len(s.Tables))
 	for i, t := range s.Tables {
 		name, err := Qualified(t.SQL())
@@ -176,7 +177,7 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 			}
 		}
 	}
-	cat, err := readCatalog(ctx, c, "", declared)
+	cat, err := readCatalog(ctx, c, publication, declared)
 	if err != nil {
 		return err
 	}
@@ -187,6 +188,7 @@ func (s *Schema) examineTables(ctx context.Context, c *conn) error {
 	for i, t := range s.Tables {
 		if r := cat.Tables[i]; r != nil { // or else it has just been dropped
 			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
+			t.Published = cat.Publication.member(r.OID) != nil
 		}
 		for _, w := range partitionWarnings(cat.Tables[i]) {
 			t.Warnings = append(t.Warnings, w.text+"; "+w.remedy.String())

@@ -28,9 +28,10 @@ type Definitions struct {
 // SchemaView is a plain or a materialized view.
 type SchemaView struct {
 	relname.Name
+	OID          uint32   `json:"oid"`
 	Materialized bool     `json:"materialized"`
-	Query        string   `json:"query"`
-	Indexes      []string `json:"indexes"` // as statements
+	Query        string   `json:"-"`
+	Indexes      []string `json:"-"` // as statements
 	// Cast has the types of a user-defined cast whose function the query uses, as in "a AS b". It may be empty.
 	Cast string `json:"cast"`
 	// Operator is a user-defined operator that the query uses, with the types of its operands. It may be empty.
@@ -44,6 +45,10 @@ type SchemaView struct {
 	SecurityInvoker bool   `json:"security_invoker"`
 	// Restriction says why row-level security can hide rows from its own query or its functions. It may be empty.
 	Restriction string `json:"-"`
+	// Denied names a relation or a function that it needs and that its owner may not use. It may be empty.
+	Denied string `json:"-"`
+	// WholeRows says that its query refers to a row as one value.
+	WholeRows bool `json:"whole_rows"`
 }
 
 // SchemaFunction is a function or an aggregate.
@@ -74,7 +79,7 @@ type ColumnName struct {
 // readDefinitions sets s.Definitions, and returns the relations that the selected views need. selects may be nil.
 func (s *Schema) readDefinitions(ctx context.Context, c *conn, selects func(relname.Name) bool) (map[relname.Name]bool, error) {
 	const op = "read the views"
-	row, err := c.values(ctx, op, strings.Replace(definitionsQuery, "$views", strconv.FormatBool(selects != nil), 1), 1)
+	row, err := c.whenUnlocked(ctx, op, strings.Replace(definitionsQuery, "$views", strconv.FormatBool(selects != nil), 1), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +96,8 @@ func (s *Schema) readDefinitions(ctx context.Context, c *conn, selects func(reln
 			}
 		}
 	}
-	return s.keepNeededViews(), nil
+	needed := s.keepNeededViews()
+	return needed, s.readQueries(ctx, c)
 }
 
 // keepNeededViews reduces and sorts s.Views, and returns the relations that the remaining ones need.

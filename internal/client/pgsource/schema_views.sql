@@ -28,7 +28,8 @@ SELECT json_build_object(
       'owner', c.relowner::int8,
       'security_invoker', (
         SELECT option_value::boolean FROM pg_options_to_table(c.reloptions) WHERE option_name = 'security_invoker'),
-      'query', rtrim(pg_get_viewdef(c.oid), ';'),
+      'oid', c.oid::int8,
+      'whole_rows', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_action::text LIKE '%:varattno 0 %'),
       'cast', (
         SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
         FROM pg_cast k JOIN json_array_elements_text((needs.needs ->> 'functions')::json) f ON k.castfunc = f::oid
@@ -37,10 +38,7 @@ SELECT json_build_object(
         SELECT min(d.refobjid::regoperator::text)
         FROM pg_rewrite r JOIN pg_depend d ON d.classid = r.tableoid AND d.objid = r.oid
         WHERE r.ev_class = c.oid AND r.ev_type = '1' AND d.refclassid = 'pg_operator'::regclass
-          AND (d.refclassid, d.refobjid) NOT IN (TABLE of_extensions)),
-      'indexes', (
-        SELECT json_agg(pg_get_indexdef(indexrelid) ORDER BY indexrelid::regclass::text)
-        FROM pg_index WHERE indrelid = c.oid AND indisvalid)
+          AND (d.refclassid, d.refobjid) NOT IN (TABLE of_extensions))
       ) ORDER BY n.nspname <> 'public', n.nspname, c.relname)
     FROM pg_class c JOIN schemas n ON n.oid = c.relnamespace
     LEFT JOIN needs ON needs.classid = 'pg_rewrite'::regclass AND needs.owner = c.oid

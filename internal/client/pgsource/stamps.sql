@@ -19,6 +19,8 @@ WITH schemas AS (
   UNION ALL SELECT (oid, xmin)::text FROM pg_constraint WHERE contypid >= 16384
   UNION ALL SELECT (oid, xmin)::text FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT (oid, xmin)::text FROM pg_operator WHERE oid >= 16384
+  UNION ALL SELECT (oid, pubname)::text FROM pg_publication
+  UNION ALL SELECT (objid, refobjid)::text FROM pg_depend WHERE refclassid = 'pg_publication'::regclass
   UNION ALL SELECT (oid, nspname)::text FROM schemas
   UNION ALL SELECT (oid, rolsuper, rolbypassrls, ARRAY(
       SELECT g.oid FROM pg_roles g WHERE NOT r.rolsuper AND pg_has_role(r.oid, g.oid, 'USAGE') ORDER BY 1))::text

@@ -21,7 +21,7 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 	mayAdopt := func(s *plan.Source) bool {
 		return s.Received != nil && (s.Received.Table.Follows || len(s.Received.Table.Generated) > 0)
 	}
-	if pl.IsSQL() && slices.ContainsFunc(pl.Sources, mayAdopt) {
+	if pl.Following.Views != nil || pl.IsSQL() && slices.ContainsFunc(pl.Sources, mayAdopt) {
 		pl.Following.Retype = p.retype
 	}
 	if c, ok := p.Computation.(Scripted); ok && pl.Cluster == nil {
@@ -46,8 +46,8 @@ func (p *Pipeline) versions(c Scripted) plan.Versions {
 }
 
 // retype implements plan.Following.Retype. It uses the text that the pipeline was read from.
-func (p *Pipeline) retype(adopted []receiver.Adoption) (*plan.Plan, error) {
-	retyped, err := p.reparse(Choices{Adopted: adopted})
+func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption) (*plan.Plan, error) {
+	retyped, err := p.reparse(Choices{Adopted: adopted, Import: imported})
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)
 	}
-	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted}
+	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}
 	for _, op := range p.Binder.Written.Operators {
 		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {
 			kept.RetractingTTLs = append(kept.RetractingTTLs, s.Name)

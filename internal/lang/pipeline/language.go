@@ -83,4 +83,6 @@ type Choices struct {
 	RetractingTTLs []string
 	// Adopted has the types that replace declared ones.
 	Adopted []receiver.Adoption
+	// Import has the views of the database that the file follows. It may be nil.
+	Import *plan.Import
 }

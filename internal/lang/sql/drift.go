@@ -35,6 +35,9 @@ func (s *script) readIgnoreDrift(r *setting.Reader) {
 
 // namesakes lists the views whose drift is reported, and the functions that they or the sinks call.
 func (s *script) namesakes() (all []receiver.Namesake) {
+	if s.content.Merged != nil { // its views follow the database, or replace an imported one on purpose
+		return nil
+	}
 	queries := slices.Sorted(maps.Keys(s.content.Definitions))
 	queries = slices.DeleteFunc(queries, func(name string) bool { return s.ignoresDrift[name] })
 	readers := map[string][]string{}

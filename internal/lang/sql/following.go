@@ -22,6 +22,7 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 	for _, t := range s.unused {
 		pl.Following.Unused = append(pl.Following.Unused, t.Name)
 	}
+	s.describeImport(pl)
 	if len(sources) == 0 {
 		return
 	}

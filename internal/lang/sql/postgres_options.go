@@ -15,6 +15,9 @@ func allowPostgresOptions(g *setting.Field) {
 			&setting.Field{Name: completeOption, Kind: setting.Bool},
 		)
 	}
+	connection := g.Child("connections").Child("postgres")
+	connection.Fields = append(connection.Fields,
+		&setting.Field{Name: viewsOption, Kind: setting.List, Item: &setting.Field{Kind: setting.String}})
 }
 
 // postgresOption returns an option of a table, or else that of its connection. It returns nil if neither has it.

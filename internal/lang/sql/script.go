@@ -33,8 +33,13 @@ const (
 
 // Parse checks the pipeline in src. Messages use name as the file name.
 func Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
+	return Importer(nil).Parse(name, src, opts)
+}
+
+// Parse is like the function Parse, for a file that may follow the views of a database.
+func (i Importer) Parse(name string, src []byte, opts pipeline.Options) (*pipeline.Pipeline, error) {
 	return pipeline.Parse(pipeline.Language{
-		Dialect: diag.Dialect{Redact: redact, Language: phrase.SQL, Large: true}, Read: read,
+		Dialect: diag.Dialect{Redact: redact, Language: phrase.SQL, Large: true}, Read: i.read,
 	}, name, src, opts)
 }
 
@@ -78,6 +83,10 @@ type script struct {
 	unused   []*sqlfile.Table
 	unstored map[string][]plan.UnstoredColumn // by table
 
+	// These are for a file that follows the views of a database.
+	importer Importer
+	followed Followed
+
 	// Bind sets these.
 	binder    *pipeline.Binder
 	streams   []*stream             // by name
@@ -88,7 +97,7 @@ type script struct {
 	states map[rel.Operator][]string // the names of those of each operator; Finish sets it
 }
 
-func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
+func (i Importer) read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept)
 	for _, q := range s.queries {
 		q.outdated = f.Kept.KeepsSink(q.Name)
@@ -104,6 +113,8 @@ func read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	}
 	d.CheckDeadLetters(f.Reporter, decl.DeadLetterUse{}, false)
 	d.SortByName()
+	s.importer = i
+	s.readFollowed(d, f.Env)
 	s.declareColumns(d)
 	s.declareForms(d)
 	return d, s, nil
@@ -146,6 +157,7 @@ type query struct {
 func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline.Choices) *script {
 	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
 	source := sqlfile.Source{Name: r.File, Text: r.Text, Functions: functions, KeepsBytes: keepsBytes, Adopted: kept.Adopted}
+	source.Import = kept.Import
 	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
 	s.input = source
 	s.localeUses = newLocaleUses(source, s.content.Locale)

@@ -122,7 +122,7 @@ func allowAnyName(g *setting.Field) {
 func (s *script) checkPurpose() {
 	keyed := slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return t.Changes() })
 	switch {
-	case s.Failed():
+	case s.Failed(), s.content.Merged != nil: // a database may have no views yet
 	case len(s.content.Tables) == 0:
 		s.Add(diag.Pos{}, "declare one: CREATE TABLE name (columns) WITH (connector = ...);",
 			"the pipeline has no table to read")

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/spec"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql"
+	"github.com/tridentd/tridentd/internal/lang/yaml"
 )
 
 func TestAColumnGetsTheNarrowestTypeThatLosesNothing(t *testing.T) {
@@ -69,7 +71,11 @@ func fromFile(format string) *Pipeline {
 func checkBothLanguages(t *testing.T, p *Pipeline) {
 	t.Helper()
 	for name, text := range map[string][]byte{"p.yaml": p.Text(), "p.sql": p.SQL()} { // order: each is checked
-		if _, err := spec.Parse(name, text, spec.Options{}); err != nil {
+		parse := yaml.Parse
+		if strings.HasSuffix(name, ".sql") {
+			parse = sql.Parse
+		}
+		if _, err := parse(name, text, pipeline.Options{}); err != nil {
 			t.Errorf("%v\n%s", err, text)
 		}
 	}

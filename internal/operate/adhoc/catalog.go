@@ -137,6 +137,9 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c.watchScans()
 	c.Types = sqlquery.TypesOf(c.relations, c.Types)
 	c.MaxStaleness = e.answers.MaxStaleness()
+	// The plain views have their own list of relations, and so still read the hidden ones.
+	c.Tables = slices.DeleteFunc(c.Tables, func(t *Table) bool { return e.answers.Hides(t.Name) })
+	c.relations = slices.DeleteFunc(c.relations, func(r *sqlquery.Relation) bool { return e.answers.Hides(r.Name) })
 	c.addStatus(e.answers, e.costs)
 	return c, nil
 }

@@ -42,6 +42,7 @@ var statusColumns = []sqlquery.Column{
 type subject struct {
 	name, kind string
 	isSource   bool
+	refusal    string // see plan.Relation.Refused
 	sources    []string
 	state      string   // the one with its rows; empty if there is none
 	reads      []*Table // the stored tables that a read of it needs
@@ -92,6 +93,11 @@ func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
 	}
 	for _, r := range c.outline.Relations {
 		s := subject{name: r.Name, kind: string(r.Kind)}
+		if r.Refused {
+			s.refusal = r.Name + " " + r.Unreadable
+		} else if r.Hidden {
+			continue
+		}
 		switch r.Kind {
 		case plan.KindTable:
 			continue
@@ -213,6 +219,9 @@ func (s *subject) cost(all []query.Cost) []value.Value {
 func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pebblestate.Snapshot) (staleness.Condition, string) {
 	if s.isSource {
 		return report.Sources[s.name].Condition, ""
+	}
+	if s.refusal != "" {
+		return staleness.Failed, s.refusal
 	}
 	if s.pending != nil {
 		return staleness.Loading, s.pending.Error()

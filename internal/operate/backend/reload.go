@@ -93,7 +93,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	if content == f.Running() && p.Sum() == was.AsWritten().Sum() && len(p.Statics) == 0 { // static tables are read again
 		return server.Reload{Changes: run.RetrySuspended(s)}, nil
 	}
-	settings := run.ChangedSettings(was, p)
+	settings := run.ChangedSettings(was.AsWritten(), p)
 	if err := datadir.CheckConnectors(ctx, b.targetOf(p), new(b.Status(ctx)), settings, checkTimeout); err != nil {
 		return server.Reload{}, err
 	}
@@ -104,7 +104,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 			result.Changes = append(result.Changes, "setting "+path+": changed")
 		}
 	}
-	if !maps.Equal(was.ViewTimeouts.Own, p.ViewTimeouts.Own) {
+	if !maps.Equal(was.AsWritten().ViewTimeouts.Own, p.ViewTimeouts.Own) {
 		result.Changes = append(result.Changes, "the timeouts of views: changed")
 	}
 	if err == nil {

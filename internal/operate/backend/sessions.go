@@ -29,3 +29,8 @@ func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 
 // CatchUp blocks until this process has committed everything that the sources hold now.
 func (b *Backend) CatchUp(ctx context.Context) error { return run.CatchUp(ctx, b.h.Supervisor()) }
+
+// AwaitViews waits until the views that are followed have the database's definitions.
+func (b *Backend) AwaitViews(ctx context.Context) error {
+	return run.AwaitImport(ctx, b.h.Supervisor())
+}

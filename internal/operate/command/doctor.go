@@ -61,7 +61,10 @@ func (c *catalog) findings(ctx context.Context, args []string, data string, time
 		if err != nil {
 			return nil, err
 		}
-		return datadir.Examine(ctx, t, timeout), nil
+		if err := t.TakeImport(ctx); err != nil {
+			all = append(all, doctor.Of("the database's views", err))
+		}
+		return append(all, datadir.Examine(ctx, t, timeout)...), nil
 	}
 	if err := noArguments(args); err != nil {
 		return nil, err

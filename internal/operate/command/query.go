@@ -114,6 +114,9 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 	default:
 		err = datadir.Query(ctx, t, rest[0], rest[1:], w)
 	}
+	if t.Plan != nil && batch.CodeOf(err) == batch.CodeConfiguration {
+		_ = t.TakeImport(ctx) // err is the one to report
+	}
 	if text := selectFromPlainView(t, rest); text != "" && batch.CodeOf(err) == batch.CodeConfiguration {
 		limitMemory(t)
 		return datadir.SQL(ctx, t, at, server.SQLQuery{Text: text, Timeout: f.timeout}, w)

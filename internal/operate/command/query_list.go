@@ -85,7 +85,7 @@ func (l *listing) addOutline(o *plan.Outline) {
 		switch {
 		case r.Unreadable == "":
 			l.add(r.Name, string(r.Kind), columns)
-		case r.Kind != plan.KindSink:
+		case r.Kind != plan.KindSink && !r.Hidden:
 			l.notes = append(l.notes, r.Name+" cannot be read: it "+r.Unreadable)
 		}
 	}
@@ -109,6 +109,7 @@ func (c *catalog) list(ctx context.Context, t *datadir.Target, w server.RowWrite
 	case t.Plan == nil:
 		stored, err = datadir.States(ctx, t.Dir)
 	default:
+		err = t.TakeImport(ctx)
 		l.addPlan(t.Plan)
 	}
 	if err != nil {

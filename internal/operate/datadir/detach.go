@@ -57,6 +57,7 @@ func DetachJournaled(ctx context.Context, t *Target) error {
 
 // detachServers detaches the servers without writing to the store. It returns their names, up to the first failure.
 func (t *Target) detachServers(ctx context.Context) (detached []string, _ error) {
+	t.takeStoredImport(ctx)
 	servers := t.Plan.ReceivedByServer()
 	if len(servers) == 0 {
 		return nil, errNoReplication

@@ -22,13 +22,13 @@ const standbyPatience = time.Minute
 // only a copy, which may be stale or missing. Without one, or while the leader runs there, Reading just calls f. If a
 // standby runs there, Reading first waits until it has every batch that was committed before the call.
 func (t *Target) Reading(ctx context.Context, f func() error) error {
-	return t.journaled(ctx, reading, f)
+	return t.journaled(ctx, reading, t.importing(ctx, f))
 }
 
 // Changing is like Reading, but holds the journal's lock, and writes the data directory to the journal if f succeeds.
 // It refuses a directory in which a standby runs, and a copy of a deleted journal that the user has not chosen.
 func (t *Target) Changing(ctx context.Context, f func() error) error {
-	return t.journaled(ctx, changing, f)
+	return t.journaled(ctx, changing, t.importing(ctx, f))
 }
 
 // Restoring is like Changing for an f that replaces the store, so it also accepts any copy of a deleted journal.

@@ -171,7 +171,8 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	if err := r.replayInto(ctx, dir, db, to); err != nil || len(r.Plan.ReceivedByServer()) == 0 {
+	replicates := len(r.Plan.ReceivedByServer()) > 0 || r.Plan.Following.Views != nil
+	if err := r.replayInto(ctx, dir, db, to); err != nil || !replicates {
 		return err
 	}
 	restored, err := r.open(ctx, dir)
@@ -235,6 +236,10 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 
 // askSinks compares the progress of the sinks and external states with the store in dir.
 func (t *Target) askSinks(ctx context.Context, dir string, timeout time.Duration) ([]deliver.Asked, error) {
+	restored := &Target{Plan: t.Plan, Dir: dir}
+	restored.takeStoredImport(ctx)
+	t = new(*t)
+	t.Plan = restored.Plan
 	if len(t.Plan.Sinks)+len(t.Plan.ExternalStates) == 0 {
 		return nil, nil
 	}

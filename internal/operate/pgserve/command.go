@@ -37,7 +37,14 @@ func (c *command) size() int64 {
 
 // commandsOf returns the statements of a text.
 func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.Type) ([]*command, error) {
-	if plan := s.cachedPlan(text, given); plan != nil {
+	plan := s.cachedPlan(text, given)
+	if plan != nil && s.awaitsViews() {
+		if err := s.awaitViews(ctx); err != nil {
+			return nil, err
+		}
+		plan = s.cachedPlan(text, given)
+	}
+	if plan != nil {
 		return []*command{{given: given, plan: plan}}, nil
 	}
 	if err := adhoc.ReserveSyntax(ctx, &s.message, text); err != nil {

@@ -116,6 +116,9 @@ func (s *session) analyze(ctx context.Context, st *statement, c *command) error 
 	var inferred []sqlfunc.Type
 	if c != nil {
 		if c.plan == nil && c.query() != nil {
+			if err := s.awaitViews(ctx); err != nil {
+				return err
+			}
 			v, err := s.peek()
 			if err != nil {
 				return err

@@ -105,6 +105,23 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	return err
 }
 
+// awaitsViews reports whether the names in a query must mean what they now mean in a database whose views are followed.
+func (s *session) awaitsViews() bool { return s.settings.readAfter.now && s.tx.view == nil }
+
+// awaitViews is the part of awaitWrites that must precede the binding of a query.
+func (s *session) awaitViews(ctx context.Context) error {
+	if !s.awaitsViews() {
+		return nil
+	}
+	ctx, cancel := s.limitReadAfter(ctx)
+	defer cancel()
+	err := s.server.pipeline.AwaitViews(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
 // limitReadAfter limits a wait for tridentd.read_after, unless the statement has a timeout.
 func (s *session) limitReadAfter(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.settings.statementTimeout != 0 {

@@ -169,6 +169,9 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	stored, is, was := &r.stored[at], &r.is.State(s.State).Schema, r.was.Sink(s.Name)
 	sameType := func(a, b state.Column) bool { return a.Type == b.Type }
 	switch {
+	case was == nil && r.is.Import != nil && s.Upserts && differsOnlyInValues(stored, is, s.Columns):
+		// It was left out while its view changed.
+		return stored.Values[:len(stored.Values)-len(is.Values)+len(s.Columns)], true
 	case was == nil: // it is back again, or renamed
 		columns, deletable = s.Columns, sameSchema(stored, is)
 	case was.Destination != s.Destination:
@@ -186,6 +189,17 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 		return nil, false
 	}
 	return columns, true
+}
+
+// differsOnlyInValues reports whether two states of an upsert have the same key and layout. row has the columns of the
+// rows in the second.
+func differsOnlyInValues(was, is *state.Schema, row []state.Column) bool {
+	if len(is.Values) < len(row) || !slices.Equal(is.Values[:len(row)], row) {
+		return false
+	}
+	trailer := is.Values[len(row):]
+	width := len(was.Values) - len(trailer)
+	return width > 0 && slices.Equal(was.Values[width:], trailer) && was.Kind == is.Kind && slices.Equal(was.Key, is.Key)
 }
 
 // coversKey reports whether a key can hold all values of another. It has more columns, or is that of a record and has become

@@ -2,6 +2,7 @@ package definition
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// TypesOn returns p with the types that a store has adopted from its database, unless p has been given its types already.
+// TypesOn returns p with the types and views that a store has taken from its database, unless p has its own already.
 // It comes before any plan.Choices. p may be nil.
 func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if p == nil || p.Following.Retype == nil || p.Following.Written != nil {
@@ -29,6 +30,9 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Following.Views != nil {
+		return withImport(p, was.Import, adopted)
+	}
 	if len(adopted) == 0 {
 		return p, nil
 	}
@@ -38,6 +42,35 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 			"declare the columns as the database has them, and correct the query")
 	}
 	return p, nil
+}
+
+// withImport is TypesOn for a pipeline that follows views.
+func withImport(p *plan.Plan, stored *plan.Import, adopted []receiver.Adoption) (*plan.Plan, error) {
+	if stored == nil { // p has no views, so a migration would drop those of the store
+		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			errors.New("the store has not followed the database's views so far"),
+			"stop all processes of the pipeline, and run this file")
+	}
+	p, err := p.WithImport(stored, adopted)
+	if err != nil {
+		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			fmt.Errorf("the file does not fit the views that the store has imported from the database: %w", err),
+			"correct the file, or run its previous version until that has imported the database's changes")
+	}
+	return p, nil
+}
+
+// ImportOf returns the import that a store has recorded, or nil.
+func ImportOf(ctx context.Context, db Reader) (*plan.Import, error) {
+	have, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return nil, err
+	}
+	was, err := Decode(have.Definition)
+	if err != nil {
+		return nil, undecodable(have.Sum, err)
+	}
+	return was.Import, nil
 }
 
 // adoptionsOf returns the adoptions that a store's definition records or implies.

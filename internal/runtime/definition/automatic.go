@@ -122,6 +122,9 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 		}
 		renamed := func(o plandiff.Difference) bool { return o.Kind == plandiff.State && o.Like == name }
 		isUnused := slices.Contains(c.Plan.Following.Unused, name) // the database has its rows
+		if c.Is.Import != nil {                                    // an import declares only the tables that are needed
+			isUnused = isUnused || c.Was.Import != nil && plandiff.IsTable(&c.Was, name)
+		}
 		if isUnused || c.Was.Roles.IsOperator(name) || c.isRemovedView(name) && (c.isRecomputable(name) || slices.ContainsFunc(r.Differences, renamed)) {
 			d.Drop = append(d.Drop, name)
 		}

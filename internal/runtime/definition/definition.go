@@ -73,6 +73,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Split = was.Split
 	d.Script = was.Script
 	d.Adopted = was.Adopted
+	d.Import = was.Import
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }

@@ -80,10 +80,10 @@ func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
 		return p
 	}
 	adopted, err := adoptionsOf(ctx, db, &db.was, p)
-	if err != nil || slices.Equal(p.Definition.Adopted, adopted) {
+	if err != nil || slices.Equal(p.Definition.Adopted, adopted) && p.Import().Equal(db.was.Import) {
 		return p
 	}
-	typed, err := p.WithTypes(adopted)
+	typed, err := p.WithImport(db.was.Import, adopted)
 	if err != nil {
 		return p
 	}

@@ -159,7 +159,8 @@ func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 		}
 	}
 	for _, at := range saved {
-		if !isMarker(at.Partition) && !listed[at.Partition] && !slices.Contains(p.plan.Following.Unused, at.Source) {
+		isUnused := p.plan.Import() != nil || slices.Contains(p.plan.Following.Unused, at.Source)
+		if !isMarker(at.Partition) && !listed[at.Partition] && !isUnused {
 			p.log.Warn("a partition with a saved position is not listed any more; its position is kept",
 				"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 		}

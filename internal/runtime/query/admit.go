@@ -49,6 +49,9 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 
 // AdmitRows is Admit for a reader of all columns of a state.
 func (a *Answers) AdmitRows(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
+	if a.Hides(state) { // a follower may have found it before it was withdrawn
+		return a.unknown(snap, state, nil)
+	}
 	if err := a.Admit(ctx, snap, state); err != nil {
 		return err
 	}

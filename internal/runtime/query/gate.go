@@ -26,6 +26,8 @@ type GateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
+	// Importing is for a run instead. It says that the pipeline has a later plan.Import than the store.
+	Importing bool
 }
 
 // opened is the result of At for all snapshots of one pebblestate.LayoutOf.

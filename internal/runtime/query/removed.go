@@ -32,6 +32,9 @@ func Warn(w RowWriter, warnings ...string) {
 
 // Warnings returns what a reader of the table must know about its rows.
 func (t *Table) Warnings() ([]string, error) {
+	if warning := t.answers.Replaced(t.Schema.Name); warning != "" {
+		return append([]string{warning}, t.notices...), nil
+	}
 	if removed, err := t.isRemoved(); !removed {
 		return t.notices, err
 	}

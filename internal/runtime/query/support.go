@@ -40,6 +40,8 @@ type Pipeline interface {
 	WaitFor(ctx context.Context, txid batch.Txid) error
 	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
 	CatchUp(ctx context.Context) error
+	// AwaitViews is the part of CatchUp that waits for the definitions of views that come from a database.
+	AwaitViews(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.
 	IsStandby() bool
 	// Budget returns the memory that all readers share.

@@ -116,6 +116,7 @@ func (a *Answers) Table(snap *pebblestate.Snapshot, name string) (*Table, error)
 	var have []state.Schema
 	for _, t := range all {
 		switch {
+		case a.Hides(t.Schema.Name):
 		case t.Schema.Name == name && (!t.planned || t.awaitsInput()):
 			return t.rewound(), nil
 		case !t.planned:
@@ -135,7 +136,7 @@ func (a *Answers) Find(snap *pebblestate.Snapshot, name string) (*Table, error) 
 		return nil, err
 	}
 	for _, spelling := range []string{name, a.canonical(name)} {
-		if i := slices.IndexFunc(all, func(t *Table) bool { return t.Schema.Name == spelling }); i >= 0 {
+		if i := slices.IndexFunc(all, func(t *Table) bool { return t.Schema.Name == spelling }); i >= 0 && !a.Hides(spelling) {
 			return all[i].rewound(), nil
 		}
 	}
@@ -152,7 +153,7 @@ func (a *Answers) canonical(name string) string {
 
 // StoredTable is Table for a reader that needs stored rows, so it finds no stream.
 func (a *Answers) StoredTable(snap *pebblestate.Snapshot, name string) (*Table, error) {
-	if a.plan.Streams != nil {
+	if a.plan.Streams != nil && !a.Hides(name) {
 		return NewGate(nil, a.gate.options).Table(snap, name)
 	}
 	return a.Table(snap, name)

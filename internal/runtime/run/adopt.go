@@ -96,9 +96,10 @@ func (a *adoptions) failed(r *adoptionRequest, err error) {
 	}
 }
 
-// serveAdoptions adopts the requested types in the background, until stop is called.
+// serveAdoptions adopts the requested types and the database's views in the background, until stop is called.
 func (t *term) serveAdoptions(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
+	go t.followViews(ctx)
 	go func() {
 		for {
 			select {

@@ -79,6 +79,9 @@ func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) 
 			return err
 		}
 	}
+	if err := AwaitImport(ctx, f.s); err != nil {
+		return err
+	}
 	ends, err := findEnds(ctx)
 	if err != nil {
 		return err

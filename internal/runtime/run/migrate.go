@@ -51,7 +51,11 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if err := s.member.gatherForMigration(ctx, db); err != nil {
 			return err
 		}
-		migrates, err := Compare(ctx, db, s.cfg.Plan)
+		own, err := t.startingPlan(ctx, db)
+		if err != nil {
+			return err
+		}
+		migrates, err := Compare(ctx, db, own)
 		if batch.CodeOf(err) == batch.CodePlanChanged && !migrates && hasRecorded(ctx, db) {
 			return nil // the executor refuses the recorded batch, which has to be dealt with before any migration
 		}
@@ -64,16 +68,16 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 				return err
 			}
 		}
-		if mayDefer {
+		if mayDefer && own == s.cfg.Plan {
 			previous = t.previousVersion(ctx, db)
 		}
 		if migrates && previous == nil {
-			return t.migrate(ctx, db)
+			return t.migrate(ctx, db, own)
 		}
 		if previous != nil || !hasRecorded(ctx, db) {
 			return nil
 		}
-		healing, err := definition.HealingOf(ctx, db, s.cfg.Plan)
+		healing, err := definition.HealingOf(ctx, db, own)
 		t.onlyRecorded = healing == definition.HealAfterRecorded
 		return err
 	})
@@ -93,8 +97,8 @@ func (s *Supervisor) showMigration(name, step string) {
 // The store records the migration's name together with its result, and one step decides whether both exist: the last
 // write of a migration in place, the journal's switch to the new image or, without a journal, the exchange of the
 // directories. After a crash or an error, the next comparison therefore finds it either applied or not begun.
-func (t *term) migrate(ctx context.Context, db *pebblestate.DB) error {
-	s, p := t.s, t.s.cfg.Plan
+func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+	s := t.s
 	if err := t.checkRecord(ctx, db); err != nil {
 		return err
 	}

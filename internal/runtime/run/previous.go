@@ -30,7 +30,7 @@ var errReplaced = errors.New("another version of the file has been reloaded")
 // giveWayTo interrupts the reload until resume is called, unless p is the same version. It then begins again if p has
 // been refused. r may be nil.
 func (r *startingReload) giveWayTo(p *plan.Plan) (resume func()) {
-	if r == nil || p.Sum() == r.own.AsWritten().Sum() {
+	if r == nil || p.Following.Views == nil && p.Sum() == r.own.AsWritten().Sum() {
 		return func() {}
 	}
 	r.rivals.Add(1)

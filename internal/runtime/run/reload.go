@@ -115,7 +115,12 @@ func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text
 	if err != nil {
 		return Reloaded{}, err
 	}
-	return reloadInTurn(ctx, s, p, progress, s.Done())
+	refusals := newRefusals(PlanOf(s), p)
+	result, err := reloadInTurn(ctx, s, p, progress, s.Done())
+	for _, text := range refusals {
+		result.Changes = append(result.Changes, "warning: "+text)
+	}
+	return result, err
 }
 
 // reloadInTurn is Reload for a caller that holds s.reloads.turn. over is closed when no term will take its request.

@@ -48,6 +48,7 @@ type Supervisor struct {
 
 	version   atomic.Pointer[version]
 	reloads   *reloads
+	imports   *imports
 	freshness *freshness
 	conns     reuse.Pool // through which a standby queries the sources
 	drift     driftCache
@@ -59,7 +60,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
-		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
+		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(), imports: newImports(),
 	}
 	s.version.Store(s.newVersion(cfg.Plan))
 	s.freshness = newFreshness(s)
@@ -186,6 +187,7 @@ func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
 
 // serve runs the pipeline, under its lock if it has one.
 func (s *Supervisor) serve(ctx context.Context) error {
+	defer func() { go s.imports.close() }() // a reader may still have the turn
 	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
 	defer context.AfterFunc(ctx, s.Drain)()
 	work, cancel := context.WithCancel(monitor.With(context.WithoutCancel(ctx), &s.monitor))

@@ -46,7 +46,10 @@ func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
 		return
 	}
 	p, err := definition.TypesOn(ctx, db, s.cfg.Plan)
-	if err == nil && !slices.Equal(p.Definition.Adopted, PlanOf(s).Definition.Adopted) {
+	if err != nil {
+		return
+	}
+	if !slices.Equal(p.Definition.Adopted, PlanOf(s).Definition.Adopted) || !p.Import().Equal(PlanOf(s).Import()) {
 		s.notices.Follow(p)
 		s.version.Store(s.newVersion(p))
 	}

@@ -34,6 +34,8 @@ type File struct {
 	Text       string
 	Statements []*ast.RawStmt
 	Commands   int // how many commands of psql Script has skipped
+	// Origin is nil, unless Text is put together from other texts. It then implements Position.
+	Origin func(offset int) (line, column int)
 
 	lineEnds []int // the offsets of the line feeds
 	tokens   int
@@ -131,6 +133,9 @@ func parse(name, text string, forPsql bool) (*File, []*Error) {
 
 // Position returns the line and the column of an offset, both from 1. Columns count characters.
 func (f *File) Position(offset int) (line, column int) {
+	if f.Origin != nil {
+		return f.Origin(offset)
+	}
 	before := f.Text[:min(max(offset, 0), len(f.Text))]
 	line, _ = slices.BinarySearch(f.lineEnds, len(before))
 	return line + 1, utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // File is the content of a pipeline file. All positions are offsets in its text.
@@ -36,6 +37,8 @@ type File struct {
 	PlainTrees []*algebra.Node
 	// Adopted has the adoptions that apply, in their order.
 	Adopted []Adopted
+	// Merged is nil unless the file follows the views of a database.
+	Merged *Merged
 	// Definitions has one for each view and sink, by name.
 	Definitions map[string]Definition
 	// ViewOptions has an entry for each plain or materialized view, by name.
@@ -94,11 +97,12 @@ type Source struct {
 	Functions  *scalar.Functions
 	KeepsBytes func(connector string) bool
 	Adopted    []receiver.Adoption
+	Import     *plan.Import // may be nil
 }
 
 // Read reads the file. If locale is not nil, it replaces the file's own.
 func (src Source) Read(locale *sqlfunc.Locale) *File {
-	parsed, errs := parse.Script(src.Name, []byte(src.Text))
+	parsed, merged, errs := src.parse()
 	r := &reader{
 		File:      &File{File: parsed, Errors: errs, Skipped: map[string]int{}, Definitions: map[string]Definition{}},
 		functions: src.Functions, keepsBytes: src.KeepsBytes,
@@ -109,6 +113,7 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.ViewOptions = map[string][]Option{}
+	r.Merged = merged
 	r.readLocale()
 	if locale != nil {
 		r.Locale = *locale

@@ -20,6 +20,9 @@ type divided struct {
 
 // divide returns the zero value if it could not tell afterwards which options belong where.
 func (f *File) divide() divided {
+	if f.Merged != nil { // the store has the import apart from the script
+		return f.withoutImport().divide()
+	}
 	r := &reader{File: f}
 	r.isDump = slices.ContainsFunc(f.Statements, func(s *ast.RawStmt) bool { return isForDatabase(s.Stmt) })
 	d := divided{options: map[string]string{}}
@@ -55,6 +58,19 @@ func (f *File) divide() divided {
 // ignoresDrift reports whether a plain view has the option IgnoreDrift. v may be nil.
 func ignoresDrift(v *ast.ViewStmt) bool {
 	return slices.ContainsFunc(v.GetOptions(), func(n *ast.Node) bool { return n.GetDefElem().Defname == IgnoreDrift })
+}
+
+// withoutImport returns what divide needs of the file's own statements.
+func (f *File) withoutImport() *File {
+	own := &File{File: f.Merged.own}
+	for _, s := range own.Statements {
+		function := s.Stmt.GetCreateFunctionStmt()
+		isIt := func(c *ast.CreateFunctionStmt) bool { return nameOfParts(c.Funcname) == nameOfParts(function.Funcname) }
+		if function != nil && slices.ContainsFunc(f.called, isIt) {
+			own.called = append(own.called, function)
+		}
+	}
+	return own
 }
 
 // isInScript reports whether a statement can affect the tables and queries of its file.

@@ -1,0 +1,391 @@
+//go:build realsql && unix
+
+package daemon_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/server"
+)
+
+// This file checks connections.postgres.views, with the file that init --follow writes.
+
+const (
+	createRevenue = "CREATE VIEW reports.revenue AS SELECT customer, sum(taxed(amount::bigint)) AS total FROM paid GROUP BY customer;"
+	createReports = createShop + `; CREATE SCHEMA reports;
+		CREATE FUNCTION taxed(n bigint) RETURNS bigint LANGUAGE sql IMMUTABLE AS 'SELECT n * 2';
+		CREATE VIEW paid AS SELECT * FROM orders WHERE amount > 3;
+		CREATE VIEW reports.counted AS SELECT count(*) AS n FROM orders;` + createRevenue
+	tripleTax = "CREATE OR REPLACE FUNCTION taxed(n bigint) RETURNS bigint LANGUAGE sql IMMUTABLE AS 'SELECT n * 3'"
+)
+
+// followReports writes a file that follows the schema reports, and has some more statements.
+func followReports(r *replicated, statements string) *following {
+	r.t.Helper()
+	text, _ := r.initialize("--views=reports.*", "--follow")
+	r.put("shop.sql", strings.Replace(text, "${DATABASE_URL}", r.as, 1)+statements)
+	return &following{replicated: r}
+}
+
+// serve starts the pipeline, and waits until it has loaded its tables.
+func (f *following) serve() {
+	f.t.Helper()
+	f.launch(anyPostgresPort)
+	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 })
+}
+
+// rowsAfter returns the rows of a view as JSON, or the error.
+func rowsAfter(j *job, after, view string) string {
+	c := j.session()
+	defer c.Close(j.t.Context()) //nolint:errcheck // the statements have reported
+	return readAfter(j.t, c, after, "SELECT coalesce(json_agg(whole), '[]') FROM "+view+" whole")
+}
+
+// equalOn checks that a process's first answer for each view is the database's.
+func (f *following) equalOn(j *job, views ...string) {
+	f.t.Helper()
+	for _, view := range views {
+		got, want := rowsAfter(j, "now", view), f.answer("TABLE "+view)
+		if !strings.HasPrefix(got, "[") || !slices.Equal(sortedRows(f.t, got), want) {
+			f.t.Fatalf("view %s:\n got %s\nwant %v\n%s", view, got, want, f.process.errs.String())
+		}
+	}
+}
+
+func (f *following) deploys(migration string, views ...string) {
+	f.t.Helper()
+	f.t.Log(migration)
+	f.sql(migration)
+	f.equalOn(f.job, views...)
+}
+
+func (f *following) withholds(view, cause string) {
+	f.t.Helper()
+	f.tells(rowsAfter(f.job, "now", view), cause)
+}
+
+func TestPostgresFollowsViews(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkSoon)
+	f.serve()
+	f.equalOn(f.job, "reports.revenue", "reports.counted")
+	f.withholds("orders", "imported only for")
+	f.withholds("paid", "imported only for")
+	_, _, errs := f.command("query", "orders")
+	f.tells(errs, "imported only for")
+	f.tells(f.succeeds("query"), "reports.revenue")
+
+	f.deploys(tripleTax, "reports.revenue")
+	f.deploys("CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE amount > 9", "reports.revenue")
+	const createNotes = `CREATE TABLE notes (id int PRIMARY KEY, note text); INSERT INTO notes VALUES (1, 'a');
+		CREATE VIEW reports.noted AS SELECT customer, note FROM orders JOIN notes USING (id)`
+	f.deploys(createNotes, "reports.noted")
+	f.deploys("ALTER TABLE notes RENAME note TO remark; INSERT INTO notes VALUES (2, 'b')", "reports.noted")
+	f.deploys("ALTER TABLE notes RENAME TO remarks; INSERT INTO remarks VALUES (3, 'c')", "reports.noted")
+	f.deploys("DROP TABLE remarks CASCADE; DELETE FROM orders WHERE id = 30", "reports.counted")
+	f.deploys(createNotes, "reports.noted")
+
+	f.deploys(`CREATE TABLE keyless (n bigint); CREATE OR REPLACE VIEW reports.counted AS TABLE keyless;
+		CREATE VIEW reports.above AS TABLE reports.counted; CREATE VIEW reports.one AS SELECT min(id) FROM orders`, "reports.one")
+	f.withholds("reports.counted", "REPLICA IDENTITY")
+	f.withholds("reports.above", "REPLICA IDENTITY")
+	f.answers("SELECT status FROM tridentd.views WHERE name = 'reports.counted'", false, "failed")
+	f.sql("INSERT INTO keyless VALUES (1); UPDATE keyless SET n = 2") // a publication would block it
+	f.sql("ALTER TABLE keyless REPLICA IDENTITY FULL")
+	f.answers("SELECT '<' || n || '>' FROM reports.above", false, "<2>") // no reader asks for it
+
+	f.sql("DROP SCHEMA reports CASCADE")
+	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.views", false, "<0>")
+	f.deploys("CREATE SCHEMA reports;"+createRevenue, "reports.revenue")
+	f.deploys("UPDATE orders SET amount = amount + 1", "reports.revenue")
+	f.kill()
+	f.does("replay", "--verify")
+	f.does("doctor")
+	f.does("resync", "orders")
+	f.slot()
+	f.does("detach")
+	f.leavesNothing()
+}
+
+func TestPostgresFollowsViewsOfAnEmptyDatabase(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, "SELECT 1"), checkSoon)
+	f.launch(anyPostgresPort)
+	f.awaitNo(func() string {
+		if !strings.Contains(f.process.errs.String(), "running") {
+			return "it does not run"
+		}
+		return ""
+	})
+	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
+	f.deploys(createReports, "reports.revenue")
+	f.sql("DROP SCHEMA reports, public CASCADE; CREATE SCHEMA public")
+	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
+	f.deploys(createReports+"DELETE FROM orders WHERE id > 20", "reports.revenue")
+}
+
+func TestPostgresFollowedViewIsNotFilledAgain(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkNever)
+	f.serve()
+	f.deploys("DROP VIEW reports.revenue", "reports.counted")
+	f.withholds("reports.revenue", "dropped")
+	f.deploys(createRevenue, "reports.revenue")
+	f.lacks(f.process.errs.String(), "computed from")
+	f.deploys(tripleTax, "reports.revenue")
+	f.process.inOrder()
+	f.tells(f.process.errs.String(), "computed from")
+}
+
+func TestPostgresFollowedViewsAreAwaitedBeforeBinding(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkNever)
+	f.serve()
+	c := f.job.session()
+	readAfter(t, c, "now", "SELECT 1")
+	columns := "id"
+	for i, mode := range []pgx.QueryExecMode{pgx.QueryExecModeDescribeExec, pgx.QueryExecModeSimpleProtocol, pgx.QueryExecModeDescribeExec} {
+		f.sql("CREATE OR REPLACE VIEW reports.wide AS SELECT " + columns + " FROM orders")
+		rows, _ := c.Query(t.Context(), "SELECT * FROM reports.wide", mode) // CollectOneRow returns the error
+		if row, err := pgx.CollectOneRow(rows, pgx.RowToMap); err != nil || len(row) != i+1 {
+			t.Fatalf("with the columns %s: %v, %v", columns, row, err)
+		}
+		columns += fmt.Sprintf(", id AS c%d", i)
+	}
+}
+
+func TestPostgresFileOverFollowedViews(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports+"CREATE TABLE copied (customer text PRIMARY KEY, total numeric)"), checkSoon+`
+		CREATE INDEX ON reports.revenue (total);
+		CREATE MATERIALIZED VIEW best AS SELECT max(total) AS top FROM reports.revenue;
+		CREATE MATERIALIZED VIEW reports.counted AS SELECT -count(*) AS n FROM orders;
+		CREATE TABLE copied (customer text PRIMARY KEY, total numeric) WITH (connector = 'postgres', table = 'copied');
+		INSERT INTO copied SELECT customer, total FROM reports.revenue;`)
+	delivers := func() {
+		t.Helper()
+		f.awaitNo(func() string {
+			if got := f.answer("TABLE copied"); !slices.Equal(got, f.answer("TABLE reports.revenue")) {
+				return fmt.Sprint("the sink has ", got)
+			}
+			return ""
+		})
+	}
+	f.serve()
+	delivers()
+	f.answers("TABLE reports.counted", false, "-30")
+	f.sql("CREATE VIEW reports.circle AS TABLE copied", tripleTax)
+	f.withholds("reports.circle", "the pipeline writes to it")
+	delivers()
+
+	f.deploys("ALTER VIEW reports.revenue RENAME total TO sum", "reports.revenue")
+	f.withholds("best", "total")
+	f.sql("DROP VIEW reports.revenue")
+	f.withholds("best", "reports.revenue")
+	f.tells(f.does("status"), "copied is not available")
+	f.sql("DELETE FROM orders WHERE customer = 'c1'")
+	f.answers("TABLE reports.counted", false, "-20")
+	f.tells(f.sql("SELECT count(*) FROM copied"), "3")
+	f.deploys(createRevenue, "reports.revenue")
+	delivers()
+
+	f.addView("lowest", "SELECT min(total) AS low FROM reports.revenue")
+	f.does("reload")
+	f.answers("TABLE lowest", false, f.sql("SELECT min(total) FROM reports.revenue"))
+	f.kill()
+	f.replaceInFile("min(total)", "sum(total)")
+	f.serve()
+	f.answers("TABLE lowest", false, f.sql("SELECT sum(total) FROM reports.revenue"))
+}
+
+func TestPostgresFollowedViewsNeedTheirOwnersRights(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createReports)
+	owner := r.asUser("")
+	r.as = r.url
+	f := followReports(r, checkSoon)
+	f.serve()
+	f.sql("CREATE VIEW reports.own AS SELECT amount FROM orders; ALTER VIEW reports.own OWNER TO " + owner)
+	f.withholds("reports.own", "no permission for orders")
+	f.deploys("GRANT SELECT (amount) ON orders TO "+owner, "reports.own")
+	f.deploys("ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "reports.counted")
+	f.withholds("reports.own", "row-level security")
+	f.deploys("ALTER TABLE orders DISABLE ROW LEVEL SECURITY", "reports.own")
+	f.sql("REVOKE ALL ON orders FROM " + owner)
+	f.answers("TABLE reports.own", true, "no permission for orders")
+}
+
+func TestPostgresFollowedViewsWithoutTheirDatabase(t *testing.T) {
+	t.Parallel()
+	f := followReports(replicatedOn(t, ownLogicalServer(t), createReports), checkSoon)
+	f.run(0)
+	f.sql(tripleTax)
+	f.run(0)
+	const query = "SELECT sum(total) FROM reports.revenue"
+	want := f.sql(query)
+	f.server.Stop(t)
+	_, report, notes := f.command("validate")
+	f.tells(report+notes, "Only a run can check")
+	f.launch(anyPostgresPort)
+	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
+	f.answers(query, false, want)
+	f.server.Start(t)
+	f.sql("CREATE VIEW reports.later AS SELECT max(customer) FROM orders")
+	f.answers("TABLE reports.later", false, "c2")
+	f.kill()
+
+	t.Log("a wrong URL removes no view")
+	f.replaceInFile(f.url, f.server.Database(t, testenv.CollationC))
+	_, _, errs := f.command("run", "--until", "caught-up")
+	f.tells(errs, "the URL leads to")
+	f.tells(f.succeeds("query", "--sql", query), want)
+}
+
+func TestPostgresPastedViewsBeginToFollow(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createReports)
+	r.initialize("--views=reports.*")
+	r.run(0)
+	r.sql(tripleTax)
+	f := followReports(r, "")
+	f.serve()
+	f.equalOn(f.job, "reports.revenue", "reports.counted")
+}
+
+func TestPostgresStandbyHasFollowedViews(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, createReports)
+	f := followReports(r, checkSoon+r.withJournal("60s"))
+	hasLoaded := func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 }
+	leader := f.startReplica()
+	f.process = leader.process
+	leader.j.await("the load", hasLoaded)
+	standby := f.startReplica()
+	standby.j.await("the copy", hasLoaded)
+	f.sql(tripleTax, "CREATE TABLE more (id int PRIMARY KEY); INSERT INTO more VALUES (1); CREATE VIEW reports.more AS TABLE more")
+	f.equalOn(standby.j, "reports.revenue", "reports.more")
+	f.sql("ALTER TABLE more ENABLE ROW LEVEL SECURITY; ALTER VIEW reports.more SET (security_invoker)")
+	f.tells(rowsAfter(standby.j, "now", "reports.more"), "row-level security")
+	leader.terminate(0)
+	f.process = standby.process
+	standby.j.await("the takeover", func(st *server.Status) bool { return st.Role == "leader" })
+	f.sql("CREATE OR REPLACE VIEW paid AS TABLE orders")
+	f.equalOn(standby.j, "reports.revenue", "reports.counted")
+}
+
+func TestPostgresFollowedViewsWhileTheyAreFilled(t *testing.T) {
+	t.Parallel()
+	f := followReports(replicatedOn(t, ownLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f.serve()
+	writer := f.execOn()
+	writer("BEGIN; SELECT pg_current_xact_id()") // a copy waits for it
+	f.sql(tripleTax + "; CREATE VIEW reports.more AS TABLE more")
+	f.answers("SELECT status FROM tridentd.views WHERE name = 'reports.more'", false, "loading")
+	f.answers("TABLE reports.revenue", false, "has its previous definition")
+	writer("COMMIT")
+	f.equalOn(f.job, "reports.revenue", "reports.more")
+	_, _, errs := f.command("query", "--sql", "TABLE reports.revenue")
+	f.lacks(errs, "previous definition")
+}
+
+func TestPostgresSinkHoldsUpNoFollowedView(t *testing.T) {
+	t.Parallel()
+	const createIDs = "CREATE VIEW reports.ids AS SELECT id FROM orders; CREATE TABLE ids (id int PRIMARY KEY)"
+	f := followReports(newReplicated(t, createReports+createIDs), checkSoon+
+		"CREATE TABLE ids WITH (connector = 'postgres', table = 'ids') AS TABLE reports.ids;")
+	f.serve()
+	f.deploys(tripleTax+"; CREATE OR REPLACE VIEW reports.ids AS SELECT id, amount FROM orders", "reports.ids", "reports.revenue")
+	f.tells(f.does("status"), "ids is not available", "amount")
+	f.deploys("DELETE FROM orders WHERE id > 20", "reports.ids")
+	f.sql("ALTER TABLE ids ADD amount int")
+	f.untilTrue("SELECT count(*) = 20 AND sum(amount) = 210 FROM ids")
+}
+
+func TestPostgresUnpublishedTableHoldsUpNoFollowedView(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports+"CREATE PUBLICATION given FOR TABLE orders"),
+		checkSoon+"SET connections.postgres.publication = 'given';")
+	f.serve()
+	f.deploys(tripleTax+"; CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more", "reports.revenue")
+	f.withholds("reports.more", "ALTER PUBLICATION")
+	f.deploys("ALTER PUBLICATION given ADD TABLE more", "reports.more")
+}
+
+func retypeAmount(to string) string {
+	return `DROP SCHEMA reports CASCADE; DROP VIEW paid; ALTER TABLE orders ALTER amount TYPE ` + to + `;
+		CREATE SCHEMA reports; CREATE VIEW paid AS SELECT id, customer, amount FROM orders;
+		CREATE VIEW reports.counted AS SELECT sum(amount)::text FROM orders;` + createRevenue
+}
+
+// viewMigrations can follow one another in any order. # stands for the number of the step.
+var viewMigrations = []string{
+	strings.Replace(tripleTax, "3", "#", 1),
+	"CREATE OR REPLACE VIEW paid AS SELECT id, customer, amount FROM orders WHERE id % 7 <> # % 7",
+	"DROP VIEW IF EXISTS reports.revenue",
+	"DROP VIEW IF EXISTS reports.revenue;" + createRevenue,
+	"DROP VIEW reports.counted; CREATE VIEW reports.counted AS SELECT id % # AS k#, count(*) FROM paid GROUP BY 1",
+	"ALTER TABLE orders ADD c# int DEFAULT #; DROP VIEW reports.counted; CREATE VIEW reports.counted AS SELECT sum(c#) FROM orders",
+	"DROP TABLE IF EXISTS tags CASCADE",
+	retypeAmount("bigint USING amount + #"), retypeAmount("numeric(12,2)"), retypeAmount("int"),
+	"ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id, customer)",
+	"ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)",
+	`DROP TYPE IF EXISTS size CASCADE; DROP VIEW IF EXISTS reports.tagged; CREATE TYPE size AS ENUM ('s#', 'l');
+		ALTER TABLE orders ADD size size DEFAULT 's#'; CREATE VIEW reports.tagged AS SELECT id, size FROM orders`,
+	`DROP TABLE IF EXISTS tags CASCADE; CREATE TABLE tags (id int PRIMARY KEY, t# text); INSERT INTO tags VALUES (# % 30, 't');
+		DROP VIEW IF EXISTS reports.tagged; CREATE VIEW reports.tagged AS SELECT amount, t# FROM orders JOIN tags USING (id)`,
+}
+
+func TestPostgresRandomViewChanges(t *testing.T) {
+	t.Parallel()
+	for _, seed := range testenv.Seeds(t, 1) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { changeViewsAtRandom(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+}
+
+func changeViewsAtRandom(t *testing.T, rnd *rand.Rand) {
+	steps := max(8, *schemaRounds)
+	if testenv.Full() {
+		steps = max(steps, 100)
+	}
+	f := followReports(newReplicated(t, createReports), checkOften)
+	f.serve()
+	for step := 1; step <= steps; step++ {
+		migration := viewMigrations[rnd.IntN(len(viewMigrations))]
+		f.deploys(strings.ReplaceAll(migration+"; UPDATE orders SET amount = amount + # WHERE id % 3 = # % 3", "#", fmt.Sprint(step)))
+		if rnd.IntN(6) == 0 {
+			t.Log("the process is killed")
+			f.kill()
+			f.serve()
+		}
+		if step == steps || rnd.IntN(2) == 0 {
+			f.checkReports()
+		}
+	}
+	f.process.inOrder()
+	f.does("replay", "--verify")
+}
+
+// checkReports checks that the first rows of each view are right, and that a dropped view has none.
+func (f *following) checkReports() {
+	for _, view := range []string{"reports.counted", "reports.revenue", "reports.tagged"} {
+		exists := f.sql("SELECT to_regclass('"+view+"')") != ""
+		f.awaitNo(func() string {
+			got := rowsAfter(f.job, "now", view)
+			switch hasRows := strings.HasPrefix(got, "["); {
+			case exists && !hasRows: // a table that was replaced is copied again
+				f.t.Log(got)
+				return got
+			case hasRows && (!exists || !slices.Equal(sortedRows(f.t, got), f.answer("TABLE "+view))):
+				f.t.Fatalf("view %s is wrong: %s\n%s", view, got, f.process.errs.String())
+			}
+			return ""
+		})
+	}
+}

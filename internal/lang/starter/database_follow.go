@@ -1,0 +1,284 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/pgsource"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/sql"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A run that follows the views of a database does what init does, and takes the statements instead of a file.
+
+// Validate is a Database.Validate.
+func Validate(text []byte) (*plan.Outline, error) {
+	env := func(name string) (string, bool) { return "postgres://localhost/any", name == URLVariable }
+	p, err := sql.Parse("init.sql", text, pipeline.Options{Env: env})
+	if err != nil {
+		return nil, err
+	}
+	compiled, err := p.Compile()
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range compiled.QueryHistory {
+		if h.Mistake != nil { // the file is for a new store
+			return nil, errors.New(h.Reason)
+		}
+	}
+	return compiled.Outline, nil
+}
+
+// Following writes the short file that follows the views which match some patterns.
+func (d *Database) Following(patterns []string) Written {
+	f := d.forImport(nil)
+	var literals []string
+	for _, pattern := range patterns {
+		literals = append(literals, sqldb.Literal(pattern))
+	}
+	commands := []string{"export " + URLVariable + "=postgres://…", "tridentd run " + argument(d.File)}
+	if slices.ContainsFunc(f.moved, func(v *declaredView) bool { return v.Selected }) {
+		commands = f.commands(f.admitted)
+	}
+	t := new(text)
+	t.comment("Written by tridentd init. To try it:\n  " + strings.Join(commands, "\n  "))
+	t.comment("\nThe server keeps its log for a stopped pipeline. To end that:\n  tridentd detach " + argument(d.File))
+	t.line("SET pipeline = %s;", sqldb.Literal(d.Name))
+	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
+	if statement := f.publication(f.admitted); statement != "" {
+		t.comment("This user cannot publish the tables. Before the first run, have an administrator run:\n  " + statement)
+		t.line("SET connections.postgres.publication = %s;", sqldb.Literal(f.publicationName()))
+	}
+	t.line("\n-- These views are created, changed and dropped here whenever they are in the database.")
+	t.line("SET %s = %s;", sqlfile.ViewsSetting, strings.Join(literals, ", "))
+	t.comment("A view that multiplies the rows of a change for this long is suspended, so that the others continue.")
+	t.line("SET view_timeout = '30s';")
+	f.sessionPath(t)
+	t.line("\n-- Add your own indexes, sinks and further views below.")
+	f.IgnoreRowSecurity = true // readers do not see the tables, so those need no warning
+	var matching, taken int
+	for _, v := range f.views {
+		if v.Selected {
+			matching++
+		}
+		if v.Selected && !v.isLeftOut() {
+			taken++
+		}
+	}
+	summary := fmt.Sprintf("following %d of the %d views that match now", taken, matching)
+	return Written{Text: []byte(t.String()), Commands: commands, Notes: f.notes(), Summary: summary}
+}
+
+// forImport selects the tables and views that can be taken without a review. exposed names what the file itself reads.
+func (d *Database) forImport(exposed []string) *databaseFile {
+	f := &databaseFile{Database: new(*d), types: newTypes(d.Schema.Types)}
+	var candidates []*declaredTable
+	for _, t := range d.Schema.Tables {
+		table := f.declareTable(t)
+		table.acknowledged = t.HasPolicies && !slices.Contains(exposed, t.String())
+		table.remarks = nil
+		f.tables = append(f.tables, table)
+		if table.obstacles == nil {
+			candidates = append(candidates, table)
+		}
+	}
+	f.admit(candidates)
+	for _, v := range d.Schema.Views {
+		view := f.declareView(v)
+		view.obstacle = cmp.Or(f.obstacleToImport(v), view.obstacle)
+		if len(f.admitted) == 0 {
+			view.obstacle = cmp.Or(view.obstacle, "none of the views reads a table that can be replicated")
+		}
+		f.views = append(f.views, view)
+	}
+	f.admitViews(f.views)
+	f.inspectQueries()
+	return f
+}
+
+// obstacleToImport adds to obstacleOf. It gives whole causes, because no file has them in comments.
+func (f *databaseFile) obstacleToImport(v *pgsource.SchemaView) string {
+	switch {
+	case v.Denied != "":
+		return "its owner has no permission for " + v.Denied
+	case v.Restriction != "":
+		return v.Restriction + ", but here the view would have all rows; to take it anyway, declare it in the file"
+	}
+	for _, read := range v.Needs.Reads {
+		if t := f.table(read.Name); t != nil && t.obstacles != nil {
+			return fmt.Sprintf("it reads the table %s: %s", read.Name, t.obstacles[0])
+		}
+	}
+	return ""
+}
+
+// causeOf says why a view is left out, down to the view beneath it that is to blame.
+func (f *databaseFile) causeOf(v *declaredView) string {
+	for _, inner := range f.views[:slices.Index(f.views, v)] {
+		isInner := func(read pgsource.ColumnName) bool { return read.Name == inner.Name }
+		if inner.isLeftOut() && slices.ContainsFunc(v.Needs.Reads, isInner) {
+			return fmt.Sprintf("it reads the view %s: %s", inner.Name, f.causeOf(inner))
+		}
+	}
+	return v.obstacle
+}
+
+// NewViewSource is a sql.Importer.
+func NewViewSource(followed sql.Followed) plan.ViewSource {
+	return &viewSource{Followed: followed, watcher: followed.Database.NewWatcher()}
+}
+
+type viewSource struct {
+	sql.Followed
+	watcher *pgsource.Watcher
+	last    *plan.Import    // nil before the first
+	stamps  pgsource.Stamps // of last
+}
+
+func (s *viewSource) Close() { s.watcher.Close() }
+
+func (s *viewSource) Read(ctx context.Context, tables []string) (*plan.Import, error) {
+	before, err := s.watcher.Stamps(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for s.last == nil || !before.Equal(s.stamps) {
+		schema, needed, failure := s.readSchema(ctx, tables)
+		after, err := s.watcher.Stamps(ctx)
+		switch {
+		case err != nil:
+			return nil, cmp.Or(failure, err)
+		case !after.Equal(before): // a migration has committed between two of the queries
+			before = after
+		case failure != nil:
+			return nil, failure
+		default:
+			s.stamps = after
+			s.last = s.importOf(schema, needed)
+		}
+	}
+	return s.last, nil
+}
+
+func (s *viewSource) matches(view relname.Name) bool {
+	return slices.ContainsFunc(s.Patterns, func(pattern string) bool { return pgsource.Matches(pattern, view) })
+}
+
+// readSchema describes what the file needs, and some spare tables. needed names the other tables.
+func (s *viewSource) readSchema(ctx context.Context, spare []string) (_ *pgsource.Schema, needed []string, _ error) {
+	schema, err := s.Database.ReadSchema(ctx, pgsource.Selection{
+		View: func(name relname.Name) bool { return s.matches(name) || slices.Contains(s.Reads, name.String()) },
+		Table: func(name relname.Name, isNeeded bool) bool {
+			if isNeeded || slices.Contains(s.Reads, name.String()) {
+				needed = append(needed, name.String())
+				return true
+			}
+			return slices.Contains(spare, name.String())
+		},
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, v := range schema.Views {
+		v.Selected = s.matches(v.Name)
+	}
+	for _, t := range schema.Tables {
+		if fault := s.faultOf(t); fault != nil {
+			t.Faults = []error{fault}
+		}
+	}
+	return schema, needed, nil
+}
+
+// faultOf returns why this pipeline must not read a table, or nil.
+func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
+	name, _ := pgsource.Qualified(t.SQL())
+	writesIt := func(sink sqlfile.SinkTable) bool {
+		return s.Database.IsTable(name, cmp.Or(sink.URL, s.Database.URL), sink.Table)
+	}
+	refuse := func(cause, remedy string) error {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New(cause), remedy)
+	}
+	switch {
+	case strings.HasPrefix(t.Name.Name, "tridentd_") || slices.ContainsFunc(s.Sinks, writesIt):
+		return refuse("the pipeline writes to it, so each batch would cause another", "read that view in the database")
+	case !t.Published && s.Database.Publication != "":
+		return refuse("the publication "+s.Database.Publication+" lacks it",
+			"have an administrator run ALTER PUBLICATION "+sqldb.QuoteColumn(s.Database.Publication)+" ADD TABLE "+t.Member)
+	case !t.Owned && s.Database.Publication == "":
+		return refuse("this user does not own it, and so cannot publish it",
+			"make the user a member of its owner's role, or set connections.postgres.publication")
+	}
+	return nil
+}
+
+func (s *viewSource) importOf(schema *pgsource.Schema, needed []string) *plan.Import {
+	f := (&Database{Name: "imported", Schema: schema, Validate: Validate}).forImport(s.Reads)
+	i := &plan.Import{
+		Server: s.stamps.Server, Timeline: s.stamps.Timeline,
+		File:      sqlfile.Digest(append([]string{s.Digest}, s.Patterns...)...),
+		Relations: map[string]string{}, Refused: map[string]string{},
+	}
+	tables := slices.DeleteFunc(slices.Clone(f.admitted), func(t *declaredTable) bool {
+		return !slices.Contains(needed, t.String())
+	})
+	if len(tables) == 0 && len(f.admitted) > 0 {
+		i.Statements = f.statements(f.admitted[:1], f.moved)
+	} else {
+		i.Statements = f.statements(tables, f.moved)
+	}
+	for _, t := range f.tables {
+		t.Rows = 0 // the digests leave the estimates out
+		if slices.Contains(tables, t) {
+			i.Relations[t.String()] = sqlfile.Digest(f.statements([]*declaredTable{t}, nil))
+		} else if t.obstacles != nil && slices.Contains(s.Reads, t.String()) {
+			i.Refused[t.String()] = t.obstacles[0]
+		}
+	}
+	for _, v := range f.views {
+		switch {
+		case !v.isLeftOut():
+			i.Relations[v.String()] = f.digestOf(v, i.Relations)
+		case v.Selected || slices.Contains(s.Reads, v.String()):
+			i.Refused[v.String()] = f.causeOf(v)
+		}
+		if v.Selected && !v.isLeftOut() {
+			i.Views = append(i.Views, v.String())
+		}
+	}
+	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused))
+	return i
+}
+
+// digestOf returns the entry of plan.Import.Relations for a view. earlier has those of the views that it reads.
+func (f *databaseFile) digestOf(v *declaredView, earlier map[string]string) string {
+	parts := []string{f.statements(nil, []*declaredView{v})}
+	for _, name := range v.Needs.Relations() {
+		if f.table(name) == nil {
+			parts = append(parts, earlier[name.String()])
+		}
+	}
+	return sqlfile.Digest(parts...)
+}
+
+// statements declares some tables and views, with what they need.
+func (f *databaseFile) statements(tables []*declaredTable, views []*declaredView) string {
+	t := new(text)
+	f.locale(t)
+	t.WriteString(f.prerequisites(f.needsOf(tables, views)))
+	for _, table := range tables {
+		t.WriteString(table.statement())
+	}
+	writeViews(t, views)
+	return t.String()
+}

@@ -1,0 +1,153 @@
+package plan
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// Import is what a pipeline has taken from the database whose views it follows. A store records it with the plan.
+// It is immutable once a plan has it.
+type Import struct {
+	// Server and Timeline identify the database.
+	Server   string `json:"server"`
+	Timeline int    `json:"timeline"`
+	// File is a digest of the statements and patterns of the file that it was made for.
+	File string `json:"file"`
+	// Digest is the same for two imports of the same definitions, whatever the statistics of the tables.
+	Digest string `json:"digest"`
+
+	// Statements declare the views and all that they need.
+	Statements string `json:"statements"`
+	// Relations has a digest of each table and view in Statements. That of a view covers the views beneath it.
+	Relations map[string]string `json:"relations,omitempty"`
+	// Views names those that readers see.
+	Views []string `json:"views,omitempty"`
+	// Refused says why a view cannot be read, by its name.
+	Refused map[string]string `json:"refused,omitempty"`
+	// Omitted says why a statement does not fit the others, by a digest of its text.
+	Omitted map[string]string `json:"omitted,omitempty"`
+	// Held says why a sink of the file cannot take the rows of the new views, by its name.
+	Held map[string]string `json:"held,omitempty"`
+	// Partial says that the run still has to replace it: sinks are Held, or Statements are out of date.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Equal reports whether two imports are the same. Either may be nil.
+func (i *Import) Equal(o *Import) bool {
+	if i == nil || o == nil {
+		return i == o
+	}
+	return reflect.DeepEqual(i.normalized(), o.normalized())
+}
+
+// normalized returns a copy in which no map is nil, because the store does not keep that apart from an empty one.
+func (i *Import) normalized() *Import {
+	c := *i
+	for _, m := range []*map[string]string{&c.Relations, &c.Refused, &c.Omitted, &c.Held} {
+		*m = maps.Collect(maps.All(*m)) // order: it fills a map
+	}
+	return &c
+}
+
+// Withdrawing returns a copy that also refuses the views which a later import refuses or lacks. It needs no fill.
+func (i *Import) Withdrawing(later *Import) *Import {
+	c := i.normalized()
+	c.Partial = true
+	c.Digest = ""
+	for _, name := range i.Views {
+		if !slices.Contains(later.Views, name) {
+			c.Refused[name] = "it has been dropped, or no longer matches connections.postgres.views"
+		}
+	}
+	maps.Copy(c.Refused, later.Refused)
+	return c
+}
+
+// Covers reports whether a later import for the same file adds or changes no table or view.
+func (i *Import) Covers(later *Import) bool {
+	for name, digest := range later.Relations { // order: any one decides
+		if i.Relations[name] != digest || i.Refused[name] != "" {
+			return false
+		}
+	}
+	return i.File == later.File
+}
+
+// Failing returns a copy that stands in for a later import which cannot be applied. What differs gives the cause.
+func (i *Import) Failing(later *Import, cause string) *Import {
+	c := i.Withdrawing(later)
+	c.Digest = later.Digest
+	for name, digest := range later.Relations { // order: it fills a map
+		appears := slices.Contains(later.Views, name) && !slices.Contains(i.Views, name)
+		if appears || i.Relations[name] != digest {
+			c.Refused[name] = cause
+		}
+	}
+	return c
+}
+
+// Holding returns a copy that does without some sinks.
+func (i *Import) Holding(sinks []string, cause string) *Import {
+	c := i.normalized()
+	c.Partial = true
+	for _, name := range sinks {
+		c.Held[name] = cause
+	}
+	return c
+}
+
+// FollowedViews is the part of a plan that follows the views of a database.
+type FollowedViews struct {
+	// Every is the interval between two checks.
+	Every time.Duration
+	// AnyServer says that another database may replace the one of the last import.
+	AnyServer bool
+	// Open returns a source that has not connected yet.
+	Open func() ViewSource
+	// Blame returns entries for Import.Omitted, given the error of Plan.WithImport.
+	Blame func(*Import, error) map[string]string
+}
+
+// ViewSource reads the definitions of a database. It is not safe for concurrent use.
+type ViewSource interface {
+	// Read returns the definitions as they are now. It is cheap if nothing has changed. If no view needs a table, the
+	// import keeps one of those that are named, so that the pipeline continues to read the database's log.
+	Read(ctx context.Context, tables []string) (*Import, error)
+	Close()
+}
+
+// Import returns nil unless the plan has been compiled with the views of a database.
+func (p *Plan) Import() *Import {
+	if p == nil || p.Definition == nil {
+		return nil
+	}
+	return p.Definition.Import
+}
+
+// Importing compiles the pipeline with a new import. It omits the statements that do not fit the others.
+func (p *Plan) Importing(i *Import) (*Plan, error) {
+	adopted := p.Definition.Adopted
+	if !i.Partial { // it declares its tables with the types that they have now
+		adopted = nil
+		for _, a := range p.Definition.Adopted {
+			if r := p.Outline.Relation(a.Source); r != nil && !r.Hidden {
+				adopted = append(adopted, a)
+			}
+		}
+	}
+	for {
+		q, err := p.WithImport(i, adopted)
+		if err == nil {
+			return q, nil
+		}
+		before := len(i.Omitted)
+		i = i.normalized()
+		maps.Copy(i.Omitted, p.Following.Views.Blame(i, err))
+		if len(i.Omitted) == before {
+			return nil, err
+		}
+	}
+}
