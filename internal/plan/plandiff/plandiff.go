@@ -282,7 +282,8 @@ func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value ==
 func (c *comparison) removedLike(s *plan.StateDefinition) string {
 	for i := range c.was.States {
 		w := &c.was.States[i]
-		if c.is.State(w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) && slices.EqualFunc(w.Paths, s.Paths, c.samePath) && len(s.Paths) > 0 {
+		samePaths := len(s.Paths) > 0 && slices.EqualFunc(w.Paths, s.Paths, c.samePath) // far cheaper than the rest
+		if samePaths && c.is.State(w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) {
 			return w.Schema.Name
 		}
 	}
