@@ -161,6 +161,15 @@ func TestPostgresFollowedViewsAreAwaitedBeforeBinding(t *testing.T) {
 	}
 }
 
+func TestPostgresFileLosesWhatIsBeneathAFollowedView(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkNever+"CREATE MATERIALIZED VIEW mine AS TABLE paid;")
+	f.serve()
+	f.tells(rowsAfter(f.job, "now", "mine"), "c1")
+	f.sql("DROP VIEW paid CASCADE")
+	f.withholds("mine", "it reads paid")
+}
+
 func TestPostgresFileOverFollowedViews(t *testing.T) {
 	t.Parallel()
 	f := followReports(newReplicated(t, createReports+"CREATE TABLE copied (customer text PRIMARY KEY, total numeric)"), checkSoon+`
@@ -289,6 +298,7 @@ func TestPostgresFollowedViewsWhileTheyAreFilled(t *testing.T) {
 	f.sql(tripleTax + "; CREATE VIEW reports.more AS TABLE more")
 	f.answers("SELECT status FROM tridentd.views WHERE name = 'reports.more'", false, "loading")
 	f.answers("TABLE reports.revenue", false, "has its previous definition")
+	f.answers("SELECT status FROM tridentd.views WHERE name = 'reports.revenue'", false, "stale")
 	writer("COMMIT")
 	f.equalOn(f.job, "reports.revenue", "reports.more")
 	_, _, errs := f.command("query", "--sql", "TABLE reports.revenue")

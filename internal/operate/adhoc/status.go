@@ -43,6 +43,7 @@ type subject struct {
 	name, kind string
 	isSource   bool
 	refusal    string // see plan.Relation.Refused
+	replaced   string // see query.Answers.Replaced
 	sources    []string
 	state      string   // the one with its rows; empty if there is none
 	reads      []*Table // the stored tables that a read of it needs
@@ -93,6 +94,7 @@ func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
 	}
 	for _, r := range c.outline.Relations {
 		s := subject{name: r.Name, kind: string(r.Kind)}
+		s.replaced = a.Replaced(r.Name)
 		if r.Refused {
 			s.refusal = r.Name + " " + r.Unreadable
 		} else if r.Hidden {
@@ -246,6 +248,9 @@ func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pe
 		case len(rewound.Notices) > 0:
 			return staleness.Stale, rewound.Notices[0]
 		}
+	}
+	if s.replaced != "" {
+		return staleness.Stale, s.replaced
 	}
 	return "", ""
 }

@@ -51,6 +51,9 @@ func (b *Backend) Records(
 		if !in.Matches(r.Partition) || r.Records == 0 || r.End <= offset || full() {
 			continue
 		}
+		if b.current().answers.Hides(r.Source) { // its records have what the imported views leave out
+			continue
+		}
 		em, err := sources.get(ctx, r.Source)
 		if err != nil {
 			return out, err

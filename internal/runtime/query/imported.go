@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
 // Hides reports whether readers must not see a state or a view. Under imported views, the tables and the operators have
@@ -14,7 +15,7 @@ func (a *Answers) Hides(name string) bool {
 	}
 	r := a.Outline().Relation(name)
 	if r == nil {
-		return !plan.IsEngineState(name)
+		return name != compute.RejectedState
 	}
 	return r.Hidden || r.Refused
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -86,7 +87,7 @@ func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 		f.differing = time.Now()
 	}
 	if interim := have.Withdrawing(found); !maps.Equal(interim.Refused, have.Refused) {
-		if have.Covers(found) {
+		if have.Covers(found) && !readsDropped(p, interim, found) {
 			interim.Digest = found.Digest
 		}
 		if err := f.reload(ctx, p, interim); err != nil {
@@ -102,6 +103,16 @@ func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 		return nil
 	}
 	return f.apply(ctx, p, have, found)
+}
+
+// readsDropped reports whether a view that stays readable under an interim import reads what the database has dropped.
+func readsDropped(p *plan.Plan, interim, found *plan.Import) bool {
+	isDropped := func(name string) bool {
+		return interim.Relations[name] != "" && interim.Refused[name] == "" && found.Relations[name] == ""
+	}
+	return slices.ContainsFunc(p.Outline.Relations, func(r *plan.Relation) bool {
+		return !r.Hidden && interim.Refused[r.Name] == "" && slices.ContainsFunc(r.Reads, isDropped)
+	})
 }
 
 // receivesChanges reports whether the source has accepted the server, because that continues its log or after a resync.
