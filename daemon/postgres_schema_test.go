@@ -221,7 +221,7 @@ func TestPostgresStandbyTakesAdoptedTypes(t *testing.T) {
 	standby.awaitRole("standby", 1)
 	standby.heals(widenings[2]...)
 	standby.answers("SELECT who FROM orders", false, "longer")
-	leader.process.inOrder()
+	leader.shutDown()
 	standby.heals(widenings[1]...)
 }
 

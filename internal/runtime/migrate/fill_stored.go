@@ -64,9 +64,8 @@ func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(s
 		if err := operators.Round(ctx, at, clocks); err != nil {
 			return f.explain(err)
 		}
-		if last && operators.HasRejected() && slices.ContainsFunc(f.r.Filled, f.wasSuspended.Has) {
-			f.warnf("the fill of %s has left out rows on which a query fails; "+
-				"those that arrived during the suspension are not among the rejected rows", f.subject())
+		if last && operators.HasRejected() {
+			f.warnf("the fill of %s has left out rows on which a query fails, and does not add them to the rejected rows", f.subject())
 		}
 		return nil
 	})
