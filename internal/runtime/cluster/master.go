@@ -215,7 +215,7 @@ func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]b
 		if db, err := m.cfg.DB(); err == nil {
 			return m.worker.serveBase(db, request)
 		}
-	case askRows:
+	case askRows, askProgress:
 	}
 	return nil, errNotYet
 }
