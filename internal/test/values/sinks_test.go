@@ -144,7 +144,7 @@ func TestKeysWithBothNullsAreRefused(t *testing.T) {
 	t.Parallel()
 	const kafka = "connector = 'kafka', topic = 'rows', brokers = '127.0.0.1:1'"
 	for _, c := range []struct{ key, sink string }{
-		{"ARRAY[t::jsonb -> 'a']", "connector = 'sqlite', path = 'out.db', table = 's'"},
+		{"ARRAY[t::jsonb -> 'a']", "connector = 'sqlite', path = 'out.db', table = 's', key = 'k'"},
 		{"ARRAY[t::jsonb -> 'a']", kafka},
 		{"t::jsonb -> 'a'", kafka + ", key = 'k, n'"},
 	} {
@@ -153,6 +153,19 @@ func TestKeysWithBothNullsAreRefused(t *testing.T) {
 		var out strings.Builder
 		daemon.Execute(t.Context(), []string{"validate", p.path("p.sql")}, &out, &out)
 		expectText(t, out.String(), "column k is in the key of sink s", "cast it to text")
+	}
+}
+
+func TestAnAddedKeyKeepsBothNullsApart(t *testing.T) {
+	t.Parallel()
+	const sink = "connector = 'sqlite', path = 'out.db', table = 's', create_table = true"
+	p, pipeline := groupsOfDocuments(t, "ARRAY[CASE WHEN id = 3 THEN t::jsonb END]", sink)
+	p.run(0, pipeline)
+	var got string
+	lite := openSQLite(p, "SELECT tridentd_key FROM s")
+	check(t, lite.QueryRowContext(t.Context(), "SELECT group_concat(k || ' ' || n ORDER BY n) FROM s").Scan(&got))
+	if want := "[null] 1,[null] 2"; got != want {
+		t.Errorf("the table has %s, want %s", got, want)
 	}
 }
 
