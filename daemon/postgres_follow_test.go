@@ -328,6 +328,141 @@ func TestPostgresUnpublishedTableHoldsUpNoFollowedView(t *testing.T) {
 	f.deploys("ALTER PUBLICATION given ADD TABLE more", "reports.more")
 }
 
+func TestPostgresEveryReaderLearnsOfAReplacedView(t *testing.T) {
+	t.Parallel()
+	r := replicatedOn(t, ownLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)")
+	f := followReports(r, checkSoon+r.withJournal("60s")+"CREATE MATERIALIZED VIEW best AS SELECT max(total) FROM reports.revenue;")
+	hasLoaded := func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 }
+	leader := f.startReplica()
+	f.process = leader.process
+	leader.j.await("the load", hasLoaded)
+	standby := f.startReplica()
+	standby.j.await("the copy", hasLoaded)
+	f.equalOn(standby.j, "reports.revenue")
+	writer := f.execOn()
+	writer("BEGIN; SELECT pg_current_xact_id()") // a copy waits for it
+	f.sql(tripleTax + "; CREATE VIEW reports.more AS TABLE more")
+	warningsOf := func(p *pod, view string) string {
+		_, _, errs := p.j.command("query", "--sql", "TABLE "+view)
+		return errs
+	}
+	const warning = "has its previous definition"
+	for _, p := range []*pod{standby, leader} { // a standby knows only what was recorded before the changes settled
+		f.until("readers are warned", func() bool { return strings.Contains(warningsOf(p, "reports.revenue"), warning) })
+		f.tells(warningsOf(p, "best"), warning)
+		f.lacks(warningsOf(p, "reports.counted"), warning)
+		f.tells(p.j.succeeds("query", "--sql", "SELECT status FROM tridentd.views WHERE name = 'best'"), "stale")
+	}
+	writer("COMMIT")
+	f.equalOn(standby.j, "reports.revenue")
+	f.lacks(warningsOf(standby, "best"), warning)
+}
+
+func TestPostgresSinkIsHeldWhenItsViewLosesAColumn(t *testing.T) {
+	t.Parallel()
+	const (
+		wide   = "DROP VIEW IF EXISTS reports.s; CREATE VIEW reports.s AS SELECT id, customer, amount FROM orders;"
+		narrow = "DROP VIEW IF EXISTS reports.s; CREATE VIEW reports.s AS SELECT id, customer FROM orders;"
+		held   = "copied is not available: its query has lost the column amount"
+	)
+	f := followReports(newReplicated(t, createReports+wide+"CREATE TABLE copied (id int PRIMARY KEY, customer text, amount int)"),
+		checkSoon+"CREATE TABLE copied WITH (connector = 'postgres', table = 'copied') AS SELECT * FROM reports.s;")
+	f.serve()
+	f.untilTrue("SELECT count(*) = 30 FROM copied")
+	f.deploys(narrow, "reports.s")
+	f.tells(f.does("status"), held)
+	f.deploys("DELETE FROM orders WHERE id > 20; UPDATE orders SET amount = 1", "reports.s")
+	f.kill()
+	f.serve()
+	f.deploys(tripleTax, "reports.revenue")
+	f.tells(f.does("status"), held)
+	f.tells(f.sql("SELECT count(*) FROM copied"), "30")
+	f.sql(wide)
+	f.untilTrue("SELECT count(*) = 20 AND sum(amount) = 20 FROM copied")
+
+	f.deploys("DROP VIEW reports.s", "reports.counted")
+	f.deploys(narrow+"DELETE FROM orders WHERE id > 10", "reports.s")
+	f.tells(f.does("status"), held)
+	f.replaceInFile("AS SELECT * FROM", "AS SELECT id, customer FROM")
+	f.does("reload")
+	f.untilTrue("SELECT count(*) = 10 FROM copied")
+}
+
+func TestPostgresReloadKeepsAViewWithAMisspelledSource(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY); INSERT INTO more VALUES (77)"),
+		checkNever+"CREATE MATERIALIZED VIEW mine AS SELECT max(id) FROM paid;")
+	f.serve()
+	f.equalOn(f.job, "reports.counted")
+	f.replaceInFile("FROM paid", "FROM piad")
+	code, _, errs := f.command("reload")
+	if code == 0 {
+		t.Fatal("the reload has succeeded")
+	}
+	f.tells(errs, "mine", "it reads piad")
+	f.tells(rowsAfter(f.job, "now", "mine"), ":30}")
+	f.replaceInFile("FROM piad", "FROM more") // no import has needed it so far
+	f.lacks(f.does("reload"), "not available")
+	f.tells(rowsAfter(f.job, "now", "mine"), ":77}")
+}
+
+func TestPostgresLockHoldsUpNoFollowedView(t *testing.T) {
+	t.Parallel()
+	r := replicatedOn(t, ownLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more")
+	owner := r.asUser("")
+	r.as = r.url
+	r.sql("GRANT SELECT ON more TO " + owner + "; ALTER VIEW reports.more OWNER TO " + owner)
+	f := followReports(r, checkSoon)
+	f.serve()
+	f.equalOn(f.job, "reports.more", "reports.counted")
+	migration := f.execOn()
+	migration("BEGIN; LOCK more")
+	f.sql("DROP VIEW reports.counted")
+	f.answers("TABLE reports.counted", true, "counted")
+	f.deploys(tripleTax, "reports.revenue")
+	f.sql("REVOKE ALL ON more FROM " + owner)
+	f.answers("TABLE reports.more", true, "no permission for more")
+	migration("COMMIT")
+	f.deploys("GRANT SELECT ON more TO "+owner, "reports.more")
+}
+
+func TestPostgresRecordsOfHiddenTablesAreWithheld(t *testing.T) {
+	t.Parallel()
+	const createMore = "CREATE TABLE more (id int PRIMARY KEY, note text)"
+	f := followReports(newReplicated(t, createReports+createMore),
+		checkNever+createMore+" WITH (connector = 'postgres'); CREATE MATERIALIZED VIEW mine AS TABLE more;")
+	f.launch(anyPostgresPort, "--listen", "127.0.0.1:0")
+	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 })
+	f.deploys("INSERT INTO orders VALUES (31, 'secret', 1); INSERT INTO more VALUES (1, 'declared')", "reports.counted")
+	var records strings.Builder
+	for txid := range f.process.state().Committed {
+		_, body := f.process.get(fmt.Sprintf("/api/v1/batches/%d/records", txid+1))
+		records.WriteString(body)
+	}
+	f.tells(records.String(), "declared")
+	f.lacks(records.String(), "secret")
+
+	const refusal = "_rejected cannot be read"
+	_, body := f.process.get("/api/v1/rejected")
+	f.tells(body, refusal)
+	_, _, errs := f.command("query", "_rejected")
+	f.tells(errs, refusal)
+	f.withholds("_rejected", "_rejected")
+	f.lacks(f.succeeds("query"), "_rejected")
+}
+
+func TestPostgresDetachAfterTheLastFollowedTable(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkSoon)
+	f.serve()
+	f.sql("DROP TABLE orders CASCADE")
+	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
+	f.kill()
+	f.slot()
+	f.tells(f.does("detach"), "dropped the replication slot")
+	f.leavesNothing()
+}
+
 func retypeAmount(to string) string {
 	return `DROP SCHEMA reports CASCADE; DROP VIEW paid; ALTER TABLE orders ALTER amount TYPE ` + to + `;
 		CREATE SCHEMA reports; CREATE VIEW paid AS SELECT id, customer, amount FROM orders;

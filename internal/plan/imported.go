@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
 // Import is what a pipeline has taken from the database whose views it follows. A store records it with the plan.
@@ -31,7 +33,11 @@ type Import struct {
 	Omitted map[string]string `json:"omitted,omitempty"`
 	// Held says why a sink of the file cannot take the rows of the new views, by its name.
 	Held map[string]string `json:"held,omitempty"`
-	// Partial says that the run still has to replace it: sinks are Held, or Statements are out of date.
+	// Written says what each sink of the file wrote before this import, by its name. It outlasts a hold.
+	Written map[string]WrittenColumns `json:"written,omitempty"`
+	// Replaced names the views whose definitions are known to be out of date. See Plan.ReplacedBy.
+	Replaced []string `json:"replaced,omitempty"`
+	// Partial says that the run still has to replace it: a sink is to be tried again, or Statements are out of date.
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -101,6 +107,8 @@ func (i *Import) Holding(sinks []string, cause string) *Import {
 
 // FollowedViews is the part of a plan that follows the views of a database.
 type FollowedViews struct {
+	// Server is the database, also while the plan reads none of its tables.
+	Server receiver.Server
 	// Every is the interval between two checks.
 	Every time.Duration
 	// AnyServer says that another database may replace the one of the last import.
@@ -127,8 +135,40 @@ func (p *Plan) Import() *Import {
 	return p.Definition.Import
 }
 
-// Importing compiles the pipeline with a new import. It omits the statements that do not fit the others.
+// ReplacedBy names the imported views that a later import changes or lacks, and all that reads them.
+func (p *Plan) ReplacedBy(later *Import) (names []string) {
+	isReplaced := func(name string) bool { return slices.Contains(names, name) }
+	for _, r := range p.Outline.Relations { // each follows those that it reads
+		digest := p.Import().Relations[r.Name]
+		differs := r.Imported && r.Kind != KindTable && digest != "" && digest != later.Relations[r.Name]
+		if differs || slices.ContainsFunc(r.Reads, isReplaced) {
+			names = append(names, r.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Importing compiles the pipeline with a new import. It omits the statements that do not fit the others, and holds the
+// sinks that would lose a column.
 func (p *Plan) Importing(i *Import) (*Plan, error) {
+	i = i.normalized()
+	i.Written = p.writtenColumns()
+	q, err := p.withFitting(i)
+	if err != nil {
+		return nil, err
+	}
+	narrowed := q.narrowedSinks()
+	if len(narrowed) == 0 {
+		return q, nil
+	}
+	i = q.Import().normalized()
+	maps.Copy(i.Held, narrowed)
+	return p.withFitting(i)
+}
+
+// withFitting compiles the pipeline with an import, and without the statements that do not fit the others.
+func (p *Plan) withFitting(i *Import) (*Plan, error) {
 	adopted := p.Definition.Adopted
 	if !i.Partial { // it declares its tables with the types that they have now
 		adopted = nil

@@ -112,6 +112,8 @@ type Selection struct {
 	View func(relname.Name) bool
 	// Table is called for each table. needed says that a selected view needs it.
 	Table func(name relname.Name, needed bool) bool
+	// Printed may be set, and is then used and updated.
+	Printed *PrintedViews
 }
 
 // ReadSchema describes the database with some of its tables and views. It changes nothing.
@@ -132,6 +134,9 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 	}
 	needed, err := s.readDefinitions(ctx, c, wanted.View)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.readQueries(ctx, c, wanted.Printed); err != nil {
 		return nil, err
 	}
 	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })

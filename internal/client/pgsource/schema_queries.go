@@ -34,11 +34,12 @@ const viewQuery = `SELECT rtrim(pg_get_viewdef(%[1]d), ';'), (
 	SELECT coalesce(json_agg(pg_get_indexdef(indexrelid) ORDER BY indexrelid::regclass::text), 'null')
 	FROM pg_index WHERE indrelid = %[1]d AND indisvalid), %[2]s`
 
-// readQueries completes the views, each in a transaction of its own.
-func (s *Schema) readQueries(ctx context.Context, c *conn) error {
+// readQueries completes the views, each in a transaction of its own. printed may be nil.
+func (s *Schema) readQueries(ctx context.Context, c *conn, printed *PrintedViews) error {
+	printed.begin(s.Views)
 	for _, v := range s.Views {
 		op := "read the view " + v.String()
-		row, err := c.whenUnlocked(ctx, op, fmt.Sprintf(viewQuery, v.OID, s.deniedTo(v)), 3)
+		row, err := printed.read(ctx, c, op, v.OID, s.deniedTo(v))
 		if err != nil {
 			return err
 		}

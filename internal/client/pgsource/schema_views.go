@@ -96,8 +96,7 @@ func (s *Schema) readDefinitions(ctx context.Context, c *conn, selects func(reln
 			}
 		}
 	}
-	needed := s.keepNeededViews()
-	return needed, s.readQueries(ctx, c)
+	return s.keepNeededViews(), nil
 }
 
 // keepNeededViews reduces and sorts s.Views, and returns the relations that the remaining ones need.

@@ -75,8 +75,9 @@ func (s *script) describeImport(pl *plan.Plan) {
 	pl.Definition.Import = m.Import
 	pl.Following.Views = &plan.FollowedViews{
 		Every: cmp.Or(s.followed.Database.Poll, pgsource.DefaultPoll), AnyServer: s.followed.Database.Resync,
-		Open:  func() plan.ViewSource { return s.importer(s.followed) },
-		Blame: s.blame,
+		Open:   func() plan.ViewSource { return s.importer(s.followed) },
+		Blame:  s.blame,
+		Server: s.followed.Database,
 	}
 	o := pl.Outline
 	for _, r := range o.Relations {
@@ -96,6 +97,9 @@ func (s *script) describeImport(pl *plan.Plan) {
 		r.Refused = true
 		r.Unreadable = "is not available: " + m.Unavailable[name]
 		r.Remedy = "it returns by itself once the cause is gone"
+	}
+	for _, r := range o.Relations {
+		r.Imported = !m.Declares(r.Name)
 	}
 }
 

@@ -141,8 +141,9 @@ func NewViewSource(followed sql.Followed) plan.ViewSource {
 type viewSource struct {
 	sql.Followed
 	watcher *pgsource.Watcher
-	last    *plan.Import    // nil before the first
+	last    *plan.Import    // nil unless a reading has printed all views
 	stamps  pgsource.Stamps // of last
+	printed pgsource.PrintedViews
 }
 
 func (s *viewSource) Close() { s.watcher.Close() }
@@ -164,7 +165,12 @@ func (s *viewSource) Read(ctx context.Context, tables []string) (*plan.Import, e
 			return nil, failure
 		default:
 			s.stamps = after
-			s.last = s.importOf(schema, needed)
+			found := s.importOf(schema, needed)
+			s.last = found
+			if s.printed.Reused {
+				s.last = nil
+			}
+			return found, nil
 		}
 	}
 	return s.last, nil
@@ -185,6 +191,7 @@ func (s *viewSource) readSchema(ctx context.Context, spare []string) (_ *pgsourc
 			}
 			return slices.Contains(spare, name.String())
 		},
+		Printed: &s.printed,
 	})
 	if err != nil {
 		return nil, nil, err

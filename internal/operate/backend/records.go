@@ -184,8 +184,9 @@ func (b *Backend) DeadLetters(ctx context.Context, kind string, limit int) (serv
 		}
 		out.Rows = out.Rows[:n]
 	}
+	answers := b.current().answers
 	err := dead.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
-		if kind != "" && l.Kind != kind {
+		if kind != "" && l.Kind != kind || answers.Hides(l.Partition.Source) {
 			return ctx.Err()
 		}
 		record := batch.Record{Offset: l.Offset, Timestamp: l.Timestamp, Key: l.Key, Value: l.Value, Headers: l.Headers}

@@ -89,7 +89,9 @@ func (l *listing) addOutline(o *plan.Outline) {
 			l.notes = append(l.notes, r.Name+" cannot be read: it "+r.Unreadable)
 		}
 	}
-	l.add(compute.RejectedState, "rejected rows", columnNames(query.Columns(compute.RejectedSchema())))
+	if !slices.ContainsFunc(o.Relations, func(r *plan.Relation) bool { return r.Imported }) { // see query.Answers.Hides
+		l.add(compute.RejectedState, "rejected rows", columnNames(query.Columns(compute.RejectedSchema())))
+	}
 }
 
 // list writes what can be read: from the pipeline's plan if t has one, and otherwise from its daemon or its store. t is

@@ -1,35 +1,31 @@
 package query
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
-)
-
-// Hides reports whether readers must not see a state or a view. Under imported views, the tables and the operators have
-// rows and columns that the views leave out.
+// Hides reports whether readers must not see a state or a view. Under imported views, the tables, the operators and
+// _rejected have rows and columns that the views leave out.
 func (a *Answers) Hides(name string) bool {
 	if a.plan.Following.Views == nil {
 		return false
 	}
 	r := a.Outline().Relation(name)
-	if r == nil {
-		return name != compute.RejectedState
-	}
-	return r.Hidden || r.Refused
+	return r == nil || r.Hidden || r.Refused
 }
 
-// Replaced returns a warning if a view answers by an old definition while the new one is filled, and otherwise "".
+// Replaced returns a warning if a view answers by a definition that the database has replaced, and otherwise "".
 func (a *Answers) Replaced(name string) string {
-	stored, next := a.plan.Import(), a.gate.plan.Import()
-	if !a.gate.options.Importing || stored == nil {
+	stored := a.plan.Import()
+	if stored == nil {
 		return ""
 	}
-	for _, r := range a.Outline().Relations {
-		isOrHasIt := r.Name == name || slices.Contains(r.Parts, name)
-		if isOrHasIt && r.Kind != plan.KindTable && stored.Relations[r.Name] != next.Relations[r.Name] {
-			return "view " + r.Name + " has changed in the database, and has its previous definition until the new one is filled"
+	replaced := stored.Replaced
+	if len(replaced) == 0 && a.gate.options.Importing { // the store could not record them before the fill
+		replaced = a.plan.ReplacedBy(a.gate.plan.Import())
+	}
+	for _, view := range replaced {
+		r := a.Outline().Relation(view)
+		if r != nil && (view == name || slices.Contains(r.Parts, name)) {
+			return r.Label() + " is affected by a change in the database, and has its previous definition until the new one is filled"
 		}
 	}
 	return ""

@@ -58,6 +58,11 @@ func (a *Answers) unknownInSQL(name string, hasRun bool) (msg, advice string) {
 	default:
 		return r.Label() + " has not been computed yet", remedy.FillChanged.Spell(a.Speller())
 	}
+	hidesRejected := a.Hides(compute.RejectedState)
+	if hidesRejected && name == compute.RejectedState {
+		return name + " cannot be read, because it has rows of the tables beneath the imported views",
+			"to inspect rejected rows, send them to dead letters"
+	}
 	var declared, readable []string
 	for _, r := range o.Relations {
 		declared = append(declared, r.Name)
@@ -70,7 +75,13 @@ func (a *Answers) unknownInSQL(name string, hasRun bool) (msg, advice string) {
 		return msg, "did you mean " + near + "?"
 	}
 	slices.Sort(readable)
-	return msg, "a query can read " + strings.Join(append(readable, compute.RejectedState), ", ")
+	if !hidesRejected {
+		readable = append(readable, compute.RejectedState)
+	}
+	if len(readable) == 0 {
+		return msg, "create a view in the database that matches connections.postgres.views"
+	}
+	return msg, "a query can read " + strings.Join(readable, ", ")
 }
 
 func (a *Answers) unknownState(name string, readable []state.Schema, roles plan.Roles) (msg, remedy string) {

@@ -59,8 +59,8 @@ func (t *term) followViews(ctx context.Context) {
 	}
 }
 
-// check compares the database with the plan. Views are withdrawn at once. The rest waits until nothing has changed for
-// one interval, unless a reader needs it: a deployment often drops a view only to create it again.
+// check compares the database with the plan. Views are withdrawn or marked as replaced at once. The rest waits until
+// nothing has changed for one interval, unless a reader needs it: a deployment often drops a view to create it again.
 func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 	s := f.s
 	st, _ := s.freshness.running(ctx) // if the sources or sinks cannot be opened, an import may be the cure
@@ -86,7 +86,9 @@ func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 	if f.differing.IsZero() {
 		f.differing = time.Now()
 	}
-	if interim := have.Withdrawing(found); !maps.Equal(interim.Refused, have.Refused) {
+	interim := have.Withdrawing(found)
+	interim.Replaced = p.ReplacedBy(found)
+	if !maps.Equal(interim.Refused, have.Refused) || !slices.Equal(interim.Replaced, have.Replaced) {
 		if have.Covers(found) && !readsDropped(p, interim, found) {
 			interim.Digest = found.Digest
 		}

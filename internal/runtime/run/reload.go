@@ -115,6 +115,9 @@ func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text
 	if err != nil {
 		return Reloaded{}, err
 	}
+	if p, err = keepingDeclared(ctx, s, p); err != nil {
+		return Reloaded{}, err
+	}
 	refusals := newRefusals(PlanOf(s), p)
 	result, err := reloadInTurn(ctx, s, p, progress, s.Done())
 	for _, text := range refusals {

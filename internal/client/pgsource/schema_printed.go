@@ -1,0 +1,66 @@
+package pgsource
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// PrintedViews remembers the queries of views from one ReadSchema to the next, so that a lock on an unchanged view does
+// not hold up the others. The zero value is ready. It is not safe for concurrent use.
+type PrintedViews struct {
+	// Reused says that the last reading has taken a locked view from an earlier one. Its indexes may be out of date.
+	Reused bool
+
+	byOID map[uint32]printedView
+}
+
+type printedView struct{ query, indexes, stamp string }
+
+// printedStamp changes with the rule of a view, and with the names in its query. It locks no table or view.
+const printedStamp = `(SELECT (r.oid, r.xmin,
+	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = r.ev_class ORDER BY attnum),
+	ARRAY(SELECT pg_describe_object(refclassid, refobjid, refobjsubid) FROM pg_depend
+		WHERE classid = r.tableoid AND objid = r.oid ORDER BY refclassid, refobjid, refobjsubid),
+	(SELECT sum(hashtext((oid, enumlabel)::text)) FROM pg_enum))::text
+	FROM pg_rewrite r WHERE ev_class = %d AND ev_type = '1')`
+
+// begin starts a reading of some views, and forgets the others. p may be nil.
+func (p *PrintedViews) begin(views []*SchemaView) {
+	if p == nil {
+		return
+	}
+	p.Reused = false
+	if p.byOID == nil {
+		p.byOID = map[uint32]printedView{}
+	}
+	maps.DeleteFunc(p.byOID, func(oid uint32, _ printedView) bool {
+		return !slices.ContainsFunc(views, func(v *SchemaView) bool { return v.OID == oid })
+	})
+}
+
+// read returns the row of viewQuery. The expression denied is evaluated even if the view is locked. p may be nil.
+func (p *PrintedViews) read(ctx context.Context, c *conn, op string, oid uint32, denied string) ([]string, error) {
+	if p == nil {
+		return c.whenUnlocked(ctx, op, fmt.Sprintf(viewQuery, oid, denied), 3)
+	}
+	lockFree := denied + ", " + fmt.Sprintf(printedStamp, oid)
+	query := fmt.Sprintf(viewQuery, oid, lockFree)
+	row, err := c.values(ctx, op, brieflyLocking+query, 4)
+	if sqlState(err) == lockTimeout {
+		if row, err = c.values(ctx, op, "SELECT "+lockFree, 2); err != nil {
+			return nil, err
+		}
+		if last, ok := p.byOID[oid]; ok && last.stamp == row[1] {
+			p.Reused = true
+			return []string{last.query, last.indexes, row[0]}, nil
+		}
+		row, err = c.whenUnlocked(ctx, op, query, 4)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.byOID[oid] = printedView{query: row[0], indexes: row[1], stamp: row[3]}
+	return row[:3], nil
+}
