@@ -408,7 +408,8 @@ func TestPostgresReloadKeepsAViewWithAMisspelledSource(t *testing.T) {
 
 func TestPostgresLockHoldsUpNoFollowedView(t *testing.T) {
 	t.Parallel()
-	r := replicatedOn(t, ownLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more")
+	r := replicatedOn(t, ownLogicalServer(t),
+		createReports+"CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more")
 	owner := r.asUser("")
 	r.as = r.url
 	r.sql("GRANT SELECT ON more TO " + owner + "; ALTER VIEW reports.more OWNER TO " + owner)
@@ -458,8 +459,9 @@ func TestPostgresDetachAfterTheLastFollowedTable(t *testing.T) {
 	f.sql("DROP TABLE orders CASCADE")
 	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
 	f.kill()
-	f.slot()
-	f.tells(f.does("detach"), "dropped the replication slot")
+	// The source replaces its slot when its last table goes. The import can interrupt that, and then leaves none.
+	f.untilTrue("SELECT count(*) = 0 FROM " + ourSlots + " AND active")
+	f.tells(f.does("detach"), "dropped the publication")
 	f.leavesNothing()
 }
 
