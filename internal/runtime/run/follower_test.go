@@ -52,7 +52,7 @@ func newStandby(t *testing.T, onRead func() error) *Supervisor {
 	s := &Supervisor{
 		cfg: Config{Plan: &plan.Plan{Name: "p", RunSettings: plan.RunSettings{Journal: &plan.Journal{}}}, Dir: t.TempDir(), Standby: true},
 		log: hclog.NewNullLogger(), health: newHealth(Standby), progress: newProgress(), shutdown: newShutdown(),
-		trimmer: &trimmer{}, reloads: newReloads(),
+		trimmer: &trimmer{}, reloads: newReloads(), imports: newImports(),
 	}
 	s.version.Store(s.newVersion(s.cfg.Plan))
 	s.notices = notice.New(notice.Config{Plan: s.cfg.Plan, Logger: s.log, Now: time.Now})
