@@ -57,6 +57,8 @@ func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption) (*
 
 // compileWith is Compile for a store that has the named copies.
 func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
+	p.compiling.Lock()
+	defer p.compiling.Unlock()
 	saves, err := p.planSavepoints()
 	if err != nil {
 		return nil, err
@@ -108,11 +110,13 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}
+	p.compiling.Lock()
 	for _, op := range p.Binder.Written.Operators {
 		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {
 			kept.RetractingTTLs = append(kept.RetractingTTLs, s.Name)
 		}
 	}
+	p.compiling.Unlock()
 	old, err := p.reparse(kept)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -87,6 +88,7 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	}
 	d.ReadFiles(f.ExprReader, src, spelling)
 	p := &Pipeline{Decl: d, Binder: newBinder(f.ExprReader, d, kept), Computation: c, functions: functions}
+	p.compiling = new(sync.Mutex)
 	p.parseOther = func(text string) (*Pipeline, error) { return Parse(l, name, []byte(text), opts) }
 	c.Bind(p.Binder)
 	d.Connect(r)
@@ -116,6 +118,9 @@ type Pipeline struct {
 	reparse   func(Choices) (*Pipeline, error) // see parse
 	// parseOther reads another version of the file.
 	parseOther func(text string) (*Pipeline, error)
+	// compiling guards the caches of Binder and Computation, because a reader can compile while the run does. Copies of
+	// the pipeline share it.
+	compiling *sync.Mutex
 }
 
 // Name is the pipeline's name.
