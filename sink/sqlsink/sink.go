@@ -155,7 +155,7 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	p, err := s.claim(ctx, epoch)
 	if err != nil && batch.KindOf(err) == batch.Permanent && s.shape.identity == "" && !s.cfg.noFile() {
 		// The run may hold this sink, and must then know which others are tied to its table.
-		partial, _ := s.loadShape(ctx, s.db) //nolint:errcheck // the claim has the error
+		partial, _ := s.loadShape(ctx, s.db) // the claim has the error
 		s.shape.identity = partial.identity
 		s.shape.parents = partial.parents
 	}
