@@ -328,6 +328,7 @@ func (db *DB) giveUp() error {
 				db.opts.Logger.Warn("closing the database after a failure", "panic", fmt.Sprint(r))
 			}
 		}()
+		db.versions.Wait() // closing frees the memory that an open snapshot may be reading
 		if err := db.pebble.Close(); err != nil {
 			db.opts.Logger.Debug("closing the database after a failure", "error", err)
 		}
