@@ -46,8 +46,7 @@ func (p Position) IsUnknown() bool { return p == Position{Log: p.Log} }
 
 // IsBasic reports whether p has only the fields of Basic, and perhaps the Log.
 func (p Position) IsBasic() bool {
-	p.Log = 0
-	return p == p.Basic()
+	return p.Commit == [2]int64{} && p.Tx == 0 && p.Server == 0 && p.Step == 0 && !p.Snapshot
 }
 
 // Basic returns the part of p that semantics versions 1 and 2 know.

@@ -137,7 +137,10 @@ func (r *report) covers(at *sighting, lacking []int) bool {
 	if r == nil || r.position.Log != at.position.Log {
 		return false
 	}
-	return at.Offset > r.Offset && slices.Equal(lacking, r.lacking) && !r.follows(at)
+	if at.Offset <= r.Offset || !slices.Equal(lacking, r.lacking) {
+		return false
+	}
+	return r.position == at.position || !r.follows(at) // the rows of a snapshot have one position
 }
 
 // maxReportedPartitions bounds sightingTask.reported. Each file is a partition.

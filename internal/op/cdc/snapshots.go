@@ -29,7 +29,8 @@ func (r *snapshotRun) begins(e *Event) bool {
 		return false
 	}
 	sameTask := e.turn.n > 0 && e.turn.task == r.task
-	if r.open && sameTask && e.Table == r.table && e.Position.SameSnapshot(r.at) {
+	sameSnapshot := e.Position == r.at || e.Position.SameSnapshot(r.at) // the first test is faster, and usually enough
+	if r.open && sameTask && e.Table == r.table && sameSnapshot {
 		return false
 	}
 	*r = snapshotRun{open: true, task: e.turn.task, table: e.Table, at: e.Position}
