@@ -192,14 +192,20 @@ func TestPostgresWarnsOfTheCaseRulesOfAColumn(t *testing.T) {
 // Exactly those views are named whose rows the setting changes in PostgreSQL.
 func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
 	t.Parallel()
-	const table = "things (id int PRIMARY KEY, d date, at timestamptz, i interval, b bytea, f float8, r daterange)"
-	r := newReplicated(t, "CREATE TABLE "+table+
-		"; INSERT INTO things VALUES (1, '2026-02-01', now(), '3 days', 'ab', pi(), '[2026-02-01,)')")
+	const table = "things (id int PRIMARY KEY, d date, at timestamptz, i interval, b bytea, f float8, r daterange, " +
+		"s spans, ds days[], n counts)"
+	r := newReplicated(t, "CREATE TYPE spans AS RANGE (subtype = interval); CREATE TYPE days AS RANGE (subtype = date);"+
+		"CREATE TYPE counts AS RANGE (subtype = int); CREATE TABLE "+table+
+		"; INSERT INTO things VALUES (1, '2026-02-01', now(), '3 days', 'ab', pi(), '[2026-02-01,)', "+
+		"'[3 days,)', ARRAY[days('2026-02-01', NULL)], '[1,2)')")
 	var views []string
 	for i, value := range []string{
 		"d::text", "at::varchar", "'on ' || d", "concat(i, f)", "format('%s', at)", "array_to_string(ARRAY[d], ',')",
 		"ARRAY[i]::text", "to_jsonb(d)", "to_json(i)", "jsonb_agg(i)", "to_jsonb(things)", "r::text", "b::text",
 		"interval '1 day'::text", "to_char(d + i, 'YYYY')", "length(b || b)", "cardinality(ARRAY[d] || d)",
+		"s::text", "to_json(ds)", "n::text", "extract(epoch FROM i + '-1 day 2 hours')", "extract(epoch FROM i + '-1 day +2 hours')",
+		"extract(epoch FROM i + '-12 days')", "extract(epoch FROM interval '-1 2:03' day to minute)",
+		"extract(epoch FROM (-id || ' 2:00')::interval)",
 	} {
 		views = append(views, fmt.Sprintf("v%02d", i), "SELECT ("+value+")::text AS x FROM things")
 	}
@@ -207,6 +213,7 @@ func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
 	r.declare("", []string{table}, views...)
 	usual := r.session()
 	for _, setting := range []string{
+		"intervalstyle = sql_standard",
 		"datestyle = 'ISO, DMY'", "intervalstyle = iso_8601", "bytea_output = escape", "extra_float_digits = 0", "datestyle = German",
 	} {
 		r.sql(alter+" RESET ALL", alter+" SET "+setting)

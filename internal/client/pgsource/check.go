@@ -140,13 +140,13 @@ func (x *examination) run(ctx context.Context) (err error) {
 	for _, w := range filterWarnings(cat, x.control.version, nil) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	warnings, err := x.db.localeWarnings(ctx, x.control, x.tables)
+	found, err := x.db.compareLocale(ctx, x.control, x.tables, cat)
 	x.fail(err)
-	for _, w := range warnings {
+	for _, w := range found.warnings {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	warnings, err = collationWarnings(ctx, x.control, x.tables, cat)
-	for _, w := range warnings {
+	found, err = compareCollations(ctx, x.control, x.tables, cat)
+	for _, w := range found.warnings {
 		x.warn(doctor.CodeCollation, w.remedy.Spell(x.speller), "%s", w.text)
 	}
 	return err

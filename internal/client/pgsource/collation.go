@@ -47,7 +47,11 @@ func readCollations(ctx context.Context, c *conn, tables []receiver.Table, cat *
 		if r != nil {
 			t := tables[i]
 			sampled := t.Collations != nil && t.Collations.Default != ""
-			wanted = append(wanted, fmt.Sprintf("(%d, %d::oid, ARRAY[%s]::name[], %t)", i, r.OID, join(t.Columns, sqldb.Literal), sampled))
+			columns := slices.Clone(t.Columns)
+			for _, g := range t.Generated {
+				columns = append(columns, g.Name)
+			}
+			wanted = append(wanted, fmt.Sprintf("(%d, %d::oid, ARRAY[%s]::name[], %t)", i, r.OID, join(columns, sqldb.Literal), sampled))
 		}
 	}
 	row, err := c.values(ctx, op, fmt.Sprintf(collationsQuery, strings.Join(wanted, ", ")), 1)
@@ -136,20 +140,20 @@ type warning struct {
 	affectsNoView bool
 }
 
-// collationWarnings returns a warning for each collation that can make results differ from the database's.
-func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (all []warning, _ error) {
+// compareCollations finds each collation that can make results differ from the database's.
+func compareCollations(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (found comparison, _ error) {
 	if len(tables) == 0 {
-		return nil, nil
+		return found, nil
 	}
 	collations, err := readCollations(ctx, c, tables, cat)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	defaultDiffers := false
 	for _, l := range collations {
 		owner, queries := l.affects(tables)
 		if !l.Deterministic {
-			all = append(all, warning{
+			found.warnings = append(found.warnings, warning{
 				text:   fmt.Sprintf("%s has the collation %s, under which different texts can be equal, and in the pipeline they are not", owner, l.Label),
 				remedy: phrase.Plain("compare and group by a normalized form, such as lower(" + l.Column + ")"),
 			})
@@ -172,11 +176,11 @@ func collationWarnings(ctx context.Context, c *conn, tables []receiver.Table, ca
 		if len(queries) > 0 {
 			w := l.orderWarning(owner, name, queries)
 			w.affectsNoView = affectsNoView
-			all = append(all, w)
+			found.warnings = append(found.warnings, w)
 		}
 	}
-	ofCase, err := columnCaseWarnings(ctx, c, tables, collations[1:])
-	return append(all, ofCase...), err
+	err = found.addColumnCases(ctx, c, tables, collations[1:])
+	return found, err
 }
 
 // orderWarning says that the pipeline has another order. name is its collation, and is empty without SET lc_collate.

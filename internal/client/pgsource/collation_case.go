@@ -8,36 +8,40 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/collation"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
-// columnCaseWarnings warns of each column whose own collation, in the database or in the file, gives it other case rules
-// than it has on the other side. caseWarnings compares the defaults.
-func columnCaseWarnings(ctx context.Context, c *conn, tables []receiver.Table, columns []usedCollation) (all []warning, _ error) {
+// addColumnCases adds each column whose own collation, in the database or in the file, gives it other case rules than
+// it has on the other side. addDefaultCase compares the defaults.
+func (found *comparison) addColumnCases(ctx context.Context, c *conn, tables []receiver.Table, columns []usedCollation) (err error) {
+	byCollation := map[string]CaseRules{}
 	for _, l := range columns {
 		t := tables[l.Table]
-		if t.Locale == nil || t.Locale.CaseUsers == nil || !slices.Contains(t.ReadColumns, l.Column) {
+		if t.Locale == nil {
 			continue
 		}
 		own, isText := t.Collations.Columns[l.Column]
 		if !isText || own == "" && l.Name == defaultCollation {
 			continue
 		}
-		rules, err := readCaseRules(ctx, c, l.Name)
-		if err != nil {
-			return nil, err
+		rules, known := byCollation[l.Name]
+		if !known {
+			if rules, err = readCaseRules(ctx, c, l.Name); err != nil {
+				return err
+			}
+			byCollation[l.Name] = rules
 		}
 		if rules == declaredCaseRules(t, own) {
 			continue
 		}
-		all = append(all, warning{
-			text: fmt.Sprintf("column %s of %s has the collation %s, and other case rules in the pipeline, so the rows of %s "+
-				"can differ from the database's", l.Column, t.Name, l.Label, strings.Join(t.Locale.CaseUsers, ", ")),
-			remedy: l.caseRemedy(t, rules),
-		})
+		var queries string
+		if slices.Contains(t.ReadColumns, l.Column) {
+			queries = strings.Join(t.Locale.CaseUsers, ", ")
+		}
+		cause := fmt.Sprintf("column %s of %s has the collation %s, and other case rules in the pipeline", l.Column, t.Name, l.Label)
+		found.add(receiver.Difference{Cause: cause, Remedy: l.caseRemedy(t, rules), Source: t.Source, Column: l.Column}, queries)
 	}
-	return all, nil
+	return nil
 }
 
 // declaredCaseRules returns the rules that the pipeline applies to a column. own is empty for the default collation.
@@ -49,11 +53,23 @@ func declaredCaseRules(t receiver.Table, own string) CaseRules {
 	case own == "" && t.Locale.LibcCase, !collation.HasFullCase(name):
 		return CaseRules{Unicode: true}
 	}
-	language, _, _ := strings.Cut(name, "-")
-	return CaseRules{Unicode: true, Full: true, Turkish: language == "tr" || language == "az"}
+	return fullCaseRules(name)
 }
 
-func (l usedCollation) caseRemedy(t receiver.Table, rules CaseRules) phrase.Phrase {
+// fullCaseRules returns the rules of a collation for which collation.HasFullCase is true.
+func fullCaseRules(name string) CaseRules {
+	tag, _ := collation.Language(name)
+	language, _, _ := strings.Cut(tag, "-")
+	return CaseRules{
+		Unicode:    true,
+		Full:       true,
+		Turkish:    language == "tr" || language == "az",
+		Greek:      language == "el",
+		Lithuanian: language == "lt",
+	}
+}
+
+func (l usedCollation) caseRemedy(t receiver.Table, rules CaseRules) string {
 	nearest := l.nearest()
 	remedy := fmt.Sprintf("declare the column with COLLATE %q", nearest)
 	if declaredCaseRules(t, nearest) != rules {
@@ -62,5 +78,5 @@ func (l usedCollation) caseRemedy(t receiver.Table, rules CaseRules) phrase.Phra
 	if t.Collations.Default == "" {
 		remedy = "SET lc_collate to the database's collation, and " + remedy
 	}
-	return phrase.Plain(remedy)
+	return remedy
 }

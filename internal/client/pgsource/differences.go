@@ -2,6 +2,7 @@ package pgsource
 
 import (
 	"context"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -14,6 +15,28 @@ import (
 // differences are the current warnings of a session.
 type differences struct {
 	ofLocale, ofCollations, ofTables []warning
+}
+
+// comparison is the result of comparing some settings of the database with the pipeline's.
+type comparison struct {
+	warnings    []warning
+	differences []receiver.Difference
+}
+
+// add notes a difference, and warns of it unless the list of the affected queries is empty.
+func (found *comparison) add(d receiver.Difference, queries string) {
+	found.differences = append(found.differences, d)
+	if queries != "" {
+		found.warnings = append(found.warnings, warning{text: d.Effect(queries), remedy: phrase.Plain(d.Remedy)})
+	}
+}
+
+var _ receiver.DifferenceReporter = Database{}
+
+// Differences implements receiver.DifferenceReporter.
+func (Database) Differences(saved []byte) ([]receiver.Difference, error) {
+	s, err := stateOf(receiver.Saved{State: saved})
+	return slices.Concat(s.LocaleDifferences, s.ColumnDifferences), err
 }
 
 var remedyPolicies = phrase.Of("if they may see all rows, %s for the table; otherwise remove the table",
@@ -45,17 +68,36 @@ func (s *session) warnOfTables(cat *catalog) {
 }
 
 func (s *session) warnOfCollations(ctx context.Context, cat *catalog) error {
-	warnings, err := collationWarnings(ctx, s.control, s.tables, cat)
-	s.warnOnce(warnings)
-	s.differences.ofCollations = slices.DeleteFunc(warnings, func(w warning) bool { return w.affectsNoView })
+	found, err := compareCollations(ctx, s.control, s.tables, cat)
+	if err != nil {
+		return err
+	}
+	s.warnOnce(found.warnings)
+	s.differences.ofCollations = slices.DeleteFunc(found.warnings, func(w warning) bool { return w.affectsNoView })
 	s.reportDifferences()
-	return err
+	return s.saveDifferences(ctx, &s.state.ColumnDifferences, found.differences)
 }
 
-func (s *session) warnOfLocale(ctx context.Context) (err error) {
-	s.differences.ofLocale, err = s.db.localeWarnings(ctx, s.control, s.tables)
+func (s *session) warnOfLocale(ctx context.Context, cat *catalog) error {
+	if s.forked { // see reportDifferences
+		return nil
+	}
+	found, err := s.db.compareLocale(ctx, s.control, s.tables, cat)
+	if err != nil {
+		return err
+	}
+	s.differences.ofLocale = found.warnings
 	s.reportDifferences()
-	return err
+	return s.saveDifferences(ctx, &s.state.LocaleDifferences, found.differences)
+}
+
+// saveDifferences sets a field of the state, and saves the state if that changes it.
+func (s *session) saveDifferences(ctx context.Context, saved *[]receiver.Difference, found []receiver.Difference) error {
+	if reflect.DeepEqual(*saved, found) {
+		return nil
+	}
+	*saved = found
+	return s.save(ctx)
 }
 
 func (s *session) reportDifferences() {

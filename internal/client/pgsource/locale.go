@@ -53,35 +53,50 @@ func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _
 
 // CaseRules describes what lower and upper do in a database.
 type CaseRules struct {
-	Unicode bool // letters beyond ASCII have a case
-	Full    bool // the capital of ß is SS, as in ICU
-	Turkish bool // the capital of i is not I
+	Unicode    bool // letters beyond ASCII have a case
+	Full       bool // the capital of ß is SS, as in ICU
+	Turkish    bool // the capital of i is not I
+	Greek      bool // capitals lose their accents
+	Lithuanian bool // the small letter of Ì keeps its dot
 }
 
 // readCaseRules takes the name of a collation as SQL.
 func readCaseRules(ctx context.Context, c *conn, collate string) (CaseRules, error) {
 	// 233 and 223 are é and ß in UTF-8 and in the usual encodings of one byte. The other encodings reject them.
+	// 940, 913 and 204 are the Greek alpha with an accent, its capital without one, and Ì.
 	const query = `SELECT ascii(upper(e COLLATE %[1]s)) <> ascii(lower(e COLLATE %[1]s)),
-		length(upper(s COLLATE %[1]s)) = 2, upper('i' COLLATE %[1]s) COLLATE "C" <> 'I'
+		length(upper(s COLLATE %[1]s)) = 2, upper('i' COLLATE %[1]s) COLLATE "C" <> 'I',
+		ascii(upper(alpha COLLATE %[1]s)) = 913, length(lower(i COLLATE %[1]s)) > 1
 	FROM getdatabaseencoding() encoding,
 		LATERAL (SELECT encoding = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(encoding)) = 1) letters (known),
-		chr(CASE WHEN known THEN 233 ELSE 32 END) e, chr(CASE WHEN known THEN 223 ELSE 32 END) s`
-	row, err := c.values(ctx, "read the case rules", fmt.Sprintf(query, collate), 3)
+		chr(CASE WHEN known THEN 233 ELSE 32 END) e, chr(CASE WHEN known THEN 223 ELSE 32 END) s,
+		chr(CASE encoding WHEN 'UTF8' THEN 940 ELSE 32 END) alpha, chr(CASE encoding WHEN 'UTF8' THEN 204 ELSE 32 END) i`
+	row, err := c.values(ctx, "read the case rules", fmt.Sprintf(query, collate), 5)
 	if err != nil {
 		return CaseRules{}, err
 	}
-	return CaseRules{Unicode: row[0] == "t", Full: row[1] == "t", Turkish: row[2] == "t"}, nil
+	return CaseRules{
+		Unicode:    row[0] == "t",
+		Full:       row[1] == "t",
+		Turkish:    row[2] == "t",
+		Greek:      row[3] == "t",
+		Lithuanian: row[4] == "t",
+	}, nil
 }
 
-// localeWarnings warns of each setting that a query depends on, that the file does not set, and that the database has
-// another value for.
-func (d Database) localeWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warning, error) {
+// compareLocale finds each setting that the file does not set, and that the database has another value for.
+func (d Database) compareLocale(ctx context.Context, c *conn, tables []receiver.Table, cat *catalog) (found comparison, _ error) {
 	if len(tables) == 0 || tables[0].Locale == nil {
-		return nil, nil
+		return found, nil
 	}
-	ofCase, err := caseWarnings(ctx, c, tables)
 	settings := sync.OnceValues(func() (SessionSettings, error) { return d.readSessionSettings(ctx) })
-	return slices.Concat(zoneWarnings(tables, settings), styleWarnings(tables, settings), ofCase, icuWarnings(tables)), err
+	found.warnings = zoneWarnings(tables, settings)
+	if err := found.addStyles(ctx, c, tables, cat, settings); err != nil {
+		return found, err
+	}
+	err := found.addDefaultCase(ctx, c, tables)
+	found.warnings = append(found.warnings, icuWarnings(tables)...)
+	return found, err
 }
 
 func icuWarnings(tables []receiver.Table) []warning {
@@ -121,23 +136,16 @@ func zoneWarnings(tables []receiver.Table, readSettings func() (SessionSettings,
 	}}
 }
 
-func caseWarnings(ctx context.Context, c *conn, tables []receiver.Table) ([]warning, error) {
+func (found *comparison) addDefaultCase(ctx context.Context, c *conn, tables []receiver.Table) error {
 	rules, err := readCaseRules(ctx, c, defaultCollation)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	difference, remedy := rules.differenceFrom(tables[0].Locale, tables[0].Collations.Default)
-	if difference == "" {
-		return nil, nil
+	if cause, remedy := rules.differenceFrom(tables[0].Locale, tables[0].Collations.Default); cause != "" {
+		queries := listQueries(tables, func(l *receiver.Locale) []string { return l.CaseReaders() })
+		found.add(receiver.Difference{Cause: cause, Remedy: remedy}, queries)
 	}
-	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.CaseReaders() })
-	if queries == "" {
-		return nil, nil
-	}
-	return []warning{{
-		text:   fmt.Sprintf("%s, so the rows of %s can differ from the database's", difference, queries),
-		remedy: phrase.Plain(remedy),
-	}}, nil
+	return nil
 }
 
 // differenceFrom says how the rules differ from those of a file, unless that has chosen others. collate is its lc_collate.
@@ -158,6 +166,9 @@ func (r CaseRules) differenceFrom(file *receiver.Locale, collate string) (differ
 	case !r.Full && isFull:
 		return "the collation " + collate + " gives the pipeline the case rules of ICU, which the database lacks",
 			"write SET lc_ctype = 'en_US.UTF-8'"
+	case isFull && r != fullCaseRules(collate):
+		return "the collation " + collate + " gives the pipeline the case rules of another language than the database's",
+			"SET lc_collate to the database's collation"
 	}
 	return "", ""
 }

@@ -178,7 +178,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		err = s.warnOfCollations(ctx, cat)
 	}
 	if err == nil {
-		err = s.warnOfLocale(ctx)
+		err = s.warnOfLocale(ctx, cat)
 	}
 	if err != nil || s.state.Started {
 		return err

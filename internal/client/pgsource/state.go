@@ -43,6 +43,9 @@ type state struct {
 	Assumed map[string][]string `json:"assumed,omitempty"`
 	// Namesakes outlasts those too: see drift.go.
 	Namesakes namesakeStates `json:"namesakes,omitempty"`
+	// LocaleDifferences and ColumnDifferences are for the warnings of ad hoc queries.
+	LocaleDifferences []receiver.Difference `json:"locale_differences,omitempty"`
+	ColumnDifferences []receiver.Difference `json:"column_differences,omitempty"`
 }
 
 // tracked is a table that has been copied, and whose changes are followed.

@@ -1,8 +1,13 @@
 package pgsource
 
 import (
+	"context"
+	_ "embed"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -14,13 +19,14 @@ import (
 type textStyle struct {
 	setting string
 	ours    []string // the values that give the pipeline's texts; a file can set the first
+	types   string   // the built-in types that it applies to, as an array
 }
 
 var textStyles = []textStyle{
-	{"datestyle", []string{"ISO"}},
-	{"intervalstyle", []string{"postgres"}},
-	{"bytea_output", []string{"hex"}},
-	{"extra_float_digits", []string{"1", "2", "3"}},
+	{"datestyle", []string{"ISO"}, "{date,timestamp,timestamptz}"},
+	{"intervalstyle", []string{"postgres"}, "{interval}"},
+	{"bytea_output", []string{"hex"}, "{bytea}"},
+	{"extra_float_digits", []string{"1", "2", "3"}, "{float4,float8}"},
 }
 
 func (s textStyle) query() string {
@@ -33,25 +39,83 @@ func (s textStyle) agrees(value string) bool {
 	return slices.Contains(s.ours, output)
 }
 
-// styleWarnings warns of each style in which the database would write other texts for a query.
-func styleWarnings(tables []receiver.Table, readSettings func() (SessionSettings, error)) (all []warning) {
+// addStyles adds each style in which the database would write or read texts differently.
+func (found *comparison) addStyles(
+	ctx context.Context, c *conn, tables []receiver.Table, cat *catalog, readSettings func() (SessionSettings, error),
+) error {
 	for i, style := range textStyles {
-		queries := listQueries(tables, func(l *receiver.Locale) []string { return l.StyleReaders(style.setting) })
-		if queries == "" {
+		if tables[0].Locale.SetsStyle(style.setting) {
 			continue
+		}
+		settings, unread := readSettings()
+		if unread == nil && style.agrees(settings.styles[i]) {
+			continue
+		}
+		types, err := style.readUserTypes(ctx, c, cat)
+		if err != nil {
+			return err
 		}
 		ours := style.setting + " = " + sqldb.Literal(style.ours[0])
-		w := warning{remedy: phrase.Plain("choose the format with to_char or encode, or write SET " + ours + " to keep these rows")}
-		switch settings, err := readSettings(); {
-		case err != nil: // as in zoneWarnings
-			w.text = fmt.Sprintf("the pipeline computes %s with %s, and cannot read the database's setting: %v", queries, ours, err)
-		case style.agrees(settings.styles[i]):
-			continue
-		default:
-			w.text = fmt.Sprintf("the pipeline writes values as text with %s, and the database with '%s', so the rows of %s "+
-				"can differ from the database's", ours, settings.styles[i], queries)
+		d := receiver.Difference{
+			Remedy: "choose the format with to_char or encode, or write SET " + ours + " to keep these rows",
+			Styles: append([]string{style.setting}, types...),
 		}
-		all = append(all, w)
+		if unread != nil { // as in zoneWarnings
+			d.Cause = "the pipeline has " + ours + ", and cannot read the database's setting"
+			found.add(d, "") // without the error, which would tell readers our host and user
+			if queries := styleReaders(d, tables); queries != "" {
+				text := fmt.Sprintf("%s: %v", d.Effect(queries), unread)
+				found.warnings = append(found.warnings, warning{text: text, remedy: phrase.Plain(d.Remedy)})
+			}
+			continue
+		}
+		d.Cause = fmt.Sprintf("the pipeline writes values as text with %s, and the database with '%s'", ours, settings.styles[i])
+		found.add(d, styleReaders(d, tables))
+		if settings.styles[i] == "sql_standard" {
+			found.add(standardIntervalInput, styleReaders(standardIntervalInput, tables))
+		}
 	}
-	return all
+	return nil
+}
+
+var standardIntervalInput = receiver.Difference{
+	Cause: "the database has intervalstyle = 'sql_standard', which applies the minus in '-1 day 2 hours' to all fields, " +
+		"and the pipeline applies it to the first",
+	Remedy: "give each field a sign or use make_interval, or write SET intervalstyle = 'postgres' to keep these rows",
+	Styles: []string{"interval input"},
+}
+
+func styleReaders(d receiver.Difference, tables []receiver.Table) string {
+	return listQueries(tables, func(l *receiver.Locale) (readers []string) {
+		for _, style := range d.Styles {
+			readers = append(readers, l.StyleReaders(style)...)
+		}
+		return readers
+	})
+}
+
+//go:embed styles.sql
+var userTypesQuery string
+
+// readUserTypes names the user's types in a catalog whose texts depend on the style, such as a range of intervals.
+func (s textStyle) readUserTypes(ctx context.Context, c *conn, cat *catalog) (names []string, _ error) {
+	const op = "read the types"
+	var used []uint32
+	for _, r := range cat.Tables {
+		if r == nil {
+			continue
+		}
+		for _, t := range r.Types { // order: the query sorts its result
+			used = append(used, slices.Sorted(maps.Keys(t.Nested))...)
+		}
+	}
+	oids := join(used, func(oid uint32) string { return strconv.FormatUint(uint64(oid), 10) })
+	row, err := c.values(ctx, op, fmt.Sprintf(userTypesQuery, oids, sqldb.Literal(s.types)), 1)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(row[0]), &names); err != nil {
+		return nil, failure(op, err)
+	}
+	return names, nil
 }

@@ -50,6 +50,8 @@ type Locale struct {
 	Approximate []string
 	// CaseUsers describes those that use the case rules of any collation.
 	CaseUsers []string
-	// StyleReaders describes those that depend on a setting such as datestyle, unless the file sets it.
-	StyleReaders func(setting string) []string
+	// StyleReaders describes those that depend on one of Difference.Styles.
+	StyleReaders func(style string) []string
+	// SetsStyle reports whether the file has a setting such as datestyle.
+	SetsStyle func(setting string) bool
 }

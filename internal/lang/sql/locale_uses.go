@@ -85,11 +85,9 @@ func (s *script) describeLocale(sources []*plan.Received) {
 			CaseReaders: func() []string { return s.readersAmong(s.localeUses.caseRules(), source.Table.Source) },
 			Approximate: s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.ExactICU}, source.Table.Source),
 			CaseUsers:   s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.SameCaseRules}, source.Table.Source),
-			StyleReaders: func(setting string) []string {
-				if s.content.LocaleLines[setting] > 0 {
-					return nil
-				}
-				return s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.DefaultStyle, Of: setting}, source.Table.Source)
+			SetsStyle:   func(setting string) bool { return s.content.LocaleLines[setting] > 0 },
+			StyleReaders: func(style string) []string {
+				return s.readersAssuming(sqlexpr.Assumption{Kind: sqlexpr.DefaultStyle, Of: style}, source.Table.Source)
 			},
 		}
 	}

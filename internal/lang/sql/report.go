@@ -121,7 +121,7 @@ func (s *script) noteCollations() {
 	byTable := map[string]*receiver.Collations{}
 	for _, t := range s.content.Tables {
 		declared := &receiver.Collations{Default: s.content.Locale.Collation, Columns: map[string]string{}}
-		for _, c := range t.Columns {
+		for _, c := range slices.Concat(t.Columns, t.ComputedColumns) {
 			if sqlfunc.IsCollatable(c.Type) {
 				declared.Columns[c.Name] = s.content.Locale.Declared(sqlfunc.Value{Type: c.Type}, c.Collation).Collation.Name
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -73,7 +74,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err != nil {
 		return err
 	}
-	if err := r.describe(q, snap.Txid()); err != nil {
+	if err := r.describe(ctx, snap, q); err != nil {
 		return err
 	}
 	r.warnings = append(r.warnings, rewound.Notices...)
@@ -126,8 +127,8 @@ type result struct {
 	memory        quota.Account
 }
 
-func (r *result) describe(q *compiled, txid batch.Txid) error {
-	r.txid = txid
+func (r *result) describe(ctx context.Context, snap *pebblestate.Snapshot, q *compiled) error {
+	r.txid = snap.Txid()
 	var types []sqlfunc.Type
 	taken, repeats := map[string]bool{}, map[string]int{}
 	for i, c := range q.columns {
@@ -144,7 +145,7 @@ func (r *result) describe(q *compiled, txid batch.Txid) error {
 		r.texts = newTexts(types, q.catalog.Locale)
 	}
 	var err error
-	r.warnings, err = q.warnings()
+	r.warnings, err = q.warnings(ctx, snap)
 	return err
 }
 

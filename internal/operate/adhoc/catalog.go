@@ -49,6 +49,8 @@ type Catalog struct {
 	hints     algebra.Hints
 	plans     cache
 
+	differences differenceCache
+
 	// These describe the snapshots that it is valid for.
 	layout  atomic.Uint64 // of the last one
 	schemas []state.Schema

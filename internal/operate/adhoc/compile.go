@@ -38,6 +38,7 @@ type compiled struct {
 	derives bool
 	// approximatesICU says that its readers get icuWarning.
 	approximatesICU bool
+	uses            settingUses
 	// ofSession says that no other session may use it.
 	ofSession bool
 }
@@ -84,7 +85,8 @@ func (b *binding) bind(params *sqlexpr.Parameters) (*sqlquery.AdHoc, error) {
 // describe returns the statement without a plan.
 func (b *binding) describe(bound *sqlquery.AdHoc) *compiled {
 	q := &compiled{catalog: b.catalog, ofSession: b.volatile, notes: bound.Notes, named: bound.Reads}
-	q.approximatesICU = bound.ApproximatesICU
+	q.approximatesICU = slices.Contains(bound.Assumptions, sqlexpr.Assumption{Kind: sqlexpr.ExactICU})
+	q.uses = b.settingUses(bound)
 	q.derives = bound.ComputesViews
 	if b.explains {
 		q.columns, q.kinds = []Column{{"QUERY PLAN", sqlfunc.Text}}, []vec.Kind{vec.String}
@@ -188,7 +190,8 @@ const icuWarning = "this query only approximates ICU for initcap after @ or :, f
 	"Lithuanian, so a few texts may not equal PostgreSQL's"
 
 // warnings returns those of q and of the tables that it reads, sorted.
-func (q *compiled) warnings() (all []string, _ error) {
+func (q *compiled) warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]string, error) {
+	all := q.differenceWarnings(ctx, snap)
 	for _, t := range q.tables {
 		own, err := t.warnings()
 		if err != nil {
@@ -200,7 +203,7 @@ func (q *compiled) warnings() (all []string, _ error) {
 		all = append(all, icuWarning)
 	}
 	slices.Sort(all)
-	return all, nil
+	return slices.Compact(all), nil
 }
 
 // admit returns the error that the statement gets instead of the rows of a snapshot, or nil.

@@ -101,7 +101,9 @@ func (e *Engine) Cached(snap *pebblestate.Snapshot, text string, given []sqlfunc
 func (p *Prepared) Explains() bool { return p.explains }
 
 // Warnings says what a reader should know about the statement and its tables.
-func (p *Prepared) Warnings() ([]string, error) { return p.compiled.Load().warnings() }
+func (p *Prepared) Warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]string, error) {
+	return p.compiled.Load().warnings(ctx, snap)
+}
 
 // in returns the same statement for another session. It takes nil.
 func (p *Prepared) in(env *Env) *Prepared {

@@ -280,7 +280,7 @@ func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value)
 		err = s.avoidSuspended(ctx, c, v)
 	}
 	if err == nil {
-		err = s.warnAbout(c.plan)
+		err = s.warnAbout(ctx, v, c.plan)
 	}
 	if err != nil {
 		v.release()
@@ -290,8 +290,8 @@ func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value)
 }
 
 // warnAbout sends the warnings about the tables of a query that the session has not had yet.
-func (s *session) warnAbout(plan *adhoc.Prepared) error {
-	warnings, err := plan.Warnings()
+func (s *session) warnAbout(ctx context.Context, v *view, plan *adhoc.Prepared) error {
+	warnings, err := plan.Warnings(ctx, v.snap)
 	warnings = append(warnings, plan.ZoneWarnings(s.settings.locale)...)
 	for _, text := range warnings {
 		s.warnOnce(text)

@@ -22,7 +22,8 @@ const (
 	SameFields
 	// SameOrder says that a table has its columns in the declared order. The query shows that, as in to_json(t).
 	SameOrder
-	// DefaultStyle says that a setting such as datestyle has its default. The query writes a value as text.
+	// DefaultStyle says that a setting such as datestyle has its default. The query converts a value to or from text.
+	// Of is the setting, "interval input", or the name of an opaque type, whose settings only the database knows.
 	DefaultStyle
 	// SameCaseRules says that the columns have the case rules of their declared collations.
 	SameCaseRules

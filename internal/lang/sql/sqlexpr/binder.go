@@ -359,6 +359,7 @@ func (b *Binder) node(n *ast.Node, s Scope) sqlfunc.Value {
 		}
 		return s.Subquery(x.SubLink)
 	case *ast.Node_AConst:
+		b.assumeLiteralStyle(x.AConst.GetSval().GetSval())
 		return b.constant(x.AConst)
 	case *ast.Node_TypeCast:
 		return b.typeCast(x.TypeCast, s)

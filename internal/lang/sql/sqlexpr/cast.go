@@ -38,6 +38,7 @@ func (b *Binder) convert(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion,
 	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {
 		v = sqlfunc.WithoutZero(v, to)
 	}
+	b.assumeInputStyle(v.Type, to)
 	if sqlfunc.IsCollatable(to) {
 		b.assumeStyles(v)
 	}

@@ -38,6 +38,7 @@ func (b *Binder) restrictedInterval(c *ast.TypeCast, s Scope) sqlfunc.Value {
 	case fields < 0 || digits < 0:
 		return b.Errorf(pgerror.InvalidParameterValue, at, "write interval alone", "this modifier of an interval is not valid")
 	case literal.GetSval() != nil:
+		b.assumeLiteralStyle(literal.GetSval().Sval)
 		v, err := parseRestricted(literal.GetSval().Sval, fields, digits)
 		return b.at(at)(sqlfunc.IntervalOf(v), err)
 	case literal.GetIsnull(), fields&secondField != 0 && digits >= microDigits: // nothing is cut off

@@ -20,12 +20,16 @@ type Row struct {
 	Present *scalar.Expr
 	// Table is empty unless this is the whole row of a table or a view.
 	Table string
+	// PlacedBy names, for each column of a whole row, the table whose order decides its position. A name may be empty.
+	PlacedBy []string
 }
 
-// assumeOrder notes that a result depends on the order of a row's columns.
-func (b *Binder) assumeOrder(row Row) {
-	if row.Table != "" {
-		b.Assume(Assumption{Kind: SameOrder, Of: row.Table})
+// AssumeOrder notes that a result depends on the order of the columns of some tables. It ignores empty names.
+func (b *Binder) AssumeOrder(tables ...string) {
+	for _, table := range tables {
+		if table != "" {
+			b.Assume(Assumption{Kind: SameOrder, Of: table})
+		}
 	}
 }
 
@@ -154,7 +158,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 		case !isRow:
 			row.Values = append(row.Values, known(b.bind(arg, s)))
 		case fields != nil && fields[len(fields)-1].GetAStar() != nil:
-			b.assumeOrder(inner)
+			b.AssumeOrder(inner.PlacedBy...)
 			row.Values = append(row.Values, inner.Values...)
 		default:
 			row.Values = append(row.Values, b.rowJSON(inner, t, false, position(arg)))
@@ -168,7 +172,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 
 func (b *Binder) rowJSON(row Row, t sqlfunc.Type, breaks bool, at int) sqlfunc.Value {
 	if t == sqlfunc.JSON { // a jsonb sorts its members
-		b.assumeOrder(row)
+		b.AssumeOrder(row.PlacedBy...)
 	}
 	members := make([]sqlfunc.Value, len(row.Values))
 	for i, v := range row.Values {

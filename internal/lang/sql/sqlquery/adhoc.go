@@ -1,8 +1,6 @@
 package sqlquery
 
 import (
-	"slices"
-
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -23,8 +21,8 @@ type AdHoc struct {
 	Notes []string
 	// Reads names the tables and views that its own text refers to.
 	Reads []string
-	// ApproximatesICU says that it makes the assumption sqlexpr.ExactICU.
-	ApproximatesICU bool
+	// Assumptions includes those of the views that it computes.
+	Assumptions []sqlexpr.Assumption
 	// ComputesViews says that it reads a view that is not stored.
 	ComputesViews bool
 }
@@ -49,7 +47,7 @@ func BindAdHoc(exprs *sqlexpr.Binder, catalog []*Relation, s *ast.SelectStmt) *A
 	}
 	q.ComputesViews = len(b.views) > 0
 	q.Rows, q.Order = b.sorted(r.node, r.order)
-	q.ApproximatesICU = slices.Contains(b.Assumptions(), sqlexpr.Assumption{Kind: sqlexpr.ExactICU})
+	q.Assumptions = b.Assumptions()
 	q.Reads = b.reads[nil]
 	return q
 }

@@ -126,6 +126,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 		r = k.table(found.WithoutGenerated(), v.Alias.GetAliasname())
 		key = r.node.Keys
 		r = k.withGenerated(found, r)
+		for i := range r.columns {
+			r.columns[i].placedBy = found.Name
+		}
 		if v.Inh {
 			k.Assume(sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: found.Name})
 		}
@@ -147,7 +150,7 @@ func (k *block) withTableOID(rows *algebra.Node, it *item, table *Relation) *alg
 	if !ok || len(called(it.columns, name)) > 0 {
 		return rows
 	}
-	r := k.computed(relation{node: rows, columns: []column{{oid, name, it.at}}})
+	r := k.computed(relation{node: rows, columns: []column{{Value: oid, name: name, at: it.at}}})
 	it.system = []*entry{{r.columns[0], it}}
 	return r.node
 }
@@ -315,7 +318,7 @@ func (k *block) merge(s source, j *ast.JoinExpr, pairs [][2]*entry, at int) sour
 		} else if j.Jointype == ast.JoinType_JOIN_FULL && !k.failed() {
 			v = sqlexpr.CoalesceValues(both[0], both[1])
 		}
-		r.columns = append(r.columns, column{v, p[0].name, at})
+		r.columns = append(r.columns, column{Value: v, name: p[0].name, at: at})
 		s.columns = slices.DeleteFunc(slices.Clone(s.columns), func(e *entry) bool { return e == p[0] || e == p[1] })
 	}
 	merged := k.item(k.computed(r), "", j.JoinUsingAlias, at)
@@ -353,12 +356,12 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 		r.columns, position = s.unnest(call)
 		r.order = byPosition(position)
 		if f.Ordinality && r.columns != nil {
-			r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})
+			r.columns = append(r.columns, column{Value: r.order[0].Value, name: "ordinality", at: at})
 		}
 	case f.Ordinality:
 		k.Errorf(pgerror.FeatureNotSupported, at, "remove it", "WITH ORDINALITY needs a set-returning function")
 	default:
-		r.columns = []column{{s.value(n), name, at}}
+		r.columns = []column{{Value: s.value(n), name: name, at: at}}
 	}
 	r.node, r.unknown = s.steps.over(single()), r.columns == nil
 	if len(r.columns) > 0 && r.columns[0].name == name && f.Alias != nil {
@@ -383,7 +386,7 @@ func (s *scope) unnest(call *ast.FuncCall) (all []column, position algebra.Colum
 		return nil, position
 	}
 	for i, v := range set.Columns(s.elementOf(set, position)) {
-		all = append(all, column{v.WithCollation(s.CollationOf(call.Args...)), set.Names[i], int(call.Location)})
+		all = append(all, column{Value: v.WithCollation(s.CollationOf(call.Args...)), name: set.Names[i], at: int(call.Location)})
 	}
 	return all, position
 }
@@ -430,7 +433,7 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	for _, name := range []string{"window_start", "window_end"} {
 		c := s.ids.New(name, types.Time.Type)
 		step.Into = append(step.Into, c)
-		all = append(all, column{sqlfunc.Column(c.ID, name, t.Type, false), name, at})
+		all = append(all, column{Value: sqlfunc.Column(c.ID, name, t.Type, false), name: name, at: at})
 	}
 	s.steps.add(step)
 	return all

@@ -285,6 +285,8 @@ type column struct {
 	sqlfunc.Value
 	name string
 	at   int
+	// placedBy names the table whose order of columns decides its position. It is empty once a query has listed it.
+	placedBy string
 }
 
 func single() *algebra.Node { return &algebra.Node{Op: algebra.Single} }
@@ -358,6 +360,7 @@ func (b *binder) renamed(r relation, names []string, what string, at int) relati
 	r.columns = slices.Clone(r.columns)
 	for i := range min(len(names), len(r.columns)) {
 		r.columns[i].name = names[i]
+		b.AssumeOrder(r.columns[i].placedBy)
 	}
 	return r
 }

@@ -33,13 +33,13 @@ func (s *scope) records(f sqlexpr.RecordFunction, call *ast.FuncCall, definition
 	object, r.order = s.objects(f, call)
 	for _, n := range definitions {
 		def := n.GetColumnDef()
-		r.columns = append(r.columns, column{s.DefinedMember(object, def, s), def.Colname, int(def.Location)})
+		r.columns = append(r.columns, column{Value: s.DefinedMember(object, def, s), name: def.Colname, at: int(def.Location)})
 	}
 	if table != nil {
 		s.CheckPopulateOverloads(call, f, table.Name)
 		s.broken = s.broken || table.Broken
 		for _, c := range table.Columns {
-			r.columns = append(r.columns, column{s.Member(object, c.Name, c.Type, at), c.Name, at})
+			r.columns = append(r.columns, column{Value: s.Member(object, c.Name, c.Type, at), name: c.Name, at: at})
 		}
 	}
 	return r
@@ -80,7 +80,7 @@ func (k *block) itemOfFields(r relation, fields sqlexpr.Row, alias *ast.Alias) s
 	nulls := slices.Repeat([]sqlfunc.Value{sqlfunc.Null(sqlfunc.Text)}, len(fields.Values))
 	r.columns[0].Value = sqlfunc.FirstNotNull(whole.Value, k.Locale.Composite(whole.Type, nulls))
 	for i, v := range fields.Values {
-		r.columns = slices.Insert(r.columns, i+1, column{v, fields.Names[i], whole.at})
+		r.columns = slices.Insert(r.columns, i+1, column{Value: v, name: fields.Names[i], at: whole.at})
 	}
 	r = k.computed(r)
 	whole = r.columns[0]

@@ -79,10 +79,10 @@ func (s *scope) routineRows(call *ast.FuncCall, ordinality bool) (r relation) {
 		return rows.values()
 	})
 	for i, v := range row.Values {
-		r.columns = append(r.columns, column{v.WithCollation(s.CollationOf(call.Args...)), row.Names[i], at})
+		r.columns = append(r.columns, column{Value: v.WithCollation(s.CollationOf(call.Args...)), name: row.Names[i], at: at})
 	}
 	if ordinality && r.columns != nil {
-		r.columns = append(r.columns, column{position, "ordinality", at})
+		r.columns = append(r.columns, column{Value: position, name: "ordinality", at: at})
 	}
 	return r
 }

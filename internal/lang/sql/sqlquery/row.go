@@ -67,6 +67,7 @@ func (s *scope) Row(ref *ast.ColumnRef) (row sqlexpr.Row, ok bool) {
 	}
 	for _, e := range it.columns {
 		row.Names = append(row.Names, e.name)
+		row.PlacedBy = append(row.PlacedBy, e.placedBy)
 		row.Values = append(row.Values, s.readFrom(owner, e, at))
 	}
 	if it.witness != nil && it.witness.X.Type.Nullable {
@@ -113,7 +114,8 @@ func (k *block) withWitnesses(side source, join *scope) *algebra.Node {
 		if i := slices.IndexFunc(it.columns, func(e *entry) bool { return !e.X.Type.Nullable }); i >= 0 {
 			it.witness = it.columns[i]
 		} else if k.mentionsRow(it.name, join) {
-			r := k.computed(relation{node: side.node, columns: []column{{sqlfunc.Value{X: sqlfunc.True(), Type: sqlfunc.Bool}, it.name, it.at}}})
+			present := column{Value: sqlfunc.Value{X: sqlfunc.True(), Type: sqlfunc.Bool}, name: it.name, at: it.at}
+			r := k.computed(relation{node: side.node, columns: []column{present}})
 			side.node, it.witness = r.node, &entry{r.columns[0], it}
 		}
 	}

@@ -149,7 +149,7 @@ func (k *block) targets(from names) (all []*target, unknown bool) {
 			open = true
 		}
 		for _, e := range entries {
-			all = append(all, &target{column: column{name: e.name, at: at}, entry: e, owner: owner})
+			all = append(all, &target{column: column{name: e.name, at: at, placedBy: e.placedBy}, entry: e, owner: owner})
 		}
 		unknown = unknown || open
 	}

@@ -137,14 +137,14 @@ func (s *scope) unnestSeveral(call *ast.FuncCall, ordinality bool) (r relation) 
 	}
 	for _, array := range call.Args {
 		one := &ast.FuncCall{Funcname: name, Args: []*ast.Node{array}, Location: call.Location}
-		r.columns = append(r.columns, column{s.setResult(one).WithCollation(s.CollationOf(array)), "unnest", at})
+		r.columns = append(r.columns, column{Value: s.setResult(one).WithCollation(s.CollationOf(array)), name: "unnest", at: at})
 	}
 	r.order = s.sets.order()
 	if r.order == nil {
 		return relation{}
 	}
 	if ordinality {
-		r.columns = append(r.columns, column{r.order[0].Value, "ordinality", at})
+		r.columns = append(r.columns, column{Value: r.order[0].Value, name: "ordinality", at: at})
 	}
 	return r
 }

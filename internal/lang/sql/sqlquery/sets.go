@@ -98,6 +98,9 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	}
 	for i, c := range sides[0].columns {
 		other := sides[1].columns[i]
+		if c.placedBy != other.placedBy { // the sides are matched by position
+			k.AssumeOrder(c.placedBy, other.placedBy)
+		}
 		both := k.Unify(op, other.at, c.Value, other.Value)
 		c.Value = sqlfunc.Value{Type: both[0].Type, Collation: both[0].Collation}
 		if !both[0].Bad() && !both[1].Bad() {

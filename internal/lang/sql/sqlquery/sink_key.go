@@ -107,6 +107,6 @@ func (b *binder) withDigest(r relation, values []*expr) relation {
 		b.Errorf(pgerror.DuplicateColumn, b.at, "rename it with AS or, if it is unique, add the option key = '"+AddedKey+"'",
 			"the sink needs to add a key named %s, and its query has such a column", AddedKey)
 	}
-	r.columns = append(slices.Clip(r.columns), column{sqlfunc.Digest(values...), AddedKey, b.at})
+	r.columns = append(slices.Clip(r.columns), column{Value: sqlfunc.Digest(values...), name: AddedKey, at: b.at})
 	return b.computed(r)
 }

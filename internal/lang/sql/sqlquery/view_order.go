@@ -94,7 +94,7 @@ func (b *binder) withWrittenOrder(view *Relation, r relation) relation {
 		i := slices.IndexFunc(r.columns, func(c column) bool { return same(c.Value, key.Value) })
 		if i < 0 && view.storesSortKeys {
 			i = len(r.columns)
-			r.columns = append(r.columns, column{key.Value, fmt.Sprintf("(sort key %d)", n+1), key.at})
+			r.columns = append(r.columns, column{Value: key.Value, name: fmt.Sprintf("(sort key %d)", n+1), at: key.at})
 		}
 		r.written = append(r.written, OrderColumn{Position: i, Descending: key.descending, NullsFirst: key.nullsFirst})
 		if key.X.Op == scalar.Column {
