@@ -95,6 +95,10 @@ func expectStop(t *testing.T, text string, err error) {
 	}
 }
 
+func TestAddedKeyReservesItsTablePostgres(t *testing.T) {
+	addedKeyReservesItsTable(t, server(t), "public.a")
+}
+
 func TestAddedKeysNeedTheirOwnTablesPostgres(t *testing.T) {
 	addedKeysNeedTheirOwnTables(t, server(t), "public.a")
 }

@@ -60,6 +60,9 @@ func (m *member) dependsOn(other *member) bool {
 func (s *Sink) enterUnclaimed(ctx context.Context, tx *transaction) error {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
+	if _, err := s.needsReservation(ctx, tx); err != nil {
+		return err
+	}
 	if _, err := s.setUpIn(ctx, tx); s.refuses(err) {
 		return s.keyError(err)
 	} else if err != nil {

@@ -42,24 +42,6 @@ func (s *Sink) hasDatabaseOf(o *Sink) bool {
 	return s.connection == o.connection || s.reached.database != "" && s.reached.database == o.reached.database
 }
 
-// addedKey is the column that a sink in SQL adds if its query has no key. It is unique only among the rows of one sink.
-const addedKey = "tridentd_key"
-
-// checkOwnTable refuses a sink with that key if another has already claimed its table with the same key.
-func (s *Sink) checkOwnTable(relation string) error {
-	if !slices.Equal(s.cfg.Key, []string{addedKey}) {
-		return nil
-	}
-	for _, other := range slices.Concat(s.earlier, s.later) {
-		if other.shape.relation == relation && s.hasDatabaseOf(other) && slices.Equal(other.cfg.Key, s.cfg.Key) {
-			return configError("combine their queries in one sink with UNION ALL, or give each its own table",
-				"sinks %s and %s write table %s with the key %s, so they would overwrite each other's rows",
-				other.cfg.Sink, s.cfg.Sink, s.cfg.Table, addedKey)
-		}
-	}
-	return nil
-}
-
 // sharesRowsWith reports whether one of two sinks of a database is known to delete rows that the other can have.
 func (s *Sink) sharesRowsWith(o *Sink) bool {
 	return s.hasRowsOf(o) && (s.cfg.deletes() || o.cfg.deletes()) && s.cfg.Dialect == nil

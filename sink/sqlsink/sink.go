@@ -165,6 +165,10 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
+	reserves, err := s.needsReservation(ctx, s.db) // before the setup can alter the table of another pipeline
+	if err != nil {
+		return sink.Progress{}, s.failure("claim", err)
+	}
 	if err := s.setUp(ctx, epoch); err != nil {
 		return sink.Progress{}, err
 	}
@@ -194,6 +198,11 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	err = s.in(ctx, func(tx *transaction) (err error) {
 		if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 			return err
+		}
+		if reserves {
+			if err := s.reserveTable(ctx, tx); err != nil {
+				return err
+			}
 		}
 		if err := s.raise(ctx, tx, epoch); err != nil {
 			return err
