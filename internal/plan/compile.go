@@ -70,7 +70,11 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	}
 	q.Sinks = slices.Clone(p.Sinks)
 	for i, s := range p.Sinks {
-		if c.KeepsSink(s.Name) != p.Choices.KeepsSink(s.Name) { // its connector has the key and the zone
+		hasOtherKey := q.addsKey(s.Name) != p.addsKey(s.Name)
+		if hasOtherKey && slices.Contains(p.SlotSinks(), i) { // a slot opens its connector without the stored plans
+			return nil, unpinnedKeyError(s.Name)
+		}
+		if hasOtherKey || c.KeepsSink(s.Name) != p.Choices.KeepsSink(s.Name) { // its connector has the key and the zone
 			q.Sinks[i] = other.Sinks[i]
 			replans = true
 		}

@@ -143,6 +143,8 @@ type Node struct {
 	// Hints is set in the root of a stored plan, to those by which its joins were ordered. Later readers of the view need
 	// them to arrive at the same operators.
 	Hints Hints `json:",omitempty"`
+	// SinkKey is set in the root of the stored plan of a sink whose key is added or checked.
+	SinkKey *SinkKey `json:",omitempty"`
 	// Known is set by WithKeysOf.
 	Known *KnownKeys `json:",omitempty"`
 	// Mentions has the offsets of the names in FROM that lead to an input of a query, through views and WITH queries. The

@@ -41,6 +41,7 @@ func (s *script) afterEdit(q *query) func(plan.QueryPlan, []plan.QueryPlan) (pla
 					continue
 				}
 				root.KeepsOrder = !q.sink
+				root.SinkKey = q.sinkKey
 				root.Hints = hints
 				encoded, err := algebra.Marshal(root)
 				return plan.QueryPlan{Name: q.Name, Query: digest, Plan: encoded}, err == nil

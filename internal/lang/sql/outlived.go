@@ -82,6 +82,7 @@ func isOfStream(item lower.Item) bool { return item.OfStream }
 func (s *script) isEncodedAs(root *algebra.Node, q *query) bool {
 	root = root.Copy()
 	root.KeepsOrder = !q.sink
+	root.SinkKey = q.sinkKey
 	root.Hints = s.hints[q.Name]
 	encoded, err := algebra.Marshal(root)
 	return err == nil && bytes.Equal(encoded, q.chosen.Plan)

@@ -143,7 +143,9 @@ type query struct {
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key
 
-	madeKey []string // the key that planWithKey has added or checks, if any
+	// These are set if planWithKey has added a key, or checks one.
+	sinkKey *algebra.SinkKey
+	madeKey []string
 
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
@@ -243,6 +245,7 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 	}
 	s.layers.ofViews[bound.Root.In[0]] = root.Copy()
 	root.KeepsOrder = !q.sink
+	root.SinkKey = q.sinkKey
 	root.Hints = s.hints[q.Name]
 	if q.chosen.Plan, err = algebra.Marshal(root); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -11,12 +12,81 @@ import (
 
 // A table can replace a row in one seek only by a unique key without nulls. If the plan of a sink into a database shows
 // no such key, its query is bound again with steps that add one, or that check the user's. Those steps are part of the
-// query, so delivery, edits and holds need to know nothing of them. All other sinks keep their plans.
+// query, so delivery and edits need to know nothing of them. All other sinks keep their plans.
 
-// planWithKey is script.plan, and gives a sink the key that it lacks.
+// planWithKey is script.plan, and gives a sink the key that it lacks. An unchanged sink keeps that of its stored plan.
 func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
+	if !q.upsertsIntoDatabase() {
+		return s.plan(q, chosen)
+	}
+	matchWithKey := s.storedKeyMatcher(q)
+	i := slices.IndexFunc(chosen, func(stored plan.QueryPlan) bool {
+		_, ok := matchWithKey(stored)
+		return ok
+	})
+	if i >= 0 {
+		return s.planWithGivenKey(q, algebra.StoredSinkKey(chosen[i].Plan), chosen)
+	}
+	if err := s.planWithDerivedKey(q, chosen); err != nil || q.root == nil {
+		return err
+	}
+	earlier := q.history.Earlier
+	q.history.Earlier = func(stored plan.QueryPlan) ([]string, bool) {
+		if lacking, ok := earlier(stored); ok {
+			return lacking, true
+		}
+		return matchWithKey(stored)
+	}
+	return nil
+}
+
+// storedKeyMatcher returns a plan.QueryHistory.Match that first gives a sink's query the key of the stored plan.
+func (s *script) storedKeyMatcher(q *query) func(plan.QueryPlan) (lacking []string, ok bool) {
+	names := q.columnNames()
+	_, written, _ := q.keyOptions()
+	return func(stored plan.QueryPlan) ([]string, bool) {
+		if stored.Name != q.Name {
+			return nil, false
+		}
+		key := algebra.StoredSinkKey(stored.Plan)
+		if key == nil || !keyFits(key, names, written) {
+			return nil, false
+		}
+		return s.historyWithKey(q, key).Match(stored)
+	}
+}
+
+// historyWithKey returns the history that a sink would have with a key. If it cannot have that key, nothing matches.
+func (s *script) historyWithKey(q *query, key *algebra.SinkKey) plan.QueryHistory {
+	s.rebinding.Lock()
+	defer s.rebinding.Unlock()
+	keyed := *q.Query
+	if keyed.Bound, _ = q.BindWithKey(key); keyed.Bound == nil {
+		return plan.QueryHistory{}
+	}
+	return s.historyOf(&query{Query: &keyed, sink: true})
+}
+
+// keyFits reports whether a stored key agrees with the names of a sink's columns, and with the key that the user has
+// written for it.
+func keyFits(key *algebra.SinkKey, names, written []string) bool {
+	var columns []string
+	for _, i := range key.Columns {
+		if i >= len(names) {
+			return false
+		}
+		columns = append(columns, names[i])
+	}
+	if key.Kind == algebra.CheckedKey {
+		return slices.Equal(written, columns)
+	}
+	return slices.Equal(written, []string{sqlquery.AddedKey}) || written == nil && !key.Optional
+}
+
+// planWithDerivedKey plans a sink to see whether it lacks a key. If so, it plans it again with one.
+func (s *script) planWithDerivedKey(q *query, chosen []plan.QueryPlan) error {
 	outlived := len(s.outlived)
-	if err := s.plan(q, chosen); err != nil || !q.sink || q.root == nil {
+	if err := s.plan(q, chosen); err != nil || q.root == nil {
 		return err
 	}
 	key := q.missingKey()
@@ -26,8 +96,12 @@ func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
 	s.outlived = s.outlived[:outlived]
 	delete(s.withCopies, q.Name)
 	delete(s.ages, q.Name)
-	*q = query{Query: q.Query, sink: true, madeKey: []string{sqlquery.AddedKey}}
-	if _, isChecked := key.(sqlquery.CheckedKey); isChecked {
+	return s.planWithGivenKey(q, key, chosen)
+}
+
+func (s *script) planWithGivenKey(q *query, key *algebra.SinkKey, chosen []plan.QueryPlan) error {
+	*q = query{Query: q.Query, sink: true, sinkKey: key, madeKey: []string{sqlquery.AddedKey}}
+	if q.checksKey() {
 		_, q.madeKey, _ = q.keyOptions()
 	}
 
@@ -43,34 +117,49 @@ func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
 	return s.plan(q, chosen)
 }
 
-// missingKey returns what a planned sink needs to upsert into a database. It returns nil if the sink needs nothing, does
-// not do that, or has a mistake in its key.
-func (q *query) missingKey() sqlquery.SinkKey {
-	connector, written, upserts := q.keyOptions()
-	if !upserts || connector != "postgres" && connector != "sqlite" {
-		return nil
+func (q *query) checksKey() bool { return q.sinkKey != nil && q.sinkKey.Kind == algebra.CheckedKey }
+
+func (q *query) upsertsIntoDatabase() bool {
+	if !q.sink {
+		return false
 	}
+	connector, _, upserts := q.keyOptions()
+	return upserts && (connector == "postgres" || connector == "sqlite")
+}
+
+// missingKey returns what a planned sink needs to upsert into a database. It returns nil if the sink needs nothing, or
+// has a mistake in its key.
+func (q *query) missingKey() *algebra.SinkKey {
+	connector, written, _ := q.keyOptions()
 	names := q.columnNames()
 	if slices.Equal(written, []string{sqlquery.AddedKey}) && !slices.Contains(names, sqlquery.AddedKey) {
-		return q.keyToAdd()
+		key := q.keyToAdd()
+		key.Optional = !q.lacksKey(connector, nil)
+		return key
 	}
-	if q.root.AppendOnly() {
-		return nil
-	}
-	if _, mistake := q.provenKey(connector, written); mistake == nil {
+	if !q.lacksKey(connector, written) {
 		return nil
 	}
 	if written == nil {
 		return q.keyToAdd()
 	}
-	var key sqlquery.CheckedKey
+	var columns []int
 	for _, name := range written {
-		key = append(key, slices.Index(names, name))
+		columns = append(columns, slices.Index(names, name))
 	}
-	if slices.Contains(key, -1) || q.checkNullsOfKey(connector, written, q.Bound.Columns) != nil {
+	if slices.Contains(columns, -1) || q.checkNullsOfKey(connector, written, q.Bound.Columns) != nil {
 		return nil
 	}
-	return key
+	return &algebra.SinkKey{Kind: algebra.CheckedKey, Columns: columns}
+}
+
+// lacksKey reports whether the rows of a sink can change, and its plan does not prove a key for them.
+func (q *query) lacksKey(connector string, written []string) bool {
+	if q.root.AppendOnly() {
+		return false
+	}
+	_, mistake := q.provenKey(connector, written)
+	return mistake != nil
 }
 
 // keyOptions reads the options that the plan of a sink depends on. They are checked later, with all settings.
@@ -94,20 +183,20 @@ func (q *query) keyOptions() (connector string, key []string, upserts bool) {
 }
 
 // keyToAdd prefers the columns that are known to identify a row, because a change to the others is then an update.
-func (q *query) keyToAdd() sqlquery.SinkKey {
+func (q *query) keyToAdd() *algebra.SinkKey {
 	var all []int
 	for i := range q.Bound.Columns {
 		all = append(all, i)
 	}
 	if key, ok := lower.WholeKeyAmong(q.root, all); ok {
-		return sqlquery.DigestKey(key)
+		return &algebra.SinkKey{Kind: algebra.DigestKey, Columns: key}
 	}
 	if root := q.planForKeys(); root != nil {
 		if key, ok := lower.WholeKeyAmong(root, all); ok {
-			return sqlquery.DigestKey(key)
+			return &algebra.SinkKey{Kind: algebra.DigestKey, Columns: key}
 		}
 	}
-	return sqlquery.NumberedKey{}
+	return &algebra.SinkKey{Kind: algebra.NumberedKey}
 }
 
 // checkOwnTable refuses a second sink with an added key in one table, because unrelated rows can have the same digest.

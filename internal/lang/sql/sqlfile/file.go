@@ -78,7 +78,7 @@ type Query struct {
 	// is nil.
 	ForKeys *sqlquery.Query
 	// BindWithKey calls sqlquery.BindWithKey for a sink. It returns either the query or its mistakes.
-	BindWithKey func(sqlquery.SinkKey) (*sqlquery.Query, []*parse.Error)
+	BindWithKey func(*algebra.SinkKey) (*sqlquery.Query, []*parse.Error)
 	// Sorted has the result of sqlquery.BindWithSortKeys for a view that lacks keys of its ORDER BY. Otherwise it is nil.
 	Sorted *Query
 
@@ -349,9 +349,10 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
 	exprs := r.newBinder()
 	catalog := slices.Clone(r.catalog)
-	q.BindWithKey = func(key sqlquery.SinkKey) (*sqlquery.Query, []*parse.Error) {
-		bound := sqlquery.BindWithKey(exprs, catalog, rel, key)
-		return bound, exprs.Errors()
+	q.BindWithKey = func(key *algebra.SinkKey) (*sqlquery.Query, []*parse.Error) {
+		fresh := exprs.WithoutCorrections(nil)
+		bound := sqlquery.BindWithKey(fresh, catalog, rel, key)
+		return bound, fresh.Errors()
 	}
 	hasOtherKey := func(c sqlquery.Column) bool { return !c.Type.IsEqualityKey() || c.Type.IsExtension() }
 	if q.Bound != nil && slices.ContainsFunc(q.Bound.Columns, hasOtherKey) {

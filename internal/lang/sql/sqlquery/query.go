@@ -67,9 +67,9 @@ type Relation struct {
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
 
-	sinkKey        SinkKey // see BindWithKey
-	storesSortKeys bool    // see BindWithSortKeys
-	bound          *Query  // the result of Bind, to which later queries can refer
+	sinkKey        *algebra.SinkKey // see BindWithKey
+	storesSortKeys bool             // see BindWithSortKeys
+	bound          *Query           // the result of Bind, to which later queries can refer
 
 	// These are set in the catalog of ad hoc queries.
 	declaredIn *Declarations // for a view that is not stored

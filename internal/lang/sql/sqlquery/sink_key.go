@@ -11,49 +11,41 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
-// AddedKey is the name of the column that DigestKey and NumberedKey add after the results of a query.
+// AddedKey is the name of the column that an algebra.SinkKey adds after the results of a query.
 const AddedKey = "tridentd_key"
 
-// SinkKey is a way to give a key to the rows of a sink whose query has none that a table can use.
-type SinkKey interface {
-	apply(b *binder, r relation) relation
-}
-
-type (
-	// DigestKey adds the digest of the results at these positions. They identify a row, but may be null. A query with a
-	// single row needs none.
-	DigestKey []int
-	// NumberedKey adds the digest of the whole row and of its number among the equal rows. Adding or removing one of those
-	// changes only the one with the highest number.
-	NumberedKey struct{}
-	// CheckedKey has the positions of the results that the user says are a key. A row fails if they are not.
-	CheckedKey []int
-)
-
-// BindWithKey is Bind for a sink that needs a SinkKey.
-func BindWithKey(exprs *sqlexpr.Binder, catalog []*Relation, sink *Relation, key SinkKey) *Query {
+// BindWithKey is Bind for a sink that needs a key.
+func BindWithKey(exprs *sqlexpr.Binder, catalog []*Relation, sink *Relation, key *algebra.SinkKey) *Query {
 	keyed := *sink
 	keyed.sinkKey = key
 	return Bind(exprs, catalog, &keyed)
 }
 
-// withSinkKey applies the SinkKey of a relation, if it has one.
+// withSinkKey applies the sinkKey of a relation, if it has one.
 func (b *binder) withSinkKey(r *Relation, result relation) relation {
 	if r.sinkKey == nil || b.failed() {
 		return result
 	}
-	return r.sinkKey.apply(b, result)
+	switch key := r.sinkKey; key.Kind {
+	case algebra.DigestKey:
+		result = b.withDigestKey(result, key.Columns)
+	case algebra.NumberedKey:
+		result = b.withNumberedKey(result)
+	case algebra.CheckedKey:
+		result = b.withCheckedKey(result, key.Columns)
+	}
+	return result
 }
 
-func (k DigestKey) apply(b *binder, r relation) relation {
+func (b *binder) withDigestKey(r relation, columns []int) relation {
 	values := []*expr{algebra.Int(1)}
-	for _, i := range k {
+	for _, i := range columns {
 		values = append(values, r.columns[i].X)
 	}
 	return b.withDigest(r, values)
 }
 
-func (NumberedKey) apply(b *binder, r relation) relation {
+func (b *binder) withNumberedKey(r relation) relation {
 	var values []*expr
 	for _, c := range r.columns {
 		values = append(values, c.X)
@@ -62,11 +54,11 @@ func (NumberedKey) apply(b *binder, r relation) relation {
 	return b.withDigest(r, append([]*expr{number}, values...))
 }
 
-func (k CheckedKey) apply(b *binder, r relation) relation {
+func (b *binder) withCheckedKey(r relation, columns []int) relation {
 	var key []sqlfunc.Value
 	var names []string
 	var nulls []*expr
-	for _, i := range k {
+	for _, i := range columns {
 		c := r.columns[i]
 		key = append(key, b.Ordered(c.Value, c.at))
 		names = append(names, c.name)
