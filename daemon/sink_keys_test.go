@@ -20,3 +20,32 @@ func TestDuplicateRowsInSQLite(t *testing.T) {
 	j.run(0)
 	j.outDBHas("SELECT shop FROM o", "south")
 }
+
+func TestARepeatedKeyHoldsItsSinkUnderEveryPolicy(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []string{"stop", "skip", "dead_letter", "fail_view"} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			j := salesJob(t, "SET on_bad_record = '"+policy+"';", `CREATE TABLE o
+		WITH (connector = 'sqlite', path = 'out.db', table = 'o', create_table = true, key = 'units')
+		AS SELECT units, 20 / units AS share FROM sales;`)
+			if policy == "dead_letter" {
+				j.replace("SET on_bad", "SET dead_letters.file.dir = 'dead'; SET on_bad")
+			}
+			const written = "SELECT units FROM o ORDER BY 1"
+			j.run(0)
+			j.sells("2", "4,south,jam,5,2026-03-04T15:00:00Z", "5,south,jam,9,2026-03-04T15:00:00Z")
+			for range 2 {
+				j.refused(4, "sink o is held", "the key (units) is not unique")
+				j.outDBHas(written, "2", "4", "5")
+			}
+			j.sells("3", "4,south,jam,6,2026-03-04T15:00:00Z")
+			if policy == "skip" { // it still applies to the query's own expressions
+				j.sells("4", "6,south,jam,0,2026-03-04T15:00:00Z")
+			}
+			j.run(0)
+			j.outDBHas(written, "2", "4", "5", "6", "9")
+			j.succeeds("replay", "--verify")
+		})
+	}
+}

@@ -63,6 +63,8 @@ type Events struct {
 	NeedsKey int `json:",omitempty"`
 	// FillsSink says that the events feed a plan.QuerySink, so that a migration sends those of the rows that it recomputes.
 	FillsSink bool `json:",omitempty"`
+	// ChecksKey says that the steps before it check that sink's key. A row that fails there holds the sink, under any policy.
+	ChecksKey bool `json:",omitempty"`
 }
 
 func (e *Events) derive(d *Deriver) Properties {

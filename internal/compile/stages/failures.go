@@ -22,11 +22,12 @@ func (g *Graph) trackFailures(d *rel.Deriver) {
 		x.Revocable = x.isResult() || x.Next != nil && x.Next.isRevocable()
 	}
 	g.FailsViews = slices.ContainsFunc(g.Sources, func(s *Stage) bool { return s.Scan.FailsViews })
-	if !g.FailsViews {
+	if !g.FailsViews && !slices.ContainsFunc(g.Operators, (*Operator).checksKey) {
 		return
 	}
 	for _, x := range g.Operators {
-		f := &Failures{Stops: !x.MayFailViews() || g.stopsFor(d.Of(x.Node).Sources)}
+		keeps := x.checksKey() || g.FailsViews && !g.stopsFor(d.Of(x.Node).Sources)
+		f := &Failures{Stops: !x.MayFailViews() || !keeps}
 		if x.isResult() {
 			f.Upstream = g.failingBefore(x)
 		}
@@ -66,6 +67,12 @@ func (x *Operator) MayFailViews() bool {
 
 // KeepsFailures reports whether a row that fails on its way to the operator goes to its Failures.
 func (x *Operator) KeepsFailures() bool { return x.Failures != nil && !x.Failures.Stops }
+
+// checksKey returns rel.Events.ChecksKey.
+func (x *Operator) checksKey() bool {
+	e, ok := x.Node.(*rel.Events)
+	return ok && e.ChecksKey
+}
 
 // isResult reports whether the operator has the rows of a view, or of a sink that can be held.
 func (x *Operator) isResult() bool {

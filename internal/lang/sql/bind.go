@@ -107,6 +107,7 @@ func newChangesStream(q *query) *stream {
 	x := rel.Exchange{Name: c.Stream + "." + strconv.Itoa(len(stream.steps)), Stream: c.Stream}
 	stream.operator = &rel.Events{
 		Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: c.NeedsKey, FillsSink: true, Retained: c.Stream + ".events",
+		ChecksKey: q.checksKey(),
 	}
 	return stream
 }
