@@ -198,7 +198,8 @@ func TestPostgresFileOverFollowedViews(t *testing.T) {
 	f.withholds("best", "total")
 	f.sql("DROP VIEW reports.revenue")
 	f.withholds("best", "reports.revenue")
-	f.tells(f.does("status"), "copied is not available")
+	f.tells(f.does("status"), "sink copied is held, because it reads reports.revenue", "(held)")
+	f.answers("SELECT name || ' ' || status FROM tridentd.views WHERE kind = 'sink'", false, "copied held")
 	f.sql("DELETE FROM orders WHERE customer = 'c1'")
 	f.answers("TABLE reports.counted", false, "-20")
 	f.tells(f.sql("SELECT count(*) FROM copied"), "3")
@@ -312,7 +313,7 @@ func TestPostgresSinkHoldsUpNoFollowedView(t *testing.T) {
 		"CREATE TABLE ids WITH (connector = 'postgres', table = 'ids') AS TABLE reports.ids;")
 	f.serve()
 	f.deploys(tripleTax+"; CREATE OR REPLACE VIEW reports.ids AS SELECT id, amount FROM orders", "reports.ids", "reports.revenue")
-	f.tells(f.does("status"), "ids is not available", "amount")
+	f.tells(f.does("status"), "sink ids is held", "amount")
 	f.deploys("DELETE FROM orders WHERE id > 20", "reports.ids")
 	f.sql("ALTER TABLE ids ADD amount int")
 	f.untilTrue("SELECT count(*) = 20 AND sum(amount) = 210 FROM ids")
@@ -363,7 +364,7 @@ func TestPostgresSinkIsHeldWhenItsViewLosesAColumn(t *testing.T) {
 	const (
 		wide   = "DROP VIEW IF EXISTS reports.s; CREATE VIEW reports.s AS SELECT id, customer, amount FROM orders;"
 		narrow = "DROP VIEW IF EXISTS reports.s; CREATE VIEW reports.s AS SELECT id, customer FROM orders;"
-		held   = "copied is not available: its query has lost the column amount"
+		held   = "sink copied is held, because its query has lost the column amount"
 	)
 	f := followReports(newReplicated(t, createReports+wide+"CREATE TABLE copied (id int PRIMARY KEY, customer text, amount int)"),
 		checkSoon+"CREATE TABLE copied WITH (connector = 'postgres', table = 'copied') AS SELECT * FROM reports.s;")

@@ -20,7 +20,7 @@ func (p *Plan) writtenColumns() map[string]WrittenColumns {
 	for _, r := range p.Outline.Relations {
 		if earlier, ok := p.Import().Written[r.Name]; ok && r.Refused {
 			all[r.Name] = earlier
-		} else if r.Kind == KindSink {
+		} else if r.Kind == KindSink && !r.Refused {
 			all[r.Name] = WrittenColumns{Query: r.Query, Columns: r.columnNames()}
 		}
 	}
@@ -35,12 +35,16 @@ func (p *Plan) narrowedSinks() map[string]string {
 	causes := map[string]string{}
 	for _, r := range p.Outline.Relations {
 		written := p.Import().Written[r.Name]
-		if r.Kind != KindSink || r.Query != written.Query {
+		if r.Kind != KindSink || r.Refused || r.Query != written.Query {
 			continue
 		}
 		columns := r.columnNames()
 		isLost := func(name string) bool { return !slices.Contains(columns, name) }
-		if at := slices.IndexFunc(written.Columns, isLost); at >= 0 {
+		switch at := slices.IndexFunc(written.Columns, isLost); {
+		case at < 0:
+		case written.Columns[at] == addedKey:
+			causes[r.Name] = "its query no longer needs the key " + addedKey + "; " + remedyPinKey
+		default:
 			causes[r.Name] = "its query has lost the column " + written.Columns[at] +
 				"; to continue without it, name the other columns in the query"
 		}

@@ -62,6 +62,8 @@ type Relation struct {
 	Unreadable, Remedy string
 	// These are two such reasons under an Import. A Hidden relation only serves others, and a Refused one has a fault.
 	Hidden, Refused bool
+	// Held says why a sink is Refused. It keeps its record of what it has written, and catches up when it returns.
+	Held string
 	// Imported says that it comes from an Import, and not from the file.
 	Imported bool
 	// Costs has the costly steps of a materialized view or a sink, and Methods describes its plan. Both leave out the

@@ -96,6 +96,10 @@ func (s *script) describeImport(pl *plan.Plan) {
 		r := o.Relations[at]
 		r.Refused = true
 		r.Unreadable = "is not available: " + m.Unavailable[name]
+		if m.IsSink(name) {
+			r.Kind = plan.KindSink
+			r.Held = m.Unavailable[name]
+		}
 		r.Remedy = "it returns by itself once the cause is gone"
 	}
 	for _, r := range o.Relations {

@@ -38,6 +38,8 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	columns := []string{"unknown"} // after a mistake in the query, the sink is checked without its rows
 	if q.root != nil {
 		columns = q.columnNames()
+	} else if _, key, _ := q.keyOptions(); key != nil && q.upsertsIntoDatabase() {
+		columns = slices.Clone(key)
 	}
 	if op := entry.find("changes", "op"); op != nil && op.values != nil {
 		columns = slices.Insert(columns, 0, op.values[0].Text)

@@ -43,6 +43,7 @@ type subject struct {
 	name, kind string
 	isSource   bool
 	refusal    string // see plan.Relation.Refused
+	held       string // see plan.Relation.Held
 	replaced   string // see query.Answers.Replaced
 	sources    []string
 	state      string   // the one with its rows; empty if there is none
@@ -93,7 +94,7 @@ func (c *Catalog) viewSubjects(a *query.Answers) (all []subject) {
 		return c.stateSubjects()
 	}
 	for _, r := range c.outline.Relations {
-		s := subject{name: r.Name, kind: string(r.Kind)}
+		s := subject{name: r.Name, kind: string(r.Kind), held: r.Held}
 		s.replaced = a.Replaced(r.Name)
 		if r.Refused {
 			s.refusal = r.Name + " " + r.Unreadable
@@ -221,6 +222,9 @@ func (s *subject) cost(all []query.Cost) []value.Value {
 func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pebblestate.Snapshot) (staleness.Condition, string) {
 	if s.isSource {
 		return report.Sources[s.name].Condition, ""
+	}
+	if s.held != "" {
+		return staleness.Held, s.held
 	}
 	if s.refusal != "" {
 		return staleness.Failed, s.refusal

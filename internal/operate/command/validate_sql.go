@@ -84,7 +84,7 @@ func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 		lines = append(lines, "maintains "+part+", with "+humanize.And(columns))
 	}
 	switch {
-	case r.Kind == plan.KindSink:
+	case r.Kind == plan.KindSink && !r.Refused:
 		lines = append(lines, "writes to "+pl.SinkTraits[r.Name].Destination)
 	case r.Unreadable != "":
 		lines = append(lines, "cannot be queried: it "+r.Unreadable)

@@ -136,7 +136,9 @@ func refusalsOf(p *plan.Plan) (all []string) {
 		return nil
 	}
 	for _, r := range p.Outline.Relations {
-		if r.Refused {
+		if r.Held != "" {
+			all = append(all, describeHold(r.Name, r.Held))
+		} else if r.Refused {
 			all = append(all, r.Name+" "+r.Unreadable)
 		}
 	}

@@ -224,12 +224,27 @@ func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 		}
 		st.Sinks = append(st.Sinks, s)
 		if s.Held != "" {
-			st.Warnings = append(slices.Clip(st.Warnings), "sink "+s.Name+" is held, because "+s.Held)
+			st.Warnings = append(slices.Clip(st.Warnings), describeHold(s.Name, s.Held))
 		}
 	}
+	st.addOmittedSinks(p)
 	for _, s := range p.Sources {
 		if cause := x.WhyPaused(s.ID); cause != "" {
 			st.Warnings = append(slices.Clip(st.Warnings), cause)
 		}
 	}
 }
+
+// addOmittedSinks adds the sinks that an import has left out of the plan. refusalsOf has their warnings.
+func (st *Status) addOmittedSinks(p *plan.Plan) {
+	if p.Import() == nil {
+		return
+	}
+	for _, r := range p.Outline.Relations {
+		if r.Held != "" {
+			st.Sinks = append(st.Sinks, SinkStatus{Name: r.Name, Describe: "held", Held: r.Held})
+		}
+	}
+}
+
+func describeHold(sink, cause string) string { return "sink " + sink + " is held, because " + cause }

@@ -113,3 +113,11 @@ func isSourceTable(s *mergedStatement, namesakes []*mergedStatement) bool {
 func readsOtherConnector(s *mergedStatement, namesakes []*mergedStatement) bool {
 	return isSourceTable(s, namesakes) && cmp.Or(optionOf(s.node, "connector"), "postgres") != "postgres"
 }
+
+// IsSink reports whether the file declares a sink of that name, even one that is left out.
+func (m *Merged) IsSink(name string) bool {
+	all := m.declaring[subject{aRelation, name}]
+	return slices.ContainsFunc(all, func(s *mergedStatement) bool {
+		return optionOf(s.node, "connector") != "" && !isSourceTable(s, all)
+	})
+}
