@@ -64,7 +64,7 @@ func init() {
 	define("asin(float8) float8!", partial(math.Asin, errDomain))
 	define("acos(float8) float8!", partial(math.Acos, errDomain))
 	define("atan(float8) float8", pure1(math.Atan))
-	define("atan2(float8,float8) float8", pure2(math.Atan2))
+	define("atan2(float8,float8) float8", pure2(math.Atan2)).seesSignOfZero = true
 }
 
 // defineFloatArithmetic computes in 64 bits. For two reals, rounding that result gives the same as computing in 32.

@@ -22,15 +22,15 @@ func init() {
 	})).bind = bindLike
 	localRewrite("~~*(text,text) bool", func(l Locale, args []Value) (Value, error) {
 		return Call("~~", must(l.Call("lower", args[0])), must(l.Call("lower", args[1])))
-	})
+	}).usesCaseRules = true
 	negated("~~")
-	negated("~~*")
+	negated("~~*").usesCaseRules = true
 	define("like_escape(text,text) text!", fn2(likeEscape))
 }
 
 // negated defines the operator with "!" before the given one.
-func negated(name string) {
-	localRewrite("!"+name+"(text,text) bool", func(l Locale, args []Value) (Value, error) {
+func negated(name string) *function {
+	return localRewrite("!"+name+"(text,text) bool", func(l Locale, args []Value) (Value, error) {
 		v, err := l.Call(name, args...)
 		if err == nil {
 			v.X = Not(v.X)

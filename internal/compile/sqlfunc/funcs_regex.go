@@ -13,10 +13,10 @@ func init() {
 	matches := regexFunction("regexp_like(text,text,text) bool!", noGlobal, func(re search, args []value.Value) (value.Value, error) {
 		return value.BoolOf(re.matches(args[0].Str())), nil
 	})
-	alias("~(text,text) bool", matches.name)
-	alias("~*(text,text) bool", matches.name, literal("i"))
-	negated("~")
-	negated("~*")
+	alias("~(text,text) bool", matches.name).usesCaseRules = true
+	alias("~*(text,text) bool", matches.name, literal("i")).usesCaseRules = true
+	negated("~").usesCaseRules = true
+	negated("~*").usesCaseRules = true
 	define("similar_to_escape(text,text) text!", fn2(similarToRegex))
 	alias("similar_to_escape(text) text", "similar_to_escape", literal(`\`))
 
@@ -105,6 +105,7 @@ func regexHelper(signature string, valid regexCheck, run regexRun) *function {
 			})
 		})
 	}))
+	f.usesCaseRules = true
 	f.local = func(l Locale, args []Value) (Value, error) {
 		admit := func(translated string) (err error) {
 			if l.AdHoc {

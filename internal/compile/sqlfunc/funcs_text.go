@@ -24,9 +24,9 @@ func init() {
 	alias("char_length(text) int4", "length")
 	alias("character_length(text) int4", "length")
 	define("octet_length(text) int4", pure1(octets))
-	define("lower(text) text", pure1(lower))
-	define("upper(text) text", pure1(func(s string) string { return flipCase(s, 'a') }))
-	define("initcap(text) text", pure1(initcap))
+	define("lower(text) text", pure1(lower)).usesCaseRules = true
+	define("upper(text) text", pure1(func(s string) string { return flipCase(s, 'a') })).usesCaseRules = true
+	define("initcap(text) text", pure1(initcap)).usesCaseRules = true
 	define("reverse(text) text", pure1(func(s string) string {
 		all := []rune(s)
 		slices.Reverse(all)

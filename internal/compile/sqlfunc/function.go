@@ -20,6 +20,10 @@ type function struct {
 	result Type
 
 	fails, givesNull, takesNulls bool
+	// seesSignOfZero says that the floats 0 and -0 can give numbers that are not equal.
+	seesSignOfZero bool
+	// usesCaseRules says that the result depends on lc_ctype.
+	usesCaseRules bool
 
 	scalar *scalar.Function
 	// bind, if set, builds a call from the converted arguments, and there is no kernel.
@@ -97,8 +101,10 @@ func rewrite(signature string, bind func(args []Value) (Value, error)) {
 // alias defines a function as the one of the given name, with further arguments after its own.
 //
 //go:noinline
-func alias(signature, name string, more ...Value) {
-	localRewrite(signature, func(l Locale, args []Value) (Value, error) { return l.Call(name, slices.Concat(args, more)...) })
+func alias(signature, name string, more ...Value) *function {
+	return localRewrite(signature, func(l Locale, args []Value) (Value, error) {
+		return l.Call(name, slices.Concat(args, more)...)
+	})
 }
 
 // commuted defines an operator as the same one with its operands exchanged.

@@ -83,10 +83,24 @@ type localFunc func(l Locale, args []Value) (Value, error)
 // localRewrite defines a function in terms of others, whose meaning may depend on the Locale.
 //
 //go:noinline
-func localRewrite(signature string, bind localFunc) {
+func localRewrite(signature string, bind localFunc) *function {
 	f, _ := parseSignature(signature)
 	f.local = bind
 	byName[f.name] = append(byName[f.name], f)
+	return f
+}
+
+// UsesCaseRules reports whether the results of a function or an operator depend on lc_ctype.
+func UsesCaseRules(name string) bool {
+	if set := setFunctions[name]; set != nil {
+		return set.usesCaseRules
+	}
+	for _, f := range byName[name] {
+		if f.usesCaseRules {
+			return true
+		}
+	}
+	return false
 }
 
 // localized has the local form of functions that are defined for the zero Locale, by their names and parameters.

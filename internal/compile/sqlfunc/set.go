@@ -29,6 +29,8 @@ type setFunction struct {
 	names     []string
 	columns   func(element Value) []Value
 	system    bool // see IsSystemSet
+
+	usesCaseRules bool // as in function
 }
 
 var setFunctions = map[string]*setFunction{}
@@ -53,10 +55,13 @@ func init() {
 	setOf("unnest(any[]) any[]", func(_ Locale, args []Value) (Value, error) { return args[0], nil })
 	for _, params := range []string{"(text,text) text[]", "(text,text,text) text[]"} {
 		setOf("string_to_table"+params, func(l Locale, args []Value) (Value, error) { return l.Call("string_to_array", args...) })
-		setOf("regexp_split_to_table"+params, func(l Locale, args []Value) (Value, error) { return l.Call("regexp_split_to_array", args...) })
+		setOf("regexp_split_to_table"+params, func(l Locale, args []Value) (Value, error) {
+			return l.Call("regexp_split_to_array", args...)
+		}).usesCaseRules = true
 		matches := setOf("regexp_matches"+params, func(l Locale, args []Value) (Value, error) {
 			return l.apply(allMatches, append(args, literal(""))[:3], Type{})
 		})
+		matches.usesCaseRules = true
 		matches.columns = func(text Value) []Value { return []Value{convert(text, Text.ArrayOf())} }
 	}
 

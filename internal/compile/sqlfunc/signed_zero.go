@@ -2,7 +2,6 @@ package sqlfunc
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -12,5 +11,5 @@ import (
 func IgnoresSignOfZero(call *scalar.Expr) bool {
 	f := byFunc[call.Func]
 	givesNumber := slices.Contains([]vec.Kind{vec.Int, vec.Float, vec.Decimal}, call.Type.Kind)
-	return f != nil && givesNumber && !strings.HasPrefix(f.name, "atan2")
+	return f != nil && givesNumber && !f.seesSignOfZero
 }

@@ -1,9 +1,6 @@
 package sqlexpr
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
@@ -47,12 +44,7 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	return v
 }
 
-// usingCaseRules are the functions and operators whose results depend on lc_ctype, besides those named regexp_.
-var usingCaseRules = strings.Fields("lower upper initcap ~~* !~~* ~ ~* !~ !~*")
-
-func usesCaseRules(name string) bool {
-	return slices.Contains(usingCaseRules, name) || strings.HasPrefix(name, "regexp_")
-}
+func usesCaseRules(name string) bool { return sqlfunc.UsesCaseRules(name) }
 
 // checkCaseRules reports a COLLATE "C" that would switch off the case rules of lc_ctype for a call or an operator.
 func (b *Binder) checkCaseRules(n *ast.Node) {
@@ -63,7 +55,7 @@ func (b *Binder) checkCaseRules(n *ast.Node) {
 	if call := n.GetFuncCall(); call != nil {
 		name = FuncName(call)
 	}
-	if !usesCaseRules(name) {
+	if !sqlfunc.UsesCaseRules(name) {
 		return
 	}
 	parse.Walk(n, func(inner *ast.Node) bool {
