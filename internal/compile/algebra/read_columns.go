@@ -6,14 +6,33 @@ import "slices"
 // even if only the number of its rows matters. A Project with a Name computes the generated columns of that table, and
 // reads only what those need that are read themselves. The result has the names of those too.
 func ReadColumns(roots ...*Node) map[string][]string {
+	return readColumns(roots, []Op{Shared}, (*Layer).ReadColumns)
+}
+
+// NeededColumns is ReadColumns without the columns that a Union only passes on, and that nothing above it reads.
+func NeededColumns(roots ...*Node) map[string][]string {
+	return readColumns(roots, []Op{Shared, Union}, func(l *Layer) map[string][]string {
+		type key struct{}
+		return Derive(l, key{}, func() map[string][]string { return NeededColumns(l.Root) })
+	})
+}
+
+// readColumns takes the operators that read a column only if their own result for it is read.
+func readColumns(roots []*Node, passing []Op, ofLayer func(*Layer) map[string][]string) map[string][]string {
 	read := map[string][]string{}
 	for _, root := range roots {
 		used := map[ID]bool{}
-		var tables, references, generated []*Node
+		var tables, passers, generated []*Node
 		root.Contains(func(n *Node) bool {
 			if n.Op == Project && n.Name != "" {
 				generated = append(generated, n)
 				return false
+			}
+			if slices.Contains(passing, n.Op) {
+				passers = append(passers, n)
+				if n.Op == Union { // its Uses are all columns of its inputs
+					return false
+				}
 			}
 			for _, id := range n.Uses() {
 				used[id] = true
@@ -21,12 +40,9 @@ func ReadColumns(roots ...*Node) map[string][]string {
 			if n.Op == Table {
 				tables = append(tables, n)
 			}
-			if n.Op == Shared {
-				references = append(references, n)
-			}
 			return false
 		})
-		useThrough(references, used)
+		useThrough(passers, used)
 		useInputs(generated, used)
 		for _, t := range slices.Concat(tables, generated) {
 			names := read[t.Name]
@@ -38,7 +54,7 @@ func ReadColumns(roots ...*Node) map[string][]string {
 			read[t.Name] = names
 		}
 		for _, ref := range root.References() {
-			for table, names := range ref.Narrowed(used).ReadColumns() { // order: a map is made
+			for table, names := range ofLayer(ref.Narrowed(used)) { // order: a map is made
 				all := slices.Concat(read[table], names)
 				slices.Sort(all)
 				read[table] = slices.Compact(all)
@@ -54,15 +70,17 @@ func (l *Layer) ReadColumns() map[string][]string {
 	return Derive(l, key{}, func() map[string][]string { return ReadColumns(l.Root) })
 }
 
-// useThrough marks the columns of shared subtrees that are used through references to them, which may be nested.
-func useThrough(references []*Node, used map[ID]bool) {
+// useThrough marks the columns that are used through some Shared and Union nodes, which may be nested.
+func useThrough(passers []*Node, used map[ID]bool) {
 	for changed := true; changed; {
 		changed = false
-		for _, n := range references {
-			for i, id := range n.From {
-				if used[n.Into[i].ID] && !used[id] {
-					used[id] = true
-					changed = true
+		for _, n := range passers {
+			for _, columns := range append([][]ID{n.From}, n.Columns...) {
+				for i, id := range columns {
+					if used[n.Into[i].ID] && !used[id] {
+						used[id] = true
+						changed = true
+					}
 				}
 			}
 		}

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -47,7 +48,7 @@ func (s *script) leaveOutUnused(settings *setting.Node) bool {
 	if !slices.ContainsFunc(s.content.Tables, func(t *sqlfile.Table) bool { return storesOnlyUsed(settings, t.Name) }) {
 		return false
 	}
-	read := algebra.ReadColumns(slices.Concat(s.maintainedTrees(), s.content.PlainTrees)...)
+	read := s.usedColumns()
 	s.unstored = map[string][]plan.UnstoredColumn{}
 	var kept []*sqlfile.Table
 	for _, t := range s.content.Tables {
@@ -71,6 +72,23 @@ func (s *script) leaveOutUnused(settings *setting.Node) bool {
 	}
 	s.content.Tables = kept
 	return len(s.unused)+len(s.unstored) > 0
+}
+
+// usedColumns returns the columns to store, by table. One that a UNION ALL passes on needlessly is among them, because
+// existing stores have it, unless it cannot be computed.
+func (s *script) usedColumns() map[string][]string {
+	trees := slices.Concat(s.maintainedTrees(), s.content.PlainTrees)
+	read := algebra.ReadColumns(trees...)
+	needed := sync.OnceValue(func() map[string][]string { return algebra.NeededColumns(trees...) })
+	for _, t := range s.content.Tables {
+		for _, c := range t.Columns {
+			i := slices.Index(read[t.Name], c.Name)
+			if c.Uncomputed && i >= 0 && !slices.Contains(needed()[t.Name], c.Name) {
+				read[t.Name] = slices.Delete(read[t.Name], i, i+1)
+			}
+		}
+	}
+	return read
 }
 
 // withOnly returns a copy of a table with some of its columns, and notes the others.
