@@ -95,14 +95,23 @@ func TestPostgresReportsDrift(t *testing.T) {
 	r.sql("CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n FROM large; ALTER VIEW fees RENAME id TO number")
 	r.awaitDrifted(conn, "all_fees fees")
 
-	t.Log("the option silences it")
+	t.Log("the option silences only its own view")
 	r.replace("VIEW all_fees AS", "VIEW all_fees WITH (ignore_drift = true) AS")
 	r.does("reload")
-	r.awaitDrifted(conn, "fees")
+	r.awaitDrifted(conn, "all_fees fees")
 	r.replace("VIEW fees AS", "VIEW fees WITH (ignore_drift = true) AS")
 	r.does("reload")
 	r.awaitDrifted(conn, "")
 	r.lacks(r.does("status"), "earlier definition")
+	r.sql(replacing(pastedFee, "2", "5"))
+	r.awaitDrifted(conn, "all_fees fees")
+	r.tells(r.noticesOf(conn, "TABLE all_fees"), "function fee has changed")
+
+	t.Log("a function with another name is the file's own")
+	r.replace("FUNCTION fee(", "FUNCTION own_fee(")
+	r.replace("fee(id)", "own_fee(id)")
+	r.does("reload")
+	r.awaitDrifted(conn, "")
 }
 
 func TestPostgresDriftOfSmallChanges(t *testing.T) {

@@ -147,7 +147,8 @@ func readNamesakes(
 func notChecked(subject string, err error) warning {
 	remedy := "a running pipeline tries again at each check; if this persists, look for a long migration"
 	if sqlState(err) == insufficientPrivilege {
-		remedy = "grant this user what the message names, or add WITH (ignore_drift = true) to the views"
+		remedy = "grant this user what the message names, or add WITH (ignore_drift = true) to the views " +
+			"that cannot be checked"
 	}
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = refusal

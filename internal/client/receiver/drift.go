@@ -44,7 +44,7 @@ func (d Drift) Cause() string {
 
 // RemedyDrift is the remedy for any Drift.
 const RemedyDrift = "make the same change in the file; if the difference is intended, add WITH (ignore_drift = true) " +
-	"to the view, or to those that call the function"
+	"to the view, or give the function another name in the file"
 
 // DriftReporter is a Server whose receiver watches Assumptions.Namesakes.
 type DriftReporter interface {

@@ -33,13 +33,12 @@ func (s *script) readIgnoreDrift(r *setting.Reader) {
 	}
 }
 
-// namesakes lists the views whose drift is reported, and the functions that they or the sinks call.
+// namesakes lists the views whose drift is reported, and the functions that any view or sink calls.
 func (s *script) namesakes() (all []receiver.Namesake) {
 	if s.content.Merged != nil { // its views follow the database, or replace an imported one on purpose
 		return nil
 	}
 	queries := slices.Sorted(maps.Keys(s.content.Definitions))
-	queries = slices.DeleteFunc(queries, func(name string) bool { return s.ignoresDrift[name] })
 	readers := map[string][]string{}
 	for _, name := range queries {
 		for _, read := range s.content.Definitions[name].Reads {
@@ -47,7 +46,7 @@ func (s *script) namesakes() (all []receiver.Namesake) {
 		}
 	}
 	for _, name := range queries {
-		if _, isView := s.content.ViewOptions[name]; isView {
+		if _, isView := s.content.ViewOptions[name]; isView && !s.ignoresDrift[name] {
 			all = append(all, s.viewNamesake(name, withReaders(readers, name)))
 		}
 	}

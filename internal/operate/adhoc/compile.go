@@ -199,6 +199,11 @@ func (q *compiled) warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]
 		}
 		all = append(all, own...)
 	}
+	for _, name := range q.named { // a view that is computed on read may have no table of its own
+		if warning := q.catalog.answers.Replaced(name); warning != "" && !slices.Contains(all, warning) {
+			all = append(all, warning)
+		}
+	}
 	if q.approximatesICU {
 		all = append(all, icuWarning)
 	}
