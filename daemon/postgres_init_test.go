@@ -91,7 +91,7 @@ func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
 	r.lacks(text+messages, "secret", r.server.Addr(t), "visits_north", "tridentd_progress", "plain")
 	r.tells(messages, "REPLICA IDENTITY FULL", "SET LOGGED", "tridentd query "+r.file+" totals_2")
 
-	r.views["totals_2"] = "SELECT count(*) AS records, sum(rounded) AS total FROM kinds"
+	r.views["totals_2"] = `SELECT "user", count(*) AS records, sum(due) AS total FROM app."Order" GROUP BY 1`
 	r.addView("moody", `SELECT id, "left"::text, parts::text, moods::text, due + twice AS more FROM app."Order" WHERE "user" > 'sad'`)
 	r.addView("texts", "SELECT id::text, rounded::text, huge::text, span::text, at::text, grid::text, p::text, bits::text, c::text, "+
 		"n::text, doc::text, r::text, code::text, j::text, v::text, o::text FROM kinds")

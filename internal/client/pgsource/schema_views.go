@@ -55,10 +55,16 @@ type SchemaView struct {
 type SchemaFunction struct {
 	relname.Name
 	OID       uint32 `json:"oid"`
-	Statement string `json:"statement"` // empty for an aggregate
+	Statement string `json:"statement"` // empty for an aggregate or a window function
 	Body      string `json:"body"`      // empty unless it is written as a string
 	Needs     Needs  `json:"needs"`
 	Definer   uint32 `json:"definer"` // its owner if it is SECURITY DEFINER, and otherwise 0
+	// Declaration is a statement with the name and the parameters of an aggregate or a window function.
+	Declaration string `json:"declaration"`
+	// SearchPath is the one that it sets, as SQL. It may be empty.
+	SearchPath string `json:"search_path"`
+	// LikeBuiltIn says that a built-in function has the same name and parameters.
+	LikeBuiltIn bool `json:"like_built_in"`
 }
 
 // Needs is what a view or a function refers to.
@@ -194,4 +200,32 @@ func (s *Schema) namedIn(code string) (n Needs) {
 		}
 	}
 	return n
+}
+
+// HidingBuiltIn returns a function that the bodies of some others may call in place of a built-in one, because a search
+// path has its schema before pg_catalog. It returns nil if there is none.
+func (s *Schema) HidingBuiltIn(called []uint32) *SchemaFunction {
+	schemas := beforeCatalog(s.SearchPath)
+	var words []string
+	for _, oid := range called {
+		if f := s.Function(oid); f != nil { // its path also applies to the functions that it calls
+			schemas = append(schemas, beforeCatalog(f.SearchPath)...)
+			words = append(words, identifier.FindAllString(strings.ToLower(f.Body), -1)...)
+		}
+	}
+	for _, f := range s.Functions {
+		isEarly := slices.Contains(schemas, f.Schema) || slices.Contains(schemas, relname.Quote(f.Schema))
+		if f.LikeBuiltIn && isEarly && slices.Contains(words, f.Name.Name) {
+			return f
+		}
+	}
+	return nil
+}
+
+var schemaInPath = regexp.MustCompile(`("[^"]*")+|[^",\s]+`)
+
+// beforeCatalog returns the schemas, as SQL, that a search path has before pg_catalog. That is first unless it is listed.
+func beforeCatalog(path string) []string {
+	schemas := schemaInPath.FindAllString(path, -1)
+	return schemas[:max(slices.Index(schemas, "pg_catalog"), 0)]
 }

@@ -57,8 +57,18 @@ SELECT json_build_object(
     SELECT json_agg(json_build_object(
       'oid', p.oid::int8, 'schema', n.nspname, 'name', p.proname, 'needs', needs.needs, 'body', p.prosrc,
       'definer', CASE WHEN p.prosecdef THEN p.proowner::int8 END,
+      'search_path', (SELECT option_value FROM pg_options_to_table(p.proconfig) WHERE option_name = 'search_path'),
+      'like_built_in', EXISTS (
+        SELECT FROM pg_proc b
+        WHERE (b.proname, b.proargtypes, b.pronamespace) = (p.proname, p.proargtypes, 'pg_catalog'::regnamespace)),
+      'declaration', CASE p.prokind
+        WHEN 'w' THEN rtrim(pg_get_functiondef(p.oid), E'\n')
+        WHEN 'a' THEN (
+          SELECT format('CREATE AGGREGATE %I.%I (%s) (SFUNC = %s, STYPE = %s)', n.nspname, p.proname,
+            coalesce(nullif(pg_get_function_arguments(p.oid), ''), '*'), aggtransfn, aggtranstype::regtype)
+          FROM pg_aggregate WHERE aggfnoid = p.oid) END,
       'statement', CASE WHEN p.prokind = 'f' THEN rtrim(pg_get_functiondef(p.oid), E'\n') END
       ) ORDER BY n.nspname, p.proname, p.oid)
     FROM pg_proc p JOIN schemas n ON n.oid = p.pronamespace
     LEFT JOIN needs ON needs.classid = p.tableoid AND needs.owner = p.oid
-    WHERE p.prokind IN ('f', 'a') AND p.prorettype <> 'trigger'::regtype AND (p.tableoid, p.oid) NOT IN (TABLE of_extensions)))
+    WHERE p.prokind IN ('f', 'a', 'w') AND p.prorettype <> 'trigger'::regtype AND (p.tableoid, p.oid) NOT IN (TABLE of_extensions)))

@@ -8,7 +8,7 @@ SELECT json_build_object(
     SELECT json_agg(json_build_object('schema', n.nspname, 'name', c.relname, 'stamp', (r.oid, r.xmin,
       (SELECT sum(a.xmin::text::int8) FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0))::text))
     FROM pg_rewrite r JOIN pg_class c ON c.oid = r.ev_class JOIN schemas n ON n.oid = c.relnamespace
-    WHERE r.ev_class >= 16384 AND r.ev_type = '1' AND c.relname !~ '^tridentd_'),
+    WHERE r.ev_class >= 16384 AND r.ev_type = '1'),
   'functions', (
     SELECT json_agg(f) FROM (
       SELECT n.nspname AS schema, p.proname AS name, string_agg((p.oid, p.xmin)::text, '' ORDER BY p.oid) AS stamp

@@ -218,6 +218,7 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 	if !f.readsTable(views) {
 		f.exampleView(t, active)
 	}
+	f.writeAggregates(t)
 	return []byte(t.String())
 }
 

@@ -2,10 +2,10 @@ package starter
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
@@ -35,8 +35,11 @@ func columnList(names []string) string {
 	return "(" + strings.Join(quoted, ", ") + ")"
 }
 
-// seldomJoined matches the types of the columns that get no estimate.
-var seldomJoined = regexp.MustCompile(`^(time|interval|json|bytea|real|double )|\[\]$`)
+// seldomJoined are the types of the columns that get no estimate, besides arrays.
+var seldomJoined = []sqltype.Type{
+	sqltype.Time, sqltype.Timestamp, sqltype.Timestamptz, sqltype.Interval,
+	sqltype.JSON, sqltype.JSONB, sqltype.Bytea, sqltype.Float4, sqltype.Float8,
+}
 
 // estimates returns the options with the database's statistics, to append to the table's others.
 func (d *declaredTable) estimates() string {
@@ -47,7 +50,7 @@ func (d *declaredTable) estimates() string {
 	lines := []string{"", fmt.Sprintf("%s = %d", sqlfile.EstimatedRows, rounded(d.Rows))}
 	for _, c := range d.columns {
 		isUnique := slices.ContainsFunc(d.Unique, func(key []string) bool { return slices.Equal(key, []string{c.Name}) })
-		if c.Distinct < 1 || isUnique || seldomJoined.MatchString(c.as) {
+		if c.Distinct < 1 || isUnique || c.typ.Array || slices.ContainsFunc(seldomJoined, c.typ.Is) {
 			continue
 		}
 		option := fmt.Sprintf("%s.%s = %d", sqlfile.EstimatedDistinct, parse.Identifier(c.Name), rounded(c.Distinct))

@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -138,14 +137,14 @@ func (x derivedIndex) followsKey(q *sqlquery.Query) bool {
 	return true
 }
 
-var identifierType = regexp.MustCompile(`^(integer|bigint|uuid)$`)
+var identifierTypes = []sqlfunc.Type{sqlfunc.Int4, sqlfunc.Int8, sqlfunc.UUID}
 
 // rankOf uses no statistics, so that the same schema always gets the same indexes.
 func (d *declaredTable) rankOf(column string) int {
 	switch c := d.columns[slices.IndexFunc(d.columns, func(c declaredColumn) bool { return c.Name == column })]; {
-	case c.IsEnum, c.as == "boolean", c.as == "smallint":
+	case c.IsEnum, c.typ.Is(sqlfunc.Bool), c.typ.Is(sqlfunc.Int2):
 		return byFewValues
-	case c.isKey, identifierType.MatchString(c.as):
+	case c.isKey, slices.ContainsFunc(identifierTypes, c.typ.Is):
 		return byIdentifier
 	default:
 		return byOtherValue

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -15,11 +16,11 @@ import (
 type types struct {
 	all        []pgsource.SchemaType
 	statements map[uint32]string // by OID
-	accepted   map[string]bool   // the results of accepts, by its statements
+	tried      map[string]trial  // by their statements
 }
 
 func newTypes(all []pgsource.SchemaType) *types {
-	y := &types{all: all, statements: map[uint32]string{}, accepted: map[string]bool{}}
+	y := &types{all: all, statements: map[uint32]string{}, tried: map[string]trial{}}
 	var earlier []uint32
 	for _, t := range all {
 		y.statements[t.OID] = y.statement(t, earlier)
@@ -39,7 +40,8 @@ func (y *types) statement(t pgsource.SchemaType, earlier []uint32) string {
 		}
 		return "CREATE TYPE " + qualified(t.Name) + " AS ENUM (" + strings.Join(labels, ", ") + ");\n"
 	}
-	parts := []string{"CREATE DOMAIN", qualified(t.Name), "AS", y.nearest(*t.Base, earlier, "")}
+	base, _ := y.nearest(*t.Base, earlier, "")
+	parts := []string{"CREATE DOMAIN", qualified(t.Name), "AS", base}
 	if t.NotNull {
 		parts = append(parts, "NOT NULL")
 	}
@@ -67,23 +69,37 @@ func (y *types) declarations(oids []uint32) string {
 }
 
 // nearest returns a type, or the most similar one, that a column with a constraint can have. Any value can be read as text.
-func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) string {
+func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) (written string, _ sqltype.Type) {
 	for _, name := range []string{t.Full, t.Plain} {
-		if t.Dimensions <= 1 && y.accepts(y.declarations(needs)+"CREATE TABLE t (c "+name+" "+constraint+");") {
-			return name
+		result := y.try(y.declarations(needs) + "CREATE TABLE t (c " + name + " " + constraint + ");")
+		if t.Dimensions <= 1 && result.accepted {
+			return name, result.column
 		}
 	}
-	return "text"
+	return "text", sqltype.Text
 }
 
-func (y *types) accepts(statements string) bool {
-	ok, known := y.accepted[statements]
-	if !known {
-		ok = len(sqlfile.Read("", parse.EscapeCarriageReturns(statements), nil, nil).Errors) == 0
-		y.accepted[statements] = ok
-	}
-	return ok
+// trial is the result of reading some statements.
+type trial struct {
+	accepted bool
+	column   sqltype.Type // of the first column, if they declare a table
 }
+
+func (y *types) try(statements string) trial {
+	result, known := y.tried[statements]
+	if known {
+		return result
+	}
+	file := sqlfile.Read("", parse.EscapeCarriageReturns(statements), nil, nil)
+	result.accepted = len(file.Errors) == 0
+	if result.accepted && len(file.Tables) > 0 {
+		result.column = file.Tables[0].Columns[0].Type
+	}
+	y.tried[statements] = result
+	return result
+}
+
+func (y *types) accepts(statements string) bool { return y.try(statements).accepted }
 
 // prerequisites returns the statements of the needed types and functions.
 func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
@@ -119,6 +135,9 @@ func (f *databaseFile) needsOf(tables []*declaredTable, views []*declaredView) (
 		if !t.InColumn && f.Schema.Views == nil {
 			needs.Types = append(needs.Types, t.OID)
 		}
+	}
+	for _, a := range f.ambiguousAggregates() {
+		needs.Types = append(needs.Types, a.Needs.Types...)
 	}
 	for _, table := range tables {
 		for _, c := range table.columns {

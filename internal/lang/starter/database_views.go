@@ -73,13 +73,17 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 		return fmt.Sprintf("it uses the operator %s, and user-defined operators are not supported; "+
 			"add the view with calls of the operator's function", v.Operator)
 	}
+	if hiding := f.Schema.HidingBuiltIn(v.Needs.Functions); hiding != nil {
+		return fmt.Sprintf("one of its functions may call %s in place of the built-in function, because a search path "+
+			"has that schema before pg_catalog; rename it, or put pg_catalog first", hiding.SQL())
+	}
 	statements := []string{v.Query}
 	for _, oid := range v.Needs.Functions {
 		switch called := f.Schema.Function(oid); {
 		case called == nil: // it belongs to an extension
 		case called.Statement == "":
-			return fmt.Sprintf("it calls %s, and user-defined aggregates are not supported; use built-in ones, "+
-				"such as array_agg or string_agg", called.Name)
+			return fmt.Sprintf("it calls %s, and user-defined aggregates and window functions are not supported; "+
+				"use built-in ones, such as array_agg or string_agg", called.Name)
 		default:
 			statements = append(statements, called.Statement)
 		}

@@ -36,26 +36,83 @@ func (b *Binder) CheckPopulateOverloads(call *ast.FuncCall, f RecordFunction, ta
 	b.checkOverloads(call, []argumentType{{anyRow, table}, {typ: f.Input}})
 }
 
+// CheckWindowOverloads is checkOverloads for a window function that is no aggregate.
+func (b *Binder) CheckWindowOverloads(call *ast.FuncCall, s Scope) {
+	rivals := slices.DeleteFunc(b.rivalsOf(call), rival.isPlain)
+	if len(rivals) == 0 {
+		return
+	}
+	if args := b.bindAll(call.Args, s); !anyBad(args...) {
+		b.checkRivals(call, argumentTypes(args...), rivals)
+	}
+}
+
+// checkAggregates reports a call of an ordinary function that may mean a declared aggregate. chosen is the declared
+// function that fits best, or nil.
+func (b *Binder) checkAggregates(call *ast.FuncCall, args []sqlfunc.Value, chosen *invocation) {
+	if chosen == nil || !slices.EqualFunc(chosen.types, sqlfunc.Types(args), sqlfunc.Type.Is) {
+		b.checkRivals(call, argumentTypes(args...), slices.DeleteFunc(b.rivalsOf(call), rival.isPlain))
+	}
+}
+
 // checkOverloads reports a call of a built-in function that may mean a declared function or aggregate.
 func (b *Binder) checkOverloads(call *ast.FuncCall, args []argumentType) {
-	at := int(call.Location)
+	b.checkRivals(call, args, b.rivalsOf(call))
+}
+
+// rival is a routine that has the name of a call.
+type rival struct {
+	*Routine
+	name relname.Name
+}
+
+// isPlain reports whether it is neither an aggregate nor a window function.
+func (r *Routine) isPlain() bool {
+	isWindow := func(option *ast.Node) bool { return option.GetDefElem().GetDefname() == "window" }
+	return r.Statement != nil && !slices.ContainsFunc(r.Statement.Options, isWindow)
+}
+
+// rivalsOf lists the routines that are visible to a call.
+func (b *Binder) rivalsOf(call *ast.FuncCall) (all []rival) {
 	for _, full := range b.Routines.Find(call.Funcname, b.SearchPath) {
 		for _, r := range b.Routines[full] {
-			if b.predates(at, r.CreatedAt) || !b.mayMean(call, args, r) {
-				continue
+			if !b.predates(int(call.Location), r.CreatedAt) {
+				all = append(all, rival{r, full})
 			}
-			own := parse.Identifier(full.Schema) + "." + full.Name
-			builtin := "pg_catalog." + full.Name
-			if r.Statement == nil {
-				b.tolerate(pgerror.FeatureNotSupported, at, "write "+builtin+" if the built-in one is meant",
-					"this call fits %s, which is declared with CREATE AGGREGATE, and that is not supported", own)
-				return
-			}
-			b.tolerate(pgerror.FeatureNotSupported, at, "write "+own+", or "+builtin+" if the built-in one is meant",
-				"this call fits the declared function %s, which must be called with its schema", own)
-			return
 		}
 	}
+	return all
+}
+
+func (b *Binder) checkRivals(call *ast.FuncCall, args []argumentType, rivals []rival) {
+	i := slices.IndexFunc(rivals, func(r rival) bool { return b.mayMean(call, args, r.Routine) })
+	if i < 0 {
+		return
+	}
+	r := rivals[i]
+	own := parse.Identifier(r.name.Schema) + "." + r.name.Name
+	builtin := "pg_catalog." + r.name.Name + " if the built-in one is meant"
+	hint := "write " + builtin
+	if !IsBuiltIn(r.name.Name) {
+		hint = "if a function is meant, cast the arguments to the types of its parameters"
+	}
+	switch at := int(call.Location); {
+	case r.Statement == nil:
+		b.tolerate(pgerror.FeatureNotSupported, at, hint,
+			"this call fits %s, which is declared with CREATE AGGREGATE, and that is not supported", own)
+	case !r.isPlain():
+		b.tolerate(pgerror.FeatureNotSupported, at, hint,
+			"this call fits %s, and user-defined window functions are not supported", own)
+	default:
+		b.tolerate(pgerror.FeatureNotSupported, at, "write "+own+", or "+builtin,
+			"this call fits the declared function %s, which must be called with its schema", own)
+	}
+}
+
+// IsBuiltIn reports whether a built-in function of any kind has a name.
+func IsBuiltIn(name string) bool {
+	isInCatalog := sqlfunc.Exists(name) || sqlfunc.IsAggregate(name) || sqlfunc.IsSetReturning(name)
+	return isInCatalog || isSpecial(name)
 }
 
 // mayMean reports whether a routine fits a call, and no built-in function is known to take precedence.
@@ -66,6 +123,10 @@ func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r *Routine) bo
 	}
 	if len(call.Args) != len(args) || !in.match(call) {
 		return false
+	}
+	isOfExtension := func(arg argumentType) bool { return arg.typ.IsExtension() }
+	if isInOwnSchema(call) && !slices.ContainsFunc(args, isOfExtension) { // no built-in function is in that schema
+		return true
 	}
 	b.findParameterTypes(in)
 	winsTies := false

@@ -8,6 +8,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -34,9 +35,19 @@ func (b *Binder) CallsRoutine(call *ast.FuncCall) bool {
 		return false
 	}
 	name := FuncName(call)
+	if sqlfunc.IsAggregate(name) && sqlfunc.InExtension(name) && !fitsNoBuiltin(call) && !b.declaresFunction(call) {
+		return false // public.max may be that of citext, so checkOverloads decides
+	}
 	isBuiltin := (sqlfunc.IsAggregate(name) || sqlfunc.IsSetReturning(name)) && !sqlfunc.OnlyInExtension(name)
 	isTaken := (isBuiltin || MayTakeRows(call) || isSpecial(name)) && !fitsNoBuiltin(call)
 	return isInOwnSchema(call) || !isTaken && !b.hasGoFunction(name)
+}
+
+// declaresFunction reports whether an ordinary function of the file has the name of a call.
+func (b *Binder) declaresFunction(call *ast.FuncCall) bool {
+	return slices.ContainsFunc(b.Routines.Find(call.Funcname, b.SearchPath), func(name relname.Name) bool {
+		return slices.ContainsFunc(b.Routines[name], (*Routine).isPlain)
+	})
 }
 
 // fitsNoBuiltin reports whether the form of a call rules out the built-in function of its name, whatever the types are.
@@ -105,6 +116,7 @@ func (b *Binder) invoke(call *ast.FuncCall, s Scope) (*invocation, sqlfunc.Value
 		}
 	}
 	in, err := b.choose(routines, call, sqlfunc.Types(args))
+	b.checkAggregates(call, args, in)
 	if b.meansBuiltin(call, in, args) {
 		return nil, b.Call(name, at, args...)
 	}

@@ -87,6 +87,7 @@ func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 		return w.Errorf(code, at, "",
 			"%s, and no FILTER", scalar.Arity(name, arity[0], arity[1], len(call.Args)))
 	}
+	w.CheckWindowOverloads(call, w.scope)
 	switch name {
 	case "lag", "lead":
 		return w.neighbor(call, o, name == "lead")
