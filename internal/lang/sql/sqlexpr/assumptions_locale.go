@@ -16,7 +16,7 @@ var rangesOfTimes = []string{"daterange", "tsrange", "tstzrange", "datemultirang
 
 // assumeCaseRules notes whether a function or an operator depends on case rules.
 func (b *Binder) assumeCaseRules(name string, args ...sqlfunc.Value) {
-	if usesCaseRules(name) {
+	if sqlfunc.UsesCaseRules(name) {
 		b.Assume(Assumption{Kind: SameCaseRules})
 	}
 	if b.Locale.ApproximatesICU(name, args...) {

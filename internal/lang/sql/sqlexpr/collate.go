@@ -44,8 +44,6 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 	return v
 }
 
-func usesCaseRules(name string) bool { return sqlfunc.UsesCaseRules(name) }
-
 // checkCaseRules reports a COLLATE "C" that would switch off the case rules of lc_ctype for a call or an operator.
 func (b *Binder) checkCaseRules(n *ast.Node) {
 	if !b.Locale.Unicode || b.Locale.Collation != "" {
