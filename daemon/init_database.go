@@ -86,8 +86,8 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	wanted.Table = func(table relname.Name, needed bool) bool {
 		matches := func(pattern string) bool { return pgsource.Matches(pattern, table) }
 		unused = slices.DeleteFunc(unused, matches)
-		// Reading a pipeline's journal or the progress of its sinks would make each batch cause another.
-		if strings.HasPrefix(table.Name, "tridentd_") && !slices.Contains(f.tables, table.String()) {
+		isReserved := pgsource.IsOwnTable(table.Name) || strings.HasPrefix(table.Name, "tridentd_") && !needed
+		if isReserved && !slices.Contains(f.tables, table.String()) {
 			return false
 		}
 		selected := needed || len(f.tables)+len(f.views) == 0 || slices.ContainsFunc(f.tables, matches)

@@ -104,6 +104,9 @@ func TestPostgresFollowsNamesThatBeginLikeOurs(t *testing.T) {
 	f.deploys("CREATE OR REPLACE VIEW reports.tridentd_jobs AS SELECT -id AS id FROM tridentd_jobs", "reports.tridentd_jobs")
 	f.sql("CREATE TABLE tridentd_sinks (id int PRIMARY KEY); CREATE VIEW reports.progress AS TABLE tridentd_sinks")
 	f.withholds("reports.progress", "the pipeline writes to it")
+	f.sql("ALTER TABLE tridentd_sinks RENAME TO tridentd_journal_writes")
+	_, notes := f.initialize("--views=reports.*")
+	f.tells(notes, "moved 3 of 4", "left out: view reports.progress")
 }
 
 func TestPostgresReplacedViewOnReadWarns(t *testing.T) {

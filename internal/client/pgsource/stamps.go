@@ -100,7 +100,8 @@ func stampsByName(all []namedStamp) map[relname.Name]string {
 // Stamps returns the current ones. It neither waits for a migration nor delays one.
 func (w *Watcher) Stamps(ctx context.Context) (Stamps, error) {
 	const op = "check the definitions"
-	text, err := w.value(ctx, op, strings.Replace(stampsQuery, "$named", namedStampsQuery, 1))
+	query := strings.NewReplacer("$named", namedStampsQuery, "$own", strings.Join(ownTables, ",")).Replace(stampsQuery)
+	text, err := w.value(ctx, op, query)
 	if err != nil {
 		return Stamps{}, err
 	}

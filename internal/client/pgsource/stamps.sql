@@ -3,8 +3,7 @@ WITH schemas AS (
   SELECT oid, nspname FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'
 ), relations AS MATERIALIZED (
   SELECT c.*, n.nspname FROM pg_class c JOIN schemas n ON n.oid = c.relnamespace
-  WHERE c.oid >= 16384 AND c.relkind IN ('r', 'p', 'v', 'm', 'c', 'f')
-    AND c.relname NOT IN ('tridentd_sinks', 'tridentd_keys') -- a sink creates these
+  WHERE c.oid >= 16384 AND c.relkind IN ('r', 'p', 'v', 'm', 'c', 'f') AND c.relname <> ALL ('{$own}')
 ), rest (item) AS (
   -- TRUNCATE and REFRESH write a new row of pg_class, so its xmin says too much.
   SELECT (oid, nspname, relname, relowner, relacl, reloptions, relrowsecurity, relforcerowsecurity, relreplident,

@@ -207,9 +207,6 @@ func (s *viewSource) readSchema(ctx context.Context, spare []string) (_ *pgsourc
 	return schema, needed, nil
 }
 
-// tablesOfSinks are the tables in which sinks record their progress and their keys.
-var tablesOfSinks = []string{"tridentd_sinks", "tridentd_keys"}
-
 // faultOf returns why this pipeline must not read a table, or nil.
 func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 	name, _ := pgsource.Qualified(t.SQL())
@@ -220,7 +217,7 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New(cause), remedy)
 	}
 	switch {
-	case slices.Contains(tablesOfSinks, t.Name.Name) || slices.ContainsFunc(s.Sinks, writesIt):
+	case pgsource.IsOwnTable(t.Name.Name) || slices.ContainsFunc(s.Sinks, writesIt):
 		return refuse("the pipeline writes to it, so each batch would cause another", "read that view in the database")
 	case !t.Published && s.Database.Publication != "":
 		return refuse("the publication "+s.Database.Publication+" lacks it",
