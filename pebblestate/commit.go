@@ -124,13 +124,12 @@ func (db *DB) Fits(c Commit) error {
 
 // write is one write of Pebble in the making, and what the database is after it.
 type write struct {
-	b           *pebble.Batch
-	rows        *tableRows // if not nil, the rows, which b leaves out
-	stream      stream     // the same for a streamed write
-	streamBytes int64
-	commits     []Commit
-	committed   committed
-	states      map[string]*table
+	b         *pebble.Batch
+	rows      *tableRows    // if not nil, the rows, which b leaves out
+	stream    *streamedRows // the same for a streamed write
+	commits   []Commit
+	committed committed
+	states    map[string]*table
 }
 
 // buildWrites encodes commits as one write, or, if that would be too large, each half by itself. Nothing of the database changes by it.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"runtime"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -98,21 +99,22 @@ func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
 
 // ingestBatch writes rest and the rows of a batch, or else the given rows, as tables, and has Pebble take those.
 func ingestBatch(db *DB, rest []operation, batch batchrepr.Reader, rows *tableRows) error {
-	t := &stagedTables{db: db}
-	err := t.addAll(rest)
-	for err == nil && len(batch) > 0 {
-		var op operation
-		if op.kind, op.key, op.value, _, err = batch.Next(); err == nil && op.key[0] == kindRow {
-			err = t.add(op.kind, op.key, op.value)
-		}
+	cut, err := cutBatch(db, batch)
+	if err != nil {
+		return err
 	}
-	if err == nil && rows != nil {
-		err = cmp.Or(rows.addToTables(t), db.stillWanted())
+	all := append(sections{sectionOf(rest...)}, cut...)
+	if rows != nil {
+		all = append(all, rows.cut()...)
 	}
-	if err := cmp.Or(err, t.endTable()); err != nil {
-		return also(err, t.remove())
+	paths, err := buildTables(db, all, 0, runtime.GOMAXPROCS(0))
+	if err != nil {
+		return err
 	}
-	return pebbleOf(db).Ingest(context.Background(), t.paths)
+	if err := db.stillWanted(); err != nil {
+		return also(err, removeTables(db, paths))
+	}
+	return pebbleOf(db).Ingest(context.Background(), paths)
 }
 
 // stagedOptions are those of level 0.

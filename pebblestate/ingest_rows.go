@@ -73,30 +73,33 @@ func (r *tableRows) addToBatch() error {
 	return nil
 }
 
-func (r *tableRows) addToTables(t *stagedTables) error {
+func (r *tableRows) cut() (all sections) {
+	for _, run := range r.runs {
+		emitRange := func(from, to int, emit emitFunc) error { return r.emitRange(run, from, to, emit) }
+		all = append(all, cutState(r.writer.db, volumeOf(run...), emitRange)...)
+	}
+	return all
+}
+
+// emitRange emits what a run does to the shards with from <= shard < to.
+func (r *tableRows) emitRange(run []*state.WriteSet, from, to int, emit emitFunc) error {
 	var key []byte
 	f := folder{merge: r.writer.db.opts.merge}
-	for _, run := range r.runs {
-		if err := t.beginState(run...); err != nil {
+	prefix := r.states[run[0].State].prefix
+	for shard := from; shard < to; shard++ {
+		writes, err := f.fold(run, shard)
+		if err != nil {
 			return err
 		}
-		prefix := r.states[run[0].State].prefix
-		for shard := range r.writer.shards {
-			writes, err := f.fold(run, shard)
-			if err != nil {
-				return err
+		key = appendShard(append(key[:0], prefix...), shard)
+		lead := len(key)
+		for _, w := range writes {
+			key = append(key[:lead], w.Key...)
+			if w.Op == state.Delete {
+				w.Value = nil
 			}
-			key = appendShard(append(key[:0], prefix...), shard)
-			lead := len(key)
-			for i := range writes {
-				w := writes[i]
-				key = append(key[:lead], w.Key...)
-				if w.Op == state.Delete {
-					w.Value = nil
-				}
-				if err := t.add(kinds[w.Op], key, w.Value); err != nil {
-					return err
-				}
+			if err := emit(kinds[w.Op], key, w.Value); err != nil {
+				return err
 			}
 		}
 	}

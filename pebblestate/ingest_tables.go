@@ -2,15 +2,13 @@ package pebblestate
 
 import (
 	"bytes"
-	"errors"
+	"cmp"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/rangekey"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/tridentd/tridentd/state"
 )
 
 // A table ends after this many bytes or keys, because its writer keeps an index and a hash of each key in memory. Its Bloom
@@ -22,40 +20,19 @@ const (
 
 // stagedTables writes operations in key order as tables that do not overlap.
 type stagedTables struct {
-	db     *DB
-	series uint64 // tells apart the writes whose tables exist at the same time
-	paths  []string
+	db      *DB
+	newPath func() string
+	paths   []string
 
 	w           sstable.RawWriter // of the last path; nil between tables
 	keys, bytes int64
 	deleted     []byte // the end of the table's last range deletion
 }
 
-// ownTableKeys is how many writes give a state a table of its own. A read of any other state then skips that table by its
-// bounds, and a compaction of the one state leaves the others alone.
-const ownTableKeys = 8 << 10
-
-// beginState precedes the writes of one state.
-func (t *stagedTables) beginState(sets ...*state.WriteSet) error {
-	keys := 0
-	for _, s := range sets {
-		for _, writes := range s.Shards {
-			keys += len(writes)
-		}
-	}
-	if keys < ownTableKeys && t.keys < ownTableKeys {
-		return nil
-	}
-	return t.endTable()
-}
-
-func (t *stagedTables) addAll(ops []operation) error {
-	for _, op := range ops {
-		if err := t.add(op.kind, op.key, op.value); err != nil {
-			return err
-		}
-	}
-	return nil
+// write adds the operations, and ends the last table whatever happens.
+func (t *stagedTables) write(operations stream) (err error) {
+	defer func() { err = cmp.Or(err, t.endTable()) }()
+	return operations(t.add)
 }
 
 func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error {
@@ -66,7 +43,7 @@ func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error
 		}
 	}
 	if t.w == nil {
-		path := t.db.fence.stagedPath(t.series + uint64(len(t.paths)))
+		path := t.newPath()
 		f, err := t.db.fence.Create(path, vfs.WriteCategoryUnspecified)
 		if err != nil {
 			return err
@@ -94,11 +71,4 @@ func (t *stagedTables) endTable() error {
 		return nil
 	}
 	return w.Close() // it syncs
-}
-
-func (t *stagedTables) remove() (err error) {
-	for _, path := range t.paths {
-		err = errors.Join(err, t.db.fence.RemoveAll(path))
-	}
-	return err
 }

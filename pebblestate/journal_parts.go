@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -44,7 +45,7 @@ func journalStream(db *DB, w *write) error {
 		db.rec.hasParts, part, n = true, part[:0], n+1
 		return syncBatch(db, b, db.rec.committed.txid)
 	}
-	err := w.stream(func(kind pebble.InternalKeyKind, key, value []byte) error {
+	err := w.stream.emit(func(kind pebble.InternalKeyKind, key, value []byte) error {
 		part = enc.AppendBytes(enc.AppendBytes(append(part, byte(kind)), key), value)
 		if len(part) < db.opts.partBytes {
 			return nil
@@ -61,7 +62,8 @@ func journalStream(db *DB, w *write) error {
 	if err != nil {
 		return err
 	}
-	if err := closeParts(db, w.b, to); err != nil {
+	// The sections have the same operations as the parts, and can be read in parallel.
+	if err := replaceParts(db, w.b, w.stream.sections, to); err != nil {
 		db.fail(err) // the journal has the write, so the database must catch up
 		return unknown(err)
 	}
@@ -70,24 +72,25 @@ func journalStream(db *DB, w *write) error {
 
 // closeParts applies the batch of a closing record and the stored parts, after which the database is at a mark.
 func closeParts(db *DB, b *pebble.Batch, at txstate.Mark) error {
-	err := ingestAt(db, b, func(emit emitFunc) error {
-		if err := db.emitParts(emit); err != nil {
-			return err
-		}
-		return emit(pebble.InternalKeyKindRangeDelete, partsStart, partsEnd)
-	}, at)
+	return replaceParts(db, b, sections{{operations: db.emitParts}}, at)
+}
+
+// replaceParts is ingestAt that also deletes the stored parts.
+func replaceParts(db *DB, b *pebble.Batch, rows sections, at txstate.Mark) error {
+	deletion := sectionOf(operation{pebble.InternalKeyKindRangeDelete, partsStart, partsEnd})
+	err := ingestAt(db, b, append(slices.Clip(rows), deletion), at)
 	db.rec.hasParts = db.rec.hasParts && err != nil
 	return err
 }
 
-// ingestAt is applyAt for a batch and a stream.
-func ingestAt(db *DB, b *pebble.Batch, s stream, at txstate.Mark) error {
+// ingestAt is applyAt for a batch and sections.
+func ingestAt(db *DB, b *pebble.Batch, rows sections, at txstate.Mark) error {
 	if at != db.rec.mark {
 		if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {
 			return err
 		}
 	}
-	if err := ingestStream(db, b, s); err != nil {
+	if err := ingestStream(db, b, rows); err != nil {
 		return err
 	}
 	db.rec.mark = at

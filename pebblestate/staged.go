@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -111,7 +112,10 @@ func (h *hosting) admit(n int64) error {
 // syncStaged is syncWrite for a staged store.
 func syncStaged(db *DB, w *write) error {
 	h := db.hosting
-	size := int64(w.b.Len()) + w.streamBytes
+	size := int64(w.b.Len())
+	if w.stream != nil {
+		size += w.stream.size
+	}
 	if w.rows != nil {
 		size += w.rows.size
 	}
@@ -119,11 +123,11 @@ func syncStaged(db *DB, w *write) error {
 	switch {
 	case err != nil:
 	case w.rows != nil:
-		err = ingestInHost(h, w.rows.addToTables)
+		err = ingestInHost(h, w.rows.cut())
 	case w.stream != nil && h.host.journal == nil:
-		err = ingestInHost(h, func(t *stagedTables) error { return w.stream(t.add) })
+		err = ingestInHost(h, w.stream.sections)
 	case w.stream != nil:
-		err = logInHost(h, w.stream)
+		err = logInHost(h, w.stream.emit)
 	}
 	if err != nil {
 		return err
@@ -172,15 +176,15 @@ func addOperation(b *pebble.Batch, kind pebble.InternalKeyKind, key, value []byt
 }
 
 // ingestInHost writes tables while the host commits, and then has its Pebble take them.
-func ingestInHost(h *hosting, add func(*stagedTables) error) error {
-	t := &stagedTables{db: h.host, series: random()}
-	err := add(t)
-	if err = cmp.Or(err, t.endTable()); err != nil {
-		return also(h.host.failedWrite(err), t.remove())
+func ingestInHost(h *hosting, rows sections) error {
+	cores := max(runtime.GOMAXPROCS(0)/2, 1) // the others are for the host's batches
+	paths, err := buildTables(h.host, rows, random(), cores)
+	if err != nil {
+		return h.host.failedWrite(err)
 	}
 	return h.write(func(*version) error {
 		p := pebbleOf(h.host)
-		return guardWrite(h.host, p.NewBatch(), func() error { return p.Ingest(context.Background(), t.paths) })
+		return guardWrite(h.host, p.NewBatch(), func() error { return p.Ingest(context.Background(), paths) })
 	})
 }
 

@@ -2,10 +2,10 @@ package pebblestate
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A commit that has spilled, or is too large to be copied, is streamed: its operations go in key order into tables of a
-// bounded size, which Pebble ingests atomically. With a journal they take the way through journal_parts.go.
+// A commit that has spilled, or is too large to be copied, is streamed: its sections go into tables of a bounded
+// size, which Pebble ingests atomically. With a journal they take the way through journal_parts.go.
 
 // minStreamBytes is the least size of rows in memory that are streamed.
 const minStreamBytes = 16 << 20
@@ -29,10 +29,10 @@ func (c *Commit) hasSpilled() bool {
 // operations of the stream. The arguments are valid only during the call.
 type emitFunc func(kind pebble.InternalKeyKind, key, value []byte) error
 
-// stream passes its operations to emit. Their keys follow all that putEntry writes.
+// stream passes its operations to emit.
 type stream func(emit emitFunc) error
 
-// buildStream encodes a commit as a batch with its ledger entry, and a stream of its kept changes and rows.
+// buildStream encodes a commit as a batch with its ledger entry, and sections with its kept changes and rows.
 func buildStream(db *DB, c Commit, states map[string]*table, limit int64) (*write, error) {
 	e := &c.Entry
 	w := newWriter(db, e.Txid, entryBytes*(1+len(c.Positions)))
@@ -59,34 +59,48 @@ func buildStream(db *DB, c Commit, states map[string]*table, limit int64) (*writ
 	if err := w.putEntry(&entry); err != nil {
 		return nil, err
 	}
-	rows := func(emit emitFunc) error { return db.emitCommit(&c, states, emit) }
-	return &write{b: w.b, stream: rows, streamBytes: size, commits: []Commit{c}, committed: last, states: states}, nil
+	rows := &streamedRows{sections: cutCommit(db, &c, states), size: size}
+	return &write{b: w.b, stream: rows, commits: []Commit{c}, committed: last, states: states}, nil
 }
 
-func (db *DB) emitCommit(c *Commit, states map[string]*table, emit emitFunc) error {
+// streamedRows are the kept changes and the rows of a streamed write. Their keys follow all that putEntry writes.
+type streamedRows struct {
+	sections
+	size int64
+}
+
+func cutCommit(db *DB, c *Commit, states map[string]*table) (all sections) {
 	if c.Keep && c.note == nil {
-		set := func(key, value []byte) error { return emit(pebble.InternalKeyKindSet, key, value) }
-		if err := encodeChanges(c.Entry.Txid, c.keptSets(), set); err != nil {
-			return err
+		changes := func(emit emitFunc) error {
+			set := func(key, value []byte) error { return emit(pebble.InternalKeyKindSet, key, value) }
+			return encodeChanges(c.Entry.Txid, c.keptSets(), set)
 		}
+		all = append(all, section{volume: volumeOf(c.keptSets()...), operations: changes})
 	}
 	byPrefix := func(a, b *state.WriteSet) int { return bytes.Compare(states[a.State].prefix, states[b.State].prefix) }
 	for _, s := range slices.SortedFunc(slices.Values(c.Sets), byPrefix) {
-		if len(s.Shards) != db.format.Shards {
-			panic(fmt.Sprintf("pebblestate: a write set of state %s has %d shards, the database %d", s.State, len(s.Shards), db.format.Shards))
-		}
-		dropped := droppedSpans(s)
-		for shard := range s.Shards {
-			prefix, drops := appendShard(slices.Clone(states[s.State].prefix), shard), dropped
-			if held := c.held; shard < held.first || (shard-held.first)%max(held.step, 1) != 0 {
+		all = append(all, cutSet(db, s, states[s.State], c.held)...)
+	}
+	return all
+}
+
+func cutSet(db *DB, s *state.WriteSet, t *table, held shardSet) sections {
+	if len(s.Shards) != db.format.Shards {
+		panic(fmt.Sprintf("pebblestate: a write set of state %s has %d shards, the database %d", s.State, len(s.Shards), db.format.Shards))
+	}
+	dropped := droppedSpans(s)
+	return cutState(db, volumeOf(s), func(from, to int, emit emitFunc) error {
+		for shard := from; shard < to; shard++ {
+			drops := dropped
+			if shard < held.first || (shard-held.first)%max(held.step, 1) != 0 {
 				drops = nil
 			}
-			if err := emitShard(s, shard, prefix, drops, emit); err != nil {
+			if err := emitShard(s, shard, appendShard(slices.Clone(t.prefix), shard), drops, emit); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // droppedSpans returns the keys that a set drops, in ascending order.
@@ -148,12 +162,12 @@ func emitShard(s *state.WriteSet, shard int, prefix []byte, drops []state.Span, 
 
 // syncStream makes a streamed write durable. REQUIRES: db.writing is held.
 func syncStream(db *DB, w *write) error {
-	size := int64(w.b.Len()) + w.streamBytes
+	size := int64(w.b.Len()) + w.stream.size
 	if db.journal == nil {
 		if err := db.writable(size); err != nil {
 			return err
 		}
-		return ingestAt(db, w.b, w.stream, noMark)
+		return ingestAt(db, w.b, w.stream.sections, noMark)
 	}
 	if err := db.writable(2 * size); err != nil { // as parts, and as tables
 		return err
@@ -161,20 +175,16 @@ func syncStream(db *DB, w *write) error {
 	return journalStream(db, w)
 }
 
-// ingestStream applies a batch without rows, and a stream, as one atomic write. It fails before anything is applied, or
+// ingestStream applies a batch without rows, and sections, as one atomic write. It fails before anything is applied, or
 // with ErrUnknownOutcome.
-func ingestStream(db *DB, b *pebble.Batch, s stream) error {
+func ingestStream(db *DB, b *pebble.Batch, rows sections) error {
 	head, ok := besideRows(b.Reader())
 	if !ok {
 		return errors.New("the head of a streamed write has operations that a table cannot hold")
 	}
-	t := &stagedTables{db: db}
-	err := t.addAll(head)
-	if err == nil {
-		err = s(t.add)
+	paths, err := buildTables(db, append(sections{sectionOf(head...)}, rows...), 0, runtime.GOMAXPROCS(0))
+	if err != nil {
+		return db.failedWrite(err)
 	}
-	if err = cmp.Or(err, t.endTable()); err != nil {
-		return also(db.failedWrite(err), t.remove())
-	}
-	return guardWrite(db, b, func() error { return pebbleOf(db).Ingest(context.Background(), t.paths) })
+	return guardWrite(db, b, func() error { return pebbleOf(db).Ingest(context.Background(), paths) })
 }

@@ -63,6 +63,7 @@ func noTemporaryFiles(t *testing.T, db *DB) {
 func TestStreamedCommitsEqualOthers(t *testing.T) {
 	o, r, want := testOptions(vfs.NewMem()), rand.New(rand.NewPCG(1, 1)), model{}
 	o.tableKeys = 7
+	o.MemTableBytes = 2 << 20 // lets two tables be built at once
 	db := mustOpen(t, o)
 	defer mustClose(t, db)
 	reader, err := db.State("a")
@@ -114,6 +115,7 @@ func TestCrashDuringAStreamedCommit(t *testing.T) {
 		return nil
 	})))
 	o.tableKeys = 20
+	o.MemTableBytes = 2 << 20 // lets two tables be built at once
 	db, states := mustOpen(t, o), []model{nil, {}, nil}
 	first, second := anySet(r, "a"), anySet(r, "a")
 	states[1].apply(first)
