@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// inflows records which tasks send to each exchange, so that a cluster can run independent exchanges together.
+// inflows records which tasks send to each exchange, so that independent exchanges can run together.
 type inflows struct {
 	tasks map[int][]*int // by exchange: the Stream.at of its inputs
 	// hidden is set by operators that depend on others in further ways. All exchanges then run in order.

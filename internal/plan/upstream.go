@@ -1,7 +1,7 @@
 package plan
 
-// Upstream says which earlier exchanges an exchange must wait for. A cluster runs the others at the same time. No
-// result depends on it.
+// Upstream says which earlier exchanges an exchange must wait for. A cluster runs the others at the same time, and so
+// does one process in a large batch. No result depends on it.
 type Upstream struct {
 	// Exchanges holds the indices of the exchanges whose tasks send it deltas, or whose states it reads. It omits those
 	// that these wait for in turn.

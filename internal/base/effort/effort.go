@@ -22,7 +22,7 @@ type Usage struct {
 	Stage int
 	// Active says that the stage is running now.
 	Active bool
-	// Worked is the elapsed time for which it has been active, on any number of goroutines.
+	// Worked is the elapsed time for which it has been active, on any number of goroutines. See also StopClock.
 	Worked time.Duration
 	// Records counts the input of a source, and Timers the keys of an operator that were due.
 	Records, Timers int64
@@ -84,9 +84,10 @@ type Tally struct {
 
 // stage is the part of a Tally for one stage.
 type stage struct {
-	usage  Usage // without the time and the bytes since it has last become active
-	widest int   // the most rows that usage.Expander has made at once
-	meters int   // that are running
+	usage   Usage // without the time and the bytes since it has last become active
+	widest  int   // the most rows that usage.Expander has made at once
+	meters  int   // that are running
+	untimed bool  // see StopClock
 
 	// These were taken when it became active.
 	since   time.Duration
@@ -121,11 +122,32 @@ func (t *Tally) Usage() []Usage {
 
 func (s *stage) current() Usage {
 	u := s.usage
-	if u.Active {
+	if u.Active && !s.untimed {
 		u.Worked += uptime() - s.since
+	}
+	if u.Active {
 		u.Spilled += max(s.disk.Written()-s.written, 0)
 	}
 	return u
+}
+
+// StopClock keeps the time of a stage that has not begun out of Usage.Worked, until resume is called. It is for a stage
+// that runs in the background, and so delays nothing yet.
+func StopClock(ctx context.Context, number int) (resume func()) {
+	t, _ := ctx.Value(tallyKey{}).(*Tally)
+	if t == nil {
+		return func() {}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.stageOf(number)
+	s.untimed = true
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		s.untimed = false
+		s.since = uptime()
+	}
 }
 
 // enter notes that a meter has begun to work on a stage.

@@ -111,3 +111,25 @@ func TestOtherPanicsPassThrough(t *testing.T) {
 	}()
 	new(Meter).Run(t.Context(), 0, nil, func() error { panic("a fault") })
 }
+
+func TestAStageInTheBackgroundCountsItsRowsButNotItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tally Tally
+		var m Meter
+		ctx := With(t.Context(), &tally)
+		resume := StopClock(ctx, 0)
+		m.Run(ctx, 0, new(disk), func() error {
+			m.Examine(5)
+			time.Sleep(time.Hour)
+			if u := tally.Usage()[0]; u.Worked != 0 {
+				t.Errorf("in the background: %+v", u)
+			}
+			resume()
+			time.Sleep(time.Second)
+			return nil
+		})
+		if u := tally.Usage()[0]; u.Worked != time.Second || u.Examined != 5 {
+			t.Errorf("at the end: %+v", u)
+		}
+	})
+}

@@ -71,7 +71,7 @@ func (p *Pool) NewSpace() *Space {
 	if p == nil {
 		return nil
 	}
-	s := &Space{pool: p}
+	s := &Space{storage: &storage{pool: p}}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spaces[s] = true
@@ -94,12 +94,20 @@ func (p *Pool) Close() {
 // Space holds what one computation of a batch has in memory and on disk. A nil Space has no limit, and nothing spills
 // to it. It is safe for concurrent use.
 type Space struct {
+	*storage
+	trial   *trial       // nil unless Trial has returned the space
+	spilled atomic.Int64 // see WrittenDirectly
+}
+
+// storage is what a space shares with its trials.
+type storage struct {
 	pool    *Pool
 	failure atomic.Pointer[error]
 
-	mu           sync.Mutex // guards the next three; a leaf
-	held, pinned int64
-	closed       bool
+	mu            sync.Mutex // guards the next four; a leaf
+	held, pinned  int64
+	pinnedOnTrial int64 // by the trials that have not ended; not part of pinned
+	closed        bool
 
 	writing sync.Mutex // held while the file is created, extended or closed
 	file    File
@@ -130,11 +138,17 @@ func (s *Space) Err() error {
 	if err := s.failure.Load(); err != nil {
 		return *err
 	}
+	if s.trial != nil && s.trial.refused.Load() {
+		return errTrialTooLarge
+	}
 	return nil
 }
 
 // fail notes a failure, and returns the first one.
 func (s *Space) fail(err error) error {
+	if errors.Is(err, errTrialTooLarge) {
+		return err
+	}
 	if _, ok := errors.AsType[*batch.Error](err); !ok {
 		err = batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "spill",
 			fmt.Errorf("the batch does not fit in memory, and its temporary file fails: %w", err),
@@ -191,6 +205,7 @@ func (s *Space) write(b []byte) (offset int64) {
 	}
 	if err == nil {
 		offset = s.size.Add(int64(len(b))) - int64(len(b))
+		s.spilled.Add(int64(len(b)))
 		_, err = s.file.Write(b)
 	}
 	if err != nil {
@@ -217,8 +232,14 @@ func (s *Space) hold(n, pinned int64) (over bool, allPinned int64) {
 	if s.closed {
 		return false, 0
 	}
-	s.held, s.pinned = s.held+n, s.pinned+pinned
-	return s.pool.held.Add(n) > s.pool.limits.Budget, s.pinned
+	s.held += n
+	over = s.pool.held.Add(n) > s.pool.limits.Budget
+	if s.trial != nil && !s.trial.ended {
+		s.pinOnTrial(pinned)
+		return over, 0
+	}
+	s.pinned += pinned
+	return over, s.pinned
 }
 
 // Account tracks the size of one buffer, through either Over and Keep, or Pin. The zero value has no limit. It is for one goroutine at a time.
@@ -298,6 +319,9 @@ func (a *Account) pin(size int, what *Content) error {
 	a.held, a.pinned, a.allowed = size, size, size
 	if ceiling := a.space.pool.limits.Ceiling; ceiling > 0 && all > ceiling {
 		return a.space.fail(what.Refusal(ceiling))
+	}
+	if a.space.trial != nil {
+		return a.space.Err()
 	}
 	return nil
 }

@@ -51,6 +51,8 @@ func (p *Program) placeOf(q *plan.Persist) int {
 
 func (a agenda) add(exchange int) { a[exchange/64] |= 1 << (exchange % 64) }
 
+func (a agenda) has(exchange int) bool { return a[exchange/64]&(1<<(exchange%64)) != 0 }
+
 // addFed adds the exchanges for which tasks have deltas, and those before which a persist has rows.
 func (a agenda) addFed(p *Program, tasks []Task) {
 	for _, t := range tasks {

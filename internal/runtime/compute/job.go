@@ -25,6 +25,8 @@ type Job struct {
 	Amending  bool            // record has refusals that are not durable yet
 	Runner    Runner          // runs its tasks; nil for this process
 	Space     *spill.Space    // takes what does not fit in memory; nil without a limit
+
+	early *earlyRun // set in the copy of a job for an exchange that starts before its turn
 }
 
 // Record is the ledger entry of a batch that has been computed before.
@@ -54,6 +56,10 @@ func (j *Job) clockOf(st *plan.State, before *watermark.Times) int64 {
 
 func (j *Job) showPeeks(shards []shardOutput) {
 	for i := range shards {
-		j.Peeks.Show(shards[i].peeked)
+		if j.early != nil {
+			j.early.peeked = append(j.early.peeked, shards[i].peeked...)
+		} else {
+			j.Peeks.Show(shards[i].peeked)
+		}
 	}
 }

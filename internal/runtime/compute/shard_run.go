@@ -97,9 +97,9 @@ func deltaBytes(all []*plan.Deltas) (n int) {
 	return n
 }
 
-// recruit starts the further goroutines, unless the work is still small.
+// recruit starts the further goroutines, unless the work is still small or runs before its turn.
 func (r *shardRun) recruit(ctx context.Context) {
-	if r.reserve <= 0 || r.stint.staysAlone() {
+	if r.reserve <= 0 || r.stint.staysAlone() || r.in.job.early.awaitsTurn() {
 		return
 	}
 	for range min(r.reserve, len(r.shards)-int(r.next.Load())) {

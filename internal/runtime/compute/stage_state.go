@@ -32,20 +32,34 @@ type stateOutput struct {
 	helped          time.Duration // see Span.Helped
 }
 
+// newStateOutput returns the output of a batch before its first exchange, without tasks.
+func (p *Program) newStateOutput(j *Job, prior Past, times *watermark.Times) *stateOutput {
+	return &stateOutput{
+		times:  times,
+		Writes: Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space},
+		wakes:  p.EditWakes(prior.Wakes),
+	}
+}
+
 // StateStage runs the exchanges and persists that have work in the plan's order, each over the output of all tasks
-// before it, and assembles the result. The previous batch has finished its own state stage.
+// before it, and assembles the result. The previous batch has finished its own state stage. In a large batch, a
+// lookahead starts independent exchanges early.
 func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read SourceOutput) (*Result, error) {
 	pools := s.pools()
-	out := &stateOutput{times: read.Times}
+	out := s.newStateOutput(j, prior, read.Times)
 	out.tasks = append(make([]Task, 0, max(len(read.Tasks), int(pools.tasks.Load()))), read.Tasks...)
-	out.Writes = Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space}
-	out.wakes = s.EditWakes(prior.Wakes)
 	agenda := s.newAgenda(j, &prior.Carry)
 	agenda.addFed(s.Program, out.tasks)
+	runner := s.runnerOf(j)
+	if s.canLookAhead(j) {
+		ahead := &lookahead{Stages: s}
+		defer ahead.stop()
+		runner = ahead
+	}
 	began := s.cfg.Now()
 	advance := func(stage int, run func() ([]Task, error)) error {
 		var tasks []Task
-		err := out.meter.Run(ctx, len(s.plan.Sources)+stage, j.Space, func() (err error) {
+		err := out.meter.Run(ctx, len(s.plan.Sources)+stage, ownWrites{j.Space}, func() (err error) {
 			tasks, err = run()
 			return err
 		})
@@ -89,7 +103,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			return nil, err
 		}
 		*step = s.StepAhead(step, i, out.tasks)
-		if err := advance(i, func() ([]Task, error) { return s.runnerOf(j).RunExchange(ctx, step) }); err != nil {
+		if err := advance(i, func() ([]Task, error) { return runner.RunExchange(ctx, step) }); err != nil {
 			return nil, runaway.Locate(err, s.plan.Exchanges[i])
 		}
 	}
