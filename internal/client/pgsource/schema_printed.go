@@ -18,11 +18,15 @@ type PrintedViews struct {
 
 type printedView struct{ query, indexes, stamp string }
 
-// printedStamp changes with the rule of a view, and with the names in its query. It locks no table or view.
+// printedStamp changes with the rule of a view, and with the names in its query. It also covers the unused columns of
+// what the view reads, because a list of aliases names columns by their positions. It locks no table or view.
 const printedStamp = `(SELECT (r.oid, r.xmin,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = r.ev_class ORDER BY attnum),
 	ARRAY(SELECT pg_describe_object(refclassid, refobjid, refobjsubid) FROM pg_depend
 		WHERE classid = r.tableoid AND objid = r.oid ORDER BY refclassid, refobjid, refobjsubid),
+	ARRAY(SELECT attname FROM pg_attribute WHERE attnum > 0 AND attrelid IN (
+		SELECT refobjid FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refclassid = 'pg_class'::regclass)
+		ORDER BY attrelid, attnum),
 	(SELECT sum(hashtext((oid, enumlabel)::text)) FROM pg_enum))::text
 	FROM pg_rewrite r WHERE ev_class = %d AND ev_type = '1')`
 
