@@ -135,7 +135,7 @@ func (f *databaseFile) causeOf(v *declaredView) string {
 
 // NewViewSource is a sql.Importer.
 func NewViewSource(followed sql.Followed) plan.ViewSource {
-	return &viewSource{Followed: followed, watcher: followed.Database.NewWatcher()}
+	return &viewSource{Followed: followed, watcher: followed.Database.NewWatcher(), checked: validations{compile: Validate}}
 }
 
 type viewSource struct {
@@ -144,6 +144,7 @@ type viewSource struct {
 	last    *plan.Import    // nil unless a reading has printed all views
 	stamps  pgsource.Stamps // of last
 	printed pgsource.PrintedViews
+	checked validations
 }
 
 func (s *viewSource) Close() { s.watcher.Close() }
@@ -230,7 +231,8 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 }
 
 func (s *viewSource) importOf(schema *pgsource.Schema, needed []string) *plan.Import {
-	f := (&Database{Name: "imported", Schema: schema, Validate: Validate}).forImport(s.Reads)
+	s.checked.begin()
+	f := (&Database{Name: "imported", Schema: schema, Validate: s.checked.validate}).forImport(s.Reads)
 	i := &plan.Import{
 		Server: s.stamps.Server, Timeline: s.stamps.Timeline,
 		File:      sqlfile.Digest(append([]string{s.Digest}, s.Patterns...)...),

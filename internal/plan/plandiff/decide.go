@@ -149,7 +149,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 			continue
 		}
 		r.out.kept = append(r.out.kept, s.Schema.Name)
-		if sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
+		if !isIdentical(&w.Schema, &s.Schema) && sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
 			r.out.Schemas = append(r.out.Schemas, s.Schema)
 		}
 	}

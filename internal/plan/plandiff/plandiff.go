@@ -294,6 +294,12 @@ func (c *comparison) samePath(was, is plan.Path) bool {
 	return (was.Source == is.Source || was.Source == c.like[is.Source]) && slices.Equal(was.Steps, is.Steps)
 }
 
+// isIdentical reports whether two schemas differ at most in the state's name. Most do, and need no costlier comparison.
+func isIdentical(a, b *state.Schema) bool {
+	sameWindow := a.Window == b.Window || a.Window != nil && b.Window != nil && *a.Window == *b.Window
+	return sameWindow && a.Kind == b.Kind && slices.Equal(a.Key, b.Key) && slices.Equal(a.Values, b.Values)
+}
+
 // sameForm tells whether the bytes of one state can be read as those of the other.
 func sameForm(a, b *state.Schema) bool {
 	a, b = told(a, b)
@@ -342,6 +348,9 @@ func told(a, b *state.Schema) (x, y *state.Schema) {
 }
 
 func (c *comparison) schema(was, is *plan.StateDefinition) {
+	if isIdentical(&was.Schema, &is.Schema) && sameCells(was.Cells, is.Cells, nil) {
+		return
+	}
 	name := is.Schema.Name
 	a, b := told(&was.Schema, &is.Schema)
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
