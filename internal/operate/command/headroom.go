@@ -18,6 +18,8 @@ const (
 	minGCPercent = 25
 	// headroomPerScanned is the least headroom for each byte that a collection scans.
 	headroomPerScanned = 4
+	// maxScanHeadroom limits that, but not to less than the scanned bytes. A reload holds several plans at once.
+	maxScanHeadroom = 256 << 20
 	// Go's smallest heap goal is GOGC percent of this, whatever the live size.
 	smallestHeap = 4 << 20
 )
@@ -26,7 +28,8 @@ const (
 func gcPercent(live, scanned uint64) int {
 	live = max(live, smallestHeap)
 	headroom := min(max(live, minHeadroom), maxHeadroom)
-	headroom = max(headroom, headroomPerScanned*min(scanned, live))
+	scanned = min(scanned, live)
+	headroom = max(headroom, scanned, min(headroomPerScanned*scanned, maxScanHeadroom))
 	return int(max(100*headroom/live, minGCPercent))
 }
 
