@@ -225,12 +225,14 @@ func (in *Inbox) endOf(table int) int64 {
 	return in.lanes[table].consistent + in.tail.tables[table].count
 }
 
-// inMemory returns a pending segment, or nil if it is to be read from the store.
-func (in *Inbox) inMemory(number uint64) []byte {
+// inMemory returns a pending segment, or nil if it is to be read from the store. lacks says that it is known to have no
+// records of a partition. The range of a table can span the whole copies of others.
+func (in *Inbox) inMemory(number uint64, of batch.Partition) (data []byte, lacks bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if len(in.pending) == 0 || number < in.pending[0].number || number >= in.segments {
-		return nil
+		return nil, false
 	}
-	return in.pending[number-in.pending[0].number].data
+	c := in.pending[number-in.pending[0].number]
+	return c.data, c.partOf(of) == nil
 }

@@ -2,6 +2,7 @@ package inbox
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -18,11 +19,14 @@ const (
 	compressedVersion = 2
 	// maxCompressedBytes is the largest segment that is compressed. It bounds the memory of the extra copy.
 	maxCompressedBytes = 4 << 20
+	// maxEncoders is enough to keep up with one receiver. Each encoder keeps about a megabyte.
+	maxEncoders = 4
 )
 
 var encoder = sync.OnceValue(func() *zstd.Encoder {
+	encoders := min(runtime.GOMAXPROCS(0), maxEncoders)
 	e, err := zstd.NewWriter(nil,
-		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(segmentBytes))
+		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(encoders), zstd.WithWindowSize(segmentBytes))
 	invariant.Check(err == nil, "the options of the encoder are invalid: %v", err)
 	return e
 })
@@ -50,13 +54,38 @@ func compress(data []byte) []byte {
 	return compressed
 }
 
+// compressBulk compresses the bulk segments of a write, as many at a time as there are encoders. of describes each
+// segment.
+func compressBulk(segments []pebblestate.InputSegment, of []*closed) {
+	var all sync.WaitGroup
+	for i := range segments {
+		if of[i].isBulk() {
+			all.Go(func() { segments[i].Data = compress(segments[i].Data) })
+		}
+	}
+	all.Wait()
+}
+
+func isCompressed(stored []byte) bool { return len(stored) > 0 && stored[0] == compressedVersion }
+
+// hasUsualSize reports whether a compressed segment is not much larger than segmentBytes once it is decompressed.
+func hasUsualSize(compressed []byte) bool {
+	var h zstd.Header
+	return h.Decode(compressed[1:]) == nil && h.HasFCS && h.FrameContentSize <= 2*segmentBytes
+}
+
+// decompress appends the encoded segment to dst.
+func decompress(dst, compressed []byte) ([]byte, error) {
+	return decoder().DecodeAll(compressed[1:], dst)
+}
+
 // storedSegment reads an encoded segment from the store, and decompresses it if necessary.
 func storedSegment(snap *pebblestate.Snapshot, log string, number uint64) (data []byte, ok bool, err error) {
 	data, ok, err = snap.InputSegment(log, number)
-	if err != nil || len(data) == 0 || data[0] != compressedVersion {
+	if err != nil || !isCompressed(data) {
 		return data, ok, err
 	}
-	data, err = decoder().DecodeAll(data[1:], nil)
+	data, err = decompress(nil, data)
 	if err != nil {
 		return nil, false, corrupt(log, fmt.Errorf("segment %d: %w", number, err))
 	}

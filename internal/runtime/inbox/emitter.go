@@ -22,14 +22,15 @@ func OpenForReading(s *plan.Source, env plan.Env, store Snapshots) (emitter.Emit
 	if s.Received == nil {
 		return s.Open(env)
 	}
-	return &reader{source: s.Received, store: store, inMemory: func(uint64) []byte { return nil }}, nil
+	nothing := func(uint64, batch.Partition) ([]byte, bool) { return nil, false }
+	return &reader{source: s.Received, store: store, inMemory: nothing}, nil
 }
 
 // reader is an emitter that only reads.
 type reader struct {
 	source   *plan.Received
 	store    Snapshots
-	inMemory func(segment uint64) []byte
+	inMemory func(segment uint64, of batch.Partition) (data []byte, lacks bool) // see Inbox.inMemory
 }
 
 func (r *reader) ID() string                    { return r.source.Table.Source }
@@ -58,60 +59,6 @@ func (r *reader) Open(_ context.Context, saved []batch.Position, _ bool) ([]batc
 		return nil, nil
 	}
 	return []batch.Position{{Partition: own, LeaderEpoch: batch.NoEpoch}}, nil
-}
-
-func (r *reader) Read(ctx context.Context, of batch.Range, yield func(*batch.Chunk) error) error {
-	first, last, ok := segmentsOf(of)
-	if !ok {
-		return unreplayable(of, errors.New("it names no kept input"))
-	}
-	var chunk batch.Chunk
-	for number := first; number <= last; number++ {
-		s, err := r.segment(of, number)
-		if err != nil {
-			return err
-		}
-		i := slices.IndexFunc(s.parts, func(p part) bool { return p.partition == of.Partition })
-		if i < 0 {
-			continue
-		}
-		p := &s.parts[i]
-		if p.start < of.Start || p.end() > of.End {
-			return unreplayable(of, fmt.Errorf("segment %d has the offsets from %d to %d", number, p.start, p.end()))
-		}
-		if err := p.chunk(&chunk); err != nil {
-			return corrupt(r.source.Server.Name(), fmt.Errorf("segment %d: %w", number, err))
-		}
-		if err := yield(&chunk); err != nil {
-			return err
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-func (r *reader) segment(of batch.Range, number uint64) (segment, error) {
-	log, data := r.source.Server.Name(), r.inMemory(number)
-	if data == nil {
-		snap, err := r.store()
-		if err != nil {
-			return segment{}, err
-		}
-		defer snap.Close() //nolint:errcheck // it only reads
-		var ok bool
-		if data, ok, err = storedSegment(snap, log, number); err != nil {
-			return segment{}, err
-		} else if !ok {
-			return segment{}, unreplayable(of, errors.New("the store no longer has its records"))
-		}
-	}
-	s, err := decodeSegment(data)
-	if err != nil {
-		return s, corrupt(log, fmt.Errorf("segment %d: %w", number, err))
-	}
-	return s, nil
 }
 
 func unreplayable(r batch.Range, cause error) error {

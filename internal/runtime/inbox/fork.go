@@ -145,6 +145,7 @@ func (in *Inbox) join(ctx context.Context, f *fork, from int64, position uint64,
 	for i, s := range f.sources {
 		tables[i] = slices.Index(in.cfg.Sources, s)
 	}
+	defer in.awaitBackground() //nolint:errcheck // a write remains only after another error
 	add := func(table int, record []byte) error { return w.Append(ctx, tables[table], record) }
 	if err := first(add); err != nil {
 		return err
@@ -158,6 +159,9 @@ func (in *Inbox) join(ctx context.Context, f *fork, from int64, position uint64,
 		}
 	}
 	// The store must get the end of the transaction together with the state.
+	if err := in.awaitBackground(); err != nil {
+		return err
+	}
 	in.mu.Lock()
 	in.addTransaction(receiver.Checkpoint{Position: saved.Position})
 	in.mu.Unlock()

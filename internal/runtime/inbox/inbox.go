@@ -65,6 +65,9 @@ type Inbox struct {
 
 	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
 	open draft
+	// background gets the result of the write that Append has last started. It is nil once that has been taken. The same
+	// goroutine uses it.
+	background chan error
 	// writing is held during a write of the note. It is taken before mu.
 	writing sync.Mutex
 
@@ -81,7 +84,7 @@ type Inbox struct {
 	position     uint64 // of the latest checkpoint
 	inconsistent bool   // records follow the last consistent checkpoint
 	bytes        int64  // of pending
-	aheadBytes   int64  // of the segments in memory that no batch can read yet
+	aheadBytes   int64  // of the segments in memory that no batch can read yet, and no write has taken
 	note         note   // as the store has it
 	durable      uint64 // a position
 	durableAt    uint64 // the number of segments up to it

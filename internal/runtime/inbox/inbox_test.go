@@ -60,6 +60,9 @@ func (r *rig) must(err error) {
 // restart opens a new inbox on the store, as after a crash. Sources that are named are added.
 func (r *rig) restart(added ...string) {
 	r.t.Helper()
+	if r.in != nil {
+		r.must(r.in.awaitBackground())
+	}
 	for _, name := range added {
 		table := receiver.Table{Source: name, Name: name, Columns: []string{"c"}}
 		r.sources = append(r.sources, &plan.Received{Server: byHand{}, Table: table, State: name})

@@ -33,6 +33,7 @@ func (in *Inbox) Start() {
 		defer in.answerMarks(ctx)()
 		in.receive(ctx)
 		stop()
+		_ = in.awaitBackground() // its transaction is incomplete
 		resyncs.Wait()
 	}()
 }
@@ -78,6 +79,7 @@ func (in *Inbox) rollBack(ctx context.Context, err error) (previous error) {
 
 // discardOpen discards the current transaction. The receiver must not be running.
 func (in *Inbox) discardOpen(ctx context.Context) {
+	_ = in.awaitBackground() // a later write takes the segments that remain
 	in.open.reset()
 	in.writing.Lock()
 	defer in.writing.Unlock()
@@ -135,11 +137,39 @@ func (w writer) Append(ctx context.Context, table int, record []byte) error {
 	if !full {
 		return nil
 	}
-	return in.writeAhead(ctx, nil)
+	return in.writeInBackground(ctx)
+}
+
+// writeInBackground starts writeAhead, so that the receiver continues while its segments are compressed and stored. It
+// first waits for the previous such write, which bounds their memory. None may outlast its transaction.
+func (in *Inbox) writeInBackground(ctx context.Context) error {
+	if err := in.awaitBackground(); err != nil {
+		return err
+	}
+	in.mu.Lock()
+	in.aheadBytes = 0
+	in.mu.Unlock()
+	result := make(chan error, 1)
+	in.background = result
+	go func() { result <- in.writeAhead(ctx, nil) }()
+	return nil
+}
+
+// awaitBackground returns the result of the last writeInBackground, once.
+func (in *Inbox) awaitBackground() error {
+	if in.background == nil {
+		return nil
+	}
+	err := <-in.background
+	in.background = nil
+	return err
 }
 
 func (w writer) Commit(ctx context.Context, at receiver.Checkpoint) error {
 	in := w.in
+	if err := in.awaitBackground(); err != nil {
+		return err
+	}
 	in.mu.Lock()
 	if at.Consistent && !in.streaming {
 		in.streaming = true
@@ -254,12 +284,9 @@ func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
 	n, unwritten := in.note, slices.DeleteFunc(slices.Clone(in.pending), func(c *closed) bool { return c.data == nil })
 	n.Position, n.Segments, n.Progress = in.position, in.whole, progress
 	write := pebblestate.Input{Log: in.name, Segments: segmentsToWrite(unwritten)}
+	in.aheadBytes = 0
 	in.mu.Unlock()
-	for i, c := range unwritten {
-		if c.isBulk() {
-			write.Segments[i].Data = compress(write.Segments[i].Data)
-		}
-	}
+	compressBulk(write.Segments, unwritten)
 	if edit != nil {
 		edit(&n)
 	}
@@ -272,7 +299,7 @@ func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
 	for _, c := range unwritten {
 		c.data = nil
 	}
-	in.note, in.aheadBytes = n, 0
+	in.note = n
 	in.noteDurable(n.Position, n.Segments, true)
 	return nil
 }

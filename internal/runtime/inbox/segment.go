@@ -40,6 +40,16 @@ type part struct {
 
 func (p *part) end() int64 { return p.start + p.count }
 
+// partOf returns the part of a table, or nil.
+func (s *segment) partOf(table batch.Partition) *part {
+	for i := range s.parts {
+		if s.parts[i].partition == table {
+			return &s.parts[i]
+		}
+	}
+	return nil
+}
+
 func (s *segment) encode() []byte {
 	const perPart = 256
 	size := 0
