@@ -88,6 +88,22 @@ func (c *civil) readUTC(s string) bool {
 	return ok
 }
 
+// readDate is the fast path for the most common spelling of a date, 2006-01-02.
+func (c *civil) readDate(s string) bool {
+	if len(s) != 10 || s[4] != '-' || s[7] != '-' {
+		return false
+	}
+	n := 0
+	for _, i := range [...]int{0, 1, 2, 3, 5, 6, 8, 9} {
+		if !isDigit(s[i]) {
+			return false
+		}
+		n = 10*n + int(s[i]-'0')
+	}
+	*c = civil{year: n / 10000, month: n / 100 % 100, day: n % 100}
+	return true
+}
+
 // setHalf converts the hour of a 12-hour clock.
 func (c *civil) setHalf(pm bool) bool {
 	if c.hour > 12 {

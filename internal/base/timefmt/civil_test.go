@@ -22,3 +22,24 @@ func TestTheFastPathAgreesWithTheGeneralOne(t *testing.T) {
 		t.Error("milliseconds do not take the fast path")
 	}
 }
+
+func TestFastPathOfDatesAgrees(t *testing.T) {
+	const date = "2026-01-31"
+	taken := 0
+	for i := range date {
+		for b := range 256 {
+			s := date[:i] + string([]byte{byte(b)}) + date[i+1:]
+			var fast civil
+			if !fast.readDate(s) {
+				continue
+			}
+			taken++
+			if slow, err := readCommon(s); err != nil || fast != slow {
+				t.Errorf("%q: got %v, want %v, %v", s, fast, slow, err)
+			}
+		}
+	}
+	if want := 8*10 + 2; taken != want {
+		t.Errorf("the fast path takes %d texts, want %d", taken, want)
+	}
+}

@@ -86,6 +86,9 @@ func (f *Format) parse(s string) (value.Instant, error) {
 	if f.Layout == nil && c.readUTC(s) {
 		return c.instant(nil)
 	}
+	if f.Layout == nil && c.readDate(s) {
+		return c.instant(f.Zone)
+	}
 	s = strings.TrimSpace(s)
 	var err error
 	if f.Layout != nil {
