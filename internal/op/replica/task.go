@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -33,7 +34,8 @@ type task struct {
 	load      []byte // the row of the load state, if the batch changes it
 	moves     moves
 	sent      int64
-	onUnfit   onUnfit // for new rows
+	onUnfit   onUnfit           // for new rows
+	pieces    pool.List[*piece] // that are idle
 
 	// These describe the current record.
 	change            rowchange.Change
@@ -88,6 +90,7 @@ func newTask(table *Table) *task {
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.truncated, t.load, t.sent = tc, 0, nil, 0
 	t.moves.reset(tc.Space)
+	t.pieces.Clear()
 	t.onUnfit = onUnfit(t.table.KeepsUnfit && tc.Policy(plan.RejectBad, decodeStep) == plan.Stop)
 	return nil
 }
@@ -96,34 +99,38 @@ func (t *task) Begin(tc *plan.TaskContext) error {
 func (t *task) Process(c *batch.Chunk) error {
 	inJSON := c.Fields == nil
 	if inJSON {
-		t.setColumns(t.table.columns())
+		t.beginChunk(t.table.columns())
 	} else {
-		t.setColumns(c.Fields)
-	}
-	if slices.ContainsFunc(t.values, func(f field) bool { return f.cell < 0 }) {
-		// A fill reruns records from a time when the table had fewer columns, so the others need a load.
-		t.load = enc.AppendList(nil, t.columns, enc.AppendString)
+		t.beginChunk(c.Fields)
 	}
 	for i := range c.Records {
-		r := &c.Records[i]
-		t.mem.Reset()
-		t.turn = uint64(r.Offset) + 1
-		var err error
-		if inJSON {
-			err = t.change.DecodeJSON(r.Value, t.columns)
-		} else {
-			err = t.change.Decode(r.Value, len(t.columns))
-		}
-		if err != nil {
-			err = t.reject(r, bytes.Clone(r.Value), "", err)
-		} else {
-			err = t.take(r)
-		}
-		if err != nil {
+		if err := t.process(&c.Records[i], inJSON); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (t *task) beginChunk(columns []string) {
+	t.setColumns(columns)
+	if slices.ContainsFunc(t.values, func(f field) bool { return f.cell < 0 }) {
+		// A fill reruns records from a time when the table had fewer columns, so the others need a load.
+		t.load = enc.AppendList(nil, t.columns, enc.AppendString)
+	}
+}
+
+func (t *task) process(r *batch.Record, inJSON bool) (err error) {
+	t.mem.Reset()
+	t.turn = uint64(r.Offset) + 1
+	if inJSON {
+		err = t.change.DecodeJSON(r.Value, t.columns)
+	} else {
+		err = t.change.Decode(r.Value, len(t.columns))
+	}
+	if err != nil {
+		return t.reject(r, bytes.Clone(r.Value), "", err)
+	}
+	return t.take(r)
 }
 
 func (t *task) setColumns(columns []string) {
@@ -397,6 +404,7 @@ func (f *field) value(cells []rowchange.Cell, unfit onUnfit) (value.Value, error
 func (t *task) End() error {
 	tc := t.tc
 	t.tc, t.moves = nil, moves{}
+	t.pieces.Clear()
 	tc.Rows.Emitted += t.sent
 	tc.Rows.Add(plan.SentRows{To: t.table.Slot, Rows: t.sent})
 	if t.truncated == 0 && t.load == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/ahead"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -177,9 +178,10 @@ func (r *rangeRun) runPermitted(ctx context.Context, i int) (err error) {
 
 // sourceWorker is the task of a source with its context.
 type sourceWorker struct {
-	task  plan.Task
-	frame taskFrame
-	meter effort.Meter
+	task      plan.Task
+	frame     taskFrame
+	meter     effort.Meter
+	delegated ahead.Queue // see delegatingTask
 }
 
 // runSource reads one range through its source's task. It returns the rows of peeks even if the task fails.
@@ -196,6 +198,10 @@ func (s *Stages) runSource(ctx context.Context, j *Job, r batch.Range, before *w
 		}
 		tc := s.beginSourceTask(w, pools, j, r, before)
 		tc.Careful = careful
+		w.delegated.Limit = 0
+		if _, can := w.task.(delegatingTask); can && !careful {
+			w.delegated.Limit = s.jobsFor(j, r)
+		}
 		t, err := s.readRange(ctx, w, r)
 		peeked := tc.Peeked
 		if err == nil {
@@ -264,6 +270,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	if err := runner.Begin(tc); err != nil {
 		return t, err
 	}
+	defer w.delegated.Abandon()
 	in := newInput()
 	err = s.input(ctx, s.SourceAt[r.Source], r, func(c *batch.Chunk) error {
 		in.add(c.Records)
@@ -272,10 +279,11 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 		}
 		return w.meter.Catch(func() error {
 			w.meter.Read(len(c.Records))
-			return runner.Process(c)
+			return processOrDelegate(runner, c, &w.delegated)
 		})
 	})
-	if err != nil {
+	// The delegated chunks precede a read that has failed, and so do their errors.
+	if err := cmp.Or(w.delegated.Drain(), err); err != nil {
 		return t, err
 	}
 	if err := runner.End(); err != nil {
