@@ -132,22 +132,6 @@ func New(cfg Config) (*Worker, error) {
 // Ledger returns the master's journal, whose lock elects the master. The caller closes it.
 func (w *Worker) Ledger() (txstate.Journal, error) { return w.fabric.Ledger() }
 
-// Remote reads the rows that the slots hold.
-func (w *Worker) Remote() pebblestate.Remote {
-	return share.NewRemote(w.slots, w.home, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
-		return w.post.ask(ctx, slot, askRows, request)
-	})
-}
-
-// home is a share.Home.
-func (w *Worker) home(name string, key []byte) int {
-	home := w.exec.Homes()[name]
-	if home == nil || w.Standing() != fabric.Running { // the version that runs may place the row elsewhere
-		return share.UnknownHome
-	}
-	return home(key)
-}
-
 // Gather moves the rows of the slots into the master's store, whose journal's lock the caller holds. Master.Place
 // distributes them again.
 func (w *Worker) Gather(ctx context.Context, db *pebblestate.DB) error {
