@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
@@ -23,47 +24,66 @@ func (db *DB) State(name string) (state.Reader, error) {
 type reader struct {
 	db   *DB
 	name string
+
+	measure     sync.Once
+	storedBytes int64
+}
+
+// shardBytes returns the average size of the state's shards in tables, as of the first call.
+func (r *reader) shardBytes(t *table) int64 {
+	r.measure.Do(func() {
+		size, _ := r.db.sizeOnDisk(t.prefix) // reads report a failure of the database
+		r.storedBytes = size.Bytes
+	})
+	return r.storedBytes / int64(r.db.format.Shards)
 }
 
 func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	value, ok, _, err := r.get(ctx, key)
+	return value, ok, err
+}
+
+// get is Get, and also reports whether it has fetched the answer from Pebble.
+func (r *reader) get(ctx context.Context, key []byte) (value []byte, ok, fetched bool, err error) {
 	v := r.db.current.Load() // only its states are used, so it needs no reference
 	if v == nil {
-		return nil, false, ErrClosed
+		return nil, false, false, ErrClosed
 	}
 	t := v.states[r.name]
 	if t == nil {
-		return nil, false, nil
+		return nil, false, false, nil
 	}
 	if slots, at := (&Snapshot{db: r.db, v: v}).remote(r.name); slots != nil {
-		return slots.Get(ctx, at, r.name, key)
+		value, ok, err = slots.Get(ctx, at, r.name, key)
+		return value, ok, false, err
 	}
 	shard := state.ShardOf(key, r.db.format.Shards)
 	value, found, at := t.cache.Get(shard, key)
 	if found {
-		return value, value != nil, nil
+		return value, value != nil, false, nil
 	}
 	// The version may be older than what the cache has seen since; it must not be older than at.
 	now, err := r.db.acquire()
 	if err != nil {
-		return nil, false, err
+		return nil, false, false, err
 	}
 	defer r.db.release(now)
-	value, ok, err := r.db.get(now, t, shard, key)
+	value, ok, err = r.db.get(now, t, shard, key)
 	if err != nil {
-		return nil, false, err
+		return nil, false, false, err
 	}
 	t.cache.NoteSize(storedState{r.db, r.name, t}.Bytes)
 	current := func() bool { return r.db.current.Load() == now }
 	if limit := t.cache.Fill(shard, key, value, at, current); limit > 0 {
 		hashes, complete, err := r.db.keyHashes(now, t, shard, limit)
 		if err != nil {
-			return nil, false, err
+			return nil, false, false, err
 		}
 		if complete {
 			t.cache.FillKeys(shard, hashes, at, current)
 		}
 	}
-	return value, ok, nil
+	return value, ok, true, nil
 }
 
 // keyHashes returns the hashes of all keys of a shard. complete is false if there are more than limit.

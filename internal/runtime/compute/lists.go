@@ -51,7 +51,7 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 	st := w.exchange.OutputState()
 	w.tmp = agg.AppendSequence(w.tmp[:0], deltas...)
 	key, sequence := w.mem.copy(key), w.mem.copy(w.tmp)
-	row, long, err := w.readUnlessLong(ctx, st, w.in.output, state.ShardOf(key, w.stages.Shards), key, sequence)
+	row, long, err := w.readUnlessLong(ctx, st, w.old.output, state.ShardOf(key, w.stages.Shards), key, sequence)
 	if err != nil {
 		return nil, err
 	}

@@ -170,11 +170,7 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 // withSegments is eachKey for an operator that has a timer for the whole shard.
 func (k *keyWorker) withSegments(ctx context.Context, op plan.Segmenting) error {
 	w, c, out := k.worker, &k.context, k.out
-	deltas, _, err := w.sorted.Count(nil)
-	if err != nil {
-		return err
-	}
-	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.Shards, Deltas: deltas, Horizon: w.in.Horizon})
+	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.Shards, Deltas: w.sorted.Total(), Horizon: w.in.Horizon})
 	if err != nil {
 		return w.operatorError(timer, err)
 	}
@@ -302,7 +298,7 @@ func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (er
 		old = from.Value
 	case !k.process.IndexOnly:
 		w.reads++
-		if old, hasRow, err = w.in.state.get(ctx, out.shard, key); err != nil {
+		if old, hasRow, err = w.old.state.get(ctx, out.shard, key); err != nil {
 			return err
 		}
 	}

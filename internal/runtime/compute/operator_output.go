@@ -15,7 +15,7 @@ var (
 
 func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
 	o.worker.reads++
-	return o.worker.in.output.Get(o.worker.ctx, key)
+	return o.worker.old.output.Get(o.worker.ctx, key)
 }
 
 func (o *operatorOutput) Put(key, value []byte) { o.write(key, o.worker.mem.copy(value)) }

@@ -160,6 +160,7 @@ type shardBatch struct {
 	pinned  spill.Account // for the deltas and the value of one key
 	growth  longlist.Watch
 	read    func(string) state.Reader
+	old     oldRows
 	indexes indexes
 	reads   int64 // of keys, since the last shard; the indexes count their own
 }
@@ -209,6 +210,8 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		return err
 	}
 	out.digest, out.account, w.mem.size = seedChange, w.job.Space.Account(), w.sorted.PieceBytes()
+	w.old.open(w.in, out.shard, w.sorted.ExpectedKeys())
+	defer w.old.close()
 	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, out.shard)
 	defer func() {
 		out.reads = w.takeReads()
@@ -490,7 +493,7 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
-	old, long, err := w.readUnlessLong(ctx, st, w.in.state, out.shard, key, delta)
+	old, long, err := w.readUnlessLong(ctx, st, w.old.state, out.shard, key, delta)
 	if err != nil {
 		return nil, err
 	}

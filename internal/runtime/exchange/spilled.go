@@ -27,6 +27,7 @@ type spilled struct {
 	space  *spill.Space
 	runs   []*spill.Run
 	shard  int
+	deltas int
 	cursor *spill.Cursor
 	ahead  bool // the cursor is at a delta that has not been taken
 }
@@ -48,12 +49,14 @@ func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) er
 		return nil
 	}
 	sorter := space.NewSorter()
+	deltas := 0
 	for i := range runs {
 		for c := spill.Scan(runs[i:i+1], shard); c.Next(); { // the space has any error
 			sorter.Add(shard, c.Entry)
+			deltas++
 		}
 	}
-	s := &spilled{space: space, runs: spill.Reduce(sorter.Runs(), shard), shard: shard}
+	s := &spilled{space: space, runs: spill.Reduce(sorter.Runs(), shard), shard: shard, deltas: deltas}
 	s.cursor = spill.Merge(s.runs, shard)
 	g.spilled, s.ahead = s, s.cursor.Next()
 	return g.Next()
@@ -97,6 +100,22 @@ func (g *Shard) Rest() iter.Seq[[]byte] {
 			}
 		}
 	}
+}
+
+// Total returns the number of deltas in all pieces.
+func (g *Shard) Total() int {
+	if g.spilled == nil {
+		return g.Len()
+	}
+	return g.spilled.deltas
+}
+
+// ExpectedKeys estimates the number of distinct keys in all pieces from the current one.
+func (g *Shard) ExpectedKeys() int {
+	if g.spilled == nil {
+		return g.Keys()
+	}
+	return int(int64(g.Total()) * int64(g.Keys()) / int64(max(g.Len(), 1)))
 }
 
 // Count returns the number of deltas and of distinct keys in all pieces. It calls each, unless that is nil, with each key.

@@ -1,0 +1,36 @@
+package compute
+
+import "github.com/tridentd/tridentd/internal/base/stageport"
+
+// minBulkKeys is the number of keys in a shard from which the store may read their rows in one pass.
+const minBulkKeys = 64
+
+// oldRows reads an exchange's states as they were before the batch, for one shard.
+type oldRows struct {
+	state, output *view // like those of shardInput
+	readers       []stageport.ShardReader
+}
+
+// open prepares for a shard that has deltas for about this many keys.
+func (o *oldRows) open(in *shardInput, shard, keys int) {
+	o.state = o.forShard(in.state, shard, keys)
+	o.output = o.forShard(in.output, shard, keys)
+}
+
+func (o *oldRows) forShard(v *view, shard, keys int) *view {
+	if v == nil || keys < minBulkKeys {
+		return v
+	}
+	reader := v.base.(stageport.ShardSource).ForShard(shard, keys)
+	o.readers = append(o.readers, reader)
+	own := *v
+	own.base = reader
+	return &own
+}
+
+func (o *oldRows) close() {
+	for _, r := range o.readers {
+		r.Close()
+	}
+	o.readers = nil
+}

@@ -1,0 +1,117 @@
+package pebblestate
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A bulk update reads rows from nearly every block of a state, each once. Point reads would check the Bloom filter of each
+// table for each key, and push the useful values out of the cache. One pass over the shard does neither.
+//
+// The cache is still faster for the rows that it has, and for absent keys. So the first reads of each shard go through it,
+// and decide how the others are done.
+const (
+	// sampledReads is the number of those reads, of which minUncached must find a row that is not cached.
+	sampledReads = 16
+	minUncached  = 12
+	// maxPassedBytes is the most bytes of tables for each key that is read. It keeps the cost of a pass proportional to
+	// the batch, even if the shard is full of deleted rows.
+	maxPassedBytes = 2 << 10
+)
+
+// shardReader implements stageport.ShardReader.
+type shardReader struct {
+	cached          *reader
+	shard, keys     int
+	reads, uncached int // through the cache
+
+	// These are set during the pass.
+	version *version
+	it      *pebble.Iterator
+	sought  []byte // the last key in Pebble
+	lead    int    // the length of its prefix, which names the state and the shard
+}
+
+// ForShard implements stageport.ShardSource.
+func (r *reader) ForShard(shard, keys int) stageport.ShardReader {
+	return &shardReader{cached: r, shard: shard, keys: keys}
+}
+
+func (r *shardReader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	if r.it != nil && r.isAhead(key) {
+		value, err := r.seek(key)
+		if err == nil {
+			return value, value != nil, nil
+		}
+		r.Close() // the error may be that of another row, so a point read decides
+	}
+	value, ok, fetched, err := r.cached.get(ctx, key)
+	if err != nil {
+		return nil, false, err
+	}
+	r.reads++
+	if ok && fetched {
+		r.uncached++
+	}
+	if r.reads == sampledReads && r.uncached >= minUncached {
+		err = r.beginPass()
+	}
+	return value, ok, err
+}
+
+// beginPass opens the iterator, unless the keys are too few for the size of the shard.
+func (r *shardReader) beginPass() error {
+	db := r.cached.db
+	v, err := db.acquire()
+	if err != nil {
+		return err
+	}
+	t := v.states[r.cached.name]
+	if t == nil || r.cached.shardBytes(t) > maxPassedBytes*int64(r.keys) {
+		db.release(v)
+		return nil
+	}
+	prefix := appendShard(slices.Clone(t.prefix), r.shard)
+	it, err := rowSnapshotOf(v).NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	if err != nil {
+		db.release(v)
+		return db.failedRead(err)
+	}
+	r.version, r.it = v, it
+	r.sought, r.lead = prefix, len(prefix)
+	return nil
+}
+
+// isAhead reports whether the pass can reach a key without moving back.
+func (r *shardReader) isAhead(key []byte) bool {
+	return bytes.Compare(key, r.sought[r.lead:]) >= 0 && state.ShardOf(key, r.cached.db.format.Shards) == r.shard
+}
+
+// seek returns a copy of a key's value, or nil if it has none.
+func (r *shardReader) seek(key []byte) ([]byte, error) {
+	r.sought = append(r.sought[:r.lead], key...)
+	if !r.it.SeekGE(r.sought) || !bytes.Equal(r.it.Key(), r.sought) {
+		return nil, r.it.Error()
+	}
+	value, err := r.it.ValueAndErr()
+	return append(make([]byte, 0, len(value)), value...), err
+}
+
+// Close ends the pass, if there is one.
+func (r *shardReader) Close() {
+	if r.it == nil {
+		return
+	}
+	db := r.cached.db
+	db.rowStore().upkeep.NoteReads(int64(r.it.Stats().ForwardSeekCount[pebble.InternalIterCall]))
+	_ = r.it.Close() // Get has dealt with its errors
+	db.release(r.version)
+	r.version, r.it = nil, nil
+}
