@@ -124,7 +124,7 @@ func consolidate(meter *effort.Meter, all []Change) []Change {
 }
 
 func sortByRow(meter *effort.Meter, changes []Change) {
-	const many = 1024
+	const many = 64
 	if len(changes) < many {
 		slices.SortFunc(changes, func(a, b Change) int { return bytes.Compare(a.Row, b.Row) })
 	} else {

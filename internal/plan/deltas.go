@@ -129,17 +129,25 @@ func (d *Deltas) AddAt(shard int, key, value []byte) error {
 	if size := len(key) + len(value); size > cap(d.arena)-off {
 		d.arena = slices.Grow(d.arena, max(size, off)) // append would copy a large arena for each quarter that it grows
 	}
+	if len(d.entries) == cap(d.entries) {
+		d.entries = slices.Grow(d.entries, len(d.entries))
+	}
 	d.arena = append(d.arena, key...)
 	d.arena = append(d.arena, value...)
 	d.entries = append(d.entries, Delta{
 		key: uint32(off), keyLen: uint32(len(key)),
 		valLen: uint32(len(value)), shard: uint32(shard),
 	})
-	if size := d.size(); d.account.Over(size) || size > maxUnspilled && d.account.Space() != nil {
+	switch size, space := d.size(), d.account.Space(); {
+	case d.account.Over(size) || size > maxUnspilled && space != nil:
 		d.relieve()
-		return d.account.Space().Err()
+	case d.runs != nil && size > laterRunBytes(space):
+		d.writeRun(space, d.inOrder)
+		d.truncate() // the account still covers the buffers
+	default:
+		return nil
 	}
-	return nil
+	return d.account.Space().Err()
 }
 
 // Finish groups the entries by shard. Nothing may be added afterwards.

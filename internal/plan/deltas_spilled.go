@@ -13,11 +13,11 @@ func (d *Deltas) Runs() []*spill.Run { return d.runs }
 // Spill moves the deltas that are in memory to a new run. It does not overwrite their keys and values.
 func (d *Deltas) Spill(space *spill.Space, inOrder bool) {
 	d.writeRun(space, inOrder)
+	d.account.Release()
 	d.deltaBuffers = deltaBuffers{}
 }
 
 func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
-	defer d.account.Release()
 	if len(d.entries) == 0 {
 		return
 	}
@@ -39,10 +39,18 @@ func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
 	d.runs = append(d.runs, w.Flush())
 }
 
+// laterRunBytes is the size at which deltas spill once they have a run. All of them will go to disk, so growing their
+// buffers to the whole budget again would gain nothing. Much smaller runs would take many reads for each shard.
+func laterRunBytes(space *spill.Space) int {
+	const most = 32 << 20
+	return min(space.Quarter()/2, most)
+}
+
 // relieve spills the deltas that have been added. It keeps buffers of the usual size for the next ones.
 func (d *Deltas) relieve() {
 	space := d.account.Space()
 	d.writeRun(space, d.inOrder)
+	d.account.Release()
 	d.truncate()
 	if cap(d.arena)+deltaBytes*cap(d.entries) > 4*space.Piece() {
 		d.deltaBuffers = deltaBuffers{}

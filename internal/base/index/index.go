@@ -259,13 +259,14 @@ func (r *Rows) AssertWeight(row []byte, want int64) {
 	invariant.Check(got == want || failed, "row %x of key %x has the weight %d, not %d", row, r.index.key, got, want)
 }
 
-// Touched yields, in order, the rows that the current batch has written, even if their weights are as before.
+// Touched yields, in order, the rows that the current batch has written, even if their weights are as before. A row is
+// valid until the next one.
 func (r *Rows) Touched() iter.Seq[[]byte] {
 	return func(yield func(row []byte) bool) {
 		key := r.borrow(nil)
 		for w := r.sorted().seek(key); w != nil && bytes.HasPrefix(w.Key, r.prefix); w = r.sorted().seek(key) {
 			key = append(append(key[:0], w.Key...), 0)
-			if !yield(w.Key[len(r.prefix):]) {
+			if !yield(key[len(r.prefix) : len(key)-1 : len(key)-1]) {
 				break
 			}
 		}

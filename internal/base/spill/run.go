@@ -91,11 +91,20 @@ func (r *Run) entriesOf(stored []byte) ([]byte, error) {
 
 // Decode reads the first of some encoded entries, and returns the rest. The key, the value and the rest are adjacent.
 func (e *Entry) Decode(b []byte) (rest []byte) {
-	keyLen, n := binary.Uvarint(b[1:])
-	valueLen, m := binary.Uvarint(b[1+n:])
-	e.Tag, b = b[0], b[1+n+m:]
+	header, keyLen, valueLen := decodeHeader(b)
+	e.Tag, b = b[0], b[header:]
 	e.Key, e.Value = b[:keyLen:keyLen], b[keyLen:][:valueLen:valueLen]
 	return b[keyLen+valueLen:]
+}
+
+// decodeHeader returns the lengths of what precedes the key of an encoded entry, of the key, and of the value.
+func decodeHeader(b []byte) (header, keyLen, valueLen int) {
+	if b[1]|b[2] < 0x80 {
+		return 3, int(b[1]), int(b[2])
+	}
+	key, n := binary.Uvarint(b[1:])
+	value, m := binary.Uvarint(b[1+n:])
+	return 1 + n + m, int(key), int(value)
 }
 
 // firstEndingFrom returns the first of some blocks whose upper bound is not less than key, or to.

@@ -3,8 +3,6 @@ package spill
 import (
 	"bytes"
 	"iter"
-	"slices"
-	"sort"
 
 	"github.com/tridentd/tridentd/state"
 )
@@ -115,97 +113,4 @@ func EachWrite(set *state.WriteSet, shard int, take func(state.Write) error) err
 		}
 	}
 	return nil
-}
-
-// Seeker finds writes in one part of an indexed run. It keeps the last few blocks that it has read, so keys near those of
-// a few positions cost little. Its results are never modified. After a read error it finds nothing, and the space has failed.
-type Seeker struct {
-	run      *Run
-	from, to int           // the blocks of the part
-	recent   []loadedBlock // the latest first
-	last     int           // the position of the latest search in that block
-}
-
-type loadedBlock struct {
-	number int
-	writes []state.Write
-}
-
-// recentBlocks suffices for an operator that moves a few cursors through two maps.
-const recentBlocks = 4
-
-// Seeker returns a seeker of a part.
-func (r *Run) Seeker(part int) *Seeker {
-	from, to := r.span(part)
-	return &Seeker{run: r, from: from, to: to}
-}
-
-// Seek returns the first write whose key is not less than key, or nil. The write is valid until the next call.
-func (s *Seeker) Seek(key []byte) *state.Write {
-	if w := s.step(key); w != nil {
-		return w
-	}
-	for at := s.run.firstEndingFrom(s.from, s.to, key); at < s.to; at++ {
-		if writes, i := s.search(at, key); i < len(writes) || len(writes) == 0 {
-			return writeAt(writes, i)
-		}
-	}
-	return nil
-}
-
-// step returns the result of Seek if that is the latest one or the write after it, as it is during a scan.
-func (s *Seeker) step(key []byte) *state.Write {
-	if s.last == 0 {
-		return nil
-	}
-	writes := s.recent[0].writes
-	for i := s.last; i < min(s.last+2, len(writes)); i++ {
-		if bytes.Compare(key, writes[i].Key) <= 0 && bytes.Compare(writes[i-1].Key, key) < 0 {
-			s.last = i
-			return &writes[i]
-		}
-	}
-	return nil
-}
-
-// SeekBefore is Seek for the last write whose key is less than key.
-func (s *Seeker) SeekBefore(key []byte) *state.Write {
-	for n := sort.Search(s.to-s.from, func(i int) bool { return bytes.Compare(s.run.firsts[s.from+i], key) >= 0 }); n > 0; n-- {
-		if writes, i := s.search(s.from+n-1, key); i > 0 || len(writes) == 0 {
-			return writeAt(writes, i-1)
-		}
-	}
-	return nil
-}
-
-// writeAt returns nil for a block that could not be read.
-func writeAt(writes []state.Write, i int) *state.Write {
-	if len(writes) == 0 {
-		return nil
-	}
-	return &writes[i]
-}
-
-// search returns the writes of a block, and the position of the first whose key is not less than key.
-func (s *Seeker) search(block int, key []byte) (writes []state.Write, _ int) {
-	i := slices.IndexFunc(s.recent, func(b loadedBlock) bool { return b.number == block })
-	if i < 0 {
-		if len(s.recent) < recentBlocks {
-			s.recent = append(s.recent, loadedBlock{})
-			s.recent[len(s.recent)-1].writes = make([]state.Write, 0, cap(s.recent[0].writes)) // blocks are of similar size
-		}
-		i = len(s.recent) - 1
-		entries, _ := s.run.read(s.run.blocks[block]) // the space has the error
-		for writes = s.recent[i].writes[:0]; len(entries) > 0; {
-			var e Entry
-			entries = e.Decode(entries)
-			writes = append(writes, e.Write())
-		}
-	} else {
-		writes = s.recent[i].writes
-	}
-	copy(s.recent[1:], s.recent[:i])
-	s.recent[0] = loadedBlock{block, writes}
-	s.last = sort.Search(len(writes), func(i int) bool { return bytes.Compare(writes[i].Key, key) >= 0 })
-	return writes, s.last
 }

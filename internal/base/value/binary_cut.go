@@ -16,8 +16,8 @@ func CutBinaryTime(b []byte) (nanos int64, rest []byte) { return cutVarint(b, bi
 
 func cutVarint(b []byte, tag byte) (int64, []byte) {
 	if len(b) > 1 && b[0] == tag {
-		if i, n := binary.Varint(b[1:]); n > 0 {
-			return i, b[1+n:]
+		if i, rest, err := readVarint(b[1:]); err == nil {
+			return i, rest
 		}
 	}
 	return 0, nil
@@ -45,4 +45,33 @@ func CutBinaryString(b []byte) (s, rest []byte) {
 		}
 	}
 	return nil, nil
+}
+
+// SkipBinary returns what follows the first value, as ViewBinary does. For the usual forms it only finds the end, and
+// does not check that a number is in range.
+func SkipBinary(b []byte) (rest []byte, err error) {
+	if len(b) > 1 {
+		switch b[0] {
+		case binInt, binTime:
+			rest = skipVarint(b[1:])
+		case binDecimal:
+			rest = skipVarint(skipVarint(b[1:]))
+		case binString:
+			_, rest = CutBinaryString(b)
+		}
+	}
+	if rest == nil {
+		_, rest, err = ViewBinary(b)
+	}
+	return rest, err
+}
+
+// skipVarint returns nil if the number is cut off.
+func skipVarint(b []byte) (rest []byte) {
+	for i, c := range b {
+		if c < 0x80 {
+			return b[i+1:]
+		}
+	}
+	return nil
 }

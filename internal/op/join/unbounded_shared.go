@@ -101,7 +101,7 @@ func (s *side) project(stored []byte) error {
 	s.values = s.values[:0]
 	for _, at := range s.shared.Fields {
 		for len(s.values) <= at {
-			_, rest, err := value.ViewBinary(stored)
+			rest, err := value.SkipBinary(stored)
 			if err != nil {
 				return err
 			}

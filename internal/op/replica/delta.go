@@ -69,7 +69,7 @@ func tooLarge(err error) error {
 // splitRow appends the encoded values of a row to dst. They refer to the row.
 func splitRow(dst [][]byte, row []byte) ([][]byte, error) {
 	for len(row) > 0 {
-		_, rest, err := value.ViewBinary(row)
+		rest, err := value.SkipBinary(row)
 		if err != nil && !value.IsUnfit(err) {
 			return dst, err
 		}

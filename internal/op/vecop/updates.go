@@ -47,7 +47,7 @@ func changesBetween(old, row []byte) plan.RowChanges {
 
 // valueBytes returns the length of the first value of a row, or 0 if that is malformed.
 func valueBytes(row []byte) int {
-	_, rest, err := value.ViewBinary(row)
+	rest, err := value.SkipBinary(row)
 	if err != nil && !value.IsUnfit(err) {
 		return 0
 	}

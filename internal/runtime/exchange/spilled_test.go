@@ -38,6 +38,9 @@ func TestSpilledDeltasAreSortedStably(t *testing.T) {
 			slices.SortStableFunc(deltas, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
 			var got [][2]string
 			err := g.LoadSpilled(space, runs, shard)
+			if g.Total() != len(deltas) {
+				t.Errorf("budget %d, shard %d: the total is %d, want %d", budget, shard, g.Total(), len(deltas))
+			}
 			for ; err == nil; err = g.Next() {
 				for i := range g.Len() {
 					got = append(got, [2]string{string(g.Key(i)), string(g.Delta(i))})
