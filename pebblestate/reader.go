@@ -29,13 +29,13 @@ type reader struct {
 	storedBytes int64
 }
 
-// shardBytes returns the average size of the state's shards in tables, as of the first call.
-func (r *reader) shardBytes(t *table) int64 {
+// size returns the bytes of the state in tables, as of the first call.
+func (r *reader) size(t *table) int64 {
 	r.measure.Do(func() {
 		size, _ := r.db.sizeOnDisk(t.prefix) // reads report a failure of the database
 		r.storedBytes = size.Bytes
 	})
-	return r.storedBytes / int64(r.db.format.Shards)
+	return r.storedBytes
 }
 
 func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
@@ -72,7 +72,7 @@ func (r *reader) get(ctx context.Context, key []byte) (value []byte, ok, fetched
 	if err != nil {
 		return nil, false, false, err
 	}
-	t.cache.NoteSize(storedState{r.db, r.name, t}.Bytes)
+	t.cache.NoteSize(func() int64 { return r.size(t) })
 	current := func() bool { return r.db.current.Load() == now }
 	if limit := t.cache.Fill(shard, key, value, at, current); limit > 0 {
 		hashes, complete, err := r.db.keyHashes(now, t, shard, limit)

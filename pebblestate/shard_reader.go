@@ -23,7 +23,7 @@ const (
 	minUncached  = 12
 	// maxPassedBytes is the most bytes of tables for each key that is read. It keeps the cost of a pass proportional to
 	// the batch, even if the shard is full of deleted rows.
-	maxPassedBytes = 2 << 10
+	maxPassedBytes = 4 << 10
 )
 
 // shardReader implements stageport.ShardReader.
@@ -37,6 +37,8 @@ type shardReader struct {
 	it      *pebble.Iterator
 	sought  []byte // the last key in Pebble
 	lead    int    // the length of its prefix, which names the state and the shard
+
+	stepCredit int // see advance
 }
 
 // ForShard implements stageport.ShardSource.
@@ -61,20 +63,20 @@ func (r *shardReader) Get(ctx context.Context, key []byte) ([]byte, bool, error)
 		r.uncached++
 	}
 	if r.reads == sampledReads && r.uncached >= minUncached {
-		err = r.beginPass()
+		err = r.beginPass(key)
 	}
 	return value, ok, err
 }
 
-// beginPass opens the iterator, unless the keys are too few for the size of the shard.
-func (r *shardReader) beginPass() error {
+// beginPass opens the iterator at a key, unless the keys are too few for the size of the shard.
+func (r *shardReader) beginPass(from []byte) error {
 	db := r.cached.db
 	v, err := db.acquire()
 	if err != nil {
 		return err
 	}
 	t := v.states[r.cached.name]
-	if t == nil || r.cached.shardBytes(t) > maxPassedBytes*int64(r.keys) {
+	if t == nil || r.cached.size(t)/int64(db.format.Shards) > maxPassedBytes*int64(r.keys) {
 		db.release(v)
 		return nil
 	}
@@ -85,7 +87,8 @@ func (r *shardReader) beginPass() error {
 		return db.failedRead(err)
 	}
 	r.version, r.it = v, it
-	r.sought, r.lead = prefix, len(prefix)
+	r.sought, r.lead = slices.Concat(prefix, from), len(prefix)
+	it.SeekGE(r.sought) // seek finds any error
 	return nil
 }
 
@@ -97,11 +100,33 @@ func (r *shardReader) isAhead(key []byte) bool {
 // seek returns a copy of a key's value, or nil if it has none.
 func (r *shardReader) seek(key []byte) ([]byte, error) {
 	r.sought = append(r.sought[:r.lead], key...)
-	if !r.it.SeekGE(r.sought) || !bytes.Equal(r.it.Key(), r.sought) {
+	if !r.advance() || !bytes.Equal(r.it.Key(), r.sought) {
 		return nil, r.it.Error()
 	}
 	value, err := r.it.ValueAndErr()
 	return append(make([]byte, 0, len(value)), value...), err
+}
+
+// maxSteps is how many rows a pass steps over before it seeks. A seek moves in every level of Pebble, and a step in one.
+const maxSteps = 32
+
+// advance moves the iterator to the first row from r.sought on, and reports whether there is one. It stops trying steps
+// once they have failed more often than they have succeeded.
+func (r *shardReader) advance() bool {
+	if r.stepCredit < 0 {
+		return r.it.SeekGE(r.sought)
+	}
+	for range maxSteps {
+		if !r.it.Valid() || bytes.Compare(r.it.Key(), r.sought) >= 0 {
+			r.stepCredit++
+			return r.it.Valid()
+		}
+		if !r.it.Next() {
+			return false
+		}
+	}
+	r.stepCredit--
+	return r.it.SeekGE(r.sought)
 }
 
 // Close ends the pass, if there is one.

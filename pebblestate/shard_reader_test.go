@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -86,7 +87,8 @@ func TestOnlyManyUncachedRowsAreReadInAPass(t *testing.T) {
 		{"few rows", stored[:2*sampledReads], false},
 		{"cached rows", stored[:500], false},
 		{"absent keys", absent, false},
-		{"many uncached rows", stored[500:], true},
+		{"rows far apart", slices.Concat(stored[700:700+sampledReads], stored[800:801], stored[900:], absent[999:]), true},
+		{"rows with a gap", slices.Concat(stored[500:600], stored[650:], absent[999:]), true},
 	} {
 		if passed := readShard(t, db, m, c.keys); passed != c.passes {
 			t.Errorf("%s: passed is %t", c.name, passed)
