@@ -17,6 +17,8 @@ const (
 	spillPrefix = "spill-"
 	// spillCheckBytes is how much is written to such a file between two checks of the free space.
 	spillCheckBytes = 4 << 20
+	// slowRemovalBytes is the size from which the system takes tens of milliseconds to free such a file.
+	slowRemovalBytes = 256 << 20
 )
 
 // SpillFile is a temporary file for data that a batch cannot keep in memory. It has no name once it is open, where the
@@ -75,8 +77,14 @@ func (f *SpillFile) Write(b []byte) (int, error) {
 // ReadAt implements io.ReaderAt.
 func (f *SpillFile) ReadAt(b []byte, offset int64) (int, error) { return f.file.ReadAt(b, offset) }
 
-// Close removes the file.
+// Close removes the file. A large one is freed in the background, so that the next batch need not wait, unless that batch
+// may need its space.
 func (f *SpillFile) Close() error {
+	isSlow := f.path == "" && f.written >= slowRemovalBytes
+	if isSlow && checkFree(f.opts, 2*f.written) == nil {
+		go func() { _ = f.file.Close() }() // it has no name, and its content is no longer needed
+		return nil
+	}
 	err := f.file.Close()
 	if f.path != "" {
 		err = errors.Join(err, f.opts.FS.Remove(f.path))
