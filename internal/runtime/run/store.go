@@ -63,7 +63,7 @@ const (
 func newStore(cfg *Config, log hclog.Logger) *Store {
 	return &Store{tune: cfg.TuneStore, worker: cfg.Plan.Cluster != nil, options: pebblestate.Options{
 		Dir: cfg.Dir, Pipeline: cfg.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: log,
-		CacheBytes: cfg.Memory.Cache, MaxCacheBytes: cfg.Memory.MaxCache, ResidentBytes: cfg.Memory.Resident,
+		CacheBytes: cfg.Memory.Cache, MaxCacheBytes: cfg.Memory.MaxCache,
 		MemTableBytes: cfg.Memory.MemTable, MaxSublevels: cfg.Memory.Sublevels,
 		AwaitReaders: !cfg.Standby && cfg.Plan.Journal == nil, // the others wait in takeStore, which watches their lease
 	}}

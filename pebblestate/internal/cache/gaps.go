@@ -95,9 +95,6 @@ func (s *cacheShard) splitGaps(writes []state.Write, txid batch.Txid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.indexed = txid
-	if s.resident { // its readers seldom need the gaps
-		s.gaps = nil
-	}
 	if !fillsGap(s.gaps, writes) {
 		return
 	}
