@@ -75,7 +75,11 @@ func useThrough(passers []*Node, used map[ID]bool) {
 	for changed := true; changed; {
 		changed = false
 		for _, n := range passers {
-			for _, columns := range append([][]ID{n.From}, n.Columns...) {
+			inputs := [][]ID{n.From}
+			if n.Op == Union {
+				inputs = n.Columns
+			}
+			for _, columns := range inputs {
 				for i, id := range columns {
 					if used[n.Into[i].ID] && !used[id] {
 						used[id] = true
