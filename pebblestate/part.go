@@ -115,7 +115,7 @@ func (l *loader) put(name string, rows []Row) (err error) {
 		return err
 	}
 	db := l.w.db
-	if l.w.b.Len() >= loadBytes {
+	if int64(l.w.b.Len()) >= min(loadBytes, db.opts.MemTableBytes) { // the slots of a worker load at the same time
 		// Nobody sees the rows yet, so they do not end the database's being a copy of a journal.
 		write := func(b *pebble.Batch) error { return applyBatch(db, b) }
 		if db.journal != nil || db.opts.ReadOnly {

@@ -51,7 +51,7 @@ parts:
 				s.client.Produce(ctx, &slab[i], done)
 			}
 			if out.Stream != nil {
-				buffered = s.throttle(ctx, buffered, records)
+				buffered = s.throttle(ctx, buffered, maxStreamed(out.Stream), records)
 			}
 			if ctx.Err() != nil {
 				break parts
@@ -69,15 +69,22 @@ parts:
 	return cmp.Or(failed, ferr, out.Err())
 }
 
-// maxStreamed is how many bytes of a stream's records may wait for the brokers. The client limits only their number.
-const maxStreamed = 8 << 20
+// maxStreamed returns how many bytes of a stream's records may wait for the brokers. The client limits only their
+// number. It is a small part of the stream's room, because all slots of a worker may be sending at once.
+func maxStreamed(stream *sink.Stream) int {
+	const least, most, share = 1 << 20, 8 << 20, 48
+	if stream.Room == 0 {
+		return most
+	}
+	return int(min(max(stream.Room/share, least), most))
+}
 
-// throttle adds records to the bytes that may be buffered, and returns the sum. Beyond maxStreamed it waits for them.
-func (s *Sink) throttle(ctx context.Context, buffered int, records []sink.Record) int {
+// throttle adds records to the bytes that may be buffered, and returns the sum. Beyond the limit it waits for them.
+func (s *Sink) throttle(ctx context.Context, buffered, limit int, records []sink.Record) int {
 	for i := range records {
 		buffered += records[i].Size()
 	}
-	if buffered < maxStreamed {
+	if buffered < limit {
 		return buffered
 	}
 	_ = s.client.Flush(ctx) // it fails only if ctx has ended, which the caller handles

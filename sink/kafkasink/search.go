@@ -46,7 +46,7 @@ func (s *Sink) search(ctx context.Context, out *sink.Output, limit int) (refusal
 		group = append(group, suspect{r, index, p})
 		index++
 		size += r.Size()
-		if out.Stream == nil || size < maxStreamed {
+		if out.Stream == nil || size < maxStreamed(out.Stream) {
 			continue
 		}
 		if err := t.judge(ctx, group, limit); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
@@ -17,7 +18,7 @@ func (t *tenure) openTargets(ctx context.Context, generation uint64) {
 	s := t.share.Load()
 	targets := deliver.NewSlot(deliver.SlotConfig{
 		Plan: t.worker.cfg.Plan, Slot: t.slot, Generation: generation, Epoch: t.epoch, Logger: t.log,
-		Receipts: s.Receipts, Confirm: t.journal.Fence,
+		Receipts: s.Receipts, Confirm: t.journal.Fence, Memory: t.worker.cfg.Limits.Spill,
 	})
 	t.machine.SetReceipts(string(s.Receipts()))
 	t.exec.Targets = targets
@@ -40,7 +41,7 @@ func (t *tenure) deliver(ctx context.Context, ref protocol.Ref) {
 
 // keepDelivering retries a delivery while its destination is unavailable. That is no fault of the worker: another owner
 // would have to restore the slot, only to meet the same failure.
-func (t *tenure) keepDelivering(ctx context.Context, targets *deliver.Slot, txid batch.Txid, output []byte) error {
+func (t *tenure) keepDelivering(ctx context.Context, targets *deliver.Slot, txid batch.Txid, output *spill.Blocks) error {
 	defer t.undelivered.Store(nil)
 	for wait := newBackOff(); ; {
 		err := targets.Deliver(ctx, txid, output)

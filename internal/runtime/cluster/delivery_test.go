@@ -229,31 +229,6 @@ func TestTheMasterFinishesABatchThatItHasBegunToDeliver(t *testing.T) {
 	}
 }
 
-// padded makes each record of its target large.
-type padded struct {
-	*parts
-	bytes int
-}
-
-func (p padded) Encode(v number, r *sink.Record) error {
-	r.Headers = append(r.Headers, batch.Header{Key: "padding", Value: make([]byte, p.bytes)})
-	return p.parts.Encode(v, r)
-}
-
-func TestTheJournalsCopyOfOutputCountsAsMemory(t *testing.T) {
-	t.Parallel()
-	const count = 5 // none is refused
-	s, out := newSite(t), &parts{}
-	p, in := s.limited(numbers(count, 0))
-	engine.DeliveredBySlots("a")(p)
-	countGroups(in)
-	engine.To(in, "a", padded{out, engine.MinMemoryLimit / 8 / count}) // the records alone would fit
-	if entries := s.ledgerOf(s.start(p, engine.Options{}), count); len(entries) == 1 {
-		t.Error("all records are in one batch")
-	}
-	out.check(t, count, func(int) bool { return true })
-}
-
 // forget makes the destination lose what one writer has committed.
 func (p *parts) forget(writer string) {
 	p.mu.Lock()

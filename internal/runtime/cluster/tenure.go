@@ -225,12 +225,7 @@ func (t *tenure) perform(ctx context.Context) error {
 		case protocol.Release:
 			t.exec.Release(a.Run)
 		case protocol.Append:
-			sets, output := t.exec.Sets(a.Run), t.exec.Output(a.Run)
-			receipts, err := deliver.ReceiptsOf(t.worker.cfg.Plan, a.Ref.Txid, output)
-			if err != nil {
-				return err
-			}
-			t.start(func() error { return s.Append(ctx, a.Ref, a.Committed, sets, output, receipts) }, t.machine.Appended)
+			t.append(ctx, a)
 		case protocol.Deliver:
 			t.deliver(ctx, a.Ref)
 		case protocol.Withdraw:
@@ -296,6 +291,18 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 		delete(t.cancels, run)
 		t.machine.Executed(run, reply, frames, failure != nil)
 	})
+}
+
+// append performs protocol.Append.
+func (t *tenure) append(ctx context.Context, a protocol.Append) {
+	s, sets, output := t.share.Load(), t.exec.Sets(a.Run), t.exec.Output(a.Run)
+	t.start(func() error {
+		receipts, err := deliver.ReceiptsOf(t.worker.cfg.Plan, a.Ref.Txid, output)
+		if err != nil {
+			return err
+		}
+		return s.Append(ctx, a.Ref, a.Committed, sets, output, receipts)
+	}, t.machine.Appended)
 }
 
 // dataLost is the error for a ledger and a slot's journal that do not match.

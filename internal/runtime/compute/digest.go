@@ -113,13 +113,16 @@ func summedOutputDigest(before uint64, out *sink.Output, sum uint64) uint64 {
 	return digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count)).word(sum + d.sum()).sum()
 }
 
-// TaskDigest returns a task's term in summedOutputDigest.
-func TaskDigest(task batch.Partition, records []sink.Record) uint64 {
-	d := digest(seedOutput).word(uint64(task.Number))
-	for i := range records {
-		d = d.record(&records[i])
-	}
-	return d.sum()
+// DigestFor returns the task's term in summedOutputDigest for sink i.
+func (t *Task) DigestFor(i int) (uint64, error) {
+	d := digest(seedOutput).word(uint64(t.Partition.Number))
+	err := t.EachRecords(i, func(records []sink.Record) bool {
+		for k := range records {
+			d = d.record(&records[k])
+		}
+		return true
+	})
+	return d.sum(), err
 }
 
 // OutputDigest extends a sink's chain as versions 1 and 2 do. It covers all records in order, but not their tasks.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -31,15 +33,13 @@ func appendReceipt(b []byte, name string, txid batch.Txid) []byte {
 }
 
 // ReceiptsOf returns the receipts of a single batch. kept is what Slot.Offer has returned for it, if anything.
-func ReceiptsOf(p *plan.Plan, txid batch.Txid, kept []byte) (Receipts, error) {
-	outputs, err := splitKept(kept)
+func ReceiptsOf(p *plan.Plan, txid batch.Txid, kept *spill.Blocks) (Receipts, error) {
+	fed, err := keptSinks(kept)
 	var b []byte
 	for _, s := range p.Sinks {
 		var last batch.Txid
-		for _, k := range outputs {
-			if k.sink == s.Name {
-				last = txid
-			}
+		if slices.Contains(fed, s.Name) {
+			last = txid
 		}
 		if s.BySlots || last != 0 {
 			b = appendReceipt(b, s.Name, last)

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +14,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,8 +25,9 @@ import (
 type SlotConfig struct {
 	Plan       *plan.Plan
 	Slot       int
-	Generation uint64      // of the slot's rows
-	Epoch      batch.Epoch // of the slot's owner
+	Generation uint64       // of the slot's rows
+	Epoch      batch.Epoch  // of the slot's owner
+	Memory     spill.Limits // of the worker
 	// Receipts returns those of the batches that the slot has applied.
 	Receipts func() Receipts
 	// Confirm fails unless the caller is still the slot's latest owner.
@@ -160,68 +162,55 @@ func (s *Slot) Claim(ctx context.Context) {
 	}
 }
 
-// Piece is the records of one task that go to one slot, in order.
-type Piece struct {
-	sink.Part
-	// Indices has the position of each record in the task's output. It is nil if the piece is all of that.
-	Indices []int32
-	// Encoded, if not nil, is what plan.AppendRecord makes of the records.
-	Encoded []byte
-}
-
-func (p *Piece) index(record int) int32 {
-	if p.Indices == nil {
-		return int32(record)
-	}
-	return p.Indices[record]
-}
-
-// Offer has the targets prepare the slot's part of a batch. pieces is as Plan.Sinks, each in task order. It returns the
-// accepted output for the journal, and the refused rows, whose indices are those of the pieces.
-func (s *Slot) Offer(ctx context.Context, b *batch.Batch, c plan.Choices, pieces [][]Piece) (kept []byte, refused []txstate.Refusal, _ error) {
+// Offer has the targets prepare the slot's part of a job. pieces is as Plan.Sinks, with nil for a sink without output.
+// They must stay readable until the batch is delivered or withdrawn. Offer returns the accepted output for the journal,
+// in the job's space, and the refused rows, whose indices are those of the pieces.
+func (s *Slot) Offer(
+	ctx context.Context, j *compute.Job, c plan.Choices, pieces []Pieces,
+) (_ *spill.Blocks, refused []txstate.Refusal, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	kept := keptWriter{blocks: j.Space.NewBlocks()}
 	for i := range pieces {
-		if len(pieces[i]) == 0 {
+		if pieces[i] == nil {
 			continue
 		}
 		name := s.cfg.Plan.Sinks[i].Name
 		t, err := s.claim(ctx, i, c.KeepsSink(name))
-		if err == nil && t.master != b.Attempt.Epoch {
-			err = s.checkMaster(ctx, i, claimedBy(b.Attempt.Epoch))
+		if err == nil && t.master != j.Attempt.Epoch {
+			err = s.checkMaster(ctx, i, claimedBy(j.Attempt.Epoch))
 		}
 		if err != nil {
 			return nil, nil, s.failure(ctx, name, err)
 		}
-		t.master = b.Attempt.Epoch
-		rows, err := s.screen(ctx, t, b, pieces[i])
+		t.master = j.Attempt.Epoch
+		rows, err := s.screen(ctx, t, j, pieces[i])
 		if err != nil {
 			return nil, nil, s.failure(ctx, name, err)
 		}
 		refused = append(refused, rows...)
-		if t.prepared != nil {
-			kept = appendKept(kept, name, b.Time, pieces[i], s.hasTwoForms(i) && !t.outdated)
+		if t.prepared == nil {
+			continue
+		}
+		if err := kept.add(name, t.prepared, s.hasTwoForms(i) && !t.outdated); err != nil {
+			return nil, nil, err
 		}
 	}
-	return kept, refused, nil
+	kept.endBlock()
+	return kept.blocks, refused, j.Space.Err()
 }
 
 // screen prepares the records that a target accepts, unless there are none, and returns the others.
-func (s *Slot) screen(ctx context.Context, t *slotTarget, b *batch.Batch, pieces []Piece) (refused []txstate.Refusal, _ error) {
-	if t.delivered >= b.Txid {
+func (s *Slot) screen(ctx context.Context, t *slotTarget, j *compute.Job, pieces Pieces) (refused []txstate.Refusal, _ error) {
+	if t.delivered >= j.Txid {
 		return nil, phrase.NewError(batch.Permanent, batch.CodeSinkAhead, "",
 			fmt.Errorf("the target holds txid %d of slot %d, which the ledger has not committed", t.delivered, s.cfg.Slot), aheadRemedy)
 	}
+	whole := j.Space.Account()
 	for {
-		out := &sink.Output{Txid: b.Txid, Time: b.Time}
-		for _, p := range pieces {
-			if len(p.Records) > 0 {
-				out.Parts = append(out.Parts, p.Part)
-				out.Count += int64(len(p.Records))
-			}
-		}
-		if out.Count == 0 {
-			return refused, nil
+		out, err := s.outputFor(t, sink.Output{Txid: j.Txid, Time: j.Time}, pieces.parts, &whole)
+		if err != nil || out.Count == 0 {
+			return refused, err
 		}
 		limit := 1
 		if tolerant(s.cfg.Plan) {
@@ -234,11 +223,12 @@ func (s *Slot) screen(ctx context.Context, t *slotTarget, b *batch.Batch, pieces
 		if limit == 1 {
 			return nil, refusedAt(out, found[0])
 		}
-		rows := removeRefused(pieces, found, t.name)
-		refused = append(refused, rows...)
-		if len(rows) != len(found) {
-			return nil, errBadRefusals
+		rows, err := pieces.refusals(found, t.name)
+		if err != nil {
+			return nil, err
 		}
+		refused = append(refused, rows...)
+		pieces = pieces.without(found)
 	}
 }
 
@@ -257,6 +247,7 @@ func (s *Slot) prepare(ctx context.Context, t *slotTarget, out *sink.Output, lim
 	} else {
 		err = t.Prepare(ctx, out)
 	}
+	err = cmp.Or(out.Err(), err)
 	t.claimed = err == nil
 	if t.claimed && len(found) == 0 {
 		t.prepared = out
@@ -267,39 +258,13 @@ func (s *Slot) prepare(ctx context.Context, t *slotTarget, out *sink.Output, lim
 // refusedAt is the error for a refusal that stops the pipeline.
 func refusedAt(out *sink.Output, r sink.Refusal) error {
 	e := phrase.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(r.Cause), compute.RemedyRefused)
-	for _, p := range out.Parts {
+	for p := range out.Pieces() {
 		if r.Index >= 0 && r.Index < len(p.Records) {
 			return e.At(p.Partition, p.Records[r.Index].Offset)
 		}
 		r.Index -= len(p.Records)
 	}
 	return e
-}
-
-// removeRefused removes records from the pieces, and returns them in the ledger's form. It ends at a position that is
-// out of order.
-func removeRefused(pieces []Piece, found []sink.Refusal, name string) (rows []txstate.Refusal) {
-	first := 0 // the position of the piece's first record
-	for k, p := range pieces {
-		if len(found) > 0 && found[0].Index < first+len(p.Records) {
-			rest := Piece{Part: sink.Part{Partition: p.Partition}}
-			for i := range p.Records {
-				if len(found) == 0 || found[0].Index != first+i {
-					rest.Records = append(rest.Records, p.Records[i])
-					rest.Indices = append(rest.Indices, p.index(i))
-					continue
-				}
-				rows = append(rows, txstate.Refusal{
-					Sink: name, Task: p.Partition, Index: int64(p.index(i)), Digest: compute.RecordDigest(&p.Records[i]),
-					Cause: deadletter.ShortCause(found[0].Cause),
-				})
-				found = found[1:]
-			}
-			pieces[k] = rest
-		}
-		first += len(p.Records)
-	}
-	return rows
 }
 
 // Withdraw drops what is prepared. If that fails, the next claim does it.
@@ -319,23 +284,23 @@ func (s *Slot) Withdraw(ctx context.Context) {
 }
 
 // Deliver makes the targets hold the output of a committed batch. kept is what Offer has returned for it, to any owner.
-func (s *Slot) Deliver(ctx context.Context, txid batch.Txid, kept []byte) error {
-	all, err := splitKept(kept)
-	if err != nil || len(all) == 0 {
+func (s *Slot) Deliver(ctx context.Context, txid batch.Txid, kept *spill.Blocks) error {
+	names, err := keptSinks(kept)
+	if err != nil || len(names) == 0 {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, k := range all {
-		i := slices.IndexFunc(s.cfg.Plan.Sinks, func(of *plan.Sink) bool { return of.Name == k.sink && of.Division != nil })
+	for _, name := range names {
+		i := slices.IndexFunc(s.cfg.Plan.Sinks, func(of *plan.Sink) bool { return of.Name == name && of.Division != nil })
 		if i < 0 {
-			return s.failure(ctx, k.sink, phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "",
+			return s.failure(ctx, name, phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "",
 				fmt.Errorf("%w txid %d, and the pipeline no longer has the sink, or slots cannot deliver to it", ErrUndelivered, txid),
 				phrase.Of("put the sink back as it was, start the cluster, and stop it gracefully; to drop the output instead, "+
 					"create a savepoint and restore it with %s", cmdline.Replace)))
 		}
-		if err := s.deliver(ctx, i, txid, k); err != nil {
-			return s.failure(ctx, k.sink, refusedLate(err, txid))
+		if err := s.deliver(ctx, i, txid, keptOutput{name, kept}); err != nil {
+			return s.failure(ctx, name, refusedLate(err, txid))
 		}
 	}
 	return nil
@@ -350,11 +315,11 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 		}
 		s.cfg.Logger.Debug("a commit failed", "sink", t.name, "txid", uint64(txid), "error", err)
 	}
-	out, corrected, err := k.output(txid)
+	first, err := k.first()
 	if err != nil {
 		return err
 	}
-	t, err := s.claim(ctx, i, !corrected)
+	t, err := s.claim(ctx, i, !first.corrected)
 	if err != nil || t.delivered >= txid {
 		return err
 	}
@@ -362,6 +327,11 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 		return err
 	}
 	s.cfg.Logger.Info("the slot delivers committed output from its journal", "sink", t.name, "txid", uint64(txid))
+	var unlimited spill.Account // the batch has committed, so its output cannot be refused
+	out, err := s.outputFor(t, sink.Output{Txid: txid, Time: first.time}, k.parts, &unlimited)
+	if err != nil {
+		return err
+	}
 	found, err := s.prepare(ctx, t, out, 1)
 	switch {
 	case err != nil:

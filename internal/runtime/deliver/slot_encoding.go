@@ -8,83 +8,165 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/sink"
 )
 
-// A slot's journal stores the output of a batch in this encoding. docs/internals/format.md describes it.
+// A slot's journal stores the output of a batch as sections, each with some records for one sink.
+// docs/internals/format.md describes them. A block holds whole sections, and at most one for each sink.
 
-// EncodedBytes returns about how many bytes the piece takes in the journal, before compression.
-func (p *Piece) EncodedBytes() int {
-	const pieceOverhead, recordOverhead = 128, 20
-	if p.Encoded != nil {
-		return pieceOverhead + len(p.Encoded)
-	}
-	size, fixed := pieceOverhead, new(sink.Record).Size()
-	for i := range p.Records {
-		size += p.Records[i].Size() - fixed + len(p.Records[i].Topic) + recordOverhead
-	}
-	return size
+// keptBlockBytes is about the size at which a block ends.
+const keptBlockBytes = 128 << 10
+
+// keptWriter encodes the output of a batch.
+type keptWriter struct {
+	blocks *spill.Blocks
+	open   []byte // the next block
 }
 
-// appendKept appends the output for one sink. corrected says that the sink has applied a plan.SinkCorrection.
-func appendKept(b []byte, name string, at time.Time, pieces []Piece, corrected bool) []byte {
-	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p Piece) bool { return len(p.Records) == 0 })
+// section is some output for one sink.
+type section struct {
+	sink      string
+	time      time.Time // of the batch
+	parts     []sink.Part
+	corrected bool // the sink has applied a plan.SinkCorrection
+}
+
+// add adds the output for a sink.
+func (w *keptWriter) add(name string, out *sink.Output, corrected bool) error {
+	const partOverhead = 64
+	s := section{sink: name, time: out.Time, corrected: corrected}
 	size := 0
-	for _, p := range pieces {
-		size += p.EncodedBytes()
-	}
-	b = enc.AppendUint64(enc.AppendString(slices.Grow(b, size), name), 0)
-	start := len(b)
-	b = enc.AppendList(enc.AppendTime(b, at), pieces, func(b []byte, p Piece) []byte {
-		b = exchange.AppendPartition(b, p.Partition)
-		if p.Encoded == nil {
-			return enc.AppendList(b, p.Records, plan.AppendRecord)
+	for p := range out.Pieces() {
+		for rest := p.Records; len(rest) > 0; {
+			n := 0
+			for ; n < len(rest) && size < keptBlockBytes; n++ {
+				size += keptBytes(&rest[n])
+			}
+			s.parts = append(s.parts, sink.Part{Partition: p.Partition, Records: rest[:n]})
+			size += partOverhead
+			rest = rest[n:]
+			if len(w.open)+size >= keptBlockBytes {
+				w.open = s.append(slices.Grow(w.open, size))
+				w.endBlock()
+				s.parts, size = nil, 0
+			}
 		}
-		return append(enc.AppendUvarint(b, uint64(len(p.Records))), p.Encoded...)
+	}
+	if len(s.parts) > 0 {
+		w.open = s.append(slices.Grow(w.open, size))
+	}
+	return out.Err()
+}
+
+func (w *keptWriter) endBlock() {
+	if len(w.open) > 0 {
+		w.blocks.Append(w.open)
+		w.open = nil
+	}
+}
+
+// keptBytes returns about how many bytes plan.AppendRecord appends.
+func keptBytes(r *sink.Record) int {
+	const overhead = 20
+	return r.Size() - new(sink.Record).Size() + len(r.Topic) + overhead
+}
+
+func (s *section) append(b []byte) []byte {
+	b = enc.AppendUint64(enc.AppendString(b, s.sink), 0)
+	start := len(b)
+	b = enc.AppendList(enc.AppendTime(b, s.time), s.parts, func(b []byte, p sink.Part) []byte {
+		return enc.AppendList(exchange.AppendPartition(b, p.Partition), p.Records, plan.AppendRecord)
 	})
-	if corrected {
+	if s.corrected {
 		b = append(b, 1)
 	}
 	binary.BigEndian.PutUint64(b[start-8:], uint64(len(b)-start))
 	return b
 }
 
+// splitKept yields the sink and the rest of each section, until yield returns false.
+func splitKept(kept *spill.Blocks, yield func(name string, body []byte) bool) error {
+	for b, err := range kept.All() {
+		if err != nil {
+			return err
+		}
+		for len(b) > 0 {
+			in := enc.NewReader(b)
+			name, size := in.String(), in.Uint64()
+			b = in.Rest()
+			if in.Err() != nil || size > uint64(len(b)) {
+				return unreadableKept(enc.ErrMalformed)
+			}
+			if !yield(name, b[:size]) {
+				return nil
+			}
+			b = b[size:]
+		}
+	}
+	return nil
+}
+
+// keptSinks lists the sinks that have output.
+func keptSinks(kept *spill.Blocks) (names []string, _ error) {
+	err := splitKept(kept, func(name string, _ []byte) bool {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+		return true
+	})
+	return names, err
+}
+
 // keptOutput is the encoded output for one sink.
 type keptOutput struct {
 	sink string
-	body []byte
+	all  *spill.Blocks // also has that of the other sinks
 }
 
-func splitKept(b []byte) (all []keptOutput, _ error) {
-	for len(b) > 0 {
-		in := enc.NewReader(b)
-		name, size := in.String(), in.Uint64()
-		b = in.Rest()
-		if in.Err() != nil || size > uint64(len(b)) {
-			return nil, unreadableKept(enc.ErrMalformed)
+// sections yields the decoded sections, until yield returns false.
+func (k keptOutput) sections(yield func(section) bool) error {
+	var malformed error
+	err := splitKept(k.all, func(name string, body []byte) bool {
+		if name != k.sink {
+			return true
 		}
-		all = append(all, keptOutput{name, b[:size]})
-		b = b[size:]
+		in := enc.NewReader(body)
+		s := section{sink: name, time: in.Time()}
+		s.parts = enc.ReadList(in, func(in *enc.Reader) sink.Part {
+			return sink.Part{Partition: exchange.ReadPartition(in), Records: enc.ReadList(in, plan.ReadRecord)}
+		})
+		s.corrected = len(in.Rest()) > 0 && in.Byte() == 1
+		malformed = in.Done()
+		return malformed == nil && yield(s)
+	})
+	if malformed != nil {
+		return unreadableKept(malformed)
 	}
-	return all, nil
+	return err
 }
 
-// output decodes the records, which refer to the encoding.
-func (k keptOutput) output(txid batch.Txid) (_ *sink.Output, corrected bool, _ error) {
-	in := enc.NewReader(k.body)
-	out := &sink.Output{Txid: txid, Time: in.Time()}
-	out.Parts = enc.ReadList(in, func(in *enc.Reader) sink.Part {
-		p := sink.Part{Partition: exchange.ReadPartition(in), Records: enc.ReadList(in, plan.ReadRecord)}
-		out.Count += int64(len(p.Records))
-		return p
+// first returns the first section. The others differ only in their parts.
+func (k keptOutput) first() (first section, _ error) {
+	err := k.sections(func(s section) bool {
+		first = s
+		return false
 	})
-	corrected = len(in.Rest()) > 0 && in.Byte() == 1
-	if err := in.Done(); err != nil {
-		return nil, false, unreadableKept(err)
-	}
-	return out, corrected, nil
+	return first, err
+}
+
+// parts is the source of the records.
+func (k keptOutput) parts(yield func(sink.Part) bool) error {
+	return k.sections(func(s section) bool {
+		for _, p := range s.parts {
+			if !yield(p) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // unreadableKept is an internal error, because the journal's records have checksums.

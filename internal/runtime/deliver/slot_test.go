@@ -21,7 +21,10 @@ import (
 	"github.com/tridentd/tridentd/connect/blob/s3test"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
@@ -69,6 +72,7 @@ func (d *divided) owner(slot int, generation uint64, epoch batch.Epoch) *deliver
 	var s *deliver.Slot
 	s = deliver.NewSlot(deliver.SlotConfig{
 		Plan: d.plan, Slot: slot, Generation: generation, Epoch: epoch, Logger: hclog.NewNullLogger(),
+		Memory:   spill.Limits{Budget: int64(1 - slot)}, // slot 0 gives its targets streams
 		Receipts: func() deliver.Receipts { return d.receipts },
 		Confirm: func(context.Context) error {
 			if d.latest[slot] != s {
@@ -90,18 +94,24 @@ func (d *divided) master() (sink.Sink, error) {
 	return s, err
 }
 
-func (d *divided) offer(s *deliver.Slot, txid batch.Txid, rows ...row) ([]byte, error) {
+func (d *divided) offer(s *deliver.Slot, txid batch.Txid, rows ...row) (*spill.Blocks, error) {
 	p := deliver.Piece{Part: sink.Part{Records: make([]sink.Record, len(rows))}}
 	for i, r := range rows {
 		p.Records[i].Timestamp = sink.NoTimestamp
 		must(d.T, d.target.Encode(r, &p.Records[i]))
 	}
-	kept, _, err := s.Offer(d.Context(), &batch.Batch{Txid: txid, Attempt: batch.Attempt{Epoch: 1}, Time: time.Now()},
-		plan.Choices{}, [][]deliver.Piece{{p}})
+	pieces := func(yield func(deliver.Piece) bool) error {
+		yield(p)
+		return nil
+	}
+	j := &compute.Job{
+		Batch: &batch.Batch{Txid: txid, Attempt: batch.Attempt{Epoch: 1}, Time: time.Now()}, Space: spilltest.Space(d, 1),
+	}
+	kept, _, err := s.Offer(d.Context(), j, plan.Choices{}, []deliver.Pieces{pieces})
 	return kept, err
 }
 
-func (d *divided) offered(s *deliver.Slot, txid batch.Txid, rows ...row) []byte {
+func (d *divided) offered(s *deliver.Slot, txid batch.Txid, rows ...row) *spill.Blocks {
 	d.Helper()
 	kept, err := d.offer(s, txid, rows...)
 	must(d.T, err)

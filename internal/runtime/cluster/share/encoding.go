@@ -12,8 +12,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// version is the first byte of every record, note, request and reply.
-const version = 1
+const (
+	// version is the first byte of every note, request and reply, and of every record that is not a part.
+	version = 1
+	// partVersion is the first byte of a part. Releases that know no parts stop there.
+	partVersion = 2
+)
 
 // decode calls read for what follows the version, and checks that nothing remains.
 func decode(b []byte, read func(r *enc.Reader) error) error {
@@ -97,8 +101,10 @@ func decodeHeader(b []byte) (h header, err error) {
 	return h, err
 }
 
-// write is the record of a prepared batch.
+// write is the record of a prepared batch, or of one of its parts.
 type write struct {
+	part      int  // from 1; 0 if the batch has no parts
+	more      bool // another part follows
 	ref       protocol.Ref
 	committed batch.Txid
 	sets      []*state.WriteSet
@@ -115,7 +121,11 @@ func (w *write) encode() []byte {
 			}
 		}
 	}
-	b := append(make([]byte, 0, size+size/16), version)
+	b := make([]byte, 0, size+size/16)
+	if w.part > 0 {
+		b = enc.AppendBool(enc.AppendUvarint(append(b, partVersion), uint64(w.part)), w.more)
+	}
+	b = append(b, version)
 	for _, v := range [...]uint64{
 		uint64(w.ref.Txid), uint64(w.ref.Attempt.Epoch), uint64(w.ref.Attempt.N), uint64(w.committed), uint64(len(w.sets)),
 	} {
@@ -145,6 +155,14 @@ func (w *write) encode() []byte {
 
 // decodeWrite returns write sets that refer to b, without digests and counts.
 func decodeWrite(b []byte, shards int) (w write, err error) {
+	if len(b) > 0 && b[0] == partVersion {
+		r := enc.NewReader(b[1:])
+		w.part, w.more = int(r.Uint32()), r.Bool()
+		if err := r.Err(); err != nil {
+			return w, err
+		}
+		b = r.Rest()
+	}
 	err = decode(b, func(r *enc.Reader) error {
 		w.ref.Txid = batch.Txid(r.Uvarint())
 		w.ref.Attempt = batch.Attempt{Epoch: batch.Epoch(r.Uvarint()), N: r.Uint32()}

@@ -31,6 +31,7 @@ type memoryJournal struct {
 	mu          sync.Mutex
 	content     memoryView
 	failReplace bool
+	failAppend  int // counts down to the call of Append that fails; 0 if none does
 	imageReads  int
 }
 
@@ -57,6 +58,12 @@ func (j *memoryJournal) Read(_ context.Context, f func(txstate.JournalView) erro
 func (j *memoryJournal) Append(_ context.Context, after, to txstate.Mark, record []byte) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.failAppend > 0 {
+		j.failAppend--
+		if j.failAppend == 0 {
+			return errInjected
+		}
+	}
 	c := &j.content
 	if c.head.End != after {
 		return fmt.Errorf("the journal ends at %v, not %v", c.head.End, after)
@@ -113,6 +120,8 @@ func records(all [][]byte) iter.Seq2[[]byte, error] {
 const (
 	testSlots  = 3
 	testShards = 8
+	// slotWithParts ends a part after about three writes.
+	slotWithParts = 1
 )
 
 // The first byte of a key stands for its window. The home of a row of "nodes" is not the shard of its key.
@@ -193,7 +202,11 @@ func (c *cluster) Slot(slot int) (txstate.Journal, error) { return c.journals[sl
 func (c *cluster) config(slot int) Config {
 	o := storeOn(c.disks[slot], "/slot")
 	o.Shards = 0 // a worker does not know it
-	return Config{Slot: slot, Slots: testSlots, Journal: c.journals[slot], Store: o, compactBytes: 1}
+	cfg := Config{Slot: slot, Slots: testSlots, Journal: c.journals[slot], Store: o, compactBytes: 1}
+	if slot == slotWithParts {
+		cfg.partBytes = 150
+	}
+	return cfg
 }
 
 func (c *cluster) open(slot int) Restored {
@@ -275,9 +288,8 @@ func (c *cluster) draw(n, size int) attempt {
 	return a
 }
 
-func (c *cluster) prepare(a attempt, slot int) {
-	c.t.Helper()
-	var sets []*state.WriteSet
+// setsOf returns the write sets of one slot.
+func (a attempt) setsOf(slot int) (sets []*state.WriteSet) {
 	for _, set := range a.sets {
 		if home := testHomes[set.State]; home != nil {
 			part := &state.WriteSet{State: set.State, DropWindows: set.DropWindows}
@@ -288,9 +300,14 @@ func (c *cluster) prepare(a attempt, slot int) {
 			sets = append(sets, part)
 		}
 	}
+	return sets
+}
+
+func (c *cluster) prepare(a attempt, slot int) {
+	c.t.Helper()
 	// The slot may not have heard of the last commit.
 	known := c.last.Txid - min(c.last.Txid, batch.Txid(c.rand.IntN(2)))
-	c.must(c.shares[slot].Append(c.t.Context(), a.ref, known, sets, nil, ""))
+	c.must(c.shares[slot].Append(c.t.Context(), a.ref, known, a.setsOf(slot), nil, ""))
 }
 
 func (c *cluster) commit(a attempt) {

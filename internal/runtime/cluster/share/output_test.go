@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
@@ -14,7 +15,7 @@ func TestAnImageKeepsUndeliveredOutput(t *testing.T) {
 	c.seed(1)
 	c.run(c.draw(200, 40))
 	s, undelivered, next := c.shares[0], protocol.Ref{Txid: 2}, protocol.Ref{Txid: 3}
-	c.must(s.Append(t.Context(), undelivered, 1, nil, []byte("rows"), ""))
+	c.must(s.Append(t.Context(), undelivered, 1, nil, spill.BlocksOf([]byte("rows")), ""))
 	c.must(s.Append(t.Context(), next, 1, nil, nil, ""))
 	before := c.journals[0].content.head.Image
 	c.must(s.Compact(t.Context()))
@@ -22,10 +23,15 @@ func TestAnImageKeepsUndeliveredOutput(t *testing.T) {
 		t.Fatal("no image was written")
 	}
 	c.restart(0, vfs.NewCrashableMem())
-	s = c.shares[0]
-	if string(s.Output(undelivered)) != "rows" || s.Output(next) != nil {
-		t.Errorf("a new owner finds the outputs %q and %q", s.Output(undelivered), s.Output(next))
+	if first, second := c.output(0, undelivered), c.output(0, next); first != "rows" || second != "" {
+		t.Errorf("a new owner finds the outputs %q and %q", first, second)
 	}
+}
+
+func (c *cluster) output(slot int, ref protocol.Ref) string {
+	b, err := c.shares[slot].Output(ref).Bytes()
+	c.must(err)
+	return string(b)
 }
 
 func TestReceiptsOutlastTheirRecords(t *testing.T) {

@@ -8,15 +8,17 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A restore combines consecutive batches in one write of the database, up to these limits.
 const (
+	// groupBatches is how many consecutive batches a restore combines in one write, unless they reach the size of a part.
 	groupBatches = 512
-	groupBytes   = 8 << 20
+	// assemblyBytes is the memory budget of the batches that a restore joins from their parts.
+	assemblyBytes = 256 << 10
 )
 
 // remedyJournal is the remedy for a slot's journal that has lost data.
@@ -32,7 +34,10 @@ type restore struct {
 	attempt batch.Attempt // of the last write sets that were applied; zero if there were none
 	pending protocol.Pending[prepared]
 	group   []pebblestate.Commit
-	bytes   int // of the records that were read since the last flush
+	bytes   int // that the group takes in memory
+
+	files   *spill.Pool // nil until a batch has several parts
+	partial *assembly   // the batch whose parts are being read, or nil
 
 	done, total int64
 }
@@ -82,6 +87,7 @@ func (r *restore) create(ctx context.Context) (pebblestate.Part, error) {
 }
 
 func (r *restore) close() error {
+	r.files.Close()
 	if r.db == nil {
 		return nil
 	}
@@ -159,6 +165,7 @@ func (r *restore) loadImage(ctx context.Context, v txstate.JournalView) error {
 // replay reads the records after the database's mark, and applies those that a later one knows to be committed.
 func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 	r.pending, r.group, r.bytes = nil, nil, 0
+	defer r.dropPartial()
 	mark := r.at.mark
 	for record, err := range v.Writes(mark.Offset) {
 		if err != nil {
@@ -173,7 +180,15 @@ func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 			return r.damaged("after txid %d: %w", mark.Txid, err)
 		}
 		r.advance(to.Offset - mark.Offset)
-		mark, r.bytes = to, r.bytes+len(body)
+		mark = to
+		p, err := r.assemble(&w)
+		if err != nil {
+			return err
+		}
+		if w.more {
+			continue
+		}
+		p.receipts, p.mark = w.receipts, to
 		if err := r.apply(ctx, min(w.committed, r.limit)); err != nil {
 			return err
 		}
@@ -183,7 +198,7 @@ func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 		if next := r.at.mark.Txid + 1; w.ref.Txid < next || w.ref.Txid > next+batch.Txid(len(r.pending)) {
 			return r.damaged("txid %d follows txid %d", w.ref.Txid, next-1+batch.Txid(len(r.pending)))
 		}
-		r.pending.Add(w.ref, prepared{w.sets, w.output, w.receipts, to})
+		discard(r.pending.Add(w.ref, p))
 	}
 	if end := v.Head().End; mark != end {
 		return r.damaged("its records end at txid %d, and its head at txid %d", mark.Txid, end.Txid)
@@ -191,16 +206,70 @@ func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 	return r.flush(ctx)
 }
 
+// assemble takes the next record. If that is the last of its batch, it returns the batch's write sets and output.
+func (r *restore) assemble(w *write) (p prepared, _ error) {
+	if w.part <= 1 {
+		r.dropPartial()
+		if !w.more {
+			p.sets = w.sets
+			if len(w.output) > 0 {
+				p.output = spill.BlocksOf(w.output)
+			}
+			return p, nil
+		}
+		r.partial = newAssembly(w.ref, r.newSpace())
+	}
+	if err := r.partial.check(w); err != nil {
+		return p, r.damaged("%w", err)
+	}
+	if err := r.partial.add(w); err != nil || w.more {
+		return p, err
+	}
+	p = r.partial.prepared
+	r.partial = nil
+	return p, nil
+}
+
+func (r *restore) newSpace() *spill.Space {
+	if r.files == nil {
+		create := func() (spill.File, error) {
+			file, err := r.db.NewSpillFile()
+			if err != nil {
+				return nil, err
+			}
+			return file, nil
+		}
+		r.files = spill.NewPool(spill.Limits{Budget: assemblyBytes}, 1, create)
+	}
+	return r.files.NewSpace()
+}
+
+// dropPartial drops the parts of a batch whose writer was interrupted, if there are any.
+func (r *restore) dropPartial() {
+	if r.partial != nil {
+		r.partial.space.Close()
+		r.partial = nil
+	}
+}
+
 // apply applies the pending write sets up to a txid. The last of them may wait in the group until flush.
 func (r *restore) apply(ctx context.Context, upTo batch.Txid) error {
 	for _, p := range r.pending.Take(upTo) {
 		r.at, r.attempt = r.at.after(p.Value), p.Attempt
 		r.group = append(r.group, r.commit(p.Txid, p.Value.sets, r.at.encode()))
+		if p.Value.space == nil {
+			r.bytes += heldBytes(p.Value.sets) + int(p.Value.output.Size())
+			continue
+		}
+		if err := r.flush(ctx); err != nil {
+			return err
+		}
+		p.Value.space.Close()
 	}
 	if r.at.mark.Txid < upTo {
 		return r.damaged("it lacks txid %d, which has committed", r.at.mark.Txid+1)
 	}
-	if len(r.group) >= groupBatches || r.bytes >= groupBytes {
+	if len(r.group) >= groupBatches || r.bytes >= r.partLimit() {
 		return r.flush(ctx)
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -50,6 +51,7 @@ type Config struct {
 	Progress func(protocol.Progress)
 
 	compactBytes int64 // replaces minCompactBytes and busyCompactBytes, unless it is 0
+	partBytes    int   // replaces the result of partLimit, unless it is 0
 }
 
 func (c *Config) progress(done, total int64) {
@@ -75,6 +77,7 @@ type Share struct {
 	cfg     Config
 	db      atomic.Pointer[pebblestate.DB]
 	history history
+	files   *spill.Pool // of the restored batches that had parts
 
 	// imaging is held while an image is written. It guards the next three fields.
 	imaging           sync.Mutex
@@ -87,12 +90,20 @@ type Share struct {
 	pending protocol.Pending[prepared]
 }
 
-// prepared is a record of the journal.
+// prepared is a batch in the journal.
 type prepared struct {
 	sets     []*state.WriteSet
-	output   []byte
+	output   *spill.Blocks
 	receipts deliver.Receipts
-	mark     txstate.Mark // after the record
+	mark     txstate.Mark // after its last record
+	space    *spill.Space // holds the sets and the output if they were restored from parts; otherwise nil
+}
+
+// discard removes the temporary files of batches that were replaced.
+func discard(replaced []protocol.Prepared[prepared]) {
+	for _, p := range replaced {
+		p.Value.space.Close()
+	}
 }
 
 // Open brings the local database up to the last txid that the journal knows to be committed. It rebuilds a database
@@ -117,7 +128,7 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 		return nil, Restored{}, errors.Join(err, r.close())
 	}
 	s.db.Store(r.db)
-	s.applied, s.pending = r.at, r.pending
+	s.applied, s.pending, s.files = r.at, r.pending, r.files
 	restored := Restored{Generation: r.at.generation, Applied: r.at.mark.Txid}
 	for _, p := range r.pending {
 		restored.Pending = append(restored.Pending, p.Ref)
@@ -129,12 +140,13 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 func (s *Share) DB() *pebblestate.DB { return s.db.Load() }
 
 // Append makes the write sets and the output of an attempt durable, and keeps them until they are applied or replaced.
-// committed is the highest txid that is known to be committed and delivered.
+// committed is the highest txid that is known to be committed and delivered. Blocks of the output may be joined.
 func (s *Share) Append(
-	ctx context.Context, ref protocol.Ref, committed batch.Txid, sets []*state.WriteSet, output []byte, receipts deliver.Receipts,
+	ctx context.Context, ref protocol.Ref, committed batch.Txid, sets []*state.WriteSet, output *spill.Blocks,
+	receipts deliver.Receipts,
 ) error {
 	s.mu.Lock()
-	after, applied := s.end, s.applied
+	end, applied := s.end, s.applied
 	s.mu.Unlock()
 	if applied.generation == 0 || ref.Txid <= max(committed, applied.mark.Txid) {
 		return internalError("slot %d cannot prepare txid %d at txid %d of generation %d",
@@ -144,20 +156,27 @@ func (s *Share) Append(
 	if err := s.DB().Fits(s.cfg.commit(ref.Txid, sets, nil)); err != nil {
 		return err
 	}
-	w := write{ref: ref, committed: committed, sets: sets, output: output, receipts: receipts}
-	record, to := pebblestate.SealRecord(after, ref.Txid, w.encode())
-	if err := s.cfg.Journal.Append(ctx, after, to, record); err != nil {
+	p := prepared{sets: sets, output: output, receipts: receipts, mark: end}
+	head := write{ref: ref, committed: committed, receipts: receipts}
+	err := cutRecords(head, p, s.cfg.partLimit(), func(w *write) error {
+		after := p.mark
+		record, to := pebblestate.SealRecord(after, ref.Txid, w.encode())
+		p.mark = to
+		return s.cfg.Journal.Append(ctx, after, to, record)
+	})
+	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.end = to
-	s.pending.Add(ref, prepared{sets, output, receipts, to})
+	s.end = p.mark
+	replaced := s.pending.Add(ref, p)
+	s.mu.Unlock()
+	discard(replaced)
 	return nil
 }
 
 // Output returns the output of a pending attempt.
-func (s *Share) Output(ref protocol.Ref) []byte {
+func (s *Share) Output(ref protocol.Ref) *spill.Blocks {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.pending, func(p protocol.Prepared[prepared]) bool { return p.Ref == ref })
@@ -192,6 +211,7 @@ func (s *Share) Apply(ctx context.Context, ref protocol.Ref) error {
 	s.applied = at
 	s.pending.Take(ref.Txid)
 	s.mu.Unlock()
+	next.space.Close()
 	return s.history.add(db, at.generation, time.Now())
 }
 
@@ -252,6 +272,7 @@ func (s *Share) Seed(
 	s.mu.Lock()
 	s.applied, s.end, s.pending = at, at.mark, nil
 	s.mu.Unlock()
+	s.files.Close()
 	return s.history.add(part.DB, generation, time.Now())
 }
 
@@ -325,6 +346,7 @@ func (s *Share) sendImage(ctx context.Context) error {
 // returned.
 func (s *Share) Close() error {
 	s.history.clear(true)
+	s.files.Close()
 	db := s.DB()
 	now := make(chan struct{})
 	close(now) // the slot's next owner is waiting, so compactions are abandoned
