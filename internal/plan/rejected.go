@@ -94,14 +94,26 @@ var rejectedRows = spill.Content{
 // CheckRejected refuses the batch if its rejected rows, which stay in memory, take too much of it. A task calls it
 // after it has added some to Rejected.
 func (tc *TaskContext) CheckRejected() error {
-	const perRow, copies = 400, 2 // a row is also in memory as a write or a dead letter
 	s := &tc.rejected
 	if s.counted == 0 {
 		s.account = tc.Space.Account()
 	}
 	for ; s.counted < len(tc.Rejected); s.counted++ {
-		r := &tc.Rejected[s.counted]
-		s.bytes += perRow + copies*(len(r.Key)+len(r.Value)+len(r.Cause))
+		s.bytes += rejectedBytes(&tc.Rejected[s.counted])
 	}
 	return s.account.Pin(s.bytes, &rejectedRows)
+}
+
+// PinRejected is CheckRejected for the rows of a task in another process. The space has any refusal.
+func PinRejected(space *spill.Space, rows []Rejected) {
+	account, size := space.Account(), 0
+	for i := range rows {
+		size += rejectedBytes(&rows[i])
+	}
+	account.PinDeferred(size, &rejectedRows)
+}
+
+func rejectedBytes(r *Rejected) int {
+	const perRow, copies = 400, 2 // a row is also in memory as a write or a dead letter
+	return perRow + copies*(len(r.Key)+len(r.Value)+len(r.Cause))
 }

@@ -68,13 +68,39 @@ func (tc *TaskContext) FinishSink(i int) ([]sink.Record, *spill.Run) {
 	case tc.Space == nil || len(buf.Records) == 0 && tc.sinkLogs == nil:
 		return buf.Records, nil
 	}
-	l := tc.sinkLog(i)
+	return tc.sinkLog(i).finish(buf)
+}
+
+func (l *sinkLog) finish(buf *sink.Buffer) ([]sink.Record, *spill.Run) {
 	if l.writer == nil && l.account.Keep(l.bytes) {
 		return buf.Records, nil
 	}
 	l.spill(buf)
 	return nil, l.writer.Flush()
 }
+
+// RecordCollector takes the records that a task in another process has for a sink, and spills them as that task would.
+type RecordCollector struct {
+	log sinkLog
+	buf sink.Buffer
+}
+
+// NewRecordCollector returns an empty collector.
+func NewRecordCollector(space *spill.Space) RecordCollector {
+	return RecordCollector{log: sinkLog{account: space.Account()}}
+}
+
+// Add appends a record, and keeps its memory.
+func (c *RecordCollector) Add(r sink.Record) {
+	c.buf.Records = append(c.buf.Records, r)
+	c.log.count(c.buf.Records)
+	if c.log.account.Over(c.log.bytes) {
+		c.log.spill(&c.buf)
+	}
+}
+
+// Finish returns the records as TaskContext.FinishSink does.
+func (c *RecordCollector) Finish() ([]sink.Record, *spill.Run) { return c.log.finish(&c.buf) }
 
 // spilledRecordBytes is the size of the pieces in which spilled records are read.
 const spilledRecordBytes = 64 << 10

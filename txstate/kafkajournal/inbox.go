@@ -1,6 +1,7 @@
 package kafkajournal
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -18,8 +19,10 @@ import (
 const (
 	// pollWait is how long a broker holds a fetch that finds nothing, and pollSlack how much later it must have answered.
 	pollWait, pollSlack = 2 * time.Second, 10 * time.Second
-	pollBytes           = 32 << 20
+	pollBytes           = 8 << 20
 	maxBackoff          = time.Second
+	// The messages of a response beyond maxShared bytes are copied, so that one that is kept does not keep all in memory.
+	maxShared = 64 << 10
 	// trimEvery is also the least time for which a consumed message stays, for the listeners in other processes.
 	trimEvery = 10 * time.Second
 )
@@ -217,6 +220,7 @@ var decompressor = kgo.DefaultDecompressor()
 
 // consume delivers the listener's messages in a response.
 func (l *listener) consume(resp *kmsg.FetchResponse) error {
+	large := recordBytes(resp) > maxShared
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			if t.Partitions[i].Partition != l.topic.number || t.Topic == "" && t.TopicID != l.at.id {
@@ -226,6 +230,9 @@ func (l *listener) consume(resp *kmsg.FetchResponse) error {
 			got, next := kgo.ProcessFetchPartition(opts, &t.Partitions[i], decompressor, nil)
 			for _, r := range got.Records {
 				if message, complete := l.parts.add(r); complete && !l.stopped.Load() {
+					if large && len(r.Key) == 0 {
+						message = bytes.Clone(message)
+					}
 					l.deliver(message)
 				}
 			}
@@ -237,6 +244,15 @@ func (l *listener) consume(resp *kmsg.FetchResponse) error {
 		}
 	}
 	return errMalformed
+}
+
+func recordBytes(resp *kmsg.FetchResponse) (n int) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			n += len(t.Partitions[i].RecordBatches)
+		}
+	}
+	return n
 }
 
 // relocate finds the leader of a listener whose fetch has failed, and attaches the listener again.

@@ -2,6 +2,7 @@ package spill
 
 import (
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"iter"
 )
@@ -84,6 +85,9 @@ func (b *Blocks) Size() int64 {
 	}
 	return b.size
 }
+
+// String describes the size, for traces.
+func (b *Blocks) String() string { return fmt.Sprintf("%d bytes in %d blocks", b.Size(), b.Len()) }
 
 // Spilled reports whether the blocks are in the file.
 func (b *Blocks) Spilled() bool { return b != nil && len(b.stored) > 0 }

@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"iter"
 	"math/bits"
 
 	"github.com/tridentd/tridentd/internal/base/keysort"
@@ -8,6 +9,15 @@ import (
 
 // WriteSorted writes n entries as a run, sorted by part and key. Entries with equal keys keep their order.
 func (s *Space) WriteSorted(n int, partOf func(i int) int, entry func(i int) Entry) *Run {
+	w := s.NewWriter()
+	for part, e := range inOrder(n, partOf, entry) {
+		w.Add(part, e)
+	}
+	return w.Flush()
+}
+
+// inOrder yields n entries with their parts, in the order of WriteSorted. The result can be used once.
+func inOrder(n int, partOf func(i int) int, entry func(i int) Entry) iter.Seq2[int, Entry] {
 	parts, ends := make([]int32, n), []int{}
 	for i := range parts {
 		part := partOf(i)
@@ -26,16 +36,19 @@ func (s *Space) WriteSorted(n int, partOf func(i int) int, entry func(i int) Ent
 		order[ends[part]] = uint64(i)
 		ends[part]++
 	}
-	w, from := s.NewWriter(), 0
 	keyOf := func(word uint64) []byte { return entry(int(word & index)).Key }
-	for part, to := range ends {
-		keysort.Sort(order[from:to], index, keyOf)
-		for _, word := range order[from:to] {
-			w.Add(part, entry(int(word&index)))
+	return func(yield func(int, Entry) bool) {
+		from := 0
+		for part, to := range ends {
+			keysort.Sort(order[from:to], index, keyOf)
+			for _, word := range order[from:to] {
+				if !yield(part, entry(int(word&index))) {
+					return
+				}
+			}
+			from = to
 		}
-		from = to
 	}
-	return w.Flush()
 }
 
 // Sorter sorts any number of entries by key, within one piece of memory. Entries with equal keys keep their order.

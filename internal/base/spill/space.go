@@ -42,7 +42,7 @@ type Pool struct {
 	limits Limits
 	piece  int
 	create func() (File, error)
-	held   atomic.Int64
+	held   *atomic.Int64 // see Sharing
 
 	mu     sync.Mutex // guards spaces; a leaf
 	spaces map[*Space]bool
@@ -60,20 +60,38 @@ func NewPool(l Limits, procs int, create func() (File, error)) *Pool {
 		return nil
 	}
 	piece := min(max(l.Budget/int64(piecesPerProc*procs), 1), maxPiece)
-	return &Pool{limits: l, piece: int(piece), create: create, spaces: map[*Space]bool{}}
+	return &Pool{limits: l, piece: int(piece), create: create, held: new(atomic.Int64), spaces: map[*Space]bool{}}
+}
+
+// Sharing returns a pool that shares the budget of p, but has its own files and is closed by itself.
+func (p *Pool) Sharing(create func() (File, error)) *Pool {
+	if p == nil {
+		return nil
+	}
+	return &Pool{limits: p.limits, piece: p.piece, create: create, held: p.held, spaces: map[*Space]bool{}}
 }
 
 // Held returns the bytes that the spaces have in memory.
 func (p *Pool) Held() int64 { return p.held.Load() }
 
 // NewSpace returns an empty space. It creates no file until something spills.
-func (p *Pool) NewSpace() *Space {
+func (p *Pool) NewSpace() *Space { return p.NewSpaceIn(nil) }
+
+// NewSpaceIn is NewSpace for one of several parts of a batch, which fail and end independently. Limits.Ceiling applies to
+// the sum of all spaces whose group is equal and not nil.
+func (p *Pool) NewSpaceIn(group any) *Space {
 	if p == nil {
 		return nil
 	}
-	s := &Space{storage: &storage{pool: p}}
+	s := &Space{storage: &storage{pool: p, group: group, pinned: new(atomic.Int64)}}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for other := range p.spaces { // order: all of a group have the same counter
+		if group != nil && other.group == group {
+			s.pinned = other.pinned
+			break
+		}
+	}
 	p.spaces[s] = true
 	return s
 }
@@ -102,10 +120,12 @@ type Space struct {
 // storage is what a space shares with its trials.
 type storage struct {
 	pool    *Pool
+	group   any
+	pinned  *atomic.Int64 // by the whole group
 	failure atomic.Pointer[error]
 
-	mu            sync.Mutex // guards the next four; a leaf
-	held, pinned  int64
+	mu            sync.Mutex // guards the next three; a leaf
+	held          int64
 	pinnedOnTrial int64 // by the trials that have not ended; not part of pinned
 	closed        bool
 
@@ -238,8 +258,7 @@ func (s *Space) hold(n, pinned int64) (over bool, allPinned int64) {
 		s.pinOnTrial(pinned)
 		return over, 0
 	}
-	s.pinned += pinned
-	return over, s.pinned
+	return over, s.pinned.Add(pinned)
 }
 
 // Account tracks the size of one buffer, through either Over and Keep, or Pin. The zero value has no limit. It is for one goroutine at a time.

@@ -36,7 +36,7 @@ func (s *Space) pinOnTrial(n int64) {
 	s.trial.pinned += n
 	s.pinnedOnTrial += n
 	ceiling := s.pool.limits.Ceiling
-	if n > 0 && ceiling > 0 && s.pinnedOnTrial > min(ceiling/trialShare, ceiling-s.pinned) {
+	if n > 0 && ceiling > 0 && s.pinnedOnTrial > min(ceiling/trialShare, ceiling-s.pinned.Load()) {
 		s.trial.refused.Store(true)
 	}
 }
@@ -51,7 +51,7 @@ func (s *Space) EndTrial(kept bool) {
 	defer s.mu.Unlock()
 	s.pinnedOnTrial -= s.trial.pinned
 	if kept {
-		s.pinned += s.trial.pinned
+		s.pinned.Add(s.trial.pinned)
 	}
 	s.trial.ended = true
 	s.trial.refused.Store(false)

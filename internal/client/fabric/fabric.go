@@ -66,12 +66,13 @@ type Member interface {
 	// Confirm succeeds if the slot is assigned to the member and the group's coordinator still accepts the member.
 	Confirm(ctx context.Context, slot int) error
 
-	// Send queues a message of any size for an inbox, and takes ownership of it. It does not block.
+	// Send queues a message of any size for an inbox, and takes ownership of it. It does not block, so the caller
+	// must bound what it has in transit.
 	Send(inbox int, message []byte)
 	// Listen passes the inbox's messages to deliver until stop is called, one at a time. deliver owns the message and must
-	// not block. Every message that is sent after Listen has returned arrives at least once, unless Broken reports
-	// otherwise to its sender or to the listener. An inbox may have listeners in several processes, but one in each. stop does
-	// not wait for a call of deliver that is in progress.
+	// not wait for another. Every message that is sent after Listen has returned arrives at least once, unless Broken
+	// reports otherwise to its sender or to the listener. An inbox may have listeners in several processes, but one in each.
+	// stop does not wait for a call of deliver that is in progress.
 	Listen(ctx context.Context, inbox int, deliver func(message []byte)) (stop func(), err error)
 	// Broken receives an error when a message from or to this member may have been lost. It is permanent if retrying
 	// cannot help. Send and the listeners continue after a transient one.

@@ -244,6 +244,7 @@ func TestTableWithoutKeyRunsOnSlots(t *testing.T) {
 	check(err)
 	c := scripted.Circumstances{Procs: 2, Pending: 3}
 	check(script.Input().Run(t.Context(), pl, db, c))
+	c.Spill = 1
 	diff, err := script.Input().OnSlots(t.Context(), pl, db, 3, c)
 	check(errors.Join(err, db.Close()))
 	if diff != "" {

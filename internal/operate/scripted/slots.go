@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -45,9 +46,11 @@ func (in *Input) OnSlots(
 	cluster.changed.L = &cluster.mu
 	var x *exec.Executor
 	worker := exec.NewWorker(exec.WorkerConfig{
-		Config:   cfg,
-		AskTable: func(_ context.Context, request []byte) ([]byte, error) { return x.ServeTable(request) },
+		Config:       cfg,
+		AskTable:     func(_ context.Context, request []byte) ([]byte, error) { return x.ServeTable(request) },
+		NewSpillFile: func() (spill.File, error) { return stores[0].NewSpillFile() },
 	})
+	cluster.memory = worker.Memory()
 	for slot, db := range cluster.stores {
 		cluster.slots = append(cluster.slots, worker.Slot(slot, db))
 	}
@@ -55,6 +58,9 @@ func (in *Input) OnSlots(
 	x = exec.New(cfg)
 	if err := errors.Join(in.drive(ctx, x, c), worker.Close(ctx), cluster.failed); err != nil {
 		return "", err
+	}
+	if c.Spill > 0 && cluster.memory.Held() != 0 {
+		return fmt.Sprintf("%d bytes of the budget are held after the last batch", cluster.memory.Held()), nil
 	}
 	if diff, err := ledgerDiff(ctx, want, stores[0]); diff != "" || err != nil {
 		return diff, err
@@ -94,6 +100,9 @@ func placementDiff(ctx context.Context, pl *plan.Plan, want *pebblestate.DB, sto
 				at = 1 + home(row.Key)%(len(stores)-1)
 			}
 			expected[at] = append(expected[at], row)
+			if at > 0 && pl.Ledger.Changes { // the master gets all rows, and keeps them because its store is not placed here
+				expected[0] = append(expected[0], row)
+			}
 		}
 		for i, db := range stores {
 			rows, err := rowsOf(ctx, db, schema.Name)
@@ -124,6 +133,7 @@ func rowsOf(ctx context.Context, db *pebblestate.DB, name string) (rows []pebble
 // localCluster is an remote.Cluster without failures. It calls its slots directly.
 type localCluster struct {
 	stores []*pebblestate.DB
+	memory *spill.Pool
 	onCall func(txid batch.Txid, slots, frameBytes int) // may be nil; called with mu held
 
 	mu        sync.Mutex
@@ -136,6 +146,8 @@ type localCluster struct {
 }
 
 func (c *localCluster) Owners() []string { return make([]string, len(c.stores)) }
+
+func (c *localCluster) Memory() *spill.Pool { return c.memory }
 
 func (c *localCluster) Begin(ref protocol.Ref) remote.Run {
 	c.mu.Lock()
@@ -165,7 +177,7 @@ func (r *localRun) Call(ctx context.Context, kind protocol.Kind, requests [][]by
 		}
 		body, frames, err := step(ctx)
 		if err != nil {
-			body = remote.AppendError(nil, err)
+			body = spill.BlocksOf(remote.AppendError(nil, err))
 		}
 		replies = append(replies, protocol.Reply{Slot: slot, Body: body, Failed: err != nil})
 		for to, frame := range frames {
@@ -215,7 +227,7 @@ func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]b
 			steps[slot], r.inboxes[slot] = r.slots[slot].Step(x), protocol.Execute{}
 			called++
 			for _, frame := range x.Frames {
-				frameBytes += len(frame)
+				frameBytes += int(frame.Size())
 			}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/fabric"
-	"github.com/tridentd/tridentd/internal/runtime/remote"
 )
 
 const (
@@ -25,10 +24,12 @@ const (
 	// It offers to work again after a pause, which doubles each time, because an attempt that fails delays batches.
 	offerRetryMin, offerRetryMax = 10 * time.Second, 5 * time.Minute
 
-	// A step hangs when it has outlasted the batch timeout by hangGrace. Without a timeout, and for the operations of
-	// a store, the limit is hangLimit.
+	// A step hangs when it has outlasted the batch timeout by hangGrace. Without a timeout, it hangs when the worker
+	// has made no progress for hangLimit. That is also the limit for the operations of a store.
 	hangGrace = 10 * time.Second
 	hangLimit = 5 * time.Minute
+	// progressEvery is the time between two checks of that progress.
+	progressEvery = 10 * time.Second
 )
 
 // fitness decides whether a worker can work.
@@ -102,9 +103,9 @@ func (w *Worker) Attempted(task string, err error) {
 	}
 }
 
-// attemptedRead notes the outcome of a step that reads. One that has waited for memory in vain has not tried the sources.
+// attemptedRead notes the outcome of a step that reads.
 func (w *Worker) attemptedRead(err error) {
-	if batch.KindOf(err) != batch.Permanent && !remote.WaitedForMemory(err) {
+	if batch.KindOf(err) != batch.Permanent {
 		w.Attempted("reading the sources", err)
 	}
 }
@@ -186,12 +187,44 @@ func (w *Worker) WatchLedger() (done func()) {
 	return done
 }
 
-// stepLimit is the time after which a step of a batch hangs.
-func (w *Worker) stepLimit() time.Duration {
+// watchStep is watch for a step of a batch.
+func (w *Worker) watchStep(operation string) (done func()) {
 	if timeout := w.cfg.Plan.Batch.Timeout; timeout > 0 {
-		return timeout + hangGrace
+		_, done = w.watch(operation, timeout+hangGrace)
+		return done
 	}
-	return hangLimit
+	return w.watchProgress(operation, w.workDone)
+}
+
+// watchProgress counts an operation as hanging once the result of progress has not changed for hangLimit.
+func (w *Worker) watchProgress(operation string, progress func() int64) (done func()) {
+	extend, end := w.watch(operation, hangLimit)
+	ctx, cancel := context.WithCancel(context.Background())
+	checks := time.AfterFunc(progressEvery, func() { // most operations end sooner, and need no goroutine
+		for last := progress(); nextTick(ctx, progressEvery); {
+			if now := progress(); now != last {
+				last = now
+				extend()
+			}
+		}
+	})
+	return func() {
+		checks.Stop()
+		cancel()
+		end()
+	}
+}
+
+// workDone changes while any slot of the worker processes rows or temporary files. One slot's count would not do,
+// because its step may be waiting for the cores that the others use.
+func (w *Worker) workDone() int64 {
+	sum := w.fileAccesses.Load()
+	for _, work := range w.cfg.Monitor.Running() {
+		for _, stage := range work.Usage() {
+			sum += stage.Examined + stage.Emitted + stage.Timers
+		}
+	}
+	return sum
 }
 
 // Hanging returns an error while an operation of a slot or of the master does not return. Only a restart is sure to end that.

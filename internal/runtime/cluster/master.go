@@ -51,6 +51,10 @@ type Master struct {
 	closed chan struct{}
 	pauses pauseRequests
 
+	// carrying guards courier, and is taken before mu. It is held during writes to temporary files.
+	carrying sync.Mutex
+	courier  *protocol.Courier // nil before Start and after Close
+
 	mu       sync.Mutex       // guards the fields below; a leaf
 	machine  *protocol.Master // nil before Start
 	attempts map[batch.Txid]batch.Attempt
@@ -90,6 +94,9 @@ func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
 	if err != nil {
 		return err
 	}
+	m.carrying.Lock()
+	m.courier = m.worker.newCourier(epoch, m.admit, m.courierFailed)
+	m.carrying.Unlock()
 	m.mu.Lock()
 	m.machine = protocol.NewMaster(epoch, m.worker.slots, committed, placement)
 	m.mu.Unlock()
@@ -121,6 +128,10 @@ func (m *Master) Close() {
 	close(m.closed)
 	m.pauses.close()
 	m.stop()
+	m.carry(func(courier *protocol.Courier) {
+		courier.Close()
+		m.courier = nil
+	})
 }
 
 // Finish tells the other workers that a bounded run has reached its end.
@@ -177,7 +188,35 @@ func (m *Master) idle() bool {
 	return len(m.calls) == 0
 }
 
+// carry calls f with the courier, if there is one.
+func (m *Master) carry(f func(*protocol.Courier)) {
+	m.carrying.Lock()
+	defer m.carrying.Unlock()
+	if m.courier != nil {
+		f(m.courier)
+	}
+}
+
+func (m *Master) admit(id protocol.Run) (ok bool) {
+	m.step(func(machine *protocol.Master) { ok = machine.Admit(id) })
+	return ok
+}
+
+func (m *Master) courierFailed(id protocol.Run, cause error) {
+	m.step(func(machine *protocol.Master) { machine.Fail(id, cause) })
+}
+
+func (m *Master) store() *pebblestate.DB {
+	db, _ := m.cfg.DB() // the error only says why there is none
+	return db
+}
+
 func (m *Master) receive(e protocol.Envelope) {
+	var complete bool
+	m.carry(func(courier *protocol.Courier) { e, complete = courier.Receive(e) })
+	if !complete {
+		return
+	}
 	m.step(func(machine *protocol.Master) {
 		if r, ok := e.Message.(protocol.Report); ok {
 			m.awaited[r.Slot] = time.Time{}
@@ -283,6 +322,12 @@ func (r *run) Call(ctx context.Context, kind protocol.Kind, requests [][]byte) (
 			r.master.worker.log.Info("the batch is repeated", "txid", uint64(r.ref.Txid), "reason", done.Err)
 			done.Err = fmt.Errorf("%w: %w", coordinator.ErrInterrupted, done.Err)
 		}
+		if failure, ok := errors.AsType[protocol.Failure](done.Err); ok {
+			return nil, remote.DecodeError(failure.Cause)
+		}
+		if fileFailure(done.Err) != nil { // of the master's own disk
+			return nil, done.Err
+		}
 		if done.Err != nil {
 			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "cluster", done.Err, "")
 		}
@@ -300,6 +345,7 @@ func (r *run) Commit() {
 		r.master.last = r.ref.Txid
 		machine.Commit(r.id)
 	})
+	r.release()
 }
 
 func (r *run) End() {
@@ -307,4 +353,10 @@ func (r *run) End() {
 		delete(r.master.calls, r.id)
 		machine.End(r.id)
 	})
+	r.release()
+}
+
+// release frees the replies.
+func (r *run) release() {
+	r.master.carry(func(courier *protocol.Courier) { courier.Release(r.id) })
 }

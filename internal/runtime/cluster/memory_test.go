@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	connect "github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/emitter"
@@ -97,42 +96,37 @@ func TestBatchesAreSizedByTheBytesThatSlotsRead(t *testing.T) {
 	}
 }
 
-// expanding counts numbers, and also keeps a table in which the first few of them have many large rows.
-func (s *site) expanding(count, expanded, rows int) *engine.Pipeline {
+// expanding counts numbers, and also keeps a table in which the first of them has many large rows.
+func (s *site) expanding(rows int) *engine.Pipeline {
 	type row struct {
 		ID  int
 		Pad string
 	}
 	pad := strings.Repeat("p", 20_000)
-	p, in := s.limited(numbers(int64(count), 0))
+	p, in := s.limited(numbers(partitions, 0))
 	countGroups(in)
 	engine.Latest(engine.FlatMap(in, func(v number) (all []row) {
-		for i := 0; v.N < expanded && i < rows; i++ {
-			all = append(all, row{v.N*rows + i, pad})
+		for i := 0; v.N == 0 && i < rows; i++ {
+			all = append(all, row{i, pad})
 		}
 		return all
 	}), "rows", func(r row) int { return r.ID }, "id")
 	return p
 }
 
-func TestBatchThatDoesNotFitIsPlannedWithFewerRecords(t *testing.T) {
+func TestWorkerSpillsWhatOneRecordExpandsTo(t *testing.T) {
 	t.Parallel()
-	const count, expanded, rows = 600, 30, 25 // 15 MB, of which a worker would hold several copies
+	const rows = 700 // 14 MB, of which a worker would hold several copies
 	s := newSite(t)
-	entries := s.ledgerOf(s.start(s.expanding(count, expanded, rows), engine.Options{}), count)
-	if first := entries[0].Counts.Read; first >= expanded {
-		t.Errorf("the first batch has %d records", first)
+	var written int64
+	for _, e := range s.ledgerOf(s.start(s.expanding(rows), engine.Options{}), partitions) {
+		for _, digest := range e.States {
+			if digest.State == "rows" {
+				written += digest.Writes
+			}
+		}
 	}
-}
-
-func TestRemedyForBatchTooLargeOnACluster(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	err := s.start(s.expanding(partitions, 1, 700), engine.Options{UntilCaughtUp: true}).Wait()
-	if batch.CodeOf(err) != batch.CodeBatchTooLarge || !strings.Contains(batch.RemedyOf(err), "raise memory_limit") {
-		t.Fatalf("got %v", err)
+	if written != rows {
+		t.Errorf("%d rows were written, want %d", written, rows)
 	}
-	raised := s.expanding(partitions, 1, 700)
-	engine.WithMemoryLimit(8 * engine.MinMemoryLimit)(raised)
-	s.ledgerOf(s.start(raised, engine.Options{}), partitions)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // The first byte of a message in an inbox.
@@ -48,12 +49,14 @@ const (
 // errNotYet makes a recipient leave a question unanswered, for a later repetition or another process.
 var errNotYet = errors.New("this process cannot answer yet")
 
-// recipient is the master, or the owner of a slot, during one epoch. receive and lost must not block.
+// recipient is the master, or the owner of a slot, during one epoch. receive and lost wait for no other process.
 type recipient interface {
 	receive(protocol.Envelope)
 	answer(ctx context.Context, about subject, request []byte) ([]byte, error)
 	// lost says that a message from or to the recipient may have been lost.
 	lost(cause error)
+	// store returns the local store, or nil while it is not open.
+	store() *pebblestate.DB
 }
 
 // post carries a worker's messages. Those for a recipient in the same process bypass the fabric.
@@ -172,7 +175,7 @@ func (p *post) listen(ctx context.Context, to int, epoch batch.Epoch, r recipien
 	}, nil
 }
 
-// send transmits an envelope without blocking. The caller must not hold a lock that a recipient takes.
+// send transmits an envelope, and waits for no other process. The caller must not hold a lock that a recipient takes.
 func (p *post) send(e protocol.Envelope) {
 	member, local := p.lookup(e.To)
 	if local != nil && local.epoch == e.Epoch {

@@ -12,10 +12,12 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -37,6 +39,7 @@ type tenure struct {
 
 	// The rest belongs to the machine's goroutine.
 	machine      *protocol.Slot
+	courier      *protocol.Courier
 	exec         *remote.Slot
 	cancels      map[protocol.Run]context.CancelFunc // of the steps that are executing
 	tasks        sync.WaitGroup
@@ -90,9 +93,29 @@ func (t *tenure) watched(operation string, limit time.Duration, work func() erro
 
 func (t *tenure) receive(e protocol.Envelope) {
 	t.post(func() error {
-		t.machine.Receive(e)
+		if e, ok := t.courier.Receive(e); ok {
+			t.machine.Receive(e)
+		}
 		return nil
 	})
+}
+
+// courierFailed fails a run whose frames or replies could not be read or stored.
+func (t *tenure) courierFailed(run protocol.Run, cause error) {
+	t.post(func() error {
+		if err := t.ownFailure(cause); err != nil {
+			return err
+		}
+		t.machine.Fail(run, t.encodeFailure(cause))
+		return nil
+	})
+}
+
+func (t *tenure) store() *pebblestate.DB {
+	if s := t.share.Load(); s != nil {
+		return s.DB()
+	}
+	return nil
 }
 
 func (t *tenure) lost(cause error) { t.post(func() error { return cause }) }
@@ -123,6 +146,7 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		stop()
 		cancel()
 		t.tasks.Wait()
+		t.courier.Close()
 		t.exec.Close()
 		err = cmp.Or(t.damage(), err) // whichever operation has failed of it
 		if s := t.share.Swap(nil); s != nil {
@@ -132,6 +156,7 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		}
 	}()
 	t.machine = protocol.NewSlot(t.slot, t.epoch, t.worker.cfg.Name)
+	t.courier = t.worker.newCourier(t.epoch, t.machine.Admit, t.courierFailed)
 	t.restore(ctx)
 	for {
 		if err := t.perform(ctx); err != nil {
@@ -217,12 +242,13 @@ func (t *tenure) perform(ctx context.Context) error {
 	for _, action := range t.machine.Take() {
 		switch a := action.(type) {
 		case protocol.Send:
-			t.worker.post.send(a.Envelope)
+			t.courier.Send(a.Envelope)
 		case protocol.Execute:
 			t.execute(ctx, a)
 		case protocol.Cancel:
 			t.cancels[a.Run]()
 		case protocol.Release:
+			t.courier.Release(a.Run)
 			t.exec.Release(a.Run)
 		case protocol.Append:
 			t.append(ctx, a)
@@ -262,11 +288,11 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	run, step := x.Call.Run, t.exec.Step(x)
 	ctx, cancel := context.WithCancel(ctx)
 	t.cancels[run] = cancel
-	var reply []byte
-	var frames [][]byte
+	var reply *spill.Blocks
+	var frames []*spill.Blocks
 	var failure error
 	t.start(func() error {
-		_, done := t.watch("a step of a batch", t.worker.stepLimit())
+		done := t.worker.watchStep(fmt.Sprint("a step of a batch of slot ", t.slot))
 		if x.Call.Kind == protocol.Offer { // it waits for sinks, which a restart does not bring back
 			done()
 		}
@@ -275,20 +301,17 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 		if x.Call.Kind == protocol.Read && ctx.Err() == nil {
 			t.worker.attemptedRead(failure)
 		}
-		if failure != nil {
-			if err := t.damage(); err != nil {
-				return err
-			}
-			// If the destination is missing output, this worker stops and not the master, because its settings may be wrong.
-			if errors.Is(failure, deliver.ErrFenced) || errors.Is(failure, deliver.ErrMissing) {
-				return failure
-			}
-			reply = remote.AppendError(nil, t.worker.cfg.Plan.Speller().Error(failure))
+		if failure == nil {
+			return nil
 		}
-		return nil
+		reply, frames = spill.BlocksOf(t.encodeFailure(failure)), nil
+		return t.ownFailure(failure)
 	}, func() {
 		cancel()
 		delete(t.cancels, run)
+		if failure == nil && x.Call.Kind.Prepares() && t.exec.Spilled(run) {
+			t.machine.Spilled(run)
+		}
 		t.machine.Executed(run, reply, frames, failure != nil)
 	})
 }
@@ -303,6 +326,23 @@ func (t *tenure) append(ctx context.Context, a protocol.Append) {
 		}
 		return s.Append(ctx, a.Ref, a.Committed, sets, output, receipts)
 	}, t.machine.Appended)
+}
+
+// ownFailure returns the error that ends the tenure if a run has failed because of this worker. It returns nil if the
+// failure is for the master to handle.
+func (t *tenure) ownFailure(failure error) error {
+	if err := cmp.Or(t.damage(), fileFailure(failure)); err != nil {
+		return err
+	}
+	// If the destination is missing output, this worker stops and not the master, because its settings may be wrong.
+	if errors.Is(failure, deliver.ErrFenced) || errors.Is(failure, deliver.ErrMissing) {
+		return failure
+	}
+	return nil
+}
+
+func (t *tenure) encodeFailure(failure error) []byte {
+	return remote.AppendError(nil, t.worker.cfg.Plan.Speller().Error(failure))
 }
 
 // dataLost is the error for a ledger and a slot's journal that do not match.

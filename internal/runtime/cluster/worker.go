@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -72,6 +73,8 @@ type Worker struct {
 	regrouped chan struct{}
 	fetching  pool.Permits // held by FetchBases
 
+	fileAccesses atomic.Int64 // see watchedFile
+
 	// Join sets these.
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -124,7 +127,7 @@ func New(cfg Config) (*Worker, error) {
 			Plan: p, Shards: plan.DefaultShards, Logger: cfg.Logger, Now: time.Now, Procs: cfg.Procs,
 			Notices: cfg.Notices, Limits: cfg.Limits, Monitor: cfg.Monitor,
 		},
-		AskTable: w.askMaster(askTable),
+		AskTable: w.askMaster(askTable), NewSpillFile: w.newSpillFile,
 	})
 	return w, nil
 }

@@ -271,18 +271,23 @@ func (s *Stages) emitClosed(ctx context.Context, meter *effort.Meter, in *shardI
 	if !emitsCloses(in.exchange) {
 		return nil, nil
 	}
-	pass := &shardInput{Bounds: Bounds{Number: in.Number}, job: in.job, exchange: in.exchange, times: in.times, visible: in.visible}
-	perTask := func(rows int) int { return max(minClosedRows, (rows-1)/s.Shards+1) }
-	if spillAll(in.exchange, shards, s.Shards) {
-		pass.closed = cutClosed(in.job.Space, shards, perTask)
-	} else {
-		rows := mergeClosed(meter, shards)
-		for part := range slices.Chunk(rows, perTask(len(rows))) {
-			pass.closed = append(pass.closed, onePiece(part))
-		}
+	if !spillAll(in.exchange, shards, s.Shards) {
+		return s.runClosed(ctx, in, s.cutClosed(mergeClosed(meter, shards)))
 	}
-	if err := in.job.Space.Err(); err != nil || pass.closed == nil {
+	runs := make([]*spill.Run, len(shards))
+	for i := range shards {
+		runs[i] = shards[i].spilled.closed.Flush()
+	}
+	return s.runClosed(ctx, in, s.cutSpilledClosed(in.job.Space, runs))
+}
+
+// runClosed runs a task of the next stage over each part of the closed rows.
+func (s *Stages) runClosed(ctx context.Context, in *shardInput, parts []pieces) ([]shardOutput, error) {
+	if err := in.job.Space.Err(); err != nil || parts == nil {
 		return nil, err
+	}
+	pass := &shardInput{
+		Bounds: Bounds{Number: in.Number}, job: in.job, exchange: in.exchange, times: in.times, visible: in.visible, closed: parts,
 	}
 	tasks := make([]shardOutput, len(pass.closed))
 	for i := range tasks {
@@ -291,15 +296,24 @@ func (s *Stages) emitClosed(ctx context.Context, meter *effort.Meter, in *shardI
 	return tasks, s.runShards(ctx, pass, tasks)
 }
 
-// cutClosed merges the closed rows of shards that have spilled, and returns those of each task.
-func cutClosed(space *spill.Space, shards []shardOutput, perTask func(rows int) int) (tasks []pieces) {
-	runs, total := make([]*spill.Run, len(shards)), int64(0)
-	for i := range shards {
-		runs[i] = shards[i].spilled.closed.Flush()
-		n, _ := runs[i].Size()
+func (p *Program) closedPerTask(rows int) int { return max(minClosedRows, (rows-1)/p.Shards+1) }
+
+// cutClosed divides sorted closed rows into those of each task.
+func (p *Program) cutClosed(rows []state.Write) (tasks []pieces) {
+	for part := range slices.Chunk(rows, p.closedPerTask(len(rows))) {
+		tasks = append(tasks, onePiece(part))
+	}
+	return tasks
+}
+
+// cutSpilledClosed is cutClosed for sorted runs, which it merges.
+func (p *Program) cutSpilledClosed(space *spill.Space, runs []*spill.Run) (tasks []pieces) {
+	var total int64
+	for _, run := range runs {
+		n, _ := run.Size()
 		total += n
 	}
-	merged, c, size := space.NewWriter(), space.Sorted(runs, 0), perTask(int(total))
+	merged, c, size := space.NewWriter(), space.Sorted(runs, 0), p.closedPerTask(int(total))
 	for n := 0; c.Next(); n++ {
 		merged.Add(n/size, c.Entry)
 	}

@@ -177,12 +177,6 @@ func (w RowWriter) Set(key, val []byte) {
 // Delete removes a key.
 func (w RowWriter) Delete(key []byte) { w.put(key, nil) }
 
-// Has reports whether a key has been set or deleted.
-func (w RowWriter) Has(key []byte) bool {
-	_, ok := w[state.ShardOf(key, len(w))][string(key)]
-	return ok
-}
-
 func (w RowWriter) put(key, val []byte) {
 	s := state.ShardOf(key, len(w))
 	if w[s] == nil {
@@ -339,6 +333,8 @@ type Writes struct {
 	starts map[string][]string
 	summed bool // false under plan.Legacy.FoldsStateDigests
 	space  *spill.Space
+
+	spilledOnSlots bool // see ShareOutput.Spilled
 }
 
 // add adds a write set, unless it is nil.

@@ -2,11 +2,14 @@ package compute
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -24,9 +27,10 @@ type Share struct {
 // ShareOutput is what a share has produced in one step.
 type ShareOutput struct {
 	Tasks   []Task
-	Changes []Change
-	Wake    int64 // of an operator: the hint for the share's timers
-	Reads   int64 // see Span.Reads
+	Changes []Change // valid until the next step
+	Wake    int64    // of an operator: the hint for the share's timers
+	Reads   int64    // see Span.Reads
+	Spilled bool     // a part of the share is on disk
 }
 
 // NewShare returns an empty share.
@@ -35,7 +39,11 @@ func (s *Stages) NewShare() *Share {
 }
 
 // Begin sets the share's job. before holds the previous batch's event times.
-func (s *Share) Begin(j *Job, before *watermark.Times) { s.job, s.prior.Times = j, before }
+func (s *Share) Begin(j *Job, before *watermark.Times) {
+	s.job = j
+	s.prior.Times = before
+	s.out.space = j.Space
+}
 
 // Follow sets what the next step reads besides the store: the shares of the batches that the store does not hold yet,
 // oldest first. wakes are the timer hints of the store.
@@ -62,24 +70,32 @@ func (s *Share) RunRanges(ctx context.Context, ranges []batch.Range, input Range
 // closing windows, which one share must pass to EmitClosed for all.
 func (s *Share) RunShards(
 	ctx context.Context, b Bounds, deltas []*plan.Deltas, owns func(shard int) bool,
-) (_ ShareOutput, closed [][]state.Write, _ error) {
+) (_ ShareOutput, closed []iter.Seq2[[]state.Write, error], _ error) {
 	in, err := s.stages.inputOf(ctx, &Step{Bounds: b, Job: s.job, prior: s.prior, out: &s.out}, deltas)
 	if err != nil {
 		return ShareOutput{}, nil, err
 	}
+	in.spilled = exchange.Runs(s.job.Space, deltas)
 	shards := slices.DeleteFunc(in.busyShards(s.stages.Shards, nil), func(o shardOutput) bool { return !owns(o.shard) })
 	out, err := s.run(ctx, in, shards)
 	for i := range shards {
-		closed = append(closed, shards[i].closed)
+		if spilled := shards[i].spilled; spilled != nil {
+			closed = append(closed, spill.Pieces([]*spill.Run{spilled.closed.Flush()}, 0))
+		} else if len(shards[i].closed) > 0 {
+			closed = append(closed, onePiece(shards[i].closed))
+		}
 	}
 	return out, closed, err
 }
 
 // RunLookups runs the tasks of an in-order exchange. deltas has an element for each of the batch's tasks that has deltas
-// for it, which is nil for those of other shares. found holds the rows that the tasks read.
-func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found RowWriter) (ShareOutput, error) {
+// for it, which is nil for those of other shares. found holds all rows that the tasks read.
+func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found *state.WriteSet) (ShareOutput, error) {
 	in := s.input(exchange)
-	in.deltas, in.visible = deltas, []Overlays{{in.exchange.Kind.(*plan.Lookup).State: &overlay{shards: found.sorted()}}}
+	rows := &overlay{shards: found.Shards, dropped: [][]byte{{}}} // the empty prefix hides all rows of the store
+	rows.spilled, _ = found.Spilled.(*spill.Writes)
+	in.deltas = deltas
+	in.visible = []Overlays{{in.exchange.Kind.(*plan.Lookup).State: rows}}
 	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0, nil), func(o shardOutput) bool { return deltas[o.shard] == nil }))
 }
 
@@ -109,7 +125,8 @@ func (s *Share) run(ctx context.Context, in *shardInput, shards []shardOutput) (
 	if e.Process() != nil {
 		out.Wake, _ = s.out.wakes.Of(e.OwnState().Schema.Name)
 	}
-	return out, nil
+	out.Spilled = s.job.Space.Written() > 0
+	return out, s.job.Space.Err()
 }
 
 // changesOf describes what an exchange has just written, and adds its timers to the write sets.
@@ -123,18 +140,19 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 			c.Starts = slices.Sorted(maps.Keys(startsOf(set)))
 		}
 		if s.stages.shipsRows(set.State) {
-			c.Set.Shards, c.Expired = slices.Clone(set.Shards), slices.Sorted(maps.Keys(s.out.Expired[set.State]))
+			c.Set.Shards, c.Set.Spilled = slices.Clone(set.Shards), set.Spilled
+			c.Expired = slices.Sorted(maps.Keys(s.out.Expired[set.State]))
 		}
 		all = append(all, c)
 	}
 	for _, st := range StatesOf(e) {
 		add(s.out.SetOf(st.Schema.Name), st.Schema.Window != nil)
 	}
-	if timers := s.out.timers.writeSet(TimersState, true); timers != nil {
+	if timers := s.out.timerSet(s.stages.Shards); timers != nil {
 		add(timers, false)
 		s.out.include(timers)
 	}
-	s.out.timers = nil
+	s.out.timers, s.out.timerRuns = nil, nil
 	return all
 }
 
@@ -148,8 +166,18 @@ func (p *Program) shipsRows(name string) bool {
 }
 
 // EmitClosed runs the stage after an exchange over the rows of closing windows from all shares.
-func (s *Share) EmitClosed(ctx context.Context, exchange int, rows []state.Write) (tasks []Task, _ error) {
-	shards, err := s.stages.emitClosed(ctx, nil, s.input(exchange), []shardOutput{{closed: rows}})
+func (s *Share) EmitClosed(ctx context.Context, exchange int, rows *spill.SortBuffer) (tasks []Task, _ error) {
+	var parts []pieces
+	if runs := rows.Runs(); runs != nil {
+		parts = s.stages.cutSpilledClosed(s.job.Space, runs)
+	} else {
+		var sorted []state.Write
+		for _, row := range rows.All() {
+			sorted = append(sorted, row.Write())
+		}
+		parts = s.stages.cutClosed(sorted)
+	}
+	shards, err := s.stages.runClosed(ctx, s.input(exchange), parts)
 	s.job.showPeeks(shards)
 	if err != nil {
 		return nil, err

@@ -27,8 +27,11 @@ const tagStored = 0x80
 
 var expiredKeys = spill.Content{Op: "expire", What: "the keys of an external state that expire in one batch"}
 
+// expiredBytes is the memory that such a key of some length takes.
+func expiredBytes(length int) int { return 128 + 2*length }
+
 // Spilled reports whether a part of the batch is on disk. The next batch must then not read its overlays.
-func (r *Result) Spilled() bool { return r.Job.Space.Written() > 0 }
+func (r *Result) Spilled() bool { return r.Job.Space.Written() > 0 || r.spilledOnSlots }
 
 // outputBytes is about the memory that the current shard's output holds.
 func (w *shardWorker) outputBytes(out *shardOutput) int {
@@ -82,7 +85,7 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 	}
 	for _, key := range out.expired {
 		s.expired = append(s.expired, bytes.Clone(key))
-		s.pinned.PinDeferred(len(s.expired)*(128+2*len(key)), &expiredKeys)
+		s.pinned.PinDeferred(len(s.expired)*expiredBytes(len(key)), &expiredKeys)
 	}
 	for _, w := range out.stored {
 		entries = append(entries, spill.Entry{Tag: tagStored | byte(w.Op), Key: w.Key, Value: w.Value})

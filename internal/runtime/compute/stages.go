@@ -182,10 +182,15 @@ func (t *Task) takeSink(tc *plan.TaskContext, i int) {
 	if t.Sinks == nil {
 		t.Sinks = make([][]sink.Record, len(tc.Sinks))
 	}
+	t.SetRecords(i, records, run)
+}
+
+// SetRecords sets the task's output for sink i, which is either in memory or on disk.
+func (t *Task) SetRecords(i int, records []sink.Record, run *spill.Run) {
 	t.Sinks[i] = records
 	if run != nil {
 		if t.spilled == nil {
-			t.spilled = make([]*spill.Run, len(tc.Sinks))
+			t.spilled = make([]*spill.Run, len(t.Sinks))
 		}
 		t.spilled[i] = run
 	}

@@ -3,6 +3,7 @@ package compute
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -73,10 +74,19 @@ func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times)
 
 // Change is what a share of a batch has written to one state in one step.
 type Change struct {
-	// Set has Shards only if the rows are needed to deliver them or to keep them as changes.
+	// Set has its rows only if they are needed to deliver them or to keep them as changes.
 	Set     *state.WriteSet
 	Starts  []string // of the windows that it writes to
 	Expired []string // see Writes.Expired; only with the rows
+}
+
+// PinExpired counts the expired keys of a change that the master has received. The space has any refusal.
+func (c *Change) PinExpired(space *spill.Space) {
+	account, size := space.Account(), 0
+	for _, key := range c.Expired {
+		size += expiredBytes(len(key))
+	}
+	account.PinDeferred(size, &expiredKeys)
 }
 
 // AddChanges completes a step that ran in shares, given their combined output, whose Wake is the least of their timer
@@ -84,6 +94,7 @@ type Change struct {
 func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	out, wake := step.out, shares.Wake
 	out.reads += shares.Reads
+	out.spilledOnSlots = out.spilledOnSlots || shares.Spilled
 	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
 		name := e.OwnState().Schema.Name
 		if step.TimersDue {
@@ -94,9 +105,6 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	}
 	for _, c := range shares.Changes {
 		name := c.Set.State
-		if c.Set.Shards == nil {
-			c.Set.Shards = make([][]state.Write, p.Shards)
-		}
 		out.include(c.Set)
 		for _, key := range c.Expired {
 			out.expire(name, []byte(key))

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 )
 
@@ -12,6 +13,8 @@ type WorkerConfig struct {
 	Config // only Plan, Shards, Logger, Now, Procs, Notices, Monitor, Fetched, Spill and Sources are used
 	// AskTable passes a request to the master's Executor.ServeTable.
 	AskTable func(ctx context.Context, request []byte) ([]byte, error)
+	// NewSpillFile creates a temporary file for what does not fit in memory.
+	NewSpillFile func() (spill.File, error)
 }
 
 // NewWorker returns what executes the master's calls on the slots of this process.
@@ -19,7 +22,7 @@ func NewWorker(cfg WorkerConfig) *remote.Worker {
 	computing := cfg.prepare()
 	return remote.NewWorker(remote.WorkerConfig{
 		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
-		Ceiling: cfg.Limits.Spill.Ceiling, Monitor: cfg.Monitor,
+		Spill: cfg.Limits.Spill, NewSpillFile: cfg.NewSpillFile, Monitor: cfg.Monitor,
 	})
 }
 

@@ -86,6 +86,7 @@ func New(cfg Config) *Executor {
 		e.remote = remote.NewDispatcher(cfg.Cluster, cfg.Plan, e.program, remote.Limits{
 			Bytes: e.maxBytes(), Records: cfg.Limits.MaxRecords, Batches: pressedShare * e.maxPending(),
 		})
+		e.memory = cfg.Cluster.Memory().Sharing(e.newSpillFile)
 	} else {
 		e.memory = spill.NewPool(cfg.Limits.Spill, cfg.Procs, e.newSpillFile)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
-	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -48,7 +47,7 @@ type planner struct {
 	awake    []int                                // the sources that this planning visits: see restAfter
 	active   []int                                // by source: how many partitions had data in the last batch
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
-	sizing   remote.Sizing                        // of the batch that is being planned
+	perRange int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
 	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
@@ -103,7 +102,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.asked = b.Time
 	tables := p.tables.clone()
 	p.mu.Unlock()
-	p.sizing = (remote.Sizing{})
+	p.perRange = 0
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	if !recorded {
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
@@ -142,7 +141,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		j.Space.Close()
 		return false, err
 	}
-	p.remote.Begin(j, p.sizing)
+	p.remote.Begin(j, p.perRange)
 	return true, nil
 }
 
@@ -269,7 +268,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	pressed := p.cfg.Limits.Pressed != nil && p.cfg.Limits.Pressed()
 	large := p.backlog.large.Load() && !pressed
 	p.reserve(large)
-	if p.backpressure(pressed || p.remote.RunsAlone(), large) {
+	if p.backpressure(pressed, large) {
 		return false, nil
 	}
 	limit, records := p.limit(pressed, large)
@@ -286,11 +285,8 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		b.Ranges, limit = nil, lower
 		p.chooseRanges(b, limit, records)
 	}
-	p.sizing = (remote.Sizing{RangeBytes: limit.Bytes, Batches: p.maxPending()})
-	if large {
-		p.sizing.Batches = largeBatches
-	}
-	if err := p.aligner().chooseAligned(ctx, b, p.remote.Bound(batch.Partition{}, 0, limit)); err != nil {
+	p.perRange = limit.Bytes
+	if err := p.aligner().chooseAligned(ctx, b, limit); err != nil {
 		return false, err
 	}
 	b.Ranges = append(b.Ranges, received...)

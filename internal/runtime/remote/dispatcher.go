@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -24,6 +25,8 @@ type Cluster interface {
 	Owners() []string
 	// Begin starts a run of a batch, on top of the latest run of the previous batch.
 	Begin(ref protocol.Ref) Run
+	// Memory returns Worker.Memory of the master's process, whose budget the master shares.
+	Memory() *spill.Pool
 }
 
 // Colocated is a Cluster whose master may own slots, which it reaches without a round trip.
@@ -65,16 +68,15 @@ func NewDispatcher(c Cluster, pl *plan.Plan, p *compute.Program, limits Limits) 
 	return &Dispatcher{cluster: c, plan: pl, program: p, limits: limits, jobs: map[*batch.Batch]*compute.Job{}}
 }
 
-// Begin starts the run of a planned batch.
-func (r *Dispatcher) Begin(j *compute.Job, planned Sizing) {
+// Begin starts the run of a planned batch. rangeBytes is the limit under which each of its ranges was planned, or 0 if
+// they cannot change.
+func (r *Dispatcher) Begin(j *compute.Job, rangeBytes int64) {
 	if r == nil {
 		return
 	}
-	if r.RunsAlone() {
-		planned.Batches = min(planned.Batches, 1)
-	}
 	run := r.newRun(j, true)
-	j.Runner, run.sizing = run, planned
+	run.rangeBytes = rangeBytes
+	j.Runner = run
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.jobs[j.Batch] = j
@@ -139,17 +141,21 @@ func (r *Dispatcher) CheckDistributable(j *compute.Job) error {
 //
 // Of several failures it reports a permanent one if there is one, and among those the first by source partition, then
 // by slot.
-func (r *jobRun) call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([][]byte, error) {
+func (r *jobRun) call(ctx context.Context, kind protocol.Kind, requests [][]byte) ([]*spill.Blocks, error) {
 	replies, err := r.Call(ctx, kind, requests)
 	if err != nil {
 		return nil, err
 	}
-	bodies := make([][]byte, len(requests))
+	bodies := make([]*spill.Blocks, len(requests))
 	var failures []*batch.Error
 	for _, reply := range replies {
 		bodies[reply.Slot] = reply.Body
 		if reply.Failed {
-			failures = append(failures, DecodeError(reply.Body))
+			body, err := reply.Body.Bytes()
+			if err != nil {
+				return nil, err
+			}
+			failures = append(failures, DecodeError(body))
 		}
 	}
 	if failures == nil {
@@ -161,20 +167,13 @@ func (r *jobRun) call(ctx context.Context, kind protocol.Kind, requests [][]byte
 		}
 		return 1
 	}
-	first := slices.MinFunc(failures, func(a, b *batch.Error) int {
+	return nil, slices.MinFunc(failures, func(a, b *batch.Error) int {
 		return cmp.Or(cmp.Compare(transient(a), transient(b)), a.Partition.Compare(b.Partition))
 	})
-	if first.Code == batch.CodeBatchTooLarge && first.Op == opOverflow {
-		return nil, r.master.sizer.noteOverflow(r.batch, r.sizing, first, r.master.cluster.Owners())
-	}
-	if WaitedForMemory(first) {
-		return nil, replan(first.Err)
-	}
-	return nil, first
 }
 
 // callAll is call with the same request for every slot.
-func (r *jobRun) callAll(ctx context.Context, kind protocol.Kind, request []byte) ([][]byte, error) {
+func (r *jobRun) callAll(ctx context.Context, kind protocol.Kind, request []byte) ([]*spill.Blocks, error) {
 	return r.call(ctx, kind, slices.Repeat([][]byte{request}, r.master.plan.Cluster.Slots))
 }
 

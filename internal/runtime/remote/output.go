@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
@@ -52,10 +53,14 @@ func (r *jobRun) lastKind(ctx context.Context, tasks []compute.Task) (protocol.K
 }
 
 // takeRefusals reads the replies to an Offer. A slot counts a task's rows without those that the job's record refuses.
-func (r *jobRun) takeRefusals(j *compute.Job, replies [][]byte) error {
+func (r *jobRun) takeRefusals(j *compute.Job, replies []*spill.Blocks) error {
 	earlier := compute.ByOutlet(j.Refusals())
 	for _, reply := range replies {
-		in := enc.NewReader(reply)
+		body, err := reply.Bytes()
+		if err != nil {
+			return err
+		}
+		in := enc.NewReader(body)
 		for _, row := range enc.ReadList(in, readRefusal) {
 			for _, missing := range earlier[compute.Outlet{Sink: row.Sink, Task: row.Task}] {
 				if missing.Index <= row.Index {

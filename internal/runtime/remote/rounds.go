@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -129,14 +129,12 @@ func (r *jobRun) sendersOf(exchange int) (ids []compute.TaskID) {
 // round runs the exchanges that are scheduled.
 func (r *jobRun) round(ctx context.Context) error {
 	requests, last := make([][]byte, r.master.plan.Cluster.Slots), true
-	r.turn = turn{r.turn.round + 1, r.busyWorkers()}
 	for i := range r.exchanges {
 		x := &r.exchanges[i]
 		last = last && (x.finished || x.op == opExchange)
 		if x.op == opNone {
 			continue
 		}
-		x.request.turn = r.turn
 		request := x.request.append(x.op)
 		for slot := range requests {
 			if x.involves(slot) {
@@ -156,7 +154,7 @@ func (r *jobRun) round(ctx context.Context) error {
 	}
 	bodies, err := r.call(ctx, kind, requests)
 	for slot := 0; slot < len(bodies) && err == nil; slot++ {
-		err = r.takeReplies(slot, enc.NewReader(bodies[slot]))
+		err = r.takeReplies(slot, bodies[slot])
 	}
 	for i := range r.exchanges {
 		switch x := &r.exchanges[i]; {
@@ -171,29 +169,18 @@ func (r *jobRun) round(ctx context.Context) error {
 	return err
 }
 
-// busyWorkers counts the workers that take part in the next round.
-func (r *jobRun) busyWorkers() int {
-	busy := map[string]bool{}
-	for slot, worker := range r.owners {
-		for i := 0; i < len(r.exchanges) && !busy[worker]; i++ {
-			if r.exchanges[i].involves(slot) {
-				busy[worker] = true
-			}
-		}
-	}
-	return len(busy)
-}
-
 // takeReplies reads a slot's reply for each exchange that it has taken part in.
-func (r *jobRun) takeReplies(slot int, in *enc.Reader) error {
+func (r *jobRun) takeReplies(slot int, body *spill.Blocks) error {
+	defer body.Discard()
+	in := &messageReader{blocks: body}
 	for i := range r.exchanges {
 		x := &r.exchanges[i]
 		if !x.involves(slot) {
 			continue
 		}
-		reply := r.master.readReply(in)
-		if err := in.Err(); err != nil {
-			return malformed(err)
+		reply, err := r.readReply(in)
+		if err != nil {
+			return err
 		}
 		for _, to := range reply.fed {
 			if p := &r.exchanges[to.exchange]; p.finished || p.op != opNone && (to.exchange <= i || to.slot != slot || !p.involves(slot)) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
@@ -60,18 +61,17 @@ func (r *Dispatcher) IsSmall(b *batch.Batch) bool {
 type jobRun struct {
 	Run
 	master   *Dispatcher
-	batch    *batch.Batch
-	sizing   Sizing
-	job      []byte // encoded; set before the first call
-	briefed  []bool // by slot
-	commits  bool   // it is not a second computation of the batch
+	space    *spill.Space // of the job
+	job      []byte       // encoded; set before the first call
+	briefed  []bool       // by slot
+	commits  bool         // it is not a second computation of the batch
 	small    bool
 	prepared bool // by the last round
 
+	rangeBytes int64 // see Dispatcher.Begin
+
 	exchanges []progress     // as Plan.Exchanges
 	tasks     []compute.Task // that have finished, in no order
-	owners    []string       // of the slots, when the run began
-	turn      turn           // of the last round
 
 	bySlots []int             // the sinks whose output the slots deliver
 	refused []txstate.Refusal // by their targets
@@ -79,13 +79,7 @@ type jobRun struct {
 
 func (r *Dispatcher) newRun(j *compute.Job, commits bool) *jobRun {
 	run := r.cluster.Begin(protocol.Ref{Txid: j.Txid, Attempt: j.Attempt})
-	return &jobRun{Run: run, master: r, batch: j.Batch, commits: commits, bySlots: r.slotSinks(j)}
-}
-
-// Commit implements Run.
-func (r *jobRun) Commit() {
-	r.master.sizer.noteCommit(r.batch)
-	r.Run.Commit()
+	return &jobRun{Run: run, master: r, space: j.Space, commits: commits, bySlots: r.slotSinks(j)}
 }
 
 // Call implements Run.

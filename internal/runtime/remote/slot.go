@@ -9,7 +9,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -24,7 +26,8 @@ type Worker struct {
 	variants variants
 	received pool.List[*plan.Deltas]
 	buffers  pool.Usage
-	memory   memory
+	memory   *spill.Pool  // nil without a limit
+	moving   pool.Permits // see slotRun.move
 
 	opening pool.Permits // held while readers is read or filled
 	readers []emitter.Emitter
@@ -40,8 +43,9 @@ type WorkerConfig struct {
 	Logger hclog.Logger
 	// Monitor lists the steps while they execute. It may be nil.
 	Monitor *monitor.Monitor
-	// Ceiling is how many bytes the batches in flight may hold on this worker. Zero means any amount.
-	Ceiling int64
+	// Spill limits what the batches in flight hold on this worker, and NewSpillFile creates the files for the rest.
+	Spill        spill.Limits
+	NewSpillFile func() (spill.File, error)
 	// NewEmitter returns an emitter of a source that is not open yet.
 	NewEmitter func(*plan.Source) (emitter.Emitter, error)
 	// AskTable passes a request to the master's Dispatcher.ServeTable.
@@ -51,7 +55,7 @@ type WorkerConfig struct {
 // NewWorker returns a worker. It opens a source when the first range of it is read.
 func NewWorker(cfg WorkerConfig) *Worker {
 	return &Worker{
-		cfg: cfg, memory: memory{runs: map[protocol.Run]*runMemory{}},
+		cfg: cfg, memory: spill.NewPool(cfg.Spill, cfg.Stages.Procs, cfg.NewSpillFile), moving: make(pool.Permits, cfg.Stages.Procs),
 		opening: make(pool.Permits, 1), readers: make([]emitter.Emitter, len(cfg.Plan.Sources)),
 		loading: make(pool.Permits, 1), tables: make([]*compute.TableVersion, len(cfg.Plan.Statics)),
 	}
@@ -119,35 +123,42 @@ func (w *Worker) Slot(number int, db compute.Store) *Slot {
 	return &Slot{db: db, worker: w, number: number, runs: map[protocol.Run]*slotRun{}}
 }
 
-// StepFunc executes a call. It returns the body of the reply, and a frame or nil for each slot.
-type StepFunc func(ctx context.Context) (reply []byte, frames [][]byte, err error)
+// StepFunc executes a call. It returns the body of the reply, and a frame or nil for each slot. These can be read
+// until the run is released.
+type StepFunc func(ctx context.Context) (reply *spill.Blocks, frames []*spill.Blocks, err error)
 
 // Step returns the function that executes a call.
 func (s *Slot) Step(x protocol.Execute) StepFunc {
 	r := s.runs[x.Call.Run]
 	if r == nil {
 		if err := s.follow(x.Call.Body); err != nil {
-			return func(context.Context) ([]byte, [][]byte, error) { return nil, nil, err }
+			return func(context.Context) (*spill.Blocks, []*spill.Blocks, error) { return nil, nil, err }
 		}
-		r = newSlotRun(s)
+		r = newSlotRun(s, x.Call.Run)
 		s.runs[x.Call.Run] = r
 	}
 	if x.Call.Kind != protocol.Read {
 		var earlier []*compute.Share
 		for _, run := range x.Over {
+			invariant.Check(!s.Spilled(run), "a step reads through write sets that are on disk")
 			earlier = append(earlier, s.runs[run].share)
 		}
 		r.share.Follow(s.wakes, earlier)
 	}
-	return func(ctx context.Context) (reply []byte, frames [][]byte, err error) {
+	return func(ctx context.Context) (reply *spill.Blocks, frames []*spill.Blocks, err error) {
 		work := &monitor.Work{Plan: r.plan, Txid: x.Call.Ref.Txid, Slot: s.number}
 		ctx = s.worker.cfg.Monitor.Begin(ctx, work)
 		defer s.worker.cfg.Monitor.End(work)
+		// Sorts and merges on disk have no meter. They end at their next block once the space has failed.
+		stop := context.AfterFunc(ctx, func() { r.space.Cancel(context.Cause(ctx)) })
 		compute.RefuseGoexit(func() { reply, frames, err = r.execute(ctx, x) })
-		if r.memory != nil { // other errors may only be its consequence
-			err = cmp.Or(r.memory.space.Err(), err)
+		if !stop() {
+			return nil, nil, context.Cause(ctx)
 		}
-		return reply, frames, err
+		if err = cmp.Or(r.space.Err(), err); err != nil { // other errors may only follow from that of the space
+			return nil, nil, err
+		}
+		return reply, frames, nil
 	}
 }
 
@@ -170,7 +181,7 @@ func (s *Slot) Release(run protocol.Run) {
 	}
 	delete(s.runs, run)
 	s.worker.recycle(r)
-	s.worker.release(run, r.memory)
+	r.space.Close()
 }
 
 // Close gives up the runs that have not been released. No step may be executing. s may be nil.
@@ -178,8 +189,8 @@ func (s *Slot) Close() {
 	if s == nil {
 		return
 	}
-	for id, r := range s.runs { // order: each run by itself
-		s.worker.release(id, r.memory)
+	for _, r := range s.runs { // order: each run by itself
+		r.space.Close()
 	}
 	clear(s.runs)
 }

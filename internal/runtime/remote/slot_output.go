@@ -118,7 +118,7 @@ func (r *slotRun) deliversAll(sinkIndex int, records []sink.Record) bool {
 func (r *slotRun) sendOutput() {
 	for slot := range r.output.outbound {
 		if slot != r.number {
-			r.frames[slot], _ = r.output.outbound[slot].finish().Bytes() // the space has the error
+			r.frames[slot] = r.output.outbound[slot].finish()
 		}
 	}
 }

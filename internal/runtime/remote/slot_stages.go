@@ -2,9 +2,9 @@ package remote
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -22,6 +22,7 @@ type slotRun struct {
 	variant
 	job   *compute.Job
 	share *compute.Share
+	space *spill.Space // also that of the job
 	// Once the run is prepared: its write sets, and the timer hints that it leaves.
 	sets   []*state.WriteSet
 	leaves compute.Wakes
@@ -31,28 +32,24 @@ type slotRun struct {
 	tasks    []compute.Task // that ran here
 	received []*plan.Deltas // that the exchanges have taken
 	inputs   []exchangeInbox
-	frames   [][]byte // of the current call, by slot
-	fed      []bool   // by exchange and slot: the current step has sent deltas there
+	rows     []*spill.SortBuffer // all those of the inputs
 	output   slotOutput
 
-	// This slot's part of the run's memory, other than what its tasks and shards hold.
-	memory   *runMemory
-	transit  spill.Account // the messages of the current call, and waiting
-	waiting  int           // the bytes of deltas whose exchange has not run yet
-	rows     spill.Account // of lookups and closing windows, which have come from other slots or are copied
-	rowBytes int
-	turn     turn // of the current call, if that is a round
+	// These belong to the current call.
+	outgoing []messageWriter // the frame for each slot, while it is built
+	frames   []*spill.Blocks // the finished ones
+	fed      []bool          // by exchange and slot: the current step has sent deltas there
 }
 
-// exchangeInbox is what a slot has for an exchange that has not finished yet.
+// exchangeInbox is what a slot has for an exchange that has not finished yet. See slotRun.rowsIn for its buffers.
 type exchangeInbox struct {
 	sections []section
-	closed   []state.Write // the rows of closing windows that this slot is to emit
-	// For a lookup: the deltas of this slot's tasks, the keys that each slot has asked this one for, and the rows that this slot
-	// has asked for. The value of a row that is absent, or has not arrived yet, is nil.
-	deltas []taskDeltas
-	asked  [][][]byte
-	found  compute.RowWriter
+	closed   *spill.SortBuffer // the rows of closing windows that this slot is to emit
+
+	// For a lookup:
+	deltas []taskDeltas      // of this slot's tasks
+	asked  *spill.SortBuffer // the keys that this slot is asked for, by the slot that asks
+	found  *spill.SortBuffer // the rows that this slot has asked for, by shard
 }
 
 type taskDeltas struct {
@@ -60,39 +57,35 @@ type taskDeltas struct {
 	*plan.Deltas
 }
 
-func newSlotRun(s *Slot) *slotRun {
+func newSlotRun(s *Slot, id protocol.Run) *slotRun {
 	r := &slotRun{Slot: s, variant: s.current, share: s.current.stages.NewShare(), generation: s.worker.buffers.Generation()}
 	r.inputs, r.fed = make([]exchangeInbox, len(r.plan.Exchanges)), make([]bool, len(r.plan.Exchanges)*r.plan.Cluster.Slots)
-	for i, e := range r.plan.Exchanges {
-		if e.IsLookup() {
-			r.inputs[i].asked, r.inputs[i].found = make([][][]byte, r.plan.Cluster.Slots), compute.NewRowWriter(r.program.Shards)
-		}
-	}
+	r.space = s.worker.memory.NewSpaceIn(id)
+	r.outgoing = slices.Repeat([]messageWriter{{space: r.space}}, r.plan.Cluster.Slots)
 	return r
 }
 
 func (r *slotRun) slotOf(shard int) int { return shard % r.plan.Cluster.Slots }
 
 // execute takes the frames that a call has waited for, then runs its steps.
-func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (body []byte, frames [][]byte, err error) {
-	r.frames = make([][]byte, r.plan.Cluster.Slots)
+func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (_ *spill.Blocks, frames []*spill.Blocks, err error) {
+	r.frames = make([]*spill.Blocks, r.plan.Cluster.Slots)
 	in := enc.NewReader(x.Call.Body)
 	op := in.Byte()
 	if op == opJob {
-		if err := r.takeJob(ctx, x.Call.Run, in); err != nil {
+		if err := r.takeJob(ctx, in); err != nil {
 			return nil, nil, err
 		}
 		op = in.Byte()
 	}
-	if err := r.takeFrames(x); err != nil {
+	if err := r.move(ctx, func() error { return r.takeFrames(x) }); err != nil {
 		return nil, nil, err
 	}
-	var senders, decoded int
+	body := messageWriter{space: r.space}
 	for ; ; op = in.Byte() {
 		var reply stepReply
 		switch op {
 		case opRead:
-			senders = int(in.Uint32())
 			reply, err = r.read(ctx, in)
 		case opSendOutput:
 			r.sendOutput()
@@ -102,13 +95,11 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (body []byte,
 			reply, err = r.compute(ctx, op, in)
 		}
 		if err == nil {
-			err = r.finishStep(&reply)
+			err = r.move(ctx, func() error { return r.finishStep(&reply, &body) })
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		body = reply.append(body)
-		decoded += reply.decodedBytes()
 		if len(in.Rest()) == 0 {
 			break
 		}
@@ -116,19 +107,22 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (body []byte,
 	if x.Call.Kind.Prepares() {
 		r.sets, r.leaves = r.share.Finish()
 	}
-	if err := r.holdOutput(body, decoded, senders); err != nil {
-		return nil, nil, err
-	}
 	if x.Call.Kind == protocol.Offer {
-		body, err = r.offer(ctx)
-		return body, nil, err
+		refused, err := r.offer(ctx)
+		return spill.BlocksOf(refused), nil, err
 	}
 	frames, r.frames = r.frames, nil
-	return body, frames, nil
+	for slot := range frames {
+		if frame := r.outgoing[slot].take(); frame != nil {
+			frames[slot] = frame
+		}
+	}
+	return body.take(), frames, nil
 }
 
-// finishStep routes the output of a step's tasks. What is for this slot is there for the next step of the same call.
-func (r *slotRun) finishStep(reply *stepReply) error {
+// finishStep routes the output of a step's tasks, and adds its reply to the body. What is for this slot is there for the
+// next step of the same call.
+func (r *slotRun) finishStep(reply *stepReply, body *messageWriter) error {
 	for i := range reply.Tasks {
 		r.program.Summarize(&reply.Tasks[i])
 		if err := r.keepOutput(&reply.Tasks[i]); err != nil {
@@ -147,21 +141,19 @@ func (r *slotRun) finishStep(reply *stepReply) error {
 			reply.fed = append(reply.fed, inboxID{i / len(r.frames), i % len(r.frames)})
 		}
 	}
-	own := r.frames[r.number]
-	r.frames[r.number] = nil
-	return r.takeFrame(r.number, own)
+	if err := r.takeFrame(r.number, r.outgoing[r.number].take()); err != nil {
+		return err
+	}
+	return reply.write(body)
 }
 
 // takeJob reads the job, and loads its static tables.
-func (r *slotRun) takeJob(ctx context.Context, id protocol.Run, in *enc.Reader) error {
+func (r *slotRun) takeJob(ctx context.Context, in *enc.Reader) error {
 	readChoices(in) // Step has followed them
 	j, before, digests := readJob(in, r.worker.cfg.Logger)
-	allotted := readAllotment(in, r.plan.Cluster.Slots)
+	j.Space = r.space
 	r.job = j
 	if err := r.output.read(in, r.plan); err != nil {
-		return err
-	}
-	if err := r.reserve(ctx, id, allotted); err != nil {
 		return err
 	}
 	r.share.Begin(j, before)
@@ -201,13 +193,13 @@ func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply s
 	if err := in.Err(); err != nil {
 		return reply, malformed(err)
 	}
-	r.turn = req.turn
 	switch op {
 	case opServe:
-		return reply, r.serve(ctx, req.Number)
+		return reply, r.move(ctx, func() error { return r.serve(ctx, req.Number) })
 	case opEmit:
-		reply.Tasks, err = r.share.EmitClosed(ctx, req.Number, r.inputs[req.Number].closed)
-		r.inputs[req.Number].closed = nil
+		rows := r.rowsIn(&r.inputs[req.Number].closed)
+		reply.Tasks, err = r.share.EmitClosed(ctx, req.Number, rows)
+		rows.Discard()
 	case opExchange:
 		reply, err = r.exchangeShards(ctx, &req)
 	default:
@@ -221,54 +213,45 @@ func (r *slotRun) compute(ctx context.Context, op byte, in *enc.Reader) (reply s
 
 // exchangeShards runs the slot's shards of an exchange, or its tasks of a lookup.
 func (r *slotRun) exchangeShards(ctx context.Context, req *exchangeRequest) (reply stepReply, err error) {
-	inbox := &r.inputs[req.Number]
 	if r.plan.Exchanges[req.Number].IsLookup() {
-		deltas := make([]*plan.Deltas, len(req.senders))
-		for _, d := range inbox.deltas {
-			n, _ := slices.BinarySearchFunc(req.senders, d.id, compute.TaskID.Compare)
-			deltas[n] = d.Deltas
-		}
-		reply.ShareOutput, err = r.share.RunLookups(ctx, req.Number, deltas, inbox.found)
+		reply.ShareOutput, err = r.lookUp(ctx, req)
 		return reply, err
 	}
-	deltas, err := r.takeDeltas(req.Number)
-	if later := r.plan.Exchanges[req.Number].Previewed(); later != 0 && len(deltas) > 0 && err == nil {
-		deltas, err = r.appendDeltas(deltas, later)
-	}
+	var deltas []*plan.Deltas
+	err = r.move(ctx, func() (err error) {
+		deltas, err = r.takeDeltas(req.Number)
+		return err
+	})
 	if err != nil {
 		return reply, err
 	}
-	var closed [][]state.Write
 	owns := func(shard int) bool { return r.slotOf(shard) == r.number }
-	if reply.ShareOutput, closed, err = r.share.RunShards(ctx, req.Bounds, deltas, owns); err != nil {
+	out, closed, err := r.share.RunShards(ctx, req.Bounds, deltas, owns)
+	reply.ShareOutput = out
+	if err != nil || closed == nil {
 		return reply, err
 	}
-	for _, rows := range closed {
-		reply.closed += len(rows)
-		r.sendClosed(req, rows)
-	}
-	return reply, nil
+	err = r.move(ctx, func() (err error) {
+		reply.closed, err = r.sendClosed(req, closed)
+		return err
+	})
+	return reply, err
 }
 
-// serve looks up the keys that slots have asked for.
-func (r *slotRun) serve(ctx context.Context, exchange int) error {
-	inbox := &r.inputs[exchange]
-	rows := r.share.Reader(r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State)
-	for slot, keys := range inbox.asked {
-		for _, key := range keys {
-			val, ok, err := rows.Get(ctx, key)
-			switch err = cmp.Or(err, r.holdRow(key, val)); {
-			case err != nil:
-				return err
-			case !ok:
-			case slot == r.number:
-				inbox.found.Set(key, val)
-			default:
-				r.frames[slot] = appendRow(r.frames[slot], sectionFound, exchange, key, val)
+// sendClosed sends the rows of closing windows to the slot that emits them, and returns their number.
+func (r *slotRun) sendClosed(req *exchangeRequest, shards []iter.Seq2[[]state.Write, error]) (n int, _ error) {
+	for _, pieces := range shards {
+		for rows, err := range pieces {
+			if err != nil {
+				return 0, err
 			}
+			for _, row := range rows {
+				r.sendRow(req.emitter, sectionClosed, req.Number, row.Key, row.Value)
+			}
+			n += len(rows)
 		}
 	}
-	return nil
+	return n, nil
 }
 
 // DropWindows completes the write sets with the windows that the master has dropped.
@@ -295,9 +278,7 @@ func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 	if e.IsLookup() {
 		r.inputs[exchange].deltas = append(r.inputs[exchange].deltas, all...)
 		r.fed[exchange*len(r.frames)+r.number] = true
-		for _, d := range all {
-			r.ask(exchange, d.Deltas)
-		}
+		r.ask(exchange, all)
 		return nil
 	}
 	if combine := e.Combiner(); combine != nil && len(all) > 1 {
@@ -317,13 +298,15 @@ func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 func addUp(all []taskDeltas, combine func(dst, a, b []byte) ([]byte, error)) (_ *plan.Deltas, err error) {
 	var sums []state.Write
 	for _, d := range all {
-		for _, e := range d.InOrder() {
-			key, delta := d.Key(&e), d.Value(&e)
+		eachDelta(d.Deltas, func(_ int, key, delta []byte) {
 			if i := slices.IndexFunc(sums, func(sum state.Write) bool { return bytes.Equal(sum.Key, key) }); i < 0 {
-				sums = append(sums, state.Write{Key: key, Value: delta})
-			} else if sums[i].Value, err = combine(nil, sums[i].Value, delta); err != nil {
-				return nil, err
+				sums = append(sums, state.Write{Key: bytes.Clone(key), Value: bytes.Clone(delta)})
+			} else if err == nil {
+				sums[i].Value, err = combine(nil, sums[i].Value, delta)
 			}
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
 	combined := new(plan.Deltas)
@@ -334,31 +317,4 @@ func addUp(all []taskDeltas, combine func(dst, a, b []byte) ([]byte, error)) (_ 
 		}
 	}
 	return combined, nil
-}
-
-// ask sends each key of a lookup to the slot that holds its row, once.
-func (r *slotRun) ask(exchange int, d *plan.Deltas) {
-	inbox, home := &r.inputs[exchange], r.homes[r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State]
-	for key := range d.Keys() {
-		if inbox.found.Has(key) {
-			continue
-		}
-		inbox.found.Delete(key)
-		if slot := r.slotOf(home(key)); slot == r.number {
-			inbox.asked[slot] = append(inbox.asked[slot], key)
-		} else {
-			r.frames[slot] = appendRow(r.frames[slot], sectionAsked, exchange, key, nil)
-		}
-	}
-}
-
-func (r *slotRun) sendClosed(req *exchangeRequest, rows []state.Write) {
-	inbox := &r.inputs[req.Number]
-	if req.emitter == r.number {
-		inbox.closed = append(inbox.closed, rows...)
-		return
-	}
-	for _, row := range rows {
-		r.frames[req.emitter] = appendRow(r.frames[req.emitter], sectionClosed, req.Number, row.Key, row.Value)
-	}
 }

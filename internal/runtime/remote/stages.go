@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -18,19 +19,13 @@ import (
 
 // RunSources implements compute.Runner.
 func (r *jobRun) RunSources(ctx context.Context, j *compute.Job, before *watermark.Times) ([]compute.Task, error) {
-	owners := r.master.cluster.Owners()
-	r.job = r.appendDivision(newAllotment(r.sizing, owners).append(appendJob(jobHead(r.master.plan), j, before)))
+	r.job = r.appendDivision(appendJob(jobHead(r.master.plan), j, before))
 	r.small = r.commits && r.master.IsSmall(j.Batch)
-	assigned, readers := r.rangesBySlot(j, owners), map[string]bool{}
-	for slot, ranges := range assigned {
-		if ranges != nil {
-			readers[owners[slot]] = true
-		}
-	}
+	assigned := r.rangesBySlot(j)
 	requests := make([][]byte, len(assigned))
 	for slot, ranges := range assigned {
 		if ranges != nil {
-			requests[slot] = appendInts(enc.AppendVarint(appendInt([]byte{opRead}, len(readers)), r.sizing.RangeBytes), ranges)
+			requests[slot] = appendInts(enc.AppendVarint([]byte{opRead}, r.rangeBytes), ranges)
 		}
 	}
 	all, err := r.combine(r.call(ctx, protocol.Read, requests))
@@ -47,13 +42,12 @@ func (r *jobRun) RunSources(ctx context.Context, j *compute.Job, before *waterma
 	}
 	r.master.heavy.Store(r.master.isHeavy(all.Tasks))
 	r.exchanges = make([]progress, len(r.master.plan.Exchanges))
-	r.owners = owners
 	r.noteOutput(all)
 	return all.Tasks, nil
 }
 
 // rangesBySlot returns the indices of the ranges that each slot reads.
-func (r *jobRun) rangesBySlot(j *compute.Job, owners []string) [][]int {
+func (r *jobRun) rangesBySlot(j *compute.Job) [][]int {
 	if c, ok := r.master.cluster.(Colocated); ok && r.small {
 		if slot, ok := c.LocalSlot(); ok {
 			assigned := make([][]int, r.master.plan.Cluster.Slots)
@@ -63,7 +57,7 @@ func (r *jobRun) rangesBySlot(j *compute.Job, owners []string) [][]int {
 			return assigned
 		}
 	}
-	return assignRanges(j.Ranges, owners)
+	return assignRanges(j.Ranges, r.master.cluster.Owners())
 }
 
 // assignRanges returns the indices of the ranges that each slot reads, in order. It evens out the offsets of the
@@ -94,16 +88,17 @@ func assignRanges(ranges []batch.Range, owners []string) [][]int {
 }
 
 // combine decodes the replies that a call of one step has returned and joins them, with their tasks in task order.
-func (r *jobRun) combine(bodies [][]byte, failed error) (all stepReply, _ error) {
+func (r *jobRun) combine(bodies []*spill.Blocks, failed error) (all stepReply, _ error) {
 	for _, body := range bodies {
 		if body == nil {
 			continue
 		}
-		in := enc.NewReader(body)
-		all.add(r.master.readReply(in))
-		if err := in.Done(); err != nil {
-			return all, malformed(err)
+		reply, err := r.readReply(&messageReader{blocks: body})
+		if err != nil {
+			return all, err
 		}
+		all.add(reply)
+		body.Discard()
 	}
 	sorting.Sort(all.Tasks, inTaskOrder)
 	return all, failed

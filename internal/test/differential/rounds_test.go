@@ -21,11 +21,9 @@ const roundSlots = 4
 // call is one round trip between the master and the slots.
 type call struct{ slots, frameBytes int }
 
-// callsOfSecondBatch runs two batches on slots, in each of which every source has n change events. It compares the rows and
-// digests with those of one process. The first batch tells the master that no timer is set.
-func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
-	t.Helper()
-	steps := make([]scripted.Step, 2)
+// changeEvents returns batches in each of which every source updates the same n rows.
+func changeEvents(pl *plan.Plan, batches, n int) *scripted.Input {
+	steps := make([]scripted.Step, batches)
 	for i := range steps {
 		steps[i].Records = map[batch.Partition][]batch.Record{}
 		for _, s := range pl.Sources {
@@ -37,7 +35,14 @@ func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
 			}
 		}
 	}
-	in, db := must(scripted.NewScript(pl, "rounds", nil, steps)).Input(), must(scripted.OpenMemory(t.Context(), pl))
+	return must(scripted.NewScript(pl, "rounds", nil, steps)).Input()
+}
+
+// callsOfSecondBatch runs two batches on slots, in each of which every source has n change events. It compares the rows and
+// digests with those of one process. The first batch tells the master that no timer is set.
+func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
+	t.Helper()
+	in, db := changeEvents(pl, 2, n), must(scripted.OpenMemory(t.Context(), pl))
 	defer func() { must(0, db.Close()) }()
 	must(0, in.Run(t.Context(), pl, db, scripted.Circumstances{Pending: 1}))
 	diff, err := in.OnSlots(t.Context(), pl, db, roundSlots, scripted.Circumstances{Pending: 1, OnCall: func(txid batch.Txid, slots, bytes int) {

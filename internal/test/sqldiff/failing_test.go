@@ -192,7 +192,7 @@ func onCluster(t *testing.T, text string, h history) {
 	if err := script.Input().Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 1, Pending: 1}); err != nil {
 		t.Fatal(err)
 	}
-	diff, err := script.Input().OnSlots(t.Context(), script.Plan(pl), db, 3, scripted.Circumstances{Pending: 2})
+	diff, err := script.Input().OnSlots(t.Context(), script.Plan(pl), db, 3, onSlots(text))
 	if diff != "" || err != nil {
 		t.Errorf("on a cluster: %s%v", diff, err)
 	}

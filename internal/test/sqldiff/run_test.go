@@ -209,7 +209,7 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	if r.IntN(12) == 0 {
-		if diff, err := all.OnSlots(t.Context(), script.Plan(pl), db, 2, scripted.Circumstances{Pending: 2}); diff != "" || err != nil {
+		if diff, err := all.OnSlots(t.Context(), script.Plan(pl), db, 2, onSlots(text)); diff != "" || err != nil {
 			t.Fatalf("on a cluster: %s%v\n%s", diff, err, text)
 		}
 	}
@@ -386,4 +386,10 @@ func difference(got, want map[string]int) string {
 		}
 	}
 	return strings.Join(lines[:min(len(lines), 6)], "\n")
+}
+
+// onSlots returns the circumstances of a run on slots. Its budget varies with the pipeline's text.
+func onSlots(text string) scripted.Circumstances {
+	budgets := []int64{0, 0, 1, 300, 4 << 10}
+	return scripted.Circumstances{Pending: 2, Spill: budgets[len(text)%len(budgets)]}
 }

@@ -42,7 +42,7 @@ func TestSharedJoinsSurviveCrashesAndClusters(t *testing.T) {
 		in := script.Input()
 		if err := in.Run(t.Context(), script.Plan(pl), db, scripted.Circumstances{Procs: 2, Pending: 2, Spill: 1 << 10}); err != nil {
 			t.Error(err)
-		} else if diff, err := in.OnSlots(t.Context(), script.Plan(pl), db, 3, scripted.Circumstances{Pending: 2}); diff != "" || err != nil {
+		} else if diff, err := in.OnSlots(t.Context(), script.Plan(pl), db, 3, scripted.Circumstances{Pending: 2, Spill: 1 << 10}); diff != "" || err != nil {
 			t.Errorf("seed %d on a cluster: %s%v", seed, diff, err)
 		}
 		if err := db.Close(); err != nil {

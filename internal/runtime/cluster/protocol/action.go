@@ -1,6 +1,9 @@
 package protocol
 
-import "github.com/tridentd/tridentd/batch"
+import (
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
+)
 
 // Action is something that a [Slot] asks of its caller. The caller starts actions in order. If Append, Deliver, Apply or
 // Seed fails, or a message may have been lost, it discards the Slot and claims the slot again.
@@ -8,13 +11,13 @@ import "github.com/tridentd/tridentd/batch"
 //sumtype:decl
 type Action interface{ action() }
 
-// Send transmits a message.
+// Send passes a message to the slot's [Courier].
 type Send struct{ Envelope }
 
 // Execute runs one step. [Slot.Executed] answers it, even after Cancel.
 type Execute struct {
 	Call   Call
-	Frames [][]byte // as Call.Needs
+	Frames []*spill.Blocks // as Call.Needs
 	// Over lists the runs whose write sets lie between the store and this run, oldest first.
 	Over []Run
 }
@@ -22,7 +25,8 @@ type Execute struct {
 // Cancel interrupts the step that a run is executing.
 type Cancel struct{ Run Run }
 
-// Release frees what a run holds. Steps that are executing over its write sets may still read them.
+// Release frees what a run holds, also in the courier. Steps that are executing over its write sets may still
+// read them.
 type Release struct{ Run Run }
 
 // Append adds a run's write sets and output to the journal, with the highest txid that is known to be committed and

@@ -14,6 +14,8 @@
 // If the batch has output that the slots deliver, the last step is an [Offer]. Each slot has its targets prepare its part,
 // and appends that with its write sets. After the decision it delivers the part, and only then applies the write sets.
 //
+// The machines see whole frames and replies. A [Courier] in front of each carries the large ones in pieces.
+//
 // Messages may be delayed, reordered and duplicated. A process that may have lost one starts over: a slot under a new
 // epoch, the master with new runs.
 //
@@ -21,6 +23,8 @@
 //
 //   - A run names one epoch for each slot, and an owner executes each step of a run at most once. All slots therefore
 //     see the same frames. A new epoch of any slot fails the runs that are not fully prepared.
+//   - Run, step and sender thus identify a body, so the pieces of two bodies cannot mix. A machine gets a body only when
+//     all its pieces are stored, in their order.
 //   - Journals are fenced, so a new owner finds every write set whose preparation was reported.
 //   - A slot prepares runs in the order in which they began, and ignores masters older than the newest that it has
 //     obeyed. A write set is thus replaced only when it can never commit.

@@ -227,7 +227,7 @@ func (m *Master) Commit(id Run) {
 
 // Break fails the runs in progress, because a message from or to the master may have been lost.
 func (m *Master) Break(cause error) {
-	m.fail(cause)
+	m.failAll(cause)
 	m.Probe()
 }
 
@@ -241,7 +241,9 @@ func (m *Master) Receive(e Envelope) {
 		m.report(msg)
 	case Reply:
 		m.reply(msg)
-	case Decision, Call, Frame:
+	case Failure:
+		m.Fail(msg.Run, msg)
+	case Decision, Call, Frame, Piece, Ack:
 	}
 }
 
@@ -258,7 +260,7 @@ func (m *Master) report(r Report) {
 		m.furthest[r.Slot] = r
 	}
 	if r.Epoch > was.Epoch {
-		m.fail(fmt.Errorf("%w: slot %d, to %s", ErrMoved, r.Slot, r.Worker))
+		m.failAll(fmt.Errorf("%w: slot %d, to %s", ErrMoved, r.Slot, r.Worker))
 		m.tell(r.Slot, true)
 	}
 	m.dispatch()
@@ -293,17 +295,28 @@ func (m *Master) completeIfAnswered(r *run) {
 	m.out.Done = append(m.out.Done, done)
 }
 
-// fail fails the runs that slots are working on. A prepared run needs nothing more from them, and may still commit.
-func (m *Master) fail(cause error) {
+// Admit reports whether the master may need the replies of a run. It does not after Commit and End.
+func (m *Master) Admit(id Run) bool {
+	r := m.find(id)
+	return r != nil && r.err == nil
+}
+
+// Fail fails a run if slots are working on it. A prepared run needs nothing more from them, and may still commit.
+func (m *Master) Fail(id Run, cause error) {
+	r := m.find(id)
+	if r == nil || r.owners == nil || r.prepared || r.err != nil {
+		return
+	}
+	r.err = cause
+	if len(r.awaited) > 0 {
+		r.awaited = nil
+		m.out.Done = append(m.out.Done, Completion{Run: r.id, Err: cause})
+	}
+}
+
+func (m *Master) failAll(cause error) {
 	for _, r := range m.runs {
-		if r.owners == nil || r.prepared || r.err != nil {
-			continue
-		}
-		r.err = cause
-		if len(r.awaited) > 0 {
-			r.awaited = nil
-			m.out.Done = append(m.out.Done, Completion{Run: r.id, Err: cause})
-		}
+		m.Fail(r.id, cause)
 	}
 }
 

@@ -2,8 +2,10 @@ package protocol
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 // Ref names one attempt of a batch, and the write sets that it prepared.
@@ -44,7 +46,8 @@ type Envelope struct {
 	Message Message
 }
 
-// Message is a [Decision], [Report], [Call], [Frame] or [Reply]. It is immutable once it is sent.
+// Message is a [Decision], [Report], [Call], [Frame], [Reply], [Piece], [Ack] or [Failure]. Its sender must not
+// change it, or use its body again.
 //
 //sumtype:decl
 type Message interface{ message() }
@@ -124,7 +127,7 @@ type FrameID struct {
 type Frame struct {
 	Run Run
 	FrameID
-	Body []byte
+	Body *spill.Blocks
 }
 
 // Reply is the outcome of a call.
@@ -134,11 +137,64 @@ type Reply struct {
 	Slot   int
 	Sent   []int // the slots that got a frame
 	Failed bool  // Body describes an error
-	Body   []byte
+	Body   *spill.Blocks
 }
+
+// Parcel is a [Frame] or a [Reply]: a message whose body can have any size.
+type Parcel interface {
+	Message
+	origin() (Run, FrameID)
+	body() *spill.Blocks
+	with(body *spill.Blocks) Parcel
+}
+
+func (f Frame) origin() (Run, FrameID) { return f.Run, f.FrameID }
+func (r Reply) origin() (Run, FrameID) { return r.Run, FrameID{r.Step, r.Slot} }
+
+func (f Frame) body() *spill.Blocks { return f.Body }
+func (r Reply) body() *spill.Blocks { return r.Body }
+
+func (f Frame) with(body *spill.Blocks) Parcel {
+	f.Body = body
+	return f
+}
+
+func (r Reply) with(body *spill.Blocks) Parcel {
+	r.Body = body
+	return r
+}
+
+// Piece carries some consecutive blocks of a parcel from one [Courier] to another.
+type Piece struct {
+	Parcel Parcel      // with only those blocks
+	Sender batch.Epoch // for the Ack
+	Index  int         // from 0
+	Last   bool
+}
+
+// Ack tells the sender of a parcel how many of its pieces the recipient has stored.
+type Ack struct {
+	Run    Run
+	Step   uint32
+	By     int // a slot, or ToMaster
+	Pieces int
+}
+
+// Failure tells the master that a slot could not send or store a parcel, which may happen between its steps.
+type Failure struct {
+	Run   Run
+	Slot  int
+	Cause []byte // as the body of a failed reply
+}
+
+// Error makes a Failure the error of its run.
+func (f Failure) Error() string { return fmt.Sprintf("slot %d cannot carry its messages", f.Slot) }
 
 func (Decision) message() {}
 func (Report) message()   {}
 func (Call) message()     {}
 func (Frame) message()    {}
 func (Reply) message()    {}
+func (Piece) message()    {}
+func (Ack) message()      {}
+func (Failure) message()  {}

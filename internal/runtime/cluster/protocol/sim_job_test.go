@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 // job is the simulated pipeline: two keyed stages, of which the first chooses the key of the second. Each stage folds
@@ -77,9 +79,9 @@ func (j job) frames(items []item) [][]byte {
 	return frames
 }
 
-func itemsOf(frames [][]byte) (items []item) {
+func itemsOf(frames []*spill.Blocks) (items []item) {
 	for _, frame := range frames {
-		for w := range slices.Chunk(words(frame), 3) {
+		for w := range slices.Chunk(words(unpack(frame)), 3) {
 			items = append(items, item{w[0], w[1], w[2]})
 		}
 	}

@@ -212,6 +212,7 @@ func (w *world) send(from *worker, e protocol.Envelope) {
 	message := protocol.Encode(nil, e)
 	w.soon(from.process, func() {
 		if w.chance(w.faults.lose) {
+			w.noteLoss(e.Message)
 			w.soon(from.process, from.broken)
 			return
 		}

@@ -48,8 +48,9 @@ func newLeader(t term) *leader {
 		}
 		l.placement, l.committed = l.ledger.placement, l.ledger.last()
 		l.protocol = protocol.NewMaster(epoch, l.job.slots, l.committed.Ref, l.placement)
+		l.openMail(epoch, l.protocol.Admit, l.protocol.Fail)
 		l.listen(l.role, l.in, func(e protocol.Envelope) {
-			l.protocol.Receive(e)
+			l.mail.receive(e, l.protocol.Receive)
 			l.checkReported()
 			l.supervise()
 			l.act()
@@ -164,6 +165,7 @@ func (l *leader) step(e coordinator.Event) {
 			l.commit(slices.Clone(l.flights[:len(a.Batches)]))
 		case coordinator.Success:
 			l.protocol.Commit(l.flights[0].run)
+			l.mail.release(l.flights[0].run)
 			l.committed, l.flights = l.flights[0].entry, l.flights[1:]
 		case coordinator.Abort:
 			l.abort(a)
@@ -207,17 +209,18 @@ func (l *leader) begin(f *flight) protocol.Run {
 func (l *leader) completed(f *flight, done protocol.Completion) {
 	err, bodies := done.Err, make([][]byte, l.job.slots)
 	for _, reply := range done.Replies {
-		if reply.Failed {
+		if reply.Failed || unreadable(reply.Body) {
 			err = errCall
 			continue
 		}
-		f.digests[reply.Slot] = words(reply.Body)[0]
+		f.digests[reply.Slot] = words(unpack(reply.Body))[0]
 		for _, to := range reply.Sent {
 			bodies[to] = []byte{}
 		}
 	}
 	if err != nil {
 		l.note("failed run")
+		l.noteHalfPrepared(f.Ref)
 		l.answer(coordinator.Failed{ID: coordinator.ID(f.Ref), Err: err})
 		return
 	}
@@ -253,7 +256,7 @@ func (l *leader) computed(f *flight) {
 	switch {
 	case f.current != f.run:
 		l.note("second computation")
-		l.protocol.End(f.current)
+		l.end(f.current)
 	case l.chance(0.1):
 		l.begin(f)
 		return
@@ -264,11 +267,16 @@ func (l *leader) computed(f *flight) {
 	l.answer(coordinator.Processed{ID: coordinator.ID(f.Ref)})
 }
 
+func (l *leader) end(r protocol.Run) {
+	l.protocol.End(r)
+	l.mail.release(r)
+}
+
 func (l *leader) abort(a coordinator.Abort) {
 	for _, id := range a.Batches {
 		if n := len(l.flights) - 1; n >= 0 && l.flights[n].Ref == protocol.Ref(id) {
-			l.protocol.End(l.flights[n].current)
-			l.protocol.End(l.flights[n].run)
+			l.end(l.flights[n].current)
+			l.end(l.flights[n].run)
 			l.flights = l.flights[:n]
 		}
 	}

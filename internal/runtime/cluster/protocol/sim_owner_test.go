@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 )
 
@@ -33,9 +34,10 @@ type step struct {
 
 // computation is what a slot holds for a run.
 type computation struct {
+	space                     *spill.Space // of the bodies that it sends
 	writes                    rows
 	busy, cancelled, appended bool
-	output                    bool
+	output, spilled           bool
 }
 
 func newOwner(t term) *owner {
@@ -46,8 +48,12 @@ func newOwner(t term) *owner {
 	}
 	o.claim(o.in, &o.journal.fence, func(epoch batch.Epoch) {
 		o.epoch, o.slot = epoch, protocol.NewSlot(o.role, epoch, o.name)
+		o.openMail(epoch, o.slot.Admit, func(r protocol.Run, _ error) {
+			o.slot.Fail(r, nil)
+			o.soon(o.in, o.act)
+		})
 		o.listen(o.role, o.in, func(e protocol.Envelope) {
-			o.slot.Receive(e)
+			o.mail.receive(e, o.slot.Receive)
 			o.act()
 		})
 		o.act()
@@ -87,7 +93,7 @@ func (o *owner) idle() bool {
 			return false
 		}
 	}
-	return n <= mostPending
+	return n <= mostPending && o.mail.holdsOnly(n)
 }
 
 func (o *owner) act() {
@@ -100,7 +106,7 @@ func (o *owner) act() {
 		}
 		switch a := a.(type) {
 		case protocol.Send:
-			o.send(o.worker, a.Envelope)
+			o.mail.send(a.Envelope)
 		case protocol.Execute:
 			o.execute(a)
 		case protocol.Cancel:
@@ -109,6 +115,10 @@ func (o *owner) act() {
 			o.runs[a.Run].cancelled = true
 		case protocol.Release:
 			require(o.runs[a.Run] == nil || !o.runs[a.Run].busy, "%v is released while it is executing", a.Run)
+			o.mail.release(a.Run)
+			if c := o.runs[a.Run]; c != nil {
+				c.space.Close()
+			}
 			delete(o.runs, a.Run)
 		case protocol.Append:
 			o.append(a)
@@ -142,12 +152,13 @@ func (o *owner) execute(x protocol.Execute) {
 	require(!o.seeding && !o.executed[step{call.Run, call.Step}], "step %d of %v must not run", call.Step, call.Run)
 	o.executed[step{call.Run, call.Step}] = true
 	if o.runs[call.Run] == nil {
-		o.runs[call.Run] = &computation{writes: rows{}}
+		o.runs[call.Run] = &computation{writes: rows{}, space: o.mail.sending.NewSpace()}
 	}
 	c := o.runs[call.Run]
 	c.busy = true
 	var over []rows
 	for _, r := range slices.Backward(x.Over) {
+		require(!o.held(r).spilled, "%v reads the write sets of %v, which are on disk", call.Run, r)
 		over = append(over, o.held(r).writes)
 	}
 	if len(over) > 1 {
@@ -163,6 +174,12 @@ func (o *owner) execute(x protocol.Execute) {
 		return o.store.rows[key]
 	}
 	o.soon(o.in, func() {
+		if slices.ContainsFunc(x.Frames, unreadable) {
+			c.busy = false
+			o.slot.Executed(call.Run, nil, nil, true)
+			o.act()
+			return
+		}
 		out := o.job.fold(itemsOf(x.Frames), get, c.writes)
 		for w := range slices.Chunk(words(call.Body), 2) {
 			out = append(out, o.job.read(w[0], w[1]))
@@ -172,7 +189,16 @@ func (o *owner) execute(x protocol.Execute) {
 			if err != nil || c.cancelled || o.chance(o.faults.fail) {
 				o.slot.Executed(call.Run, nil, nil, true)
 			} else {
-				o.slot.Executed(call.Run, appendWords(nil, c.writes.digest()), o.job.frames(out), false)
+				if call.Kind.Prepares() && o.chance(o.large/5) {
+					o.note("spilled write set")
+					c.spilled = true
+					o.slot.Spilled(call.Run)
+				}
+				var frames []*spill.Blocks
+				for _, frame := range o.job.frames(out) {
+					frames = append(frames, o.pack(c.space, frame))
+				}
+				o.slot.Executed(call.Run, o.pack(c.space, appendWords(nil, c.writes.digest())), frames, false)
 			}
 			o.act()
 		}

@@ -48,7 +48,7 @@ func attempt(f func()) (failure any, stack []byte) {
 	return nil, nil
 }
 
-// The model checks safety at every step: see checkStore, checkJournal, checkKept, publish and leader.computed.
+// The model checks safety at every step: see checkStore, checkJournal, checkKept, publish, leader.computed and mail.
 func TestSimulatedClusterMatchesOneProcess(t *testing.T) {
 	seeds := uint64(300)
 	switch {
@@ -71,6 +71,8 @@ func TestSimulatedClusterMatchesOneProcess(t *testing.T) {
 		"step over several write sets", "unacknowledged write",
 		"command refused", "delivery", "delivery from the journal", "delivery skipped", "late claim by a zombie",
 		"late commit by a zombie", "settled", "withdrawn output",
+		"duplicate piece", "early piece", "lost piece", "lost ack", "full window", "spooled frame", "spooled reply",
+		"kill between pieces", "handover with files", "failed file", "half-prepared batch", "spilled write set",
 	} {
 		if seen[situation] == 0 {
 			t.Errorf("no seed reached this situation: %s", situation)

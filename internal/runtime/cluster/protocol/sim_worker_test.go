@@ -24,6 +24,7 @@ type role interface {
 	// broken is called when a message from or to the process may have been lost.
 	broken()
 	resign()
+	killed()
 }
 
 // term is one claim of a role.
@@ -31,12 +32,14 @@ type term struct {
 	*worker
 	in   *scope
 	role int
+	mail *mail // nil until the claim has succeeded
 }
 
 // resign ends the term. The worker claims the role again if it still believes to have it.
 func (t *term) resign() {
 	if !t.in.ended() {
 		t.in.over, t.roles[t.role] = true, nil
+		t.mail.close()
 		t.after(t.upTo(10*ms), t.process, t.reconcile)
 	}
 }
@@ -90,7 +93,7 @@ func (k *worker) reconcile() {
 			if k.holders[role] != k {
 				k.note("claim by a zombie")
 			}
-			t := term{k, &scope{worker: k, parent: k.process}, role}
+			t := term{worker: k, in: &scope{worker: k, parent: k.process}, role: role}
 			if role == k.master() {
 				k.roles[role] = newLeader(t)
 			} else {
@@ -120,6 +123,11 @@ func (k *worker) crash() {
 	}
 	k.note("crash")
 	k.process.over = true
+	for _, r := range k.roles {
+		if r != nil {
+			r.killed()
+		}
+	}
 	clear(k.roles)
 	if k.chance(0.5) {
 		clear(k.disks)

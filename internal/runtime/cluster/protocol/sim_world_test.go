@@ -27,6 +27,7 @@ type faults struct {
 	lose, repeat float64 // of a message
 	overtake     bool    // decisions and some calls to prepare are slow, so that later runs overtake them
 	ambiguous    float64 // of a write
+	disk         float64 // of an access to a temporary file by a courier
 	fail         float64 // of a call
 	move         float64 // of a role, at each heartbeat
 	command      float64 // at each heartbeat
@@ -44,6 +45,7 @@ type world struct {
 	serial uint64
 	faults faults
 	job    job
+	large  float64 // the probability that a courier has limits that most bodies exceed
 
 	workers  []*worker
 	holders  []*worker // by role: the group's assignment
@@ -77,8 +79,9 @@ func newWorld(seed uint64, seen map[string]int) *world {
 		crash: some(0.02) / n, pause: some(0.02) / n, slow: some(0.1) / n, stale: some(1),
 		lose: some(0.02) / n, repeat: some(0.2), ambiguous: some(0.3) / n, fail: some(0.05) / n,
 		move: some(0.3) / n, command: some(0.02), usurp: some(0.15), outage: some(0.15), unaware: w.chance(0.5),
-		overtake: w.chance(0.2), late: some(0.1) / n,
+		overtake: w.chance(0.2), late: some(0.1) / n, disk: some(0.02) / n,
 	}
+	w.large = some(1.5)
 	w.job = job{slots: slots, keys: 2 * uint64(slots)}
 	w.holders, w.inboxes, w.journals = make([]*worker, slots+1), make([][]*listener, slots+1), make([]journal, slots)
 	w.ledger, w.outlets, w.outputQuarters = newLedger(w.job, w.rng), make([]outlet, slots), []uint64{0, 2, 3, 4}[w.rng.IntN(4)]
@@ -137,7 +140,7 @@ func (w *world) finished() bool {
 		}
 	}
 	l, ok := w.holders[w.master()].roles[w.master()].(*leader)
-	return ok && l.protocol != nil && l.protocol.Delivered(last.Txid)
+	return ok && l.protocol != nil && l.protocol.Delivered(last.Txid) && l.mail.holdsOnly(0)
 }
 
 // input returns the number of records that the source has at a time.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 // maxUnapplied is the number of committed batches that a store may lag before the slot computes no further ones.
@@ -36,15 +37,16 @@ type Slot struct {
 
 // work is a Run at a slot.
 type work struct {
-	run    Run
-	frames map[FrameID][]byte
-	call   *Call // waiting or executing
-	step   uint32
-	ref    Ref
-	reply  Reply // of Prepare, until the journal has the write sets
-	offers bool  // its last call is an Offer, and has begun
-	busy   bool
-	dead   bool
+	run     Run
+	frames  map[FrameID]*spill.Blocks
+	call    *Call // waiting or executing
+	step    uint32
+	ref     Ref
+	reply   Reply // of Prepare, until the journal has the write sets
+	offers  bool  // its last call is an Offer, and has begun
+	spilled bool  // its write sets are on disk
+	busy    bool
+	dead    bool
 }
 
 // NewSlot returns the owner of a slot. The caller must have claimed the epoch in the slot's journal, and must already
@@ -111,7 +113,7 @@ func (s *Slot) Receive(e Envelope) {
 		if w := s.workOf(msg.Run); w != nil {
 			w.frames[msg.FrameID] = msg.Body
 		}
-	case Report, Reply:
+	case Report, Reply, Piece, Ack, Failure:
 	}
 	s.advance()
 }
@@ -186,6 +188,12 @@ func (s *Slot) cancelDead() {
 	}
 }
 
+// Admit reports whether the slot may need the frames of a run. If so, a Release of the run will follow.
+func (s *Slot) Admit(r Run) bool { return !s.over && s.workOf(r) != nil }
+
+// Fail tells the master that the slot's courier has failed in a run.
+func (s *Slot) Fail(r Run, cause []byte) { s.send(ToMaster, r.Master, Failure{r, s.self.Slot, cause}) }
+
 // workOf returns the work of a run, or nil if the run is not live.
 func (s *Slot) workOf(r Run) *work {
 	if !s.live(r) {
@@ -193,7 +201,7 @@ func (s *Slot) workOf(r Run) *work {
 	}
 	w := s.find(r)
 	if w == nil {
-		w = &work{run: r, frames: map[FrameID][]byte{}}
+		w = &work{run: r, frames: map[FrameID]*spill.Blocks{}}
 		s.work = append(s.work, w)
 	}
 	return w
@@ -206,8 +214,12 @@ func (s *Slot) find(r Run) *work {
 	return nil
 }
 
+// Spilled says that the write sets of a run are on disk, so that later runs must wait until they are applied. It precedes
+// the call of Executed for the run's last step.
+func (s *Slot) Spilled(r Run) { s.find(r).spilled = true }
+
 // Executed answers Execute. frames holds a frame for each slot, or nil. If failed is set, body describes the error.
-func (s *Slot) Executed(r Run, body []byte, frames [][]byte, failed bool) {
+func (s *Slot) Executed(r Run, body *spill.Blocks, frames []*spill.Blocks, failed bool) {
 	w := s.find(r)
 	call := w.call
 	w.call, w.busy = nil, false
@@ -265,8 +277,8 @@ func (s *Slot) Applied() {
 	s.advance()
 }
 
-// between returns the runs whose write sets lead from the store to an attempt. ok is false if one is missing, or is
-// known only from the journal and must be applied before it can be read.
+// between returns the runs whose write sets lead from the store to an attempt. ok is false if one is missing, or must
+// be applied before it can be read, because it has spilled or is known only from the journal.
 func (s *Slot) between(to Ref) (over []Run, ok bool) {
 	if to.Txid <= s.self.Applied {
 		return nil, true
@@ -275,7 +287,7 @@ func (s *Slot) between(to Ref) (over []Run, ok bool) {
 		return nil, false
 	}
 	for _, p := range s.pending[:to.Txid-s.self.Applied] {
-		if p.Value == nil {
+		if p.Value == nil || p.Value.spilled {
 			return nil, false
 		}
 		over = append(over, p.Value.run)

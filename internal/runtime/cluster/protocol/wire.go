@@ -1,10 +1,14 @@
 package protocol
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 // The first byte of an encoded message. The encoding is never stored, and all workers of a cluster use the same.
@@ -14,12 +18,18 @@ const (
 	tagCall
 	tagFrame
 	tagReply
+	tagPiece
+	tagAck
+	tagFailure
 )
 
-// Encode appends an envelope, without its address, to dst.
+// Encode appends an envelope, without its address, to dst. A body must be in memory, as it is after a [Courier].
 func Encode(dst []byte, e Envelope) []byte {
-	w := writer(enc.AppendUvarint(dst, uint64(e.Epoch)))
-	switch m := e.Message.(type) {
+	return appendMessage(enc.AppendUvarint(dst, uint64(e.Epoch)), e.Message)
+}
+
+func appendMessage(w writer, message Message) []byte {
+	switch m := message.(type) {
 	case Decision:
 		w.put(tagDecision, uint64(m.Master), m.Seq, m.Generation, uint64(m.Owner), m.Begun, uint64(len(m.Live)))
 		w.put(m.Live...)
@@ -45,15 +55,34 @@ func Encode(dst []byte, e Envelope) []byte {
 		return enc.AppendBytes(w, m.Body)
 	case Frame:
 		w.put(tagFrame, uint64(m.Run.Master), m.Run.Seq, uint64(m.Step), uint64(m.From))
-		return enc.AppendBytes(w, m.Body)
+		return appendBody(w, m.Body)
 	case Reply:
 		w.put(tagReply, uint64(m.Run.Master), m.Run.Seq, uint64(m.Step), uint64(m.Slot), uint64(len(m.Sent)))
 		for _, to := range m.Sent {
 			w.put(uint64(to))
 		}
-		return enc.AppendBytes(enc.AppendBool(w, m.Failed), m.Body)
+		return appendBody(enc.AppendBool(w, m.Failed), m.Body)
+	case Piece:
+		w.put(tagPiece, uint64(m.Sender), uint64(m.Index))
+		return appendMessage(enc.AppendBool(w, m.Last), m.Parcel)
+	case Ack:
+		w.put(tagAck, uint64(m.Run.Master), m.Run.Seq, uint64(m.Step), uint64(m.By-ToMaster), uint64(m.Pieces))
+		return w
+	case Failure:
+		w.put(tagFailure, uint64(m.Run.Master), m.Run.Seq, uint64(m.Slot))
+		return enc.AppendBytes(w, m.Cause)
 	}
 	panic("protocol: an envelope without a message")
+}
+
+func appendBody(dst []byte, body *spill.Blocks) []byte {
+	invariant.Check(!body.Spilled(), "a message with a body on disk is encoded")
+	dst = slices.Grow(dst, int(body.Size())+(1+body.Len())*binary.MaxVarintLen32)
+	dst = enc.AppendUvarint(dst, uint64(body.Len()))
+	for block := range body.All() {
+		dst = enc.AppendBytes(dst, block)
+	}
+	return dst
 }
 
 type writer []byte
@@ -96,17 +125,14 @@ func Decode(b []byte, to, slots int) (Envelope, error) {
 		}
 		m.Body, r.invalid = r.Bytes(), r.invalid || len(m.Owners) != slots || m.Kind > Offer
 		e.Message = m
-	case tagFrame:
-		e.Message = Frame{r.run(), FrameID{r.Uint32(), r.slot()}, r.Bytes()}
-	case tagReply:
-		m := Reply{Run: r.run(), Step: r.Uint32(), Slot: r.slot()}
-		for range r.Count(1) {
-			m.Sent = append(m.Sent, r.slot())
-		}
-		m.Failed, m.Body = r.Bool(), r.Bytes()
-		e.Message = m
+	case tagPiece:
+		e.Message = Piece{Sender: r.epoch(), Index: int(r.Uint32()), Last: r.Bool(), Parcel: r.parcel(r.Uvarint())}
+	case tagAck:
+		e.Message = Ack{Run: r.run(), Step: r.Uint32(), By: r.below(slots-ToMaster) + ToMaster, Pieces: int(r.Uint32())}
+	case tagFailure:
+		e.Message = Failure{r.run(), r.slot(), r.Bytes()}
 	default:
-		r.invalid = true
+		e.Message = r.parcel(tag)
 	}
 	if r.invalid {
 		return e, fmt.Errorf("%w: not a message for a cluster of %d slots", enc.ErrMalformed, slots)
@@ -127,8 +153,34 @@ func (r *reader) ref() Ref {
 	return Ref{batch.Txid(r.Uvarint()), batch.Attempt{Epoch: r.epoch(), N: r.Uint32()}}
 }
 
-func (r *reader) slot() int {
-	slot := r.Uvarint()
-	r.invalid = r.invalid || slot >= uint64(r.slots)
-	return int(slot)
+func (r *reader) slot() int { return r.below(r.slots) }
+
+func (r *reader) below(limit int) int {
+	n := r.Uvarint()
+	r.invalid = r.invalid || n >= uint64(limit)
+	return int(n)
+}
+
+func (r *reader) parcel(tag uint64) Parcel {
+	switch tag {
+	case tagFrame:
+		return Frame{r.run(), FrameID{r.Uint32(), r.slot()}, r.body()}
+	case tagReply:
+		m := Reply{Run: r.run(), Step: r.Uint32(), Slot: r.slot()}
+		for range r.Count(1) {
+			m.Sent = append(m.Sent, r.slot())
+		}
+		m.Failed, m.Body = r.Bool(), r.body()
+		return m
+	}
+	r.invalid = true
+	return nil
+}
+
+func (r *reader) body() *spill.Blocks {
+	blocks := make([][]byte, r.Count(1))
+	for i := range blocks {
+		blocks[i] = slices.Clip(r.Bytes())
+	}
+	return spill.BlocksOf(blocks...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 const wireSlots = 3
@@ -27,8 +28,11 @@ var samples = []Message{
 		Previous: Ref{4, batch.Attempt{Epoch: 8, N: 9}}, Owners: []batch.Epoch{10, 11, 12},
 		Needs: []FrameID{{1, 2}, {2, 0}}, Body: []byte("request"),
 	},
-	Frame{Run{3, 4}, FrameID{5, 2}, []byte("deltas")},
-	Reply{Run: Run{3, 4}, Step: 5, Slot: 1, Sent: []int{0, 2}, Failed: true, Body: []byte("error")},
+	Frame{Run{3, 4}, FrameID{5, 2}, spill.BlocksOf([]byte("some"), []byte("deltas"))},
+	Reply{Run: Run{3, 4}, Step: 5, Slot: 1, Sent: []int{0, 2}, Failed: true, Body: spill.BlocksOf([]byte("error"))},
+	Piece{Parcel: Frame{Run{1, 4}, FrameID{5, 2}, spill.BlocksOf([]byte("deltas"))}, Sender: 6, Index: 7, Last: true},
+	Ack{Run: Run{3, 4}, Step: 5, By: 2, Pieces: 6},
+	Failure{Run{3, 4}, 2, []byte("error")},
 }
 
 func requireNoZeroField(t *testing.T, path string, v reflect.Value) {
@@ -90,6 +94,11 @@ func FuzzDecode(f *testing.F) {
 		s := NewSlot(0, 1, "worker")
 		s.Restored(1, 0, nil)
 		s.Receive(Envelope{Message: Decision{Master: 1, Seq: 1, Placement: p}})
-		s.Receive(e)
+		c := NewCourier(CourierConfig{
+			Epoch: 1, Admit: s.Admit, NewSpace: func() *spill.Space { return nil }, Transmit: func(Envelope) {},
+		})
+		if e, ok := c.Receive(e); ok {
+			s.Receive(e)
+		}
 	})
 }
