@@ -39,6 +39,8 @@ func TestClusterRunsAFileInSQL(t *testing.T) {
 		"SELECT id FROM large WHERE customer < 'd' ORDER BY customer DESC": "id\n3\n1\n",
 		"SELECT id FROM large WHERE customer > 'a' ORDER BY customer":      "id\n1\n3\n",
 		"EXPLAIN SELECT id FROM large WHERE customer = 'bob'":              "by index by_customer (customer)",
+		"EXPLAIN SELECT id FROM large ORDER BY customer LIMIT 1":           "in reverse order",
+		"SELECT amount FROM orders WHERE id IN (1, 2, 4, 5) ORDER BY id":   "amount\n9\n5\n3\n",
 	} {
 		if code, out, errs := master.command("query", "--sql", text, "--format", "csv"); code != 0 || !strings.Contains(out, want) {
 			t.Errorf("%s: exit %d with %q %s, want %q", text, code, out, errs, want)

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -261,23 +261,30 @@ func (r *Reader[K, V]) scan(ctx context.Context, snap *pebblestate.Snapshot) ite
 const probesPerSeek = 64
 
 // probe reads a single selected key from a window and its successors with point reads, which touch one shard each, and
-// removes those windows from rest. It stops after probesPerSeek misses in a row, and does nothing if the successors are
-// not predictable. It returns false if the iteration is over.
+// removes those windows from rest. It reads probesPerSeek windows at a time, until none of them has the key. It does
+// nothing if the successors are not predictable. It returns false if the iteration is over.
 func (r *Reader[K, V]) probe(
 	ctx context.Context, snap *pebblestate.Snapshot, window []byte, rest *keyRange,
 	yield func(pebblestate.Row, error) bool,
 ) bool {
-	for misses := 0; r.exact != nil && window != nil && misses < probesPerSeek && !rest.empty(); misses++ {
-		if key := slices.Concat(window, r.exact); rest.has(key) {
-			stored, found, err := snap.Get(ctx, r.schema.Name, key)
-			if err = cmp.Or(err, ctx.Err()); err != nil || found {
-				misses = 0
-				if !yield(pebblestate.Row{Key: key, Value: stored}, err) || err != nil {
-					return false
-				}
+	for found := r.exact != nil; found; {
+		var keys [][]byte
+		for n := 0; n < probesPerSeek && window != nil && !rest.empty(); n++ {
+			if key := slices.Concat(window, r.exact); rest.has(key) {
+				keys = append(keys, key)
+			}
+			rest.from, window = enc.PrefixEnd(window), r.nextWindow(window)
+		}
+		found = false
+		for row, err := range query.GetMany(ctx, snap, r.schema.Name, keys) {
+			found = true
+			if err == nil {
+				err = ctx.Err()
+			}
+			if !yield(row, err) || err != nil {
+				return false
 			}
 		}
-		rest.from, window = enc.PrefixEnd(window), r.nextWindow(window)
 	}
 	return true
 }

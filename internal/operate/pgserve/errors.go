@@ -67,7 +67,9 @@ func explain(err error) *sqlError {
 	}
 	e := &sqlError{code: cmp.Or(code, pgerror.DataException), message: err.Error()}
 	if classified, ok := errors.AsType[*batch.Error](err); ok {
-		e.code = cmp.Or(codeOfFault(classified), e.code)
+		if code != pgerror.SerializationFailure { // clients retry that, whatever has caused it
+			e.code = cmp.Or(codeOfFault(classified), e.code)
+		}
 		e.hint = classified.Remedy
 		if classified.Err != nil {
 			e.message = classified.Err.Error()

@@ -1,11 +1,13 @@
 package pgserve
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
@@ -51,5 +53,12 @@ func TestCodesOfFailingViews(t *testing.T) {
 		for _, kind := range []string{"stored", "plain"} {
 			session.expect(fmt.Sprintf("SELECT * FROM %s%d ORDER BY 1", kind, i), "ERROR "+string(c.want)+"; ready I")
 		}
+	}
+}
+
+func TestAnUnavailableSlotKeepsTheCodeThatClientsRetry(t *testing.T) {
+	moving := batch.NewError(batch.Transient, batch.CodeUnavailable, "read", errors.New("slot 1 is moving"), "try again")
+	if e := explain(pgerror.Wrap(pgerror.SerializationFailure, moving)); e.code != "40001" || e.hint != "try again" {
+		t.Errorf("got %+v", e)
 	}
 }

@@ -196,6 +196,36 @@ func (r *snapshotReader) Get(ctx context.Context, key []byte) ([]byte, bool, err
 	return row, found, c.memory.Expect(c.ctx, quota.DecodedCopies*c.read)
 }
 
+// fetchedRows is a state.Reader of the rows that one lookup needs.
+type fetchedRows map[string][]byte
+
+func (f fetchedRows) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	row, found := f[string(key)]
+	return row, found, nil
+}
+
+// fetch reads the rows for all keys of a lookup together.
+func (r *answering) fetch(name string, in *plan.Deltas) (fetchedRows, error) {
+	keys := make([][]byte, 0, in.Len())
+	for _, d := range in.InOrder() {
+		keys = append(keys, in.Key(&d))
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
+	rows := fetchedRows{}
+	for row, err := range GetMany(r.ctx, r.snap, name, keys) {
+		if err != nil {
+			return nil, err
+		}
+		rows[string(row.Key)] = nonNil(row.Value)
+		r.read += len(row.Key) + len(row.Value)
+		if err := r.memory.Expect(r.ctx, quota.DecodedCopies*r.read); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
 func (r *answering) state(name string) state.Reader {
 	if r.readers[name] == nil {
 		r.readers[name] = &snapshotReader{r, name}
@@ -248,7 +278,15 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 		return nil
 	}
 	task := e.Next()
-	if e.IsLookup() {
+	if lookup, ok := e.Kind.(*plan.Lookup); ok {
+		if pebblestate.InSlots(r.snap, lookup.State) {
+			rows, err := r.fetch(lookup.State, in)
+			if err != nil {
+				return err
+			}
+			r.readers[lookup.State] = rows
+			defer delete(r.readers, lookup.State)
+		}
 		return r.inOrder(task, in)
 	}
 	var acc, tmp []byte

@@ -29,6 +29,9 @@ type ResultKeys struct {
 	Pace func()
 	// ByShard lets the keys ascend only within each shard, which saves merging the shards.
 	ByShard bool
+
+	// inSlots, if it is not nil, replaces From and To. The slots of a cluster must hold the operator's rows.
+	inSlots []Span
 }
 
 // EachResult calls yield with each current result of an exchange, as a plan.StageTask takes it. The results of a key
@@ -44,6 +47,9 @@ func EachResult(
 	}
 	n := newEnumerator(ctx, snap, e, yield)
 	n.pace = keys.Pace
+	if keys.inSlots != nil {
+		return n.close(n.resultsInSlots(keys.inSlots))
+	}
 	if e.Process().IndexOnly {
 		return n.close(n.indexedKeys(keys))
 	}
@@ -112,6 +118,9 @@ func operatorOf(e *plan.Exchange) (op plan.Enumerating) {
 }
 
 func eachRow(ctx context.Context, snap *pebblestate.Snapshot, name string, keys ResultKeys, yield func(key, row []byte) error) error {
+	if keys.inSlots != nil {
+		return yieldRows(ReadSlots(ctx, snap, SlotReadOf(name, keys.inSlots)), keys.Pace, yield)
+	}
 	if keys.Start != nil {
 		keys.From = keys.Start
 	}
@@ -150,6 +159,7 @@ type enumerator struct {
 	indexName string
 	index     index.Index
 	cursors   []*pebblestate.Cursor
+	group     keyGroup // see resultsInSlots
 	context   plan.KeyContext
 	key       []byte
 	stopped   error // by the caller
@@ -158,8 +168,8 @@ type enumerator struct {
 func (n *enumerator) cursor() index.Cursor { return n.cursorOf(n.indexName) }
 
 func (n *enumerator) cursorOf(name string) index.Cursor {
-	if p := n.snap.Placement(); p.Seeded && slices.Contains(p.States, name) {
-		return interruptible{&slotCursor{ctx: n.ctx, snap: n.snap, name: name}, n}
+	if pebblestate.InSlots(n.snap, name) {
+		return interruptible{&groupCursor{slotCursor{ctx: n.ctx, snap: n.snap, name: name}, &n.group}, n}
 	}
 	n.cursors = append(n.cursors, n.snap.Cursor(name))
 	return interruptible{n.cursors[len(n.cursors)-1], n}
@@ -205,7 +215,7 @@ func (n *enumerator) damaged(key []byte, err error) error {
 func (n *enumerator) indexedKeys(keys ResultKeys) error {
 	parts := [...]index.Cursor{n.cursor(), n.cursor()}
 	shard, end, from := 0, n.snap.Shards(), keys.From
-	if rest, err := afterKey(n.e, from); err == nil && len(rest) == 0 && bytes.Equal(keys.To, enc.PrefixEnd(from)) { // one key
+	if isOneKey(n.e, Span{from, keys.To}) {
 		shard = state.ShardOf(from, end)
 		end = shard + 1
 	}
@@ -213,7 +223,7 @@ func (n *enumerator) indexedKeys(keys ResultKeys) error {
 		shard, from = state.ShardOf(keys.Start, n.snap.Shards()), keys.Start
 	}
 	for ; shard < end; shard, from = shard+1, keys.From {
-		for from = append([]byte{}, from...); from != nil; {
+		for from = append([]byte{}, from...); from != nil && (keys.To == nil || bytes.Compare(from, keys.To) < 0); {
 			var least []byte
 			for part, c := range parts {
 				key, err := n.firstKey(c, shard, part, from)

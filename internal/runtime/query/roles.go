@@ -10,7 +10,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-var storeOf = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]().StoreOf
+var storeOf = storePort.StoreOf
+
+var storePort = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 
 // rolesIn returns the identities of the states of a store, including the given ones.
 func rolesIn(store *pebblestate.DB, states ...state.Schema) (plan.Roles, error) {

@@ -186,19 +186,20 @@ func (s *Selection) Bounds() (from, to []byte) { return s.spans[0].From, s.spans
 // not nil, it is the key of a row that an earlier iteration has yielded, and this one continues there.
 func (s *Selection) Candidates(ctx context.Context, t *Table, start []byte) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
+		var unread []Span
 		for _, sp := range s.spans {
-			start := start
-			if start != nil && sp.To != nil && bytes.Compare(start, sp.To) >= 0 {
-				continue
-			} else if bytes.Compare(start, sp.From) < 0 {
-				start = nil
-			}
-			for row, err := range t.Scan(ctx, sp.Span, start) {
-				if !yield(row, err) || err != nil {
-					return
+			switch {
+			case start == nil || bytes.Compare(start, sp.From) < 0:
+				unread = append(unread, sp.Span)
+			case sp.To == nil || bytes.Compare(start, sp.To) < 0:
+				for row, err := range t.Scan(ctx, sp.Span, start) {
+					if !yield(row, err) || err != nil {
+						return
+					}
 				}
 			}
 		}
+		t.ScanSpans(ctx, unread)(yield)
 	}
 }
 

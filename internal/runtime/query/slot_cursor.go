@@ -3,9 +3,10 @@ package query
 import (
 	"bytes"
 	"context"
-	"sort"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -25,12 +26,13 @@ type slotCursor struct {
 // How far a slotCursor reads ahead.
 const (
 	aheadRows  = 512
+	behindRows = 64 // when it reads backward
 	aheadBytes = 1 << 20
 )
 
 // Seek implements index.Cursor.
 func (c *slotCursor) Seek(shard int, from []byte) (key, value []byte, err error) {
-	i := sort.Search(len(c.rows), func(i int) bool { return bytes.Compare(c.rows[i].Key, from) >= 0 })
+	i := countBefore(c.rows, from)
 	if c.from == nil || bytes.Compare(from, c.from) < 0 || i == len(c.rows) && !c.complete {
 		i, err = 0, c.load(from)
 		if err != nil {
@@ -61,15 +63,42 @@ func (c *slotCursor) load(from []byte) error {
 	return nil
 }
 
-// SeekBefore implements index.Cursor. Slots read only forward, so it scans the shard.
+// SeekBefore implements index.Cursor.
 func (c *slotCursor) SeekBefore(shard int, to []byte) (key, value []byte, _ error) {
-	for row, err := range c.snap.ScanShard(c.ctx, c.name, shard, shardStart(shard), to) {
-		if err != nil {
+	i := countBefore(c.rows, to)
+	if c.from == nil || i == 0 || i == len(c.rows) && !c.complete {
+		if err := c.loadBefore(shard, to); err != nil {
 			return nil, nil, err
 		}
-		key, value = row.Key, nonNil(row.Value)
+		i = len(c.rows)
 	}
-	return key, value, nil
+	if i == 0 || !bytes.HasPrefix(c.rows[i-1].Key, shardStart(shard)) {
+		return nil, nil, nil
+	}
+	return c.rows[i-1].Key, nonNil(c.rows[i-1].Value), nil
+}
+
+// loadBefore reads the last rows of a shard whose keys are less than to.
+func (c *slotCursor) loadBefore(shard int, to []byte) error {
+	c.from, c.rows, c.complete = nil, nil, false
+	keys := []stageport.Range{{From: index.AppendPart(nil, shard, 0), To: to}}
+	read := stageport.SlotRead{State: c.name, Shard: shard, Access: stageport.Backward, Ranges: keys}
+	size := 0
+	for row, err := range ReadSlots(c.ctx, c.snap, read) {
+		if err != nil {
+			return err
+		}
+		c.rows = append(c.rows, row)
+		size += len(row.Key) + len(row.Value)
+		if len(c.rows) == behindRows || size >= aheadBytes {
+			break
+		}
+	}
+	if len(c.rows) > 0 {
+		slices.Reverse(c.rows)
+		c.from = c.rows[0].Key
+	}
+	return nil
 }
 
 // shardStart returns what all keys of a shard begin with.

@@ -54,12 +54,12 @@ func (t *Table) checkRows(ctx context.Context) error {
 
 var errEnough = errors.New("the reader has stopped")
 
-func (t *Table) scanStream(ctx context.Context, span Span, start []byte) iter.Seq2[pebblestate.Row, error] {
+func (t *Table) scanStream(ctx context.Context, selected ResultKeys, start []byte) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
 		var group []byte
 		var n int64
 		skips := start != nil
-		err := t.Compute(ctx, span, start, func(key []byte, left any) error {
+		err := t.compute(ctx, selected, start, func(key []byte, left any) error {
 			if !bytes.Equal(key, group) {
 				group, n = slices.Clip(bytes.Clone(key)), 0
 			}
@@ -82,6 +82,10 @@ func (t *Table) scanStream(ctx context.Context, span Span, start []byte) iter.Se
 // Compute runs the steps of a stream over the current results of its operators. It passes what the tasks leave to take,
 // in pieces that each belong to one key. start is as for Scan, but only selects the first key.
 func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(key []byte, left any) error) error {
+	return t.compute(ctx, ResultKeys{From: span.From, To: span.To}, start, take)
+}
+
+func (t *Table) compute(ctx context.Context, selected ResultKeys, start []byte, take func(key []byte, left any) error) error {
 	if err := t.Check(ctx); err != nil || t.snap.Txid() == 0 {
 		return err
 	}
@@ -91,7 +95,7 @@ func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(
 	}
 	for i, p := range t.Stream.Parts {
 		c := &computing{task: p.NewTask(), batch: &batch.Batch{Txid: t.snap.Txid()}, statics: statics, take: take}
-		keys := ResultKeys{From: span.From, To: span.To}
+		keys := selected
 		if len(t.Stream.Parts) > 1 {
 			c.key, keys = value.AppendKeyInt(nil, int64(i)), ResultKeys{}
 		}

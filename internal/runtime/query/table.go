@@ -242,21 +242,23 @@ func (t *Table) rowsAs(ctx context.Context, texts Texts, keys []string, emit fun
 	if err != nil {
 		return err
 	}
+	spans := make([]Span, len(prefixes))
+	for i, prefix := range prefixes {
+		spans[i] = Span{prefix, enc.PrefixEnd(prefix)}
+	}
 	var row []value.Value
-	for _, prefix := range prefixes {
-		for r, err := range t.Scan(ctx, Span{prefix, enc.PrefixEnd(prefix)}, nil) {
-			if err != nil {
-				return err
-			}
-			if row, err = DecodeFor(texts, row[:0], t.Schema, r.Key, r.Value); err != nil {
-				return err
-			}
-			if texts != nil {
-				texts.Convert(row)
-			}
-			if err := emit(row); err != nil {
-				return err
-			}
+	for r, err := range t.ScanSpans(ctx, spans) {
+		if err != nil {
+			return err
+		}
+		if row, err = DecodeFor(texts, row[:0], t.Schema, r.Key, r.Value); err != nil {
+			return err
+		}
+		if texts != nil {
+			texts.Convert(row)
+		}
+		if err := emit(row); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -266,7 +268,7 @@ func (t *Table) rowsAs(ctx context.Context, texts Texts, keys []string, emit fun
 // of a merged stream. If start is not nil, it is the key of a row in the span, and the rows before it are left out.
 func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[pebblestate.Row, error] {
 	if t.Stream != nil {
-		return t.scanStream(ctx, span, start)
+		return t.scanStream(ctx, ResultKeys{From: span.From, To: span.To}, start)
 	}
 	span.Narrow(start, nil)
 	if !t.isOneRow(span) {

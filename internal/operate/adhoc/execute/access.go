@@ -75,19 +75,24 @@ func (a *access) isPoint() bool { return a.unique && len(a.equal) == len(a.parts
 
 // The work of finding the first row of a span.
 const (
-	localSeek  = 32
-	remoteSeek = 2048
-	seekInAll  = 8192 // in each shard
+	localSeek = 32
+	seekInAll = 8192 // in each shard
 )
 
 func (a *access) seekWork() int {
-	switch {
-	case a.index == nil && !a.isPoint():
+	if a.index == nil && !a.isPoint() {
 		return seekInAll
-	case a.inSlots:
-		return remoteSeek
 	}
 	return localSeek
+}
+
+// requestWork returns the work of asking the slots of a cluster, which all spans of one read share.
+func (a *access) requestWork() int {
+	const roundTrip = 2048
+	if a.inSlots {
+		return roundTrip
+	}
+	return 0
 }
 
 // merit orders the accesses of a table. The first difference decides.

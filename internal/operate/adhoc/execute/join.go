@@ -29,7 +29,7 @@ type join struct {
 	left, lookup *side        // lookup is nil if the right side cannot be read by its key
 	whole        func() *side // builds the operators of all right rows on first use
 	seek         seek
-	seekWork     int
+	access       *access // of lookup
 
 	// These last until the end of a run, in which the join may be read many times.
 	table              hashTable
@@ -85,7 +85,8 @@ func (c *compiler) join(n *node, need []id, w want) *rows {
 	j.keepsOrder, j.seek.columns = j.left.sorted > 0, j.left.keys
 	var whole *side
 	if a := c.lookupOf(n, 1); a != nil {
-		j.lookup, j.seekWork = build(1, want{keys: n.Columns[1], seek: &j.seek}), a.seekWork()
+		j.access = a
+		j.lookup = build(1, want{keys: n.Columns[1], seek: &j.seek})
 	} else {
 		whole = build(1, want{})
 	}
@@ -208,7 +209,7 @@ func (j *join) fetch(sel []int32) error {
 			j.seek.rows = append(j.seek.rows, sel[k])
 		}
 	}
-	j.spent += len(j.seek.rows) * j.seekWork
+	j.spent += j.access.requestWork() + len(j.seek.rows)*j.access.seekWork()
 	if j.spent >= max(j.nextAttempt, firstAttempt) {
 		if err := j.attemptWhole(); err != nil || j.complete {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -116,6 +117,8 @@ func (s *scan) read(emit consumer) error {
 	}
 	whole := len(s.equal)+len(s.bounds) == 0
 	switch {
+	case s.inSlots && (s.isPoint() || s.index != nil):
+		err = s.readSlots(shard, spans)
 	case s.isPoint():
 		err = s.readPoints(spans)
 	case s.index != nil:
@@ -129,6 +132,22 @@ func (s *scan) read(emit consumer) error {
 		return err
 	}
 	return s.flush()
+}
+
+// readSlots reads whole keys, or spans of an index in a shard, from the slots of a cluster.
+func (s *scan) readSlots(shard int, spans []query.Span) error {
+	r := s.run
+	if s.index == nil {
+		read := query.SlotReadOf(s.table.Schema.Name, spans)
+		read.Access = stageport.Points
+		return s.readRows(len(spans), query.ReadSlots(r.ctx, r.snap, read), s.add)
+	}
+	read := query.SlotReadOf(s.index.State, spans)
+	read.Shard = shard
+	if s.reversed {
+		read.Access = stageport.Backward
+	}
+	return s.readRows(len(spans), query.ReadSlots(r.ctx, r.snap, read), s.addIndexed)
 }
 
 func (s *scan) readPoints(spans []query.Span) error {
@@ -173,16 +192,20 @@ func (s *scan) readSpans(spans []query.Span) error {
 	r := s.run
 	t := s.table.At(r.snap)
 	t.Pace = func() { _ = r.progress(1) } // a later call reports the error again
+	if t.BatchesSpans() {
+		return s.readRows(len(spans), t.ScanSpans(r.ctx, spans), s.add)
+	}
 	for _, span := range spans {
-		if err := s.readRows(t.Scan(r.ctx, span, nil), s.add); err != nil {
+		if err := s.readRows(1, t.Scan(r.ctx, span, nil), s.add); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *scan) readRows(all iter.Seq2[pebblestate.Row, error], add func(key, val []byte) bool) error {
-	if err := s.run.progress(s.seekWork()); err != nil {
+// readRows adds the rows of a number of spans.
+func (s *scan) readRows(spans int, all iter.Seq2[pebblestate.Row, error], add func(key, val []byte) bool) error {
+	if err := s.run.progress(s.requestWork() + spans*s.seekWork()); err != nil {
 		return err
 	}
 	for row, err := range all {
@@ -199,13 +222,7 @@ func (s *scan) readRows(all iter.Seq2[pebblestate.Row, error], add func(key, val
 
 func (s *scan) readIndex(shard int, spans []query.Span) error {
 	r := s.run
-	for i := 0; s.inSlots && i < len(spans); i++ {
-		all := r.snap.ScanShard(r.ctx, s.index.State, shard, spans[i].From, spans[i].To)
-		if err := s.readRows(all, s.addIndexed); err != nil {
-			return err
-		}
-	}
-	for !s.inSlots && len(spans) > 0 {
+	for len(spans) > 0 {
 		cursor := r.snap.Cursor(s.index.State) // it is closed before the rows go on, which may take long
 		done, err := s.fill(cursor, shard, spans[:min(len(spans), maxBlockRows)])
 		if err := cmp.Or(err, cursor.Close(), r.progress(done*localSeek)); err != nil {

@@ -136,7 +136,7 @@ func (t *Table) formOf(c sqlquery.Column) (_ form, usable bool) {
 }
 
 func (t *Table) indexPath(x plan.Index) *path {
-	p := &path{index: &x, forward: true, backward: !t.inSlots} // slots read only forward
+	p := &path{index: &x, forward: true, backward: true}
 	for _, order := range x.Columns {
 		c, notNull, _ := t.column(order.Name)
 		p.parts = append(p.parts, part{

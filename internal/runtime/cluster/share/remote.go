@@ -3,20 +3,9 @@ package share
 import (
 	"bytes"
 	"context"
-	"iter"
-	"slices"
 	"sync"
-	"time"
 
-	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/pebblestate"
-)
-
-// A scan's first pages are small, because most queries have a limit. Each further one is larger.
-const (
-	firstPageRows = 64
-	pageGrowth    = 8
-	maxPageRows   = 32 << 10
 )
 
 // Home returns the shard that writes a row of a state, or UnknownHome.
@@ -147,96 +136,4 @@ func (r *remote) Copy(ctx context.Context, at pebblestate.Point, put pebblestate
 		}
 		return err
 	})
-}
-
-// Scan implements pebblestate.Remote. Any slot may have rows of a shard, because a row's home need not be its shard.
-func (r *remote) Scan(
-	ctx context.Context, at pebblestate.Point, name string, shard int, from, to []byte,
-) iter.Seq2[pebblestate.Row, error] {
-	return func(yield func(pebblestate.Row, error) bool) {
-		q := request{op: opScan, at: at, cursor: cursor{name, shard, from}, to: to, limit: firstPageRows}
-		if err := r.merge(ctx, q, func(row pebblestate.Row) bool { return yield(row, nil) }); err != nil {
-			yield(pebblestate.Row{}, err)
-		}
-	}
-}
-
-// stream is one slot's part of a scan.
-type stream struct {
-	rows  []pebblestate.Row // fetched and not yet yielded
-	bytes int               // of rows after the last fetch
-	full  int               // the length of rows after the last fetch
-	more  bool
-	next  request
-}
-
-func (s *stream) take(p page) {
-	s.rows = append(slices.Clip(s.rows), p.rows...)
-	s.more = p.more
-	s.next.cursor = p.next
-	s.full = len(s.rows)
-	const perRow = 48
-	s.bytes = 0
-	for _, row := range s.rows {
-		s.bytes += perRow + len(row.Key) + len(row.Value)
-	}
-}
-
-// merge yields the rows of all slots in key order.
-func (r *remote) merge(ctx context.Context, q request, yield func(pebblestate.Row) bool) error {
-	streams := make([]stream, r.slots)
-	for i := range streams {
-		streams[i] = stream{more: true, next: q}
-	}
-	memory := quota.Open(ctx)
-	defer memory.Release()
-	held := time.Now()
-	for {
-		// Slots run out of rows at about the same time, so all that have few left are asked together. The others are
-		// reminded of the snapshot in time, also for the reads that follow this one.
-		hold := time.Since(held) > keepSuperseded/4
-		if hold {
-			held = time.Now()
-		}
-		err := r.each(ctx, func(ctx context.Context, slot int) (err error) {
-			s := &streams[slot]
-			if hold {
-				_, err = r.fetch(ctx, slot, request{op: opHold, at: q.at})
-			}
-			if err != nil || !s.more || len(s.rows) > s.full/2 {
-				return err
-			}
-			p, err := r.fetch(ctx, slot, s.next)
-			s.take(p)
-			if !quota.ReaderOf(ctx).Crowded() {
-				s.next.limit = min(s.next.limit*pageGrowth, maxPageRows)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		size := 0
-		for _, s := range streams {
-			size += 2 * s.bytes // with room for the next page
-		}
-		if err := memory.Reserve(ctx, size, "the rows that it reads ahead"); err != nil {
-			return err
-		}
-		for {
-			var least *stream
-			for i := range streams {
-				if s := &streams[i]; len(s.rows) > 0 && (least == nil || bytes.Compare(s.rows[0].Key, least.rows[0].Key) < 0) {
-					least = s
-				}
-			}
-			if least == nil || !yield(least.rows[0]) {
-				return nil
-			}
-			least.rows = least.rows[1:]
-			if len(least.rows) == 0 && least.more {
-				break
-			}
-		}
-	}
 }

@@ -1,11 +1,15 @@
 package share
 
 import (
+	"bytes"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 const (
@@ -21,6 +25,9 @@ func (s *Share) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	q, err := decodeRequest(request)
 	if err != nil {
 		return nil, err
+	}
+	if q.op == opPing {
+		return nil, nil
 	}
 	snap, err := s.history.acquire(ctx, s.cfg.Slot, q.at)
 	if err != nil {
@@ -65,24 +72,68 @@ func (s *Share) answer(ctx context.Context, snap *snapshot, q *request) (p page,
 	return p, err
 }
 
+// scan returns the first page of the rows in a request's ranges.
 func scan(ctx context.Context, snap *pebblestate.Snapshot, q *request) (p page, _ error) {
-	rows := snap.Scan(ctx, q.state, q.key, q.to)
-	if q.shard != pebblestate.AllShards {
-		rows = snap.ScanShard(ctx, q.state, q.shard, q.key, q.to)
-	}
 	size := 0
-	for row, err := range rows {
-		if err != nil {
-			return page{}, err
+	for _, keys := range q.ranges {
+		for row, err := range rowsIn(ctx, snap, q, keys) {
+			if err != nil {
+				return page{}, err
+			}
+			if len(p.rows) > 0 && (len(p.rows) >= q.limit || size >= pageBytes) {
+				p.more, p.next = true, cursor{q.state, q.shard, row.Key}
+				return p, nil
+			}
+			p.rows = append(p.rows, row)
+			size += len(row.Key) + len(row.Value)
 		}
-		if len(p.rows) > 0 && (len(p.rows) >= q.limit || size >= pageBytes) {
-			p.more, p.next = true, cursor{q.state, q.shard, row.Key}
-			break
-		}
-		p.rows = append(p.rows, row)
-		size = size + len(row.Key) + len(row.Value)
 	}
 	return p, nil
+}
+
+// rowsIn iterates over one range of a request.
+func rowsIn(
+	ctx context.Context, snap *pebblestate.Snapshot, q *request, keys stageport.Range,
+) iter.Seq2[pebblestate.Row, error] {
+	switch {
+	case q.access == stageport.Points:
+		return func(yield func(pebblestate.Row, error) bool) {
+			if value, found, err := snap.Get(ctx, q.state, keys.From); found || err != nil {
+				yield(pebblestate.Row{Key: keys.From, Value: value}, err)
+			}
+		}
+	case q.access == stageport.Backward:
+		return scanBackward(snap, q.state, q.shard, keys)
+	case q.shard != pebblestate.AllShards:
+		return snap.ScanShard(ctx, q.state, q.shard, keys.From, keys.To)
+	case inOneShardOfIndex(keys):
+		return snap.ScanShard(ctx, q.state, state.ShardOf(keys.From, snap.Shards()), keys.From, keys.To)
+	}
+	return snap.Scan(ctx, q.state, keys.From, keys.To)
+}
+
+// scanBackward iterates over a range of an index in descending order.
+func scanBackward(
+	snap *pebblestate.Snapshot, name string, shard int, keys stageport.Range,
+) iter.Seq2[pebblestate.Row, error] {
+	return func(yield func(pebblestate.Row, error) bool) {
+		index := snap.Cursor(name)
+		defer index.Close() //nolint:errcheck // each seek has reported its error
+		for to := keys.To; ; {
+			key, value, err := index.SeekBefore(shard, to)
+			if err != nil {
+				yield(pebblestate.Row{}, err)
+				return
+			}
+			if key == nil || bytes.Compare(key, keys.From) < 0 {
+				return
+			}
+			to = bytes.Clone(key)
+			if !yield(pebblestate.Row{Key: to, Value: bytes.Clone(value)}, nil) {
+				return
+			}
+		}
+	}
 }
 
 // dump reads the rows of a snapshot in the order of state, shard and key.
