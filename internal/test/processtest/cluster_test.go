@@ -42,6 +42,9 @@ type cluster struct {
 	slots   int    // 0 for one leader with standbys
 	program string // that new processes run; empty for this build
 
+	patience time.Duration // of await
+	trapped  series        // what the traps of new workers hold; may be nil
+
 	workers []*worker // those that should be running
 	started int
 }
@@ -58,6 +61,7 @@ type worker struct {
 // newCluster writes a pipeline with the given streams and sinks over the source `events`, and starts nothing.
 func newCluster(t *testing.T, k *testenv.KafkaServer, slots int, lease time.Duration, body string) *cluster {
 	c := &cluster{t: t, kafka: k, brokers: k.Brokers(), name: testenv.Unique("cluster"), slots: slots, logs: *logDir}
+	c.patience = patience
 	if c.logs == "" {
 		c.logs = t.TempDir()
 	}
@@ -144,6 +148,7 @@ func (c *cluster) start(flags ...string) *worker {
 		name: fmt.Sprint("worker-", c.started), dir: dir, link: newLink(c.t, c.brokers),
 		exited: make(chan struct{}),
 	}
+	w.link.setTrap(c.trapped)
 	w.log = filepath.Join(c.logs, c.name+"-"+w.name+".log")
 	log, err := os.Create(w.log)
 	c.must(err)
@@ -225,7 +230,7 @@ func (c *cluster) exitOf(w *worker) int {
 // await polls until a check succeeds. No worker may exit meanwhile.
 func (c *cluster) await(what string, check func() error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(c.patience); ; time.Sleep(200 * time.Millisecond) {
 		for _, w := range c.workers {
 			if !w.running() {
 				c.t.Fatalf("waiting for %s: %s has exited: %v", what, w.name, w.cmd.ProcessState)

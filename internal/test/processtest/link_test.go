@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -19,7 +20,8 @@ type link struct {
 	addrs     string // comma-separated
 	listeners []net.Listener
 	renames   [][2][]byte
-	cut       sync.RWMutex // held for writing while no traffic passes
+	cut       sync.RWMutex         // held for writing while no traffic passes
+	trap      atomic.Pointer[trap] // nil if there is none
 }
 
 func newLink(t *testing.T, brokers []string) *link {
@@ -57,6 +59,7 @@ func endpoint(addr string) []byte {
 
 // close stops listening. Connections end with the worker.
 func (l *link) close() {
+	l.setTrap(nil)
 	for _, listener := range l.listeners {
 		listener.Close()
 	}
@@ -85,6 +88,9 @@ func (l *link) forward(from, to net.Conn, renames [][2][]byte) {
 		message = append(message, make([]byte, binary.BigEndian.Uint32(message))...)
 		if _, err := io.ReadFull(from, message[4:]); err != nil {
 			return
+		}
+		if isRequest := renames == nil; isRequest {
+			l.trap.Load().pass(message)
 		}
 		l.cut.RLock()
 		for _, r := range renames {

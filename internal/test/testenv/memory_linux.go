@@ -13,8 +13,12 @@ const executableBytes = 48 << 20
 
 // PeakMemory returns the peak resident bytes of this process. Unlike the figure of getrusage, it does not include the
 // peak of the parent.
-func PeakMemory() (int64, error) {
-	status, err := os.ReadFile("/proc/self/status")
+func PeakMemory() (int64, error) { return PeakMemoryOf(os.Getpid()) }
+
+// PeakMemoryOf is PeakMemory for any running process.
+func PeakMemoryOf(pid int) (int64, error) {
+	path := fmt.Sprintf("/proc/%d/status", pid)
+	status, err := os.ReadFile(path)
 	if err != nil {
 		return 0, err
 	}
@@ -25,7 +29,7 @@ func PeakMemory() (int64, error) {
 		return err
 	}
 	if err := errors.Join(scan("VmHWM", &peak), scan("RssFile", &file), scan("RssShmem", &shared)); err != nil {
-		return 0, fmt.Errorf("/proc/self/status: %w", err)
+		return 0, fmt.Errorf("%s: %w", path, err)
 	}
 	return peak<<10 - max((file+shared)<<10-executableBytes, 0), nil
 }
