@@ -120,6 +120,7 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 		return nil
 	}
 	o := newOperator(name, in, input{table.p, table.sources, table.trail, table.timed})
+	o.p.inflows.hidden = true // it reads the table
 	keys, errKeys := value.KeyOf[K]()
 	rows, errRows := value.RowOf[V]()
 	wire, errWire := value.WireOf[T]()
@@ -157,8 +158,7 @@ func beforeHistory(at, oldest int64) string {
 
 // sendAsOf rejects the values whose version cannot be determined, and sends the others to a asof.Wait.
 func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encoder[T], wire *value.Wire[T]) {
-	o.p.inflows.hidden = true // it reads the table
-	all := &plan.State{}      // only its TimeSources are used
+	all := &plan.State{} // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)

@@ -279,3 +279,13 @@ func TestLookupsAsOfATimeWaitForASnapshot(t *testing.T) {
 	want(t, r, "by_value", map[string]int64{"true": 1})
 	want(t, r, "by_row", map[string]int64{"true": 1})
 }
+
+// In a cluster or a large batch, an exchange waits only for its plan.Upstream.
+func TestLookupOfRowsWaitsForItsTable(t *testing.T) {
+	pl, err := released.Unwrap(ageing(time.Minute).Plan())
+	mustSucceed(t, err)
+	lookup := slices.IndexFunc(pl.Exchanges, func(e *plan.Exchange) bool { return e.Name == "lookup" })
+	if upstream := pl.Exchanges[lookup].Upstream; upstream != nil {
+		t.Errorf("it waits only for the exchanges %v", upstream.Exchanges)
+	}
+}
