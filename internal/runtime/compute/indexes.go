@@ -44,6 +44,7 @@ func (w *shardWorker) openIndex(version indexVersion) *index.Index {
 	if x := all.byName[version]; x != nil {
 		return x
 	}
+	w.stages.assertReadsUpstream(w.in.Number, name)
 	x := &index.Index{Meter: &w.meter}
 	if all.snapshot == nil {
 		var err error

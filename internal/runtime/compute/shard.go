@@ -171,6 +171,7 @@ func (w *shardWorker) begin(ctx context.Context, s *Stages, from *pools, in *sha
 		ctx: ctx, stages: s, in: in, job: in.job, exchange: in.exchange, legacy: in.job.Legacy(), sends: in.sends(),
 		pinned: in.job.Space.Account(), read: s.readers(in.visible, &w.reads),
 	}
+	w.read = s.assertingUpstream(in.Number, w.read)
 	w.load = 0
 	w.sorted.Meter = &w.meter
 	if w.sends {

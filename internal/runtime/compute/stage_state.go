@@ -171,6 +171,7 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 		return nil, err
 	}
 	tasks := step.out.collect(in.exchange, shards, s.Shards)
+	s.assertSendsDownstream(step.Number, tasks)
 	clear(shards)
 	pools.outputs.Put(shards[:0])
 	return tasks, nil
