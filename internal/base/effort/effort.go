@@ -150,6 +150,21 @@ func StopClock(ctx context.Context, number int) (resume func()) {
 	}
 }
 
+// Restart forgets the usage of a stage whose work is about to be repeated. That work spills to disk.
+func Restart(ctx context.Context, number int, disk Disk) {
+	t, _ := ctx.Value(tallyKey{}).(*Tally)
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.stageOf(number)
+	*s = stage{
+		usage: Usage{Stage: number, Active: s.usage.Active}, meters: s.meters,
+		since: uptime(), disk: disk, written: disk.Written(),
+	}
+}
+
 // enter notes that a meter has begun to work on a stage.
 func (t *Tally) enter(number int, disk Disk) *stage {
 	t.mu.Lock()

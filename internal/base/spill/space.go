@@ -255,7 +255,7 @@ func (s *Space) hold(n, pinned int64) (over bool, allPinned int64) {
 	s.held += n
 	over = s.pool.held.Add(n) > s.pool.limits.Budget
 	if s.trial != nil && !s.trial.ended {
-		s.pinOnTrial(pinned)
+		s.holdOnTrial(n, pinned)
 		return over, 0
 	}
 	return over, s.pinned.Add(pinned)

@@ -18,8 +18,8 @@ type trial struct {
 	refused atomic.Bool
 
 	// storage.mu guards these.
-	pinned int64
-	ended  bool
+	held, pinned int64
+	ended        bool
 }
 
 // Trial returns a space for work that can be repeated in s if it fails. It shares the file and the budget of s. It may
@@ -31,28 +31,50 @@ func (s *Space) Trial() *Space {
 	return &Space{storage: s.storage, trial: new(trial)}
 }
 
-// pinOnTrial changes what a trial pins, and refuses it if that is too much. The caller holds s.mu.
-func (s *Space) pinOnTrial(n int64) {
-	s.trial.pinned += n
-	s.pinnedOnTrial += n
+// holdOnTrial changes what a trial holds, and refuses it if it pins too much. The caller holds s.mu.
+func (s *Space) holdOnTrial(n, pinned int64) {
+	s.trial.held += n
+	s.trial.pinned += pinned
+	s.pinnedOnTrial += pinned
 	ceiling := s.pool.limits.Ceiling
-	if n > 0 && ceiling > 0 && s.pinnedOnTrial > min(ceiling/trialShare, ceiling-s.pinned.Load()) {
+	if pinned > 0 && ceiling > 0 && s.pinnedOnTrial > min(ceiling/trialShare, ceiling-s.pinned.Load()) {
 		s.trial.refused.Store(true)
 	}
 }
 
-// EndTrial makes a trial act as its parent. kept says that its buffers are still in use, and so count for the parent.
-// Either way, the runs that it had written before any failure can be read.
-func (s *Space) EndTrial(kept bool) {
+// IsRefusedTrial reports whether a trial has tried to pin too much, and has not been discarded yet.
+func (s *Space) IsRefusedTrial() bool { return s != nil && s.trial.refused.Load() }
+
+// AcceptTrial makes a trial act as its parent, for which its buffers then count. Its work may still be running. If the
+// trial has been refused, it changes nothing and returns false.
+func (s *Space) AcceptTrial() bool {
+	if s == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trial.refused.Load() {
+		return false
+	}
+	s.pinnedOnTrial -= s.trial.pinned
+	s.pinned.Add(s.trial.pinned)
+	s.trial.ended = true
+	return true
+}
+
+// DiscardTrial ends a trial whose accounts are no longer used, and returns their memory to the pool. The runs that it
+// had written before any failure can be read again.
+func (s *Space) DiscardTrial() {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pinnedOnTrial -= s.trial.pinned
-	if kept {
-		s.pinned.Add(s.trial.pinned)
+	if !s.closed {
+		s.held -= s.trial.held
+		s.pool.held.Add(-s.trial.held)
 	}
+	s.pinnedOnTrial -= s.trial.pinned
 	s.trial.ended = true
 	s.trial.refused.Store(false)
 }

@@ -17,8 +17,8 @@ const (
 // lookahead is the Runner of one batch that keeps cores busy while an exchange has few shards, or merges their output.
 // It starts later exchanges as soon as their plan.Upstream has finished, on at most half of the cores.
 //
-// The batch takes the output of such an exchange only in its turn, so task order and digests stay as they are. One that
-// has failed runs again in its turn, so the first error does too.
+// The batch takes the output or the error of such an exchange only in its turn, so task order, digests and the first
+// error stay as they are.
 type lookahead struct {
 	*Stages
 
@@ -45,6 +45,9 @@ func (s *Stages) canLookAhead(j *Job) bool {
 	return s.cfg.Procs > 1 && len(s.plan.Exchanges) > 1 && j.Runner == nil && !hasEffects
 }
 
+// maxEarlyRuns is the number of exchanges that may run before their turn at once.
+func (s *Stages) maxEarlyRuns() int { return s.cfg.Procs / 2 }
+
 // RunExchange implements Runner.
 func (l *lookahead) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	if l.cancel == nil {
@@ -55,8 +58,8 @@ func (l *lookahead) RunExchange(ctx context.Context, step *Step) ([]Task, error)
 		l.agenda = l.newAgenda(step.Job, &step.prior.Carry)
 		l.early = make([]*earlyRun, len(l.plan.Exchanges))
 	}
-	if run := l.advanceTo(step); run != nil && run.finishInTurn(step) {
-		return run.tasks, nil
+	if run := l.advanceTo(step); run != nil {
+		return run.finishInTurn(ctx, step)
 	}
 	return l.Stages.RunExchange(ctx, step)
 }
@@ -104,7 +107,7 @@ func (l *lookahead) startReady() {
 		return true
 	}
 	end := min(first+len(finished), len(l.plan.Exchanges))
-	for i := first + 1; i < end && l.running < l.cfg.Procs/2 && l.ctx.Err() == nil; i++ {
+	for i := first + 1; i < end && l.running < l.maxEarlyRuns() && l.ctx.Err() == nil; i++ {
 		switch e := l.plan.Exchanges[i]; {
 		case l.early[i] != nil:
 			finished[i-first] = l.early[i].hasSucceeded()
@@ -129,7 +132,7 @@ func (l *lookahead) start(exchange int) {
 	l.early[exchange] = run
 	l.running++
 	l.goroutines.Go(func() {
-		RefuseGoexit(func() { run.compute(l.ctx) })
+		RefuseGoexit(func() { run.try(l.ctx) })
 		l.noteEnd(exchange, run)
 		close(run.done)
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,13 +15,19 @@ import (
 
 // earlyRun is an exchange that a lookahead has started before its turn. Until then it uses one goroutine, and its time
 // does not count towards the timeout of a view.
+//
+// It is accepted when its turn comes, and from then on has the limits and the errors of any exchange. If it has run out
+// of trial memory or has panicked before that, it is discarded instead.
 type earlyRun struct {
 	stages      *Stages
 	step        Step // with an output and a trial space of its own, and only the tasks that have deltas for it
-	inTurn      atomic.Bool
 	resumeClock func()
 	ended       bool
 	done        chan struct{}
+
+	deciding  sync.Mutex // held while one of the next two is set; taken before the lock of the space
+	accepted  atomic.Bool
+	discarded bool
 
 	// These are valid once it has ended.
 	tasks  []Task
@@ -54,6 +61,43 @@ func (r *earlyRun) follow(tasks []Task, overlays Overlays) {
 	maps.Copy(r.step.out.Overlays, overlays)
 }
 
+// try runs the exchange, and discards the run if it must be repeated.
+func (r *earlyRun) try(ctx context.Context) {
+	returned := false
+	defer func() {
+		mustRepeat := !returned || r.step.Job.Space.IsRefusedTrial()
+		if mustRepeat && r.discard() {
+			// A refusal makes spilled rows unreadable halfway, so a panic need not be a fault. A fault recurs in its turn.
+			_ = recover()
+		}
+	}()
+	r.compute(ctx)
+	returned = true
+}
+
+// discard gives the run up, unless it has been accepted, and reports whether it did.
+func (r *earlyRun) discard() bool {
+	r.deciding.Lock()
+	defer r.deciding.Unlock()
+	if r.accepted.Load() {
+		return false
+	}
+	r.discarded = true
+	r.step.Job.Space.DiscardTrial()
+	return true
+}
+
+// accept makes the run that of the exchange's turn, unless it must be repeated, and reports whether it did.
+func (r *earlyRun) accept() bool {
+	r.deciding.Lock()
+	defer r.deciding.Unlock()
+	if r.discarded || !r.step.Job.Space.AcceptTrial() {
+		return false
+	}
+	r.accepted.Store(true)
+	return true
+}
+
 // compute runs the exchange.
 func (r *earlyRun) compute(ctx context.Context) {
 	s, space := r.stages, r.step.Job.Space
@@ -66,7 +110,6 @@ func (r *earlyRun) compute(ctx context.Context) {
 	})
 	r.took = s.cfg.Now().Sub(began)
 	if r.err = cmp.Or(space.Err(), err); r.err != nil {
-		space.EndTrial(false)
 		return
 	}
 	r.tasks = tasks
@@ -79,30 +122,33 @@ func (r *earlyRun) compute(ctx context.Context) {
 	step.out.Overlays = own
 }
 
-func (r *earlyRun) hasSucceeded() bool { return r.ended && r.err == nil }
+func (r *earlyRun) hasSucceeded() bool { return r.ended && !r.discarded && r.err == nil }
 
-// awaitsTurn reports whether the batch is still at an earlier exchange. It is false for nil.
-func (r *earlyRun) awaitsTurn() bool { return r != nil && !r.inTurn.Load() }
+// awaitsTurn reports whether the run has not been accepted. It is false for nil.
+func (r *earlyRun) awaitsTurn() bool { return r != nil && !r.accepted.Load() }
 
-// finishInTurn waits for the run, and adds its writes to the batch. It returns false if the run has failed.
-func (r *earlyRun) finishInTurn(turn *Step) bool {
+// finishInTurn has the effect of Stages.RunExchange. It waits for the run, and adds its writes to the batch or repeats it.
+func (r *earlyRun) finishInTurn(ctx context.Context, turn *Step) ([]Task, error) {
 	s := r.stages
 	e := s.plan.Exchanges[turn.Number]
 	began := s.cfg.Now()
-	r.inTurn.Store(true)
+	accepted := r.accept()
 	r.resumeClock()
 	<-r.done
-	if r.err != nil {
-		return false
+	if !accepted {
+		effort.Restart(ctx, len(s.plan.Sources)+turn.Number, ownWrites{turn.Job.Space})
+		return s.RunExchange(ctx, turn)
 	}
 	if len(deltasFor(turn.Tasks, turn.Number)) != len(r.step.Tasks) {
 		panic("exec: exchange " + e.Name + " has deltas from one that is not upstream of it")
 	}
-	r.step.Job.Space.EndTrial(true)
 	turn.Job.Peeks.Show(r.peeked)
+	if r.err != nil {
+		return nil, r.err
+	}
 	turn.out.adopt(e, r.step.out)
 	turn.out.helped += max(r.took-s.cfg.Now().Sub(began), 0)
-	return true
+	return r.tasks, nil
 }
 
 // adopt adds the output of one exchange, except for its tasks.

@@ -197,7 +197,7 @@ func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas)
 	if in.exchange.Process() != nil {
 		name := in.exchange.OwnState().Schema.Name
 		var wake int64
-		if in.due, wake, err = s.dueTimers(ctx, step.Job.Space, step.prior, name, in.Now); err != nil {
+		if in.due, wake, err = s.dueTimers(ctx, step.Job, step.prior, name, in.Now); err != nil {
 			return nil, err
 		}
 		step.out.wakes.Set(name, wake)

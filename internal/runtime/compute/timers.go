@@ -85,7 +85,7 @@ func decodeTimer(b []byte) (wake int64, key []byte, err error) {
 // dueTimers returns, by shard, the sorted keys of an operator's state whose timers fire at time now, and a hint for the
 // next timer after those.
 func (s *Stages) dueTimers(
-	ctx context.Context, space *spill.Space, prior Past, name string, now int64,
+	ctx context.Context, j *Job, prior Past, name string, now int64,
 ) (keys exchange.Due, next int64, _ error) {
 	hint, known := prior.Wakes.Of(name)
 	if known && hint > now {
@@ -97,11 +97,15 @@ func (s *Stages) dueTimers(
 		from = value.AppendKeyTime(slices.Clone(lead), hint)
 	}
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
+	limit := j.Space.Quarter()
+	if j.early != nil {
+		limit /= s.maxEarlyRuns() // the keys are in no account
+	}
 	// first is the earliest timer after now, which may have been deleted since.
-	committed, first, err := s.cfg.Store().ShortQueueHead(ctx, TimersState, lead, from, later, space.Quarter())
+	committed, first, err := s.cfg.Store().ShortQueueHead(ctx, TimersState, lead, from, later, limit)
 	var disk *spill.Sorter
 	if errors.Is(err, pebblestate.ErrLongQueue) {
-		disk = space.NewSorter()
+		disk = j.Space.NewSorter()
 		first, err = s.sortTimers(ctx, prior, lead, KeySpan{From: from, To: later}, disk)
 	}
 	if err != nil {
