@@ -183,8 +183,17 @@ func (w *Worker) watch(operation string, limit time.Duration) (extend, done func
 
 // WatchLedger counts the master as hanging if done is not called in time, after a write to its own store.
 func (w *Worker) WatchLedger() (done func()) {
-	_, done = w.watch("a write to the master's store", hangLimit)
-	return done
+	return w.watchWrite("a write to the master's store")
+}
+
+// watchWrite is watch for a write to a store. A large one shows its progress by reading a temporary file. With a batch
+// timeout that proves nothing, because the later batches are retried meanwhile.
+func (w *Worker) watchWrite(operation string) (done func()) {
+	if timeout := w.cfg.Plan.Batch.Timeout; timeout > 0 {
+		_, done = w.watch(operation, max(timeout, hangLimit))
+		return done
+	}
+	return w.watchProgress(operation, w.fileAccesses.Load)
 }
 
 // watchStep is watch for a step of a batch.

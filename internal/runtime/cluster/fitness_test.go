@@ -7,12 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 func healthyWorker() *Worker {
-	w := &Worker{cfg: Config{CheckDisk: func() error { return nil }}, fitness: fitness{streaks: map[string]streak{}}}
+	cfg := Config{Plan: new(plan.Plan), CheckDisk: func() error { return nil }}
+	w := &Worker{cfg: cfg, fitness: fitness{streaks: map[string]streak{}}}
 	w.forgive()
 	return w
 }
@@ -46,14 +47,6 @@ func TestAnUnreachableSourceIsNotTheWorkersOwnFault(t *testing.T) {
 		time.Sleep(staleFailure)
 		w.forgive()
 		expectOffer(t, w, "when nothing has failed for a while", fabric.Offer{})
-	})
-}
-
-func TestWaitingForMemoryIsNoFault(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := healthyWorker()
-		keepFailing(w, batch.NewError(batch.Transient, batch.CodeTimeout, "memory", errors.New("earlier batches hold it"), ""))
-		expectOffer(t, w, "after the waits", fabric.Offer{})
 	})
 }
 

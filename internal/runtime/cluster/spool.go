@@ -51,7 +51,7 @@ func (w *Worker) newSpillFile() (spill.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return watchedFile{f, w}, nil
+	return w.watchFile(f), nil
 }
 
 // anyStore returns the store of a slot or else of the master, or nil if the worker has neither.
@@ -71,6 +71,8 @@ type watchedFile struct {
 	spill.File
 	worker *Worker
 }
+
+func (w *Worker) watchFile(f spill.File) spill.File { return watchedFile{f, w} }
 
 func (f watchedFile) Write(b []byte) (int, error) {
 	defer f.access()()

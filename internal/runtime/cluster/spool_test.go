@@ -50,6 +50,25 @@ func TestALongStepHangsOnlyWithoutProgress(t *testing.T) {
 	})
 }
 
+func TestALongWriteHangsOnlyWhenItStopsReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &Worker{cfg: Config{Plan: new(plan.Plan)}}
+		file := w.watchFile(&spilltest.File{Data: []byte("rows")})
+		defer w.watchWrite("a write")()
+		for offset := range int64(4) {
+			time.Sleep(hangLimit / 2)
+			_, err := file.ReadAt(make([]byte, 1), offset)
+			if err := errors.Join(err, w.Hanging()); err != nil {
+				t.Error(err)
+			}
+		}
+		time.Sleep(hangLimit + 2*progressEvery)
+		if w.Hanging() == nil {
+			t.Error("a write without progress does not hang")
+		}
+	})
+}
+
 // The master would stop on the space's permanent error, and so would each of its successors.
 func TestAFailingTemporaryFileCountsAgainstItsWorker(t *testing.T) {
 	broken := func() (spill.File, error) { return nil, errors.New("input/output error") }

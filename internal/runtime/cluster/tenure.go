@@ -77,19 +77,8 @@ func (t *tenure) start(work func() error, done func()) {
 	})
 }
 
-// watch is Worker.watch for an operation of the slot.
-func (t *tenure) watch(operation string, limit time.Duration) (extend, done func()) {
-	return t.worker.watch(fmt.Sprint(operation, " of slot ", t.slot), limit)
-}
-
-// watched returns work that makes the worker count as hanging while it takes longer than a limit.
-func (t *tenure) watched(operation string, limit time.Duration, work func() error) func() error {
-	return func() error {
-		_, done := t.watch(operation, limit)
-		defer done()
-		return work()
-	}
-}
+// named describes an operation of the slot, for Worker.watch.
+func (t *tenure) named(operation string) string { return fmt.Sprint(operation, " of slot ", t.slot) }
 
 func (t *tenure) receive(e protocol.Envelope) {
 	t.post(func() error {
@@ -199,9 +188,12 @@ func (t *tenure) damage() error {
 func (t *tenure) restore(ctx context.Context) {
 	began := time.Now()
 	cfg := share.Config{Slot: t.slot, Slots: t.worker.slots, Journal: t.journal, Store: t.worker.cfg.Store(t.slot)}
-	extend, done := t.watch("the restore", hangLimit)
+	var reports atomic.Int64
+	// It reads nothing from the journal while it applies a large batch from a file.
+	done := t.worker.watchProgress(t.named("the restore"), func() int64 { return reports.Load() + t.worker.fileAccesses.Load() })
+	cfg.WrapFile = t.worker.watchFile
 	cfg.Progress = func(p protocol.Progress) {
-		extend()
+		reports.Add(1)
 		t.post(func() error {
 			t.machine.Restoring(p)
 			return nil
@@ -257,7 +249,10 @@ func (t *tenure) perform(ctx context.Context) error {
 		case protocol.Withdraw:
 			t.withdraw(ctx)
 		case protocol.Apply:
-			t.start(t.watched("a write to the store", hangLimit, func() error { return s.Apply(ctx, a.Ref) }), func() {
+			t.start(func() error {
+				defer t.worker.watchWrite(t.named("a write to the store"))()
+				return s.Apply(ctx, a.Ref)
+			}, func() {
 				t.worker.Attempted(t.task, nil)
 				t.exec.Applied(a.Run)
 				t.machine.SetReceipts(string(s.Receipts()))
@@ -292,7 +287,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	var frames []*spill.Blocks
 	var failure error
 	t.start(func() error {
-		done := t.worker.watchStep(fmt.Sprint("a step of a batch of slot ", t.slot))
+		done := t.worker.watchStep(t.named("a step of a batch"))
 		if x.Call.Kind == protocol.Offer { // it waits for sinks, which a restart does not bring back
 			done()
 		}

@@ -237,6 +237,9 @@ func (r *restore) newSpace() *spill.Space {
 			if err != nil {
 				return nil, err
 			}
+			if r.WrapFile != nil {
+				return r.WrapFile(file), nil
+			}
 			return file, nil
 		}
 		r.files = spill.NewPool(spill.Limits{Budget: assemblyBytes}, 1, create)

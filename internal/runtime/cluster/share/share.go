@@ -49,6 +49,8 @@ type Config struct {
 	Store pebblestate.Options
 	// Progress, if not nil, is called during Open and Seed.
 	Progress func(protocol.Progress)
+	// WrapFile, if not nil, lets the caller observe the temporary files that hold restored batches.
+	WrapFile func(spill.File) spill.File
 
 	compactBytes int64 // replaces minCompactBytes and busyCompactBytes, unless it is 0
 	partBytes    int   // replaces the result of partLimit, unless it is 0
