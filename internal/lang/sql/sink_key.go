@@ -61,7 +61,8 @@ func (s *script) historyWithKey(q *query, key *algebra.SinkKey) plan.QueryHistor
 	s.rebinding.Lock()
 	defer s.rebinding.Unlock()
 	keyed := *q.Query
-	if keyed.Bound, _ = q.BindWithKey(key); keyed.Bound == nil {
+	keyed.Bound, _ = q.BindWithKey(key)
+	if keyed.Bound == nil {
 		return plan.QueryHistory{}
 	}
 	return s.historyOf(&query{Query: &keyed, sink: true})
