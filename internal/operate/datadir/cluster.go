@@ -58,7 +58,7 @@ func (t *Target) withRows(ctx context.Context, db *pebblestate.DB, f func(*pebbl
 	if err := pebblestate.LinkBases(ctx, t.Dir, dir); err != nil {
 		return err
 	}
-	whole, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: db.Pipeline()})
+	whole, err := pebblestate.Open(ctx, t.bounded(pebblestate.Options{Dir: dir, Pipeline: db.Pipeline()}))
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (t *Target) withRows(ctx context.Context, db *pebblestate.DB, f func(*pebbl
 // withWritable calls f with the store of a stopped pipeline, for work that needs write access but changes nothing. f
 // may get a copy, as from withRows. lock is that of t.Dir, if the caller holds it.
 func (t *Target) withWritable(ctx context.Context, lock *pebblestate.Lock, f func(*pebblestate.DB) error) error {
-	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Lock: lock}
+	o := t.bounded(pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Lock: lock})
 	db, err := pebblestate.Open(ctx, o)
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func (t *Target) journaled(ctx context.Context, a access, f func() error) (err e
 			return err
 		}
 	}
-	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: j}
+	o := t.bounded(pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: j})
 	if err := pebblestate.Pull(ctx, o); err != nil {
 		return err
 	}

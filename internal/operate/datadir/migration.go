@@ -63,7 +63,7 @@ func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Resul
 
 // migrateInPlace changes the store itself, and its journal with it. done is false if the migration needs a copy.
 func (t *Target) migrateInPlace(ctx context.Context, o migrate.Options) (m migrate.Result, done bool, err error) {
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: t.journal})
+	db, err := pebblestate.Open(ctx, t.bounded(pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Journal: t.journal}))
 	if err != nil {
 		return m, false, err
 	}

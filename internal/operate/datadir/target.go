@@ -25,6 +25,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -42,7 +43,7 @@ type Target struct {
 	// of the control socket.
 	Live Checkpointer
 
-	// MemoryLimit bounds replays, in bytes. Zero means the default.
+	// MemoryLimit bounds replays, migrations and the caches of stores, in bytes. Zero means the default.
 	MemoryLimit int64
 	// Notify receives warnings and intermediate steps as they happen, one sentence at a time. It may be nil.
 	Notify func(text string)
@@ -70,9 +71,18 @@ func (t *Target) notef(format string, args ...any) {
 	}
 }
 
+// bounded returns the options of a store within the memory limit.
+func (t *Target) bounded(o pebblestate.Options) pebblestate.Options {
+	limit := t.MemoryLimit
+	if t.Plan != nil && t.Plan.Memory != 0 {
+		limit = t.Plan.Memory
+	}
+	return exec.NewBudget(limit, 0, 0).BoundStore(o)
+}
+
 // open opens a store of the pipeline for writing.
 func (t *Target) open(ctx context.Context, dir string) (*pebblestate.DB, error) {
-	return pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: t.Plan.Name})
+	return pebblestate.Open(ctx, t.bounded(pebblestate.Options{Dir: dir, Pipeline: t.Plan.Name}))
 }
 
 // Lock keeps other processes from opening the data directory until unlock is called. It does nothing if the directory

@@ -67,6 +67,15 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	return b
 }
 
+// BoundStore returns o with the caches and memtables of the budget.
+func (b Budget) BoundStore(o pebblestate.Options) pebblestate.Options {
+	o.CacheBytes = b.Cache
+	o.MaxCacheBytes = b.MaxCache
+	o.MemTableBytes = b.MemTable
+	o.MaxSublevels = b.Sublevels
+	return o
+}
+
 // OfSlot returns Cache and MemTable for the store of one of a cluster's slots. A worker usually has a few slots, so each
 // gets a large part, but the limit must hold if it has all.
 func (b Budget) OfSlot(slots int) (cache, memTable int64) {

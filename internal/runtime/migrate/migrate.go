@@ -366,7 +366,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	if err := pebblestate.LinkBases(ctx, m.Dir, dir); err != nil { // for replays with the old pipeline
 		return err
 	}
-	copied, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name})
+	copied, err := pebblestate.Open(ctx, m.memory().BoundStore(pebblestate.Options{Dir: dir, Pipeline: m.Plan.Name}))
 	if err != nil {
 		return err
 	}

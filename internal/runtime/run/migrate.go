@@ -213,7 +213,8 @@ func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged mig
 	defer t.discard(bridge)
 
 	if j := s.store.options.Journal; j != nil {
-		err = pebblestate.Push(ctx, pebblestate.Options{Dir: staged.Dir(), Pipeline: s.cfg.Plan.Name, Journal: j, Logger: s.log})
+		o := pebblestate.Options{Dir: staged.Dir(), Pipeline: s.cfg.Plan.Name, Journal: j, Logger: s.log}
+		err = pebblestate.Push(ctx, s.cfg.Memory.BoundStore(o))
 	}
 	if err = errors.Join(err, old.Close()); err == nil {
 		err = staged.Install(context.WithoutCancel(ctx))

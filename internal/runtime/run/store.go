@@ -61,12 +61,11 @@ const (
 )
 
 func newStore(cfg *Config, log hclog.Logger) *Store {
-	return &Store{tune: cfg.TuneStore, worker: cfg.Plan.Cluster != nil, options: pebblestate.Options{
+	o := pebblestate.Options{
 		Dir: cfg.Dir, Pipeline: cfg.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: log,
-		CacheBytes: cfg.Memory.Cache, MaxCacheBytes: cfg.Memory.MaxCache,
-		MemTableBytes: cfg.Memory.MemTable, MaxSublevels: cfg.Memory.Sublevels,
 		AwaitReaders: !cfg.Standby && cfg.Plan.Journal == nil, // the others wait in takeStore, which watches their lease
-	}}
+	}
+	return &Store{tune: cfg.TuneStore, worker: cfg.Plan.Cluster != nil, options: cfg.Memory.BoundStore(o)}
 }
 
 // Dir returns the pipeline's data directory.
