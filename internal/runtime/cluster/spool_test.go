@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
 
@@ -82,5 +83,25 @@ func TestAFailingTemporaryFileCountsAgainstItsWorker(t *testing.T) {
 	refusal := account.Pin(100, &spill.Content{Op: "collect", What: "a list"})
 	if err := new(tenure).ownFailure(refusal); refusal == nil || err != nil {
 		t.Errorf("after the refusal %v, the tenure ends with %v", refusal, err)
+	}
+}
+
+// A slot also uses temporary files while it journals, delivers, applies or restores a batch.
+func TestATemporaryFileThatFailsOutsideAStepDoesNotStopTheWorker(t *testing.T) {
+	file := new(spilltest.File)
+	space := spill.NewPool(spill.Limits{Budget: 1}, 1, func() (spill.File, error) { return file, nil }).NewSpace()
+	defer space.Close()
+	output := space.NewBlocks()
+	output.Append([]byte("rows"))
+	file.Data[0]++
+
+	slot := newTenure(new(owner), 1, nil)
+	slot.start(
+		func() error { return slot.keepDelivering(t.Context(), new(deliver.Slot), 1, output) },
+		func() { t.Error("damaged output counts as delivered") },
+	)
+	slot.tasks.Wait()
+	if err := slot.events[0](); batch.KindOf(err) != batch.Transient || !isOfDisk(err) {
+		t.Errorf("the tenure ends with %v", err)
 	}
 }

@@ -72,7 +72,7 @@ func (t *tenure) start(work func() error, done func()) {
 			if err == nil {
 				done()
 			}
-			return err
+			return cmp.Or(fileFailure(err), err)
 		})
 	})
 }
