@@ -50,8 +50,7 @@ func (w *outputWriter) add(space *spill.Space, from *outputOrigin, index int64, 
 	w.open = plan.AppendRecord(enc.AppendVarint(w.open, index), *record)
 	w.records++
 	if len(w.open) >= spill.BlockSize {
-		w.endSection()
-		w.blocks.Append(w.open)
+		w.endBlock()
 		w.open = make([]byte, 0, spill.BlockSize+spill.BlockSize/8)
 	}
 }
@@ -64,12 +63,19 @@ func (w *outputWriter) endSection() {
 	}
 }
 
+// endBlock adds the open block to the frame, which accounts for its memory.
+func (w *outputWriter) endBlock() {
+	w.endSection()
+	if len(w.open) > 0 {
+		w.blocks.Append(w.open)
+	}
+	w.open = nil
+}
+
 // finish returns the frame, or nil if it has no records, and empties the writer.
 func (w *outputWriter) finish() *spill.Blocks {
+	w.endBlock()
 	frame := w.blocks
-	if len(w.open) > 0 {
-		frame.Append(w.open)
-	}
 	*w = outputWriter{}
 	return frame
 }

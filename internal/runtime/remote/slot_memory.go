@@ -36,6 +36,9 @@ func (r *slotRun) move(ctx context.Context, work func() error) error {
 	for slot := range r.outgoing {
 		r.outgoing[slot].endBlock()
 	}
+	for slot := range r.output.outbound {
+		r.output.outbound[slot].endBlock()
+	}
 	for _, rows := range r.rows {
 		rows.Pause()
 	}
