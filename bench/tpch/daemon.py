@@ -7,6 +7,7 @@ import json
 import re
 import subprocess
 import time
+from decimal import Decimal
 from pathlib import Path
 from typing import Any, Self
 
@@ -27,7 +28,35 @@ def cpu_clock(pid: int) -> int:
     return clock.value
 
 
-class Daemon:
+class Process:
+    """The CPU time and the memory of a running process."""
+
+    def __init__(self, pid: int) -> None:
+        self.pid = pid
+        self.clock = cpu_clock(pid)
+
+    def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def cpu(self) -> float:
+        """Returns the CPU seconds so far."""
+        return time.clock_gettime(self.clock)
+
+    def peak(self) -> float:
+        """Returns the peak memory so far, in MiB."""
+        status = Path(f"/proc/{self.pid}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
+
+    def wait_until_idle(self, seconds: float) -> None:
+        """Waits until the process has been idle for this long."""
+        while True:
+            before = self.cpu()
+            self.sleep(seconds)
+            if self.cpu() - before < BUSY * seconds:
+                return
+
+
+class Daemon(Process):
     """Runs a command that logs JSON, until the end of a with block."""
 
     def __init__(self, command: list[str | Path], env: dict[str, str], log: Path) -> None:
@@ -36,7 +65,7 @@ class Daemon:
         with log.open("w") as file:
             flags = ["--listen", "127.0.0.1:0", "--pg-listen", "off"]
             self.process = subprocess.Popen([*command, *flags], env=env, stdout=file, stderr=file)
-        self.clock = cpu_clock(self.process.pid)
+        super().__init__(self.process.pid)
         self.api = http.client.HTTPConnection(self.address())
 
     def __enter__(self) -> Self:
@@ -63,31 +92,14 @@ class Daemon:
                 return found[1]
             self.sleep(0.02)
 
-    def cpu(self) -> float:
-        """Returns the CPU seconds so far."""
-        return time.clock_gettime(self.clock)
-
-    def peak(self) -> float:
-        """Returns the peak memory so far, in MiB."""
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
-        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
-
     def get(self, route: str) -> Any:  # noqa: ANN401 (JSON)
         self.api.request("GET", f"/api/v1/{route}")
-        return json.load(self.api.getresponse())
+        return json.load(self.api.getresponse(), parse_float=Decimal)
 
     def keys(self) -> collections.Counter[str]:
         """Returns the numbers of keys that the operators have read and written so far."""
         operators = self.get("operators")
         return collections.Counter({name: sum(o[name] for o in operators) for name in ("reads", "writes")})
-
-    def wait_until_idle(self, seconds: float) -> None:
-        """Waits until the process has been idle for this long."""
-        while True:
-            before = self.cpu()
-            self.sleep(seconds)
-            if self.cpu() - before < BUSY * seconds:
-                return
 
     def wait_until_committed(self, lines: dict[Path, int]) -> None:
         """Waits until these numbers of lines are committed. A request costs CPU time, so it asks only in a pause."""

@@ -86,6 +86,21 @@ def same(got: str | int | Decimal | None, want: object) -> bool:
     return (Decimal(got) if isinstance(want, (int, Decimal)) else got) == want
 
 
+def compare_rows(got: list[Row], result: list[Row]) -> None:
+    """Raises Wrong unless the rows are those of DuckDB's result, in any order."""
+    if len(got) != len(result):
+        raise Wrong(f"{len(got)} rows instead of {len(result)}")
+    if result:
+        exact = [name for name, value in result[0].items() if isinstance(value, (int, str))]
+
+        def order(row: Row) -> list[str]:
+            return [str(row.get(name)) for name in exact]
+
+        for g, w in zip(sorted(got, key=order), sorted(result, key=order), strict=True):
+            if g.keys() != w.keys() or not all(same(g[name], w[name]) for name in w):
+                raise Wrong(f"{g} instead of {w}")
+
+
 class Query:
     """One pipeline with one batch size."""
 
@@ -160,18 +175,7 @@ class Query:
 
     def check(self, result: list[Row]) -> None:
         self.results.append(result)
-        got, result = self.comparable(result)
-        if len(got) != len(result):
-            raise Wrong(f"{len(got)} rows instead of {len(result)}")
-        if result:
-            exact = [name for name, value in result[0].items() if isinstance(value, (int, str))]
-
-            def order(row: Row) -> list[str]:
-                return [str(row.get(name)) for name in exact]
-
-            for g, w in zip(sorted(got, key=order), sorted(result, key=order), strict=True):
-                if g.keys() != w.keys() or not all(same(g[name], w[name]) for name in w):
-                    raise Wrong(f"{g} instead of {w}")
+        compare_rows(*self.comparable(result))
 
     def from_files(self) -> tuple[float, float]:
         """Returns the CPU seconds and the peak MiB that DuckDB needs to compute the query from the snapshot's files."""

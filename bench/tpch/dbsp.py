@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""Gives tridentd and dbsp the same transactions on TPC-H's tables, and compares their CPU times. See ../README.md."""
+
+import argparse
+import contextlib
+import json
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import duckdb
+
+import changes
+from changes import Row
+from daemon import Daemon, Process, Wrong
+from query import TRIDENTD, SQLQuery, compare_rows
+
+SETTLED = 0.3  # seconds without work after which a phase is over
+PAUSE = 0.01  # seconds after each transaction, so that neither engine gains from processor caches that are still warm
+LOAD_STEP = 10_000  # events in each step of dbsp's load
+
+
+class Transaction(NamedTuple):
+    """Events of one table. Two files cannot grow at the same instant, so tridentd could split events of several."""
+
+    table: str
+    events: list[bytes]
+
+
+class Phase(NamedTuple):
+    transactions: list[Transaction]
+    results: dict[str, list[Row]]  # DuckDB's after the last transaction, by query
+
+
+class Workload:
+    """The snapshot, and the phases of changes after it."""
+
+    def __init__(self, data: changes.Database, queries: list[SQLQuery]) -> None:
+        self.data = data
+        self.queries = queries
+        self.snapshot = changes.HeldSets(data, count=0, percent=0)
+        self.loaded = self.results()
+        self.warm_up = self.phase(sets=1, events=10_000, size=1000)
+        self.batches = self.phase(sets=10, events=5000, size=1000)
+        self.singles = self.phase(sets=1, events=200, size=1)
+
+    def results(self) -> dict[str, list[Row]]:
+        return {query.name: query.oracle()[0] for query in self.queries}
+
+    def phase(self, sets: int, events: int, size: int) -> Phase:
+        """Makes sets of about this many events each, and cuts them into transactions of at most the given size."""
+        percent = 100 * events / sum(self.snapshot.snapshot_lines.values())
+        held = changes.HeldSets(self.data, sets, percent)
+        placed = []  # each table's transactions are spread evenly over the phase
+        for table in changes.KEYS:
+            lines = [line for one in held.sets for line in one[table].splitlines(keepends=True)]
+            for start in range(0, len(lines), size):
+                placed.append((start / len(lines), Transaction(table, lines[start : start + size])))
+        return Phase([transaction for _, transaction in sorted(placed)], self.results())
+
+
+class Tridentd:
+    """The query as a materialized view. The debug log tells of commits, which costs less than requests would."""
+
+    def __init__(self, query: SQLQuery, stack: contextlib.ExitStack) -> None:
+        log = query.directory / "log"
+        command = [*query.command(), "--log-level", "debug"]
+        self.process = stack.enter_context(Daemon(command, query.environment(), log))
+        self.log = stack.enter_context(log.open())
+
+    def load(self, counts: dict[str, int]) -> None:
+        self.await_commits(sum(counts.values()))
+
+    def apply(self, transaction: Transaction) -> None:
+        self.await_commits(len(transaction.events))
+
+    def await_commits(self, records: int) -> None:
+        while records > 0:
+            line = self.log.readline()
+            while not line.endswith("\n"):
+                self.process.sleep(0.001)
+                line += self.log.readline()
+            entry = json.loads(line)
+            if entry["@message"] == "committed":
+                records -= entry["records"]
+
+    def rows(self) -> list[Row]:
+        return self.process.get("sql?q=select+*+from+result")
+
+
+class Dbsp:
+    """The program in bench/peers/dbsp."""
+
+    def __init__(self, query: SQLQuery, stack: contextlib.ExitStack, mode: str) -> None:
+        self.mode = mode
+        command = [query.args.peer, query.name, query.data.directory]
+        if mode != "memory":
+            command.append(query.directory / "store")
+        self.child = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.process = Process(self.child.pid)
+
+    def ask(self, command: str) -> Any:  # noqa: ANN401 (JSON)
+        assert self.child.stdin and self.child.stdout
+        self.child.stdin.write(f"{command}\n".encode())
+        self.child.stdin.flush()
+        answer = self.child.stdout.readline()
+        if not answer:
+            raise Wrong(f"dbsp exited with {self.child.wait()}")
+        return json.loads(answer)
+
+    def load(self, counts: dict[str, int]) -> None:
+        self.ask("begin")
+        for table, count in counts.items():
+            for start in range(0, count, LOAD_STEP):
+                self.ask(f"step {table} {min(LOAD_STEP, count - start)}")
+        self.ask("commit")
+        if self.mode != "memory":
+            self.ask("checkpoint")
+
+    def apply(self, transaction: Transaction) -> None:
+        self.ask(f"apply {transaction.table} {len(transaction.events)}")
+        if self.mode == "checkpoints":
+            self.ask("checkpoint")
+
+    def rows(self) -> list[Row]:
+        weighted = self.ask("rows")
+        for row, weight in weighted:
+            if weight != 1:
+                raise Wrong(f"{row} has the weight {weight}")
+        return [row for row, _ in weighted]
+
+
+def run_phase(engine: Tridentd | Dbsp, query: SQLQuery, phase: Phase) -> float:
+    """Commits one transaction after another, checks the result, and returns the CPU seconds for an event."""
+    transactions = [transaction for transaction in phase.transactions if transaction.table in query.tables]
+    start = engine.process.cpu()
+    for transaction in transactions:
+        with query.data.path(transaction.table).open("ab") as file:
+            file.write(b"".join(transaction.events))
+        engine.apply(transaction)
+        engine.process.sleep(PAUSE)
+    engine.process.wait_until_idle(SETTLED)
+    spent = engine.process.cpu() - start
+    compare_rows(engine.rows(), phase.results[query.name])
+    return spent / sum(len(transaction.events) for transaction in transactions)
+
+
+def measure(query: SQLQuery, mode: str, workload: Workload) -> str:
+    """Runs the workload in a new process, and returns the cells of its figures."""
+    workload.snapshot.rewind(query.tables)
+    store = query.directory / "store"
+    store.mkdir()
+    with contextlib.ExitStack() as stack:
+        stack.callback(shutil.rmtree, store)
+        engine = Tridentd(query, stack) if mode == "tridentd" else Dbsp(query, stack, mode)
+        engine.load({table: workload.snapshot.snapshot_lines[table] for table in query.tables})
+        engine.process.wait_until_idle(SETTLED)
+        load = engine.process.cpu()
+        compare_rows(engine.rows(), workload.loaded[query.name])
+
+        run_phase(engine, query, workload.warm_up)
+        in_batch = run_phase(engine, query, workload.batches)
+        alone = run_phase(engine, query, workload.singles)
+        return f"{load:.2f} | {alone * 1e6:,.0f} | {in_batch * 1e6:.1f} | {engine.process.peak():,.0f}"
+
+
+def compare(args: argparse.Namespace, work: Path) -> None:
+    data = changes.Database(duckdb.connect(config={"threads": 1}), work / "data", args.scale, seed=1)
+    queries = [SQLQuery(f"q{number:02}", "default", work, data, args) for number in args.queries]
+    workload = Workload(data, queries)
+    print("| query | engine | load, s | a single event, µs | an event in a batch, µs | peak MiB |")
+    print("|---|---|---|---|---|---|")
+    for number, query in zip(args.queries, queries, strict=True):
+        for mode in args.modes:
+            engine = mode if mode == "tridentd" else f"dbsp, {mode}"
+            try:
+                print(f"| Q{number} | {engine} | {measure(query, mode, workload)} |", flush=True)
+            except Wrong as error:
+                raise SystemExit(f"Q{number} in {engine} is WRONG: {error}") from None
+
+
+def main() -> None:
+    queries = [3, 9, 18]
+    modes = ["tridentd", "memory", "storage", "checkpoints"]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("peer", help="the program built from bench/peers/dbsp")
+    parser.add_argument("--scale", type=float, default=0.1, help="TPC-H scale factor (%(default)s)")
+    parser.add_argument("--queries", nargs="+", type=int, choices=queries, default=queries)
+    parser.add_argument("--modes", nargs="+", choices=modes, default=modes)
+    parser.set_defaults(memory_limit=None)
+    args = parser.parse_args()
+    for program in (TRIDENTD, args.peer, "tpchgen-cli"):
+        if not shutil.which(program):
+            parser.error(f"{program} was not found: see bench/README.md")
+    with tempfile.TemporaryDirectory(prefix="tpch-") as work:
+        compare(args, Path(work))
+
+
+if __name__ == "__main__":
+    main()
