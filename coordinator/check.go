@@ -6,15 +6,15 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// check panics if cond does not hold: a broken invariant of this package or of its caller.
+// check panics if cond is false, which means that this package or its caller has broken an invariant.
 func check(cond bool, format string, args ...any) {
 	if !cond {
 		panic("coordinator: " + fmt.Sprintf(format, args...))
 	}
 }
 
-// verify checks what must hold between two steps. The number of slots is bounded by MaxPending and the recorded
-// batches of a start, so it costs next to nothing.
+// verify checks the invariants that hold between two steps. It is cheap, because the number of slots is bounded by
+// MaxPending or by the number of recorded batches at the start.
 func (m *Machine) verify() {
 	check(0 <= m.commit && m.commit <= m.inFlight && m.inFlight <= len(m.slots), "%d to commit, %d in flight, %d known", m.commit, m.inFlight, len(m.slots))
 	check(m.inFlight <= m.cfg.MaxPending, "%d in flight, at most %d allowed", m.inFlight, m.cfg.MaxPending)
@@ -37,7 +37,7 @@ func (m *Machine) verify() {
 		case s.timed() && s.batch.Time.Before(last):
 			broken = "has a timestamp before that of the previous batch"
 		}
-		if broken != "" { // formatted only now, because the arguments are allocated
+		if broken != "" { // not a call of check, whose arguments would allocate on every step
 			panic(fmt.Sprintf("coordinator: txid %d (%s, in slot %d after txid %d, with %d in flight and %d to commit) %s",
 				s.batch.Txid, s.phase, i, m.committed, m.inFlight, m.commit, broken))
 		}

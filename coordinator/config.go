@@ -86,10 +86,10 @@ func (c Config) Validate() error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "configure", errors.Join(errs...), "correct the setting")
 }
 
-// backoff is how long to wait after the n-th failure (from 1) of a batch with the given seed. The same failure of
-// the same batch always waits equally long.
+// backoff returns how long to wait after the n-th failure (from 1) of a batch with the given seed. The result is
+// deterministic, including its jitter.
 func (r Retry) backoff(seed uint64, txid batch.Txid, n uint32) time.Duration {
-	// Room for the jitter is left below Max, so that pipelines that fail together don't come back together.
+	// Leave room for the jitter below Max, so that pipelines that fail together do not all retry at the same moment.
 	limit := max(r.Min, r.Max/5*4)
 	d := r.Min
 	for i := uint32(1); i < n && d < limit; i++ {

@@ -12,8 +12,8 @@ import (
 // once, and the attempt does not count against Config.Retry.
 var ErrInterrupted = errors.New("the batch was interrupted")
 
-// ErrWithdrawn is an ErrInterrupted of Commit, after which the batch is planned again. The executor has discarded the
-// batch's record. No external system has its output, and no later batch has been processed.
+// ErrWithdrawn is an ErrInterrupted that Commit can fail with, after which the batch is planned again. The executor has
+// discarded the batch's record. No external system has its output, and no later batch has been processed.
 var ErrWithdrawn = fmt.Errorf("%w, and its record is discarded", ErrInterrupted)
 
 func (m *Machine) failed(now time.Time, ev Failed) {
@@ -115,11 +115,11 @@ func (m *Machine) expire(now time.Time) {
 	}
 }
 
-// commitUnknown handles a commit that may have been written. Only the store can tell, and it has to be opened
-// afresh: after a failed sync its handle may show what isn't durable. Until then nothing begins.
+// commitUnknown handles a commit that may or may not have been written. The store must be reopened to find out, because
+// after a failed sync the open handle may show writes that are not durable. No batch begins until then.
 func (m *Machine) commitUnknown(now time.Time, err error) {
 	if m.mode != running {
-		// The next start finds out.
+		// The run is ending, so leave it to the next start to read the outcome.
 		m.charge(now, m.slots[0], err)
 		txid := m.slots[0].batch.Txid
 		m.drop(0)
@@ -133,7 +133,7 @@ func (m *Machine) commitUnknown(now time.Time, err error) {
 	m.reopening, m.unknown, m.reopenAt = true, err, now
 }
 
-// sendReopen asks for Reopen once nothing uses the old handle.
+// sendReopen requests Reopen once no call uses the old handle and the backoff has passed.
 func (m *Machine) sendReopen(now time.Time, wake *time.Time) {
 	if !m.reopening || m.reopenSent || len(m.aborting) > 0 {
 		return

@@ -11,11 +11,11 @@ import (
 type mode uint8
 
 const (
-	created  mode = iota // Start has not come yet
-	running              //
-	draining             // begins nothing; what is in flight goes its way
-	stopping             // only a running commit is waited for
-	stopped              //
+	created  mode = iota // the machine waits for Start
+	running              // batches begin and commit
+	draining             // no batch begins, but those in flight may finish
+	stopping             // batches are aborted, except those of a running commit
+	stopped              // Stopped has been returned
 )
 
 var modeNames = [...]string{"created", "running", "draining", "stopping", "stopped"}
@@ -29,17 +29,17 @@ type Machine struct {
 	epoch batch.Epoch
 
 	committed batch.Txid
-	time      time.Time // clock of the last committed batch
+	time      time.Time // the timestamp of the last committed batch
 
-	// slots holds txids committed+1, committed+2, … The first inFlight of them are in flight, of these the first
-	// commit are covered by the outstanding Commit or by a commit of unknown outcome; the others wait.
+	// slots holds the txids committed+1, committed+2, and so on. slots[:inFlight] are in flight, and the others wait
+	// for their next attempt. slots[:commit] belong to the outstanding Commit, or to a commit of unknown outcome.
 	slots    []*slot
 	inFlight int
 	commit   int
 
-	ready     bool      // a source may have something
+	ready     bool      // a source may have new data
 	due       time.Time // the pipeline's own timer; zero if there is none
-	lastBegin time.Time // of a txid's first beginning
+	lastBegin time.Time // when the latest first attempt of a batch began, for Config.Interval
 
 	plan     uint64 // number of the latest Begin
 	abort    uint64 // number of the latest Abort
@@ -48,7 +48,7 @@ type Machine struct {
 	reopen     uint64    // number of the latest Reopen
 	reopening  bool      // a commit's outcome is unknown
 	reopenSent bool      // Reopen is outstanding
-	reopenAt   time.Time // not before
+	reopenAt   time.Time // the earliest time for the next Reopen
 	unknown    error     // why the outcome is unknown
 
 	cause     error // the permanent failure that stops the run
@@ -57,7 +57,7 @@ type Machine struct {
 	attempts  uint64
 
 	now   time.Time // of the latest Step
-	timer time.Time // as last asked for; zero if none
+	timer time.Time // the time of the pending SetTimer; zero if there is none
 	out   []Action
 }
 
@@ -82,7 +82,7 @@ func (m *Machine) Step(now time.Time, ev Event) []Action {
 	case Start:
 		m.start(ev)
 	case Tick:
-		m.timer = time.Time{} // it has fired: if it came early it is asked for again
+		m.timer = time.Time{} // if the timer fired early, advance requests it again
 		m.expire(now)
 	case DataReady:
 		m.ready = true
@@ -137,7 +137,7 @@ func (m *Machine) Step(now time.Time, ev Event) []Action {
 func (m *Machine) emit(a Action) { m.out = append(m.out, a) }
 
 func (m *Machine) start(ev Start) {
-	if m.mode != created { // stopped before it began
+	if m.mode != created { // Drain or Stop came before Start
 		check(m.mode != running, "a second Start")
 		return
 	}
@@ -167,7 +167,7 @@ func (m *Machine) start(ev Start) {
 	}
 }
 
-// at returns the slot that id names, and its index, if it is in the given phase of just that attempt.
+// at returns the slot of id and its index. It returns nil unless that very attempt is in flight and in phase p.
 func (m *Machine) at(id ID, p Phase) (*slot, int) {
 	if id.Txid <= m.committed {
 		return nil, 0
@@ -183,7 +183,7 @@ func (m *Machine) at(id ID, p Phase) (*slot, int) {
 	return s, int(i)
 }
 
-// isCommit tells whether id names the last batch of the outstanding commit.
+// isCommit reports whether id names the last batch of the outstanding commit.
 func (m *Machine) isCommit(id ID, p Phase) bool {
 	s, i := m.at(id, p)
 	return s != nil && i == m.commit-1
@@ -200,7 +200,7 @@ func (m *Machine) planned(ev Planned) {
 		m.inFlight--
 		s.phase, s.deadline = PhaseWaiting, time.Time{}
 		if f := m.failing; f != nil && f.Txid == ev.Txid && f.Phase == PhasePlanning {
-			m.failing, s.failures = nil, 0 // the sources answer again, there is just nothing to do
+			m.failing, s.failures = nil, 0 // planning works again, although it found no data
 		}
 		s.batch.Attempt.N--
 		if s.batch.Attempt.N == 0 {
@@ -217,11 +217,11 @@ func (m *Machine) planned(ev Planned) {
 		s.batch.Ranges, s.batch.Idle, s.batch.Joined, s.batch.Drain = ev.Ranges, ev.Idle, ev.Joined, ev.Drain
 	}
 	s.phase = PhaseProcessing
-	m.ready = true // more may be left than one batch holds
+	m.ready = true // the sources may have more data than this batch took
 	m.emit(Process{s.id()})
 }
 
-// succeed takes the first n slots out as committed.
+// succeed reports the first n batches as committed, and removes their slots.
 func (m *Machine) succeed(n int) {
 	for _, s := range m.slots[:n] {
 		m.committed, m.time = s.batch.Txid, s.batch.Time
@@ -235,7 +235,7 @@ func (m *Machine) succeed(n int) {
 	}
 }
 
-// drop takes the batches in flight from index i on out of flight; they wait to be begun again.
+// drop aborts the batches in flight from index i on. Their slots stay, and wait for the next attempt.
 func (m *Machine) drop(i int) {
 	if i >= m.inFlight {
 		return
@@ -250,13 +250,13 @@ func (m *Machine) drop(i int) {
 	if i == 0 {
 		m.commit = 0
 	}
-	m.ready = true // what they had planned is there
+	m.ready = true // the input of the dropped batches is available again
 	m.abort++
 	m.aborting = append(m.aborting, m.abort)
 	m.emit(Abort{m.abort, ids})
 }
 
-// advance does whatever has become possible.
+// advance requests every action that the current state allows, and updates the timer.
 func (m *Machine) advance(now time.Time) {
 	var wake time.Time
 	if m.mode == running || m.mode == draining {
@@ -284,8 +284,8 @@ func (m *Machine) advance(now time.Time) {
 	}
 }
 
-// record asks for the next record. Records are written in txid order, so that the recorded batches always are a
-// prefix of those not yet committed.
+// record requests the next Record. Records are written in txid order, so that the recorded batches are always a prefix
+// of those not yet committed.
 func (m *Machine) record(now time.Time) {
 	if !m.cfg.Outside {
 		return
@@ -327,7 +327,8 @@ func (m *Machine) beginCommit() {
 	m.emit(Commit{ids})
 }
 
-// begin asks for the next batch if there is room and reason. If only time is missing it notes when to wake.
+// begin requests the next batch if another may be in flight, and there is data, a due timer or a recorded batch to run.
+// If it is merely too early for the batch, begin lowers wake to the time at which it can start.
 func (m *Machine) begin(now time.Time, wake *time.Time) {
 	if m.inFlight >= m.cfg.MaxPending || m.reopening || len(m.aborting) > 0 {
 		return

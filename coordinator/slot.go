@@ -32,18 +32,18 @@ func (p Phase) String() string {
 
 // slot is what the machine knows of one txid above the last committed.
 type slot struct {
-	batch batch.Batch // Attempt is that of the latest beginning
+	batch batch.Batch // its Attempt is the latest one that has begun
 	phase Phase
-	// fixed says that batch's ranges are settled: their record is durable, or may be.
+	// fixed is true if the batch's ranges can no longer change, because their record is durable or may be.
 	fixed bool
-	// recorded says that the record is durable. It implies fixed.
+	// recorded is true if the record is durable. It implies fixed.
 	recorded bool
 
-	began     time.Time // the latest beginning
+	began     time.Time // when the latest attempt began
 	deadline  time.Time // of the present attempt's calls; zero if there is none
 	notBefore time.Time // end of the backoff
 
-	failures uint32 // of this batch itself, not of one before it
+	failures uint32 // not counting attempts that were dropped because an earlier batch failed
 	since    time.Time
 }
 
@@ -53,7 +53,7 @@ func (s *slot) id() ID { return ID{s.batch.Txid, s.batch.Attempt} }
 // batch that waits to be replanned has no timestamp.
 func (s *slot) timed() bool { return s.fixed || s.phase > PhasePlanning }
 
-// ready tells whether nothing but its turn keeps the batch from its commit.
+// ready reports whether the batch can commit as soon as it is its turn.
 func (s *slot) ready(outside bool) bool {
 	return s.phase == PhaseProcessed && (s.recorded || !outside)
 }

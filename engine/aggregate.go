@@ -69,7 +69,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	return s
 }
 
-// zero returns the cells of a value without records.
+// zero returns the encoded cells of an aggregate to which no value has been added.
 func zero[T any](a agg.Aggregation[T]) []byte {
 	t := a.NewTable()
 	return t.Append(nil, t.New())
@@ -137,28 +137,28 @@ type combine[K comparable, T any] struct {
 	table    agg.Table[T]
 	newTable func() agg.Table[T]
 	slots    map[groupKey[K]]int32
-	texts    keytable.Table // instead of slots where a key is one string and there are no windows
-	keys     []byte         // encoded keys, one behind the other
+	texts    keytable.Table // replaces slots if the key is one string and groupKey.start is unused
+	keys     []byte         // the encoded keys, concatenated
 	ends     []int          // by slot: where its key ends in keys
-	live     []bool         // by slot: a value has been added; false after a failure only
+	live     []bool         // by slot: whether a value has been added; false only after a failure
 	cells    []byte
 
 	combineMemory
 
-	timed  bool      // deltas begin with times
-	latest ttl.Times // by slot, if they do
+	timed  bool      // each delta begins with event times, for a TTL
+	latest ttl.Times // by slot: those times, if timed is set
 	ttl    int64
 	runs   ttl.Runs
 	runKey []byte
 
-	// With windows.
-	mark   plan.Watermark // the watermark by which rows are late
+	// The remaining fields are used only with windows.
+	mark   plan.Watermark // rows of the windows that this watermark has closed are late
 	late   push[T]        // receives late rows; if nil, they are rejected
 	layout window.Layout
 	starts []int64
 }
 
-// combineMemory is what a combine knows about its size.
+// combineMemory estimates the memory that a combine uses.
 type combineMemory struct {
 	regroups bool // any grouping of merges gives the same cells, so the groups may be sent early
 	lists    bool // the cells grow with each value
@@ -167,18 +167,19 @@ type combineMemory struct {
 
 	added                 int // values since the groups were last sent
 	sampledAt, groupBytes int // the value of added at the last sample, and the size of a group then
-	valueBytes            int // the same for each value, with lists
+	valueBytes            int // the sampled size of one value, if lists is set
 }
 
-// checkEvery is after how many values a combine checks its size.
+// checkEvery is the number of values between two checks of a combine's size.
 const checkEvery = 256
 
-// relieve sends the groups early if memory is short and that changes no result. Otherwise it may refuse the batch.
+// relieve estimates the size of the groups. If memory is short, it sends them early, provided that this cannot change a
+// result. Groups that cannot be sent early stay in memory, and the batch fails if they do not fit.
 func (c *combine[K, T]) relieve(rc *rec) {
 	const perGroup, copies = 192, 3
 	if n := len(c.ends); n > 0 && c.added > 2*c.sampledAt {
 		samples, size := min(n, 4), math.MaxInt
-		for i := range samples { // the least, because one hot key must not count for all
+		for i := range samples { // take the smallest sample, so that one hot key does not inflate the estimate
 			c.cells = c.table.Append(c.cells[:0], i*n/samples)
 			size = min(size, copies*len(c.cells))
 		}
@@ -226,7 +227,7 @@ func (c *combine[K, T]) addWindowed(rc *rec, v T) {
 
 func (c *combine[K, T]) add(rc *rec, v T) { c.put(rc, 0, v) }
 
-// put adds a value to a window; false if that went wrong.
+// put adds a value to its group in the window that begins at start, and reports whether it succeeded.
 func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	c.added++
 	if c.added%checkEvery == 0 && rc.tc.Space != nil {
@@ -242,7 +243,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		return false
 	}
 	if c.timed {
-		c.runKey, _ = c.g.encode(c.runKey[:0], k) // an error is met again below
+		c.runKey, _ = c.g.encode(c.runKey[:0], k) // the key is encoded again below, which reports any error
 		k.start = int64(c.runs.Of(c.runKey, rc.time))
 	}
 	var slot int32
@@ -250,7 +251,8 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	text, byText := any(&k.key).(*string)
 	byText = byText && c.g.windows == nil && !c.timed
 	if byText {
-		slot = c.texts.Number(mem.Bytes(*text)) // every string can be encoded, so numbers and slots keep in step
+		// Encoding a string cannot fail, so each new number in texts gets the slot with the same number below.
+		slot = c.texts.Number(mem.Bytes(*text))
 		known = int(slot) < len(c.ends)
 	} else {
 		slot, known = c.slots[k]
@@ -278,7 +280,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	}
 	if err := c.table.Add(int(slot), v); err != nil {
 		if isBadRecord(err) && rc.tc.OnBad != plan.Stop {
-			panic(err) // to be run again, carefully: that can undo it
+			panic(err) // reruns the task in careful mode, which can undo a partial Add
 		}
 		c.fail(rc, k, err)
 		return false
@@ -302,8 +304,8 @@ func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bo
 	return false
 }
 
-// addCarefully adds v to a slot, and undoes what a function did before it failed: ok is false if the record was bad, and has been dealt
-// with. Other errors are returned.
+// addCarefully adds v to a slot, and restores the slot if v turns out to be a bad record. In that case it applies the
+// bad-record policy and returns false with a nil error. It returns any other error to the caller.
 func addCarefully[T any](rc *rec, table agg.Table[T], slot int, step string, v T) (ok bool, err error) {
 	table.Save(slot)
 	if !rc.guard(step, func() { err = table.Add(slot, v) }) {
@@ -403,7 +405,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	e.Next = func() plan.StageTask {
 		dec, err := decoderOf[R](a.Columns())
 		if err != nil {
-			panic(err) // it was tried above
+			panic(err) // the same call succeeded above
 		}
 		return &stageTask[K, R]{chains: chains[Total[K, R]]{n: out.n}, name: name, key: g.codec, total: a.Update, dec: dec}
 	}
@@ -414,19 +416,19 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	return out
 }
 
-// stageTask pushes the totals of one shard on.
+// stageTask emits the totals of one shard of a BatchAggregate.
 type stageTask[K comparable, R any] struct {
 	chains[Total[K, R]]
 	name  string
 	key   *value.Codec[K]
-	total func(dst, old, delta []byte) ([]byte, error) // of a merged delta
+	total func(dst, old, delta []byte) ([]byte, error) // turns a merged delta into the cells of the total
 	cells []byte
 	dec   func(cells []byte, dst *R) error
 	row   int64
 }
 
 func (t *stageTask[K, R]) Begin(tc *plan.TaskContext) error {
-	tc.Careful = true // a panic can't be blamed on a record here, but on its step and key
+	tc.Careful = true // there is no source record here, so a panic is attributed to its step and key
 	tc.Partition = batch.Partition{Source: t.name, Number: int32(tc.Shard)}
 	t.row = 0
 	return t.start(tc)
@@ -452,7 +454,7 @@ func (t *stageTask[K, R]) Row(key, delta []byte) error {
 
 func (t *stageTask[K, R]) End() error { return t.finish() }
 
-// decoderOf returns what turns a row of cells into an R.
+// decoderOf returns a function that decodes a row of cells into an R.
 func decoderOf[R any](cols []state.Column) (func(cells []byte, dst *R) error, error) {
 	return agg.Decoder[R](slices.Clone(cols))
 }

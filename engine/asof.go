@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// History makes a table of latest rows keep each replaced or removed version for keep of event time, so that
-// [LookupAsOf] can find it. A version holds from the event time of the value that wrote it. The table's stream must
-// have event times, and the table cannot also have a TTL. The versions are stored in the state NAME.history.
+// History makes a table of latest rows keep each replaced or removed version for the duration keep, in event time, so
+// that [LookupAsOf] can find it. A version is valid from the event time of the value that wrote it. The table's stream
+// must have event times, and the table cannot also have a TTL. The versions are stored in the state NAME.history.
 func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	s := t.rows
 	switch {
@@ -103,7 +103,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	return out
 }
 
-// asOf is a lookup as of a time, under construction.
+// asOf is a temporal join under construction.
 type asOf[T any, K comparable, V any] struct {
 	o     *operator
 	table *stateRows
@@ -112,7 +112,8 @@ type asOf[T any, K comparable, V any] struct {
 	wire  *value.Wire[T]
 }
 
-// newAsOf returns nil after an error, which it reports for the named function.
+// newAsOf starts the declaration of a temporal join. If that is invalid, it records an error that names function, and
+// returns nil.
 func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, in input) *asOf[T, K, V] {
 	table := t.rows
 	if table == nil {
@@ -120,7 +121,7 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 		return nil
 	}
 	o := newOperator(name, in, input{table.p, table.sources, table.trail, table.timed})
-	o.p.inflows.hidden = true // it reads the table
+	o.p.inflows.hidden = true // the operator reads the table, which sends it no rows
 	keys, errKeys := value.KeyOf[K]()
 	rows, errRows := value.RowOf[V]()
 	wire, errWire := value.WireOf[T]()
@@ -156,7 +157,7 @@ func beforeHistory(at, oldest int64) string {
 	return fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(oldest))
 }
 
-// sendAsOf rejects the values whose version cannot be determined, and sends the others to a asof.Wait.
+// sendAsOf rejects the values whose version cannot be determined, and sends the others to an asof.Wait.
 func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encoder[T], wire *value.Wire[T]) {
 	all := &plan.State{} // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)

@@ -12,7 +12,7 @@ import (
 // batch is rerun. It is valid until the function returns.
 type Batch struct {
 	rc   *rec
-	b    *batch.Batch // where there is no record: in PartitionPersist
+	b    *batch.Batch // set instead of rc in PartitionPersist, which has no current record
 	part batch.Partition
 	step string
 }
@@ -62,7 +62,7 @@ func Transient(err error) error { return transient.Mark(err) }
 // IsTransient reports whether err was marked by [Transient].
 func IsTransient(err error) bool { return transient.Is(err) }
 
-// asTransient turns an error marked by Transient into the engine's own.
+// asTransient converts an error marked by Transient to a batch.Error. It returns nil for any other error.
 func asTransient(err error, step string) *batch.Error {
 	if !IsTransient(err) {
 		return nil

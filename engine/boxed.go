@@ -66,13 +66,14 @@ func (m *mover) begin(kind string) (err error) {
 	return err
 }
 
-// send sends each value to those of n partitions that place chooses.
+// send makes the upstream tasks send each value to the partitions that place chooses, out of n.
 func (m *mover) send(n int, place func(*builder) placer[any]) {
 	encode := func(dst []byte, v *any) ([]byte, error) { return m.wire.Append(dst, *v) }
 	sendRows(m.in, m.exchange, m.index, 0, n, encode, place)
 }
 
-// rowChoice returns the rows of a partition that are emitted, in their order. vals has the boxed values, by row.at.
+// rowChoice selects the rows of a partition to emit, and returns them in output order. vals holds the boxed values,
+// indexed by row.at.
 type rowChoice func(t *rowsTask[any], vals []any, rows []row) []row
 
 // receive defines the tasks of the partitions. Each partition is a shard, whose only group has all its rows.

@@ -73,11 +73,12 @@ func Capture[K comparable, V any](
 // captured describes a table that Capture keeps.
 type captured struct {
 	first   int               // the index of its first exchange
-	table   plan.ExchangeKind // of its last exchange, before cdc.Install
+	table   plan.ExchangeKind // the kind that its last exchange had before cdc.Install
 	options cdc.Options
 }
 
-// install builds the table's exchanges for its current options, in the places that the pipeline has for them.
+// install builds the table's exchanges for its current options, and stores them in the elements of Pipeline.exchanges
+// that are reserved for them.
 func (c *captured) install(s *stateRows) {
 	e := s.exchange
 	if e.IndexState() == nil { // otherwise it keeps a history, and is left as it is
@@ -90,7 +91,8 @@ func (c *captured) install(s *stateRows) {
 	}
 }
 
-// mirror puts a mirror before the table for the named method, and reports whether it could. change sets the options.
+// mirror adds a mirror state upstream of the table if there is none yet, applies change to the options, and rebuilds
+// the exchanges. If it is too late to add the state, mirror records an error that names method, and returns false.
 func (c *captured) mirror(s *stateRows, method string, change func(*cdc.Options)) bool {
 	p := s.p
 	if !c.options.Mirrored {
@@ -117,7 +119,7 @@ type capturer[K comparable, V any] struct {
 	b      *builder
 	step   string
 	sender cdc.Sender
-	timed  bool // the table goes by event time
+	timed  bool // the table needs event times, for a history or a TTL
 	schema state.Schema
 	keys   *value.Codec[K]
 	rows   *value.Row[V]
@@ -152,13 +154,14 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	c.send(rc, &e)
 }
 
-// positionOf returns the position that the decoder has found, unless the program has changed the fields that show it.
+// positionOf returns an event's position in the database's log. It prefers the full position that the decoder stored in
+// e.Origin. If the program has changed LSN, CommitTime or the binlog fields, it uses only those fields.
 func positionOf[V any](e *codec.ChangeEvent[V]) debezium.Position {
 	shown := debezium.Position{LSN: e.LSN, File: e.BinlogFile, Offset: e.BinlogOffset}
 	if !e.CommitTime.IsZero() {
 		shown.Time = e.CommitTime.UnixMilli()
 	}
-	if len(e.Origin.Position) == 0 { // as for most events; reading it would build an error for each
+	if len(e.Origin.Position) == 0 { // the common case, in which the reader below would allocate an error
 		return shown
 	}
 	r := enc.NewReader(e.Origin.Position)
@@ -191,7 +194,9 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 		return err
 	}
 	if from.Before.Valid && e.Op != debezium.OpTombstone {
-		if old, err := c.rows.Encode(c.oldRow[:0], from.Before.Row); err == nil { // its fillers may be out of range
+		// An old row that cannot be encoded is left out, because the placeholders for its missing columns may be out of
+		// range.
+		if old, err := c.rows.Encode(c.oldRow[:0], from.Before.Row); err == nil {
 			c.oldRow, e.Before = old, old
 		}
 	}
@@ -219,7 +224,7 @@ func (c *capturer[K, V]) encode(from *codec.ChangeEvent[V], e *cdc.Event) (err e
 	return nil
 }
 
-// appendKey appends nothing if the image lacks the key.
+// appendKey appends the encoded key of a row image. It appends nothing if the image lacks a key column.
 func (c *capturer[K, V]) appendKey(dst []byte, image *codec.RowImage[V]) ([]byte, error) {
 	if !image.Valid || c.keyAmong(image.Missing) != "" {
 		return dst, nil
@@ -261,7 +266,7 @@ func (p *Pipeline) planTransactions(pl *plan.Plan) {
 	cdc.InstallTransactions(pl, sources)
 }
 
-// watchColumns stops the pipeline when the events of a debezium.Format cease to have a column.
+// watchColumns makes the pipeline stop when a column disappears from the events of a debezium.Format.
 func (p *Pipeline) watchColumns(pl *plan.Plan) {
 	remedy := func(column string) string {
 		return fmt.Sprintf("if it was renamed, add .Renamed(%q, NEW_NAME) to the debezium.Format; "+

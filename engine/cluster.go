@@ -59,7 +59,7 @@ func (p *Pipeline) checkPersist(name string) {
 // onOneSlot records that all rows of an exchange have the same key.
 func (p *Pipeline) onOneSlot(e *plan.Exchange) { p.cluster.OneSlot = append(p.cluster.OneSlot, e.Name) }
 
-// noteTarget records a target that is on one machine.
+// noteTarget records the target if it is local to one machine.
 func (p *Pipeline) noteTarget(subject string, target any) {
 	if plan.IsLocal(target) {
 		p.cluster.Local = append(p.cluster.Local, subject)

@@ -8,7 +8,7 @@ import (
 
 // ClusterStatus is the state of a cluster as one worker knows it. It may be a second old.
 type ClusterStatus struct {
-	Worker string // this one
+	Worker string // the name of this worker
 	// Master is the worker that plans and commits batches. It is empty if none has answered lately, and Slots then
 	// shows only this worker's slots as assigned.
 	Master  string

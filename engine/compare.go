@@ -78,7 +78,7 @@ func (x extreme) sendBest(b *builder, m *mover) push[any] {
 				return
 			}
 		} else if !rc.try(b, step, func() error { x.better(v, v); return nil }) {
-			return // if it were kept, each later value would be blamed
+			return // keeping a value that cannot be compared would make every later value a bad record
 		}
 		var err error
 		if held, err = m.wire.Append(held[:0], v); err != nil {

@@ -2,7 +2,8 @@ package engine
 
 import "github.com/tridentd/tridentd/emitter"
 
-// expecting tells a source that detects how its input is written what the decoder expects of it.
+// expecting passes the decoder's expectations, such as its columns, to a source that detects the format of its input.
+// It returns any other source unchanged.
 func expecting(src emitter.Source, decoder any) emitter.Source {
 	s, detects := src.(emitter.Detecting)
 	dec, describes := decoder.(interface {

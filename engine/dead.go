@@ -83,7 +83,7 @@ func (p *Pipeline) setStepPolicy(n *stepName, policy Policy) {
 
 // stepPolicy is an operator's own policy.
 type stepPolicy struct {
-	step   *string // it may be named later
+	step   *string // a pointer, because Stream.Name may rename the step later
 	policy Policy
 }
 
@@ -101,7 +101,7 @@ type deadDef struct {
 	sink   *sinkDef
 }
 
-// checkDead completes the policy, and reports conflicting options.
+// checkDead applies the defaults of the bad-record policy and the dead-letter limit, and reports conflicting options.
 func (p *Pipeline) checkDead() []error {
 	wrong := func(remedy, format string, args ...any) []error {
 		return []error{batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf(format, args...), remedy)}

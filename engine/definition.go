@@ -12,13 +12,14 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// trail is a stream's lineage, for the plan's definition. It holds the kinds of operators, as functions are opaque.
+// trail is a stream's lineage, for the plan's definition. It holds only the kinds of the operators, because the user's
+// functions cannot be inspected.
 type trail struct {
 	source *sourceDef // nil after an operator
 	from   []*trail
-	step   *string       // of the operator, which may be named later
-	table  string        // that the operator looks up
-	join   *state.Schema // of the state in which the operator has values wait
+	step   *string       // the operator's name, which Stream.Name may change later
+	table  string        // the table that the operator looks up
+	join   *state.Schema // the state in which a join keeps its waiting values
 
 	state     string // the state that the operator reads
 	updatesOf string // the state whose Updates start here
@@ -27,11 +28,13 @@ type trail struct {
 // behind returns the trail of a stream that an operator derives from t.
 func (t *trail) behind(step *string) *trail { return &trail{from: []*trail{t}, step: step} }
 
-// stepNumber distinguishes operators of one kind in errors. Adding an operator elsewhere changes it.
+// stepNumber matches the number in a label such as "map 3". A definition omits that number, because it changes when an
+// operator is added elsewhere.
 var stepNumber = regexp.MustCompile(` \d+$`)
 
-// ways are the chains of operators from sources to the end of the trail, and the tables on them. Some operators don't show: a peek
-// changes nothing, a merge is where ways meet, and event times are the source's.
+// ways returns each chain of operators from a source to the end of the trail, and the tables that they look up. It
+// omits three operators: a peek changes nothing, a merge only combines chains, and event times are described with the
+// source.
 func (t *trail) ways() (ways []plan.Path, tables []string) {
 	if t == nil {
 		return nil, nil
@@ -60,7 +63,7 @@ func (t *trail) ways() (ways []plan.Path, tables []string) {
 	return ways, tables
 }
 
-// joins are the states in which values wait on the trail.
+// joins returns the names of the join states on the trail.
 func (t *trail) joins() (names []string) {
 	if t == nil {
 		return nil
@@ -91,7 +94,7 @@ func (t *trail) states() (names []string) {
 	return names
 }
 
-// defineFlow notes a sink, or an operator's name, at the end of a trail.
+// defineFlow adds a sink or a named operator to the definition, together with the sources that feed it.
 func (p *Pipeline) defineFlow(t *trail, name, text string) {
 	ways, _ := t.ways()
 	p.flows = append(p.flows, plan.Flow{Name: name, Text: text, Sources: plan.SourcesOf(ways)})
@@ -121,7 +124,8 @@ func (p *Pipeline) roles() plan.Roles {
 	return all
 }
 
-// definition describes the pipeline by its parts.
+// definition describes the pipeline's sources, states, tables and flows. The store keeps it, so that a later run can
+// report what has changed.
 func (p *Pipeline) definition() *plan.Definition {
 	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
 	for _, s := range p.sources {
@@ -151,7 +155,8 @@ func (p *Pipeline) definition() *plan.Definition {
 	return d
 }
 
-// readsChanges reports whether the source has the stored description of a debezium.Format, however wrapped.
+// readsChanges reports whether the source decodes with a debezium.Format. It checks the format's description, so it
+// also recognizes a format that the user has wrapped.
 func (s *sourceDef) readsChanges() bool { return strings.Contains(s.decode, "debezium ") }
 
 func or(d, def time.Duration) time.Duration {

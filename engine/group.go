@@ -12,7 +12,7 @@ type Grouped[K comparable, T any] struct {
 	s       Stream[T]
 	key     func(T) K
 	codec   *value.Codec[K]
-	windows *windows[T] // nil: none
+	windows *windows[T] // nil without windows
 }
 
 // GroupBy groups values with equal keys. A key is a scalar (string, integer, float, bool, decimal, time.Time) or a

@@ -14,8 +14,8 @@ import (
 type Import struct {
 	// From describes where the positions were found. It is recorded in the ledger.
 	From string
-	// Moves are the positions. Each partition joins at its From and continues at its Next. The two differ only if the
-	// records between them are gone and are skipped explicitly.
+	// Moves are the positions. From is the offset at which a partition would start, and Next is the offset at which the
+	// pipeline starts to read it. The two differ only if the records between them are gone and are skipped explicitly.
 	Moves  []Move
 	States []ImportedState
 }

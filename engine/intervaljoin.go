@@ -118,10 +118,10 @@ func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A]
 	return joinInTime(j, a.g.s, b.g.s, a.g.key, b.g.key)
 }
 
-// intervalJoin is what tells the joins apart.
+// intervalJoin holds the settings in which the kinds of interval join differ.
 type intervalJoin[A, B, R any] struct {
 	kind  string
-	match string // which times match; it is part of the plan
+	match string // describes which times match, as part of the plan text
 	op    join.Interval
 	f     func(a *A, b *B) R
 }
@@ -169,7 +169,7 @@ func joinInTime[K comparable, A, B, R any](
 	p.timed[join.InstallInterval(e, join.IntervalSchema("", keys.Columns(), nil), j.op)] = out.sources
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
-	p.defined[defined].Joins = nil // a join owns none of those before it
+	p.defined[defined].Joins = nil // the states of upstream joins do not belong to this one
 	out.trail.join = &e.OwnState().Schema
 	out.n.renamed = func() {
 		stream := strings.ReplaceAll(out.n.step, " ", "_")
@@ -184,7 +184,7 @@ func joinInTime[K comparable, A, B, R any](
 	out.n.renamed()
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
 	if !j.op.Pairs {
-		wireB = nil // these are only met
+		wireB = nil // the values of b are never emitted, so only their keys and times are sent
 	}
 	sendTimed(b, e, index, 1, &out.n.stepName, wireB, keyed(keys, keyB))
 	stageOf(e, out, func(t *operatorTask[R], _, encoded []byte) error {
@@ -203,12 +203,13 @@ func joinInTime[K comparable, A, B, R any](
 	return out
 }
 
-// keyed returns what encodes the key of a value.
+// keyed returns a function that appends the encoded key of a value.
 func keyed[K comparable, T any](keys *value.Codec[K], key func(T) K) func(dst []byte, v T) ([]byte, error) {
 	return func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }
 }
 
-// sendTimed sends the values of s, which aren't late, to a join; without a wire only their times.
+// sendTimed sends the values of s to one side of an interval join, and rejects those that are late. If wire is nil, it
+// sends only their keys and event times.
 func sendTimed[T any](
 	s Stream[T], e *plan.Exchange, index, side int, at *stepName, wire *value.Wire[T],
 	key func(dst []byte, v T) ([]byte, error),

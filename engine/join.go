@@ -59,7 +59,7 @@ func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A
 // MultiJoin joins any number of streams within each batch, like Trident's join of several streams. Each combination of
 // a key's values is one row. A key is skipped if an [Inner] side has no values for it, and an [Outer] side without
 // values contributes nil. f gets the row's values with side.Row(j). If all streams have event times, a row has the
-// latest of its values.
+// latest event time of its values.
 func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
 	return joinBatch("join", append([]AnySide[K]{first}, others...), f)
 }
@@ -89,22 +89,23 @@ func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *J
 	})
 }
 
-// combiner goes through the combinations of a group's rows, one of each side that has any, in the order of their latest row,
-// then of the next.
+// combiner enumerates the combinations of a group's rows. A combination has one row from each side that has rows.
+// Combinations are ordered by their last row, then by their second to last, and so on.
 type combiner struct {
 	rows    []row
-	places  [][]int // by side: where its rows are in rows
-	missing int     // sides with rows of which none is chosen yet
-	at      []int   // by side: the row chosen, by its number within the side; -1: none
+	places  [][]int // by side: the indexes of its rows in rows
+	missing int     // the number of sides that have rows, but no chosen row yet
+	at      []int   // by side: the chosen row's number within the side, or -1
 	emit    func(time int64, mayBeLate bool) bool
 }
 
-// combine chooses rows before limit for the sides that are missing; false if it is to end.
+// combine emits each combination that completes the rows chosen so far with rows whose index is below limit. It returns
+// false as soon as emit does.
 func (c *combiner) combine(limit int, time int64, mayBeLate bool) bool {
 	if c.missing == 0 {
 		return c.emit(time, mayBeLate)
 	}
-	// The row chosen next is the last of those missing: each of the other sides must have one before it.
+	// Rows are chosen from last to first, so every other missing side must have a row before the one chosen now.
 	from := 0
 	var lists [][]int
 	for s, places := range c.places {

@@ -40,9 +40,10 @@ func PlanKeeper(pipeline string, k Keeper) *plan.Coordination {
 	return plan.NewCoordination(pipeline, k)
 }
 
-// ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, even if that moves the record
-// backwards. It returns the name of the record and the position. If the pipeline has a lock, ExportRecord holds it, and
-// writes nothing while another process does: that process would take the write for its successor's.
+// ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, even if that moves the
+// record backwards. It returns the name of the record and the position. If the pipeline has a lock, ExportRecord
+// acquires it first. It writes nothing while another process holds the lock, because that process would conclude from
+// the write that a new leader has taken over.
 func ExportRecord(
 	ctx context.Context, p *Pipeline, db *pebblestate.DB, env emitter.Env,
 ) (name string, at txstate.Point, err error) {

@@ -53,7 +53,8 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 	return t
 }
 
-// onStoredRow adapts a condition to the rows of a table that has been declared, so V is a valid row type.
+// onStoredRow adapts a condition to encoded rows. The table's declaration has already checked that V is a valid row
+// type.
 func onStoredRow[V any](f func(V) bool) func([]byte) (bool, error) {
 	rows, _ := value.RowOf[V]()
 	return func(row []byte) (holds bool, err error) {
@@ -67,7 +68,8 @@ func onStoredRow[V any](f func(V) bool) func([]byte) (bool, error) {
 	}
 }
 
-// latestOf keeps what pick finds in the last value of each key; nil removes the key.
+// latestOf declares a table with one row for each key: the result of pick for the key's last value. If pick returns
+// nil, the key is removed.
 func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, pick func(*T) *V, keyName []string) Table[K, V] {
 	p := s.p
 	t := Table[K, V]{p: p, name: name}
@@ -112,14 +114,15 @@ func runsInSource(s flow) *plan.Source {
 	return nil
 }
 
-// needsLatest reports a table that is not one of latest rows, unless its declaration has failed.
+// needsLatest records the error that an operation needs a table of Latest. It does nothing if the table's declaration
+// has failed, because that error is already recorded.
 func (t Table[K, V]) needsLatest(what string) {
 	if t.static || t.moving != nil {
 		t.p.errorf("%s: table %s isn't one that Latest keeps", what, t.name)
 	}
 }
 
-// lastRows are the last rows by key that one task has seen in its batch.
+// lastRows collects the last row of each key that one task sees in a batch.
 type lastRows[K comparable, V, T any] struct {
 	step    string
 	index   int // of the exchange
@@ -133,8 +136,8 @@ type lastRows[K comparable, V, T any] struct {
 	everyVersion bool // the table has a history, so rows are sent one by one
 	expires      bool // the table has a TTL
 
-	timed    bool      // deltas begin with times
-	latest   ttl.Times // by slot, if they do
+	timed    bool      // each delta begins with an event time
+	latest   ttl.Times // by slot: the event times, if timed is set
 	slots    map[string]int
 	names    [][]byte // by slot: the encoded key
 	deltas   [][]byte // by slot
@@ -142,11 +145,11 @@ type lastRows[K comparable, V, T any] struct {
 	version  []byte
 	spilled  ttl.SpilledRows
 	account  spill.Account
-	bytes    int // of the keys, and of the first row of each
+	bytes    int // the estimated memory of the keys and rows
 }
 
-// relieve frees the rows if memory is short. Unless they expire, it sends them: the state's merge keeps the last row, as
-// add does.
+// relieve frees the rows if memory is short. It spills them if the table has a TTL. Otherwise it sends them early,
+// which is safe because the state's merge also keeps the last row of each key.
 func (l *lastRows[K, V, T]) relieve(rc *rec) {
 	if l.account.Over(l.bytes) {
 		l.flush(rc, l.expires)
@@ -195,7 +198,7 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 	if !ok {
 		slot = len(l.names)
 		l.slots[string(l.kbuf)] = slot
-		if slot < cap(l.names) && slot < cap(l.deltas) { // keeps the memory of the batch before
+		if slot < cap(l.names) && slot < cap(l.deltas) { // reuse the buffers of the previous batch
 			l.names, l.deltas = l.names[:slot+1], l.deltas[:slot+1]
 		} else {
 			l.names = append(l.names, nil)

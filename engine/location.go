@@ -45,8 +45,9 @@ func callSite() string {
 	return " (at " + position(frames[i]) + ")"
 }
 
-// panicSite describes where the current panic began, and the line of the user's function that led there if that is
-// another one. It must be called by a deferred function. It returns "" if no user code is involved.
+// panicSite returns the file and line at which the current panic began. If that is in code that the user's function
+// called, it adds the line of that call. It returns "" if no user code is involved. It must be called by a deferred
+// function.
 func panicSite() string {
 	frames := callers()
 	frames = frames[slices.IndexFunc(frames, func(f runtime.Frame) bool { return f.Function == "runtime.gopanic" })+1:]

@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Measure is an aggregate function that can retract a row, for [AggregateRows], [Over] and [OverRows]. The name that it
-// is given is that of its column. The aggregations of package agg cannot retract, so they are a different type.
+// Measure is an aggregate function that can retract a row, for [AggregateRows], [Over] and [OverRows]. Its name becomes
+// the name of its column. The aggregations of package agg cannot retract, so they are a different type.
 type Measure[T any] struct {
 	column    state.Column
 	function  aggfunc.Call
@@ -81,7 +81,8 @@ func appendArguments[T any](dst []byte, measures []Measure[T], row T) (_ []byte,
 	return dst, nil
 }
 
-// measureLike returns a measure, as yet without arguments, that has the column and the cells of a.
+// measureLike returns a measure whose result has the same column and encoding as that of a. The caller adds the
+// arguments.
 func measureLike[T any](function *aggfunc.Func, a agg.Aggregation[T]) Measure[T] {
 	m := Measure[T]{function: aggfunc.Call{Func: function}.Retracting(), err: a.Err()}
 	if m.err == nil {
@@ -105,7 +106,7 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	return m
 }
 
-// withAddend is withArgument for a number that is summed. The sums hold integers of up to 64 bits with a sign.
+// withAddend is withArgument for a number that is summed. An integer that does not fit an int64 is an error.
 func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
 	m = withArgument(m, f)
 	if m.function.Type != "int" {
@@ -129,8 +130,8 @@ func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
 // Count counts the rows. With [Measure.Where] it counts those that meet a condition.
 func Count[T any](name string) Measure[T] { return measureLike(aggfunc.Count, agg.Count[T](name)) }
 
-// CountDistinct counts the distinct values of f exactly, and ignores null. It stores each of them. It is the
-// measure for [agg.DistinctOf], whose estimate cannot retract.
+// CountDistinct counts the distinct values of f exactly, and ignores null. It stores each of them. It takes the place
+// of [agg.DistinctOf], whose estimate cannot retract.
 func CountDistinct[T, V any](name string, f func(T) V) Measure[T] {
 	return withArgument(measureLike(aggfunc.CountDistinct, agg.Count[T](name)), f)
 }

@@ -32,6 +32,6 @@ func (o Options) checkMemory() error {
 	return nil
 }
 
-// BytesInFlight returns how many bytes of input the batches in flight may hold under a memory limit, given their own
-// bound (0 for the default).
+// BytesInFlight returns how many bytes of input the batches in flight may hold under a memory limit. bound is
+// Batching.MaxBytes, or 0 for the default.
 func BytesInFlight(limit, bound int64) int64 { return exec.NewBudget(limit, 0, bound).InFlight }

@@ -9,13 +9,13 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Migration says what happens to the stored states when a pipeline has changed in a way that they do not fit.
+// Migration says what happens to the stored states when they no longer fit a pipeline that has changed.
 type Migration struct {
 	// Name identifies the change: a letter followed by letters, digits, "-" and "_". A store applies each name once, so
 	// give each change a new one.
 	Name string
-	// Accept keeps the rows of states although the steps that feed them have changed, and treats what looks renamed as
-	// new.
+	// Accept keeps the rows of states although the steps that feed them have changed. It also treats a state or source
+	// that appears to have been renamed as a new one.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
 	// name, prefix it with "state:" or "source:".
@@ -33,7 +33,7 @@ type Migration struct {
 
 // WithMigration declares the migration from the previous version of the pipeline. The first run that leads applies it
 // before its first batch, after creating a savepoint. Until then reads show the states as they were, and
-// [Handle.Status] shows the progress. The store is closed and opened again on the way, which ends subscriptions.
+// [Handle.Status] shows the progress. The migration closes and reopens the store, which ends subscriptions.
 //
 // A new store, and one that has applied a migration of this name, ignore it. The workers of a cluster do not apply it;
 // stop them and call admin.Migrate, which does.
@@ -57,7 +57,7 @@ func WithMigration(m Migration) PipelineOption {
 	}
 }
 
-// spellMigration returns the option that declares m.
+// spellMigration returns the Go source of the WithMigration call that declares m, for use in messages.
 func spellMigration(m *plan.Migration) string {
 	fields := []string{fmt.Sprintf("Name: %q", m.Name)}
 	add := func(set bool, format string, args ...any) {

@@ -20,12 +20,12 @@ type MirroredSource interface {
 // ExportedSource is a source whose committed positions can be exported on request.
 type ExportedSource interface {
 	emitter.Source
-	// Exporter returns a txstate.Exporting that writes to place, such as a Kafka group, or to the source's own if place
-	// is empty. It does no I/O.
+	// Exporter returns a txstate.Exporting that writes to place, such as a Kafka group. If place is empty, it writes
+	// where the source's mirror does. It does no I/O.
 	Exporter(pipeline, id, place string, env emitter.Env) (txstate.Mirror, error)
 }
 
-// checkMirrored reports the first thing that two sources would write.
+// checkMirrored returns an error if the mirrors of two sources would write to the same destination.
 func checkMirrored(sources []*sourceDef) error {
 	owner := map[string]string{}
 	for _, s := range sources {

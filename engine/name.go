@@ -5,15 +5,15 @@ import "github.com/tridentd/tridentd/internal/plan"
 // stepName is an operator's name in errors, rejected rows and the plan.
 type stepName struct {
 	step string
-	// What Name needs to change it; line is 0 where it can't.
+	// Stream.Name needs the remaining fields to rename the step.
 	kind, suffix string
-	line         int            // in the plan, from 1
-	stage        *plan.Exchange // that is called like the step; nil: none
-	renamed      func()         // is called when the step's name has changed; nil: nothing else depends on it
+	line         int            // the step's line in the plan, from 1; 0 if it cannot be renamed
+	stage        *plan.Exchange // the exchange that shares the step's name, or nil
+	renamed      func()         // if not nil, it is called after the step has been renamed
 }
 
-// named numbers the operator and adds it to the plan. The functions of a chain ask for the step when they are built: Name may
-// have changed it by then.
+// named gives the operator a numbered label and adds it to the plan. Stream.Name may replace the label, so an operator
+// must not read n.step until its chain is built.
 func (n *stepName) named(p *Pipeline, kind, suffix string) {
 	n.step, n.kind, n.suffix = p.step(kind), kind, suffix
 	p.describe("  %s%s", n.step, suffix)

@@ -22,8 +22,8 @@ type Options struct {
 	DataDir string
 	// Logger receives the run's log. [SlogLogger] adapts a *slog.Logger. Default: none.
 	Logger hclog.Logger
-	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began. The run
-	// then waits up to 30 seconds for its mirrors. One that stays behind is no error: it is logged, and is Pending in
+	// UntilCaughtUp ends the run once every partition has reached the end that it had when the run began. The run then
+	// waits up to 30 seconds for its mirrors. A mirror that still lags is not an error: it is logged, and is Pending in
 	// Status.Mirrors.
 	UntilCaughtUp bool
 	// Drain makes a run with UntilCaughtUp close all windows in event time before it ends, so that their results reach
@@ -45,7 +45,8 @@ type Options struct {
 	// Refill names external states whose tables are overwritten with the store's rows at the start.
 	Refill []string
 	// ApproveOverwrite is called before Fresh or Refill destroys rows that the store does not hold, and that may exist
-	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. nil approves.
+	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. If ApproveOverwrite is
+	// nil, the rows are overwritten.
 	ApproveOverwrite func([]Overwrite) error
 	// CacheBytes is the size of the store's value cache, and also of its block cache. By default, each starts at
 	// 48 MiB. Once the pipeline has caught up, each may grow to a sixteenth of the memory limit, and up to a further eighth
@@ -56,15 +57,16 @@ type Options struct {
 	// half of the memory of the cgroup or the machine.
 	MemoryLimit int64
 	// Standby makes the run wait while another process holds the pipeline's lock or data directory, and wait again
-	// after it loses the lock. Without Standby both are errors. The pipeline must have a lock.
-	// With a journal, a waiting run follows it and serves reads. It calls neither AfterOpen nor BeforeClose for that,
-	// and may close the store to reload it, so keep its snapshots only briefly.
+	// after it loses the lock. Without Standby both are errors. The pipeline must have a lock. With a journal, a
+	// waiting run keeps its store up to date and serves reads. While it waits, it calls neither AfterOpen nor
+	// BeforeClose, and may close the store to reload it, so keep its snapshots only briefly.
 	Standby bool
 	// Worker is the name of this process in the status and the logs of a cluster. It should be unique, but no result
 	// depends on it. Default: the host name and the process ID.
 	Worker string
-	// Revision is any text that tells two versions of a cluster's pipeline apart where the plan and the build do not, as
-	// after a change of a static table's file. Workers with a new one take over together, at one txid.
+	// Revision is any text that distinguishes two versions of a cluster's pipeline whose plan and build are the same.
+	// Change it, for example, when the file of a static table changes. The workers with a new revision take over
+	// together, at one txid.
 	Revision string
 	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
 	// becomes the leader.
@@ -106,7 +108,7 @@ type Observer interface {
 }
 
 func (o Options) check() error {
-	if !(o.CheckDeterminism >= 0 && o.CheckDeterminism <= 1) { // NaN is none
+	if !(o.CheckDeterminism >= 0 && o.CheckDeterminism <= 1) { // written this way to reject NaN too
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start", fmt.Errorf("Options.CheckDeterminism is %v", o.CheckDeterminism), "set a fraction between 0 and 1")
 	}
 	if o.Drain && !o.UntilCaughtUp {

@@ -13,17 +13,17 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Frame selects the rows of its group that the measures of a row cover, in [Over] and [OverRows]. Set at most one of
-// Rows and Range. The zero Frame is all rows up to the current one: ROWS UNBOUNDED PRECEDING in SQL.
+// Frame selects the rows of a group over which [Over] and [OverRows] compute the measures of the current row. Set at
+// most one of Rows and Range. The zero Frame is all rows up to the current one: ROWS UNBOUNDED PRECEDING in SQL.
 type Frame struct {
 	// Rows is the number of rows, including the current one. 10 is ROWS 9 PRECEDING.
 	Rows int
 	// Range selects the rows whose time is at most this much before the current one's. As in SQL, that includes later
 	// rows with the same time.
 	Range time.Duration
-	// Retention bounds the state of [OverRows], whose order must then begin with an ascending time. A row can change until
-	// the watermark is this much past that time. After that its result stays, the row is forgotten, and a change to it is
-	// late, as is its expiry under a TTL upstream. 0 means no limit.
+	// Retention bounds the state of [OverRows], whose order must then begin with an ascending time. A row can change
+	// until the watermark is this much past that time. After that its result is final, and the row is deleted from the
+	// state. Any later change to the row is late, including its expiry under a TTL upstream. 0 means no limit.
 	Retention time.Duration
 }
 
@@ -90,7 +90,7 @@ func Over[R any, K comparable, T any](
 	return out
 }
 
-// onTime rejects the values that are late by the clock of an operator.
+// onTime rejects the values whose event time the operator's watermark has passed, and forwards the others.
 func onTime[T any](s Stream[T], o *operator) Stream[T] {
 	out := derive[T](s)
 	attach(s, func(b *builder) push[T] {
@@ -170,7 +170,8 @@ func OverRows[R any, K comparable, T any](
 	return updatingOf(out, from)
 }
 
-// overWindow encodes the rows of an OVER window after their sort values, and decodes its results.
+// overWindow encodes the input rows of an OVER window and decodes its results. An encoded row consists of the sort
+// values, which the caller writes, the arguments of the measures, and the row itself.
 type overWindow[T, R any] struct {
 	frame       over.Frame
 	measures    []Measure[T]

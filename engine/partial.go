@@ -32,7 +32,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		next := out.n.build(b)
 		dec, err := decoderOf[R](a.Columns())
 		if err != nil {
-			panic(err) // it was tried above
+			panic(err) // the same call succeeded above
 		}
 		table, live := a.NewTable(), false
 		var delta, cells []byte
@@ -68,7 +68,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 				}
 			} else if err = table.Add(0, v); isBadRecord(err) {
 				if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
-					panic(err) // to be run again, carefully: that can undo it
+					panic(err) // reruns the task in careful mode, which can undo a partial Add
 				}
 				rc.bad(step, err)
 				return

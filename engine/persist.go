@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// KV is a state as one batch modifies it. Reads see the batch's writes.
+// KV lets the function of a [PartitionPersist] read and write its state. Reads see the writes of the current batch.
 type KV[K comparable, V any] struct {
 	ctx  context.Context
 	st   plan.ReadWriter
@@ -93,14 +93,14 @@ type persistTask[U any] struct {
 }
 
 func (t *persistTask[U]) Begin(tc *plan.TaskContext) error {
-	tc.Careful = true // a panic can't be blamed on a record here, but on its step
+	tc.Careful = true // there is no source record here, so a panic is attributed to its step
 	tc.Partition = batch.Partition{Source: t.name, Number: int32(tc.Shard)}
 	t.row = 0
 	return t.start(tc)
 }
 
 func (t *persistTask[U]) Row(row any) error {
-	v, _ := row.(U) // a nil of an interface type stays one
+	v, _ := row.(U) // the assertion fails for a nil interface value, which correctly leaves v nil
 	t.rc.offset, t.rc.time = t.row, txstate.NoTime
 	t.row++
 	t.forward(v)
@@ -109,7 +109,7 @@ func (t *persistTask[U]) Row(row any) error {
 
 func (t *persistTask[U]) End() error { return t.finish() }
 
-// persist adds a partitionPersist; nil if its types can't be kept.
+// persist adds a PartitionPersist to the pipeline. If K or V cannot be stored, it records an error and returns nil.
 func persist[K comparable, V, T any](
 	s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V], rw plan.ReadWriter) error, keyName []string,
 ) *plan.Persist {
@@ -145,13 +145,14 @@ func persist[K comparable, V, T any](
 	p.define(s.trail, name, "persist")
 	p.report.dependsOnBatches(&name, perBatch)
 	p.describe("  state %s: rows by %s, kept by partition", name, columnNames(key.Columns()))
-	// What a value refers to is unknown, so it counts as a fixed size.
+	// The size of the memory that a value points to is unknown, so each value is counted with a fixed estimate.
 	valueBytes := 2*int(reflect.TypeFor[T]().Size()) + 64
 	content := spill.Content{Op: step, What: "the values that the function takes in one batch", Remedy: spill.SmallerBatches}
 	attach(s, func(b *builder) push[T] {
 		var rows []T
 		var account spill.Account
-		b.begin = append(b.begin, func(rc *rec) { rows, account = nil, rc.tc.Space.Account() }) // the batch before still holds its own
+		// Each batch gets a new slice, because the previous batch may still use the old one.
+		b.begin = append(b.begin, func(rc *rec) { rows, account = nil, rc.tc.Space.Account() })
 		b.end = append(b.end, func(rc *rec) {
 			if len(rows) > 0 {
 				rc.tc.Persist[index] = rows

@@ -23,8 +23,8 @@ type Pipeline struct {
 	name    string
 	errs    []error
 	queries []*queryDef
-	// outer is the pipeline whose states a query reads; nil for a pipeline of its own. reads and tablesRead are the
-	// states and the static tables that its streams ask.
+	// The streams of a query belong to an inner Pipeline, whose outer is the pipeline that declares the query.
+	// Otherwise outer is nil. reads and tablesRead name the states and the static tables that the streams look up.
 	outer             *Pipeline
 	reads, tablesRead []string
 
@@ -36,15 +36,17 @@ type Pipeline struct {
 	outside   []outsideDef
 	statics   []*plan.Static
 	readable  []func() *plan.Stream
-	// timed[i] completes exchanges[i].State.TimeSources, which need the final order of sources.
+	// timed holds the sources whose watermarks each state follows. Plan turns them into State.TimeSources once the
+	// order of the sources is final.
 	timed map[*plan.State][]*sourceDef
-	// placed holds the number of exchanges when a persist that feeds a stream was added. It runs before the next one.
+	// placed holds the index of the exchange before which a persist must run, for each persist that feeds a stream or
+	// is looked up.
 	placed map[*plan.Persist]int
-	states plan.Roles      // without their companions
-	names  map[string]bool // of operators
+	states plan.Roles      // the declared states, without their companion states
+	names  map[string]bool // the names that Stream.Name has given to operators
 	lines  []string
 	text   []string
-	// What the plan's definition is made of.
+	// defined, flows and tables become the plan's definition.
 	defined   []plan.StateDefinition
 	flows     []plan.Flow
 	tables    []plan.Part
@@ -85,7 +87,7 @@ type sourceDef struct {
 	plan   *plan.Source
 	desc   string
 	decode string
-	inputs []string // as desc has them
+	inputs []string // the individual inputs that desc lists
 
 	skipTombstones bool
 	agesRows       bool                   // an operator compares its watermark with the times of stored rows
@@ -208,7 +210,7 @@ func (p *Pipeline) errorf(format string, args ...any) {
 	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
 }
 
-// strange reports a stream that belongs to another pipeline.
+// strange records the error that an operator was given a stream of another pipeline or query.
 func (p *Pipeline) strange(what string, other *Pipeline) {
 	if p.outer == nil && other.outer == nil {
 		p.errorf("%s: streams of two pipelines, %s and %s", what, p.name, other.name)
@@ -245,14 +247,14 @@ func (p *Pipeline) hasStage(name string) bool {
 		slices.ContainsFunc(p.persists, func(q *plan.Persist) bool { return q.Next != nil && q.Name == name })
 }
 
-// describe adds a line to the plan, and to the text whose hash is the plan's.
+// describe adds a line to the plan's description, and to the plan text whose hash the ledger records.
 func (p *Pipeline) describe(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	p.lines = append(p.lines, line)
 	p.text = append(p.text, line)
 }
 
-// step names the next operator.
+// step returns the label of the next operator, such as "map 3".
 func (p *Pipeline) step(kind string) string {
 	p.steps++
 	return fmt.Sprintf("%s %d", kind, p.steps)
@@ -315,7 +317,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		at[s] = i
 		s.plan.OnBad = p.onBad
 		pl.Sources = append(pl.Sources, s.plan)
-		if strings.Contains(s.decode, "ids of a registry") { // the stored description of a schema.Format, however wrapped
+		if strings.Contains(s.decode, "ids of a registry") { // a schema.Format, even one that the user has wrapped
 			pl.Correct(plan.SchemaResolution)
 		}
 		if s.readsChanges() {
@@ -340,12 +342,12 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
 	}
 	p.linkExchanges()
-	for q, n := range p.placed { // order: each persist is placed by itself
+	for q, n := range p.placed { // order: the persists are independent of each other
 		if n < len(p.exchanges) {
 			q.Before = p.exchanges[n]
 		}
 	}
-	for st, defs := range p.timed { // order: each state is completed by itself
+	for st, defs := range p.timed { // order: the states are independent of each other
 		st.TimeSources = nil
 		for _, d := range defs {
 			st.TimeSources = append(st.TimeSources, at[d])

@@ -70,7 +70,7 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 	}
 	attach(answers, func(b *builder) push[R] {
 		var left []R
-		b.begin = append(b.begin, func(*rec) { left = nil }) // the answer holds its own
+		b.begin = append(b.begin, func(*rec) { left = nil }) // an earlier answer may still use the old slice
 		b.end = append(b.end, func(rc *rec) {
 			if len(left) > 0 {
 				rc.tc.Persist[0] = left
@@ -125,10 +125,10 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 // queryDef is a query under construction.
 type queryDef struct {
 	plan  *plan.Query
-	inner *Pipeline // what its streams belong to
+	inner *Pipeline // the pipeline that the query's streams belong to
 }
 
-// finish completes the query, or says what is wrong with it.
+// finish completes the query's plan, and returns the mistakes in its definition.
 func (q *queryDef) finish() []error {
 	var errs []error
 	for _, err := range q.inner.errs {
@@ -234,7 +234,7 @@ func (q *QueryStream[A, R]) AskSnapshot(ctx context.Context, snap *pebblestate.S
 	return out, nil
 }
 
-// clockOf is the Time of a committed batch; zero before the first one.
+// clockOf returns the timestamp of a committed batch, or the zero time for txid 0.
 func (h *Handle) clockOf(ctx context.Context, txid batch.Txid) (time.Time, error) {
 	if txid == 0 {
 		return time.Time{}, nil

@@ -84,7 +84,7 @@ func spanned(s *state.Schema) bool {
 
 type windowedKey interface {
 	decode(key []byte) error
-	leads(s *state.Schema) bool // whether a state has such keys
+	leads(s *state.Schema) bool // reports whether the state's keys begin with this kind of window
 }
 
 // ReadState loads all rows of a state into a map, and returns the txid that they are from. To read part of a state, use
@@ -114,7 +114,7 @@ func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Sn
 	return readAll[K, V](ctx, answers, snap, name, nil)
 }
 
-// readAll reads a state that is in the snapshot, or planned and not yet written.
+// readAll reads all rows of a state. A state that is in planned, but not yet in the snapshot, has no rows.
 func readAll[K comparable, V any](
 	ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string, planned []state.Schema,
 ) (map[K]V, error) {

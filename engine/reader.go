@@ -29,8 +29,8 @@ type Reader[K comparable, V any] struct {
 	*rowDecoder[K, V]
 	h     *Handle
 	snap  *pebblestate.Snapshot // nil: the latest commit
-	keys  keyRange              // of the key within its window
-	whole keyRange              // of the stored key, which begins with the window
+	keys  keyRange              // the selected range of keys, without their window
+	whole keyRange              // the selected range of stored keys, which begin with the window
 	exact []byte                // the argument of Key, encoded; nil if it was not called
 	limit int                   // negative: none
 	err   error
@@ -221,7 +221,7 @@ const rowsPerSeek = 512
 func (r *Reader[K, V]) scan(ctx context.Context, snap *pebblestate.Snapshot) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
 		rest := r.stored()
-		var current []byte // the window whose rows discarded counts
+		var current []byte // the window whose discarded rows are being counted
 		discarded := 0
 	seek:
 		for !rest.empty() && !r.keys.empty() {

@@ -19,8 +19,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// ReadRows iterates over the results that the operator with the given name has in a snapshot of a store that p has
-// written, such as [Handle.Snapshot] returns.
+// ReadRows iterates over the current results of the named operator. snap is a snapshot of a store that p has written,
+// such as one from [Handle.Snapshot].
 //
 // The operator is a [TopN], a [TopRanks], a [DedupRows], an [OverRows] or one of the joins of updating streams, and has no
 // retention. T is the row type of the stream that it returns. The rows are computed from the operator's state as the loop
@@ -75,7 +75,8 @@ func (p *Pipeline) readRows(
 	return t.Compute(ctx, query.Span{From: prefix, To: enc.PrefixEnd(prefix)}, nil, func(_ []byte, left any) error { return take(left) })
 }
 
-// readableStageOf is stageOf for an operator whose results are updating. Readers get them by its name, or its obstacle.
+// readableStageOf is stageOf for an operator whose results are updating. It also lets readers query the results by the
+// operator's name. If o.obstacle is set, they get an error with that reason instead.
 func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *operatorTask[identified[R]], key, b []byte) error) {
 	stageOf(o.e, out, row)
 	o.p.readable = append(o.p.readable, func() *plan.Stream {
@@ -111,7 +112,8 @@ func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *
 	})
 }
 
-// withoutColumns returns the error for readers outside the program if cause, which may be nil, keeps rows from being shown.
+// withoutColumns returns the error that a reader outside the program gets when an operator's rows cannot be converted
+// to columns. It returns nil if cause is nil.
 func withoutColumns(name string, cause error) error {
 	if cause == nil {
 		return nil
@@ -149,14 +151,15 @@ func streamSchema(own state.Schema, values []state.Column) state.Schema {
 	return s
 }
 
-// flat shows the values of a type as columns.
+// flat converts the values of a Go type to columns.
 type flat[T any] struct {
 	columns []state.Column
-	err     error // the type cannot be shown
+	err     error // set if the type cannot be converted
 	encode  func(dst []byte, v T) ([]byte, error)
 }
 
-// flatOf gives a struct a column for each field, as a table has them. scalar names the column of any other type.
+// flatOf returns the conversion of T. A struct gets one column for each field, as in a table. Any other type gets a
+// single column, whose name is scalar.
 func flatOf[T any](scalar string) flat[T] {
 	if own, ok := any(new(T)).(interface{ flat() flat[T] }); ok {
 		return own.flat()

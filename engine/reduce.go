@@ -95,7 +95,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 		p.errorf("%s: it matches values within a batch, so its streams cannot be windowed", r.what)
 		return
 	case s.g.codec == nil:
-		return // GroupBy has said why
+		return // GroupBy has recorded the error
 	case err != nil:
 		p.errorf("%s: %w", r.what, err)
 		return
@@ -107,7 +107,8 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 // taker applies an operator to one group.
 type taker[K comparable, R any] func(t *rowsTask[R], key K, rows []row)
 
-// reduce brings sides together. begin makes what takes the groups in one task; groups that lack a required side are left out.
+// reduce declares an operator that brings the values of several sides together by key. Each task calls begin to get the
+// function that processes its groups. A group that lacks a required side is skipped.
 func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *reduction, step string) taker[K, R]) Stream[R] {
 	p := sides[0].pipeline()
 	suffix := ""
@@ -125,7 +126,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 	}
 	key, err := value.KeyOf[K]()
 	if err != nil {
-		return out // GroupBy has said so
+		return out // GroupBy has recorded the error
 	}
 	e.Next = func() plan.StageTask {
 		take := begin(r, e.Name)
@@ -154,8 +155,8 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 // MultiReduce calls f with each key's values from several grouped streams, within each batch, and f may emit any number
 // of values. It is Trident's multiReduce. Keys are processed by shard and then in key order, and a key is skipped if an
 // [Inner] side has no values for it. If f fails or panics, the key is a bad row and what the call emitted is dropped.
-// If all streams have event times, a result has the latest of its key's values. All fields of the value types must be
-// exported.
+// If all streams have event times, a result has the latest event time of its key's values. All fields of the value
+// types must be exported.
 func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)) error, first AnySide[K], others ...AnySide[K]) Stream[R] {
 	return reduce("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K, R] {
 		view := &Batch{step: step}
@@ -183,7 +184,8 @@ func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)
 	})
 }
 
-// latest is the event time of a row made of rows: it can be late if all of theirs could be.
+// latest returns the event time of a result that is derived from rows, which is the latest of their times. The result
+// can be late only if all of the rows can.
 func latest(rows []row) (time int64, mayBeLate bool) {
 	time, mayBeLate = txstate.NoTime, true
 	for i := range rows {

@@ -21,8 +21,8 @@ func (s Stream[T]) Shuffle(n int) Stream[T] {
 }
 
 func shuffle(b *builder, _ *stepName, keys [][]byte) placer[any] {
-	var of, text []byte // the partition that is worked on, as it is hashed
-	var at, nth int64   // the record, and which of its values comes
+	var of, text []byte // the encoded current partition, and the input of the hash
+	var at, nth int64   // the current record's offset, and the number of values that it has produced so far
 	b.begin = append(b.begin, func(rc *rec) {
 		p := rc.tc.Partition
 		of = fmt.Appendf(of[:0], "%q %q %d", p.Source, p.Topic, p.Number)

@@ -69,7 +69,8 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	return t
 }
 
-// replicatedSource is a source of Replicate. It brings the parsers of its values, which other programs need not link.
+// replicatedSource is a source of Replicate. It supplies the parsers of its values, so that programs without such a
+// source do not link them.
 type replicatedSource interface {
 	receiver.Source
 	TypeOf(column state.Column) receiver.Declared
@@ -92,7 +93,8 @@ type readTable struct {
 // writtenTable is the table of a postgresWriter.
 type writtenTable struct{ subject, url, table string }
 
-// noteWriter notes the table that a target writes to, if it has one. defaultTable is that of one that names none.
+// noteWriter records the PostgreSQL table that a target writes to, if there is one. defaultTable is used if the target
+// does not name its table.
 func (p *Pipeline) noteWriter(subject string, target any, defaultTable string) {
 	if w, ok := target.(postgresWriter); ok {
 		if url, table := w.PostgresTable(); url != "" {
@@ -101,7 +103,8 @@ func (p *Pipeline) noteWriter(subject string, target any, defaultTable string) {
 	}
 }
 
-// checkNotWritten reports what writes to a table that is read. Each change would cause another.
+// checkNotWritten returns an error for each sink or external state that writes to a replicated table. Each write would
+// come back as a change, in an endless loop.
 func (p *Pipeline) checkNotWritten() (errs []error) {
 	for _, w := range p.written {
 		for _, r := range p.replicated {
@@ -156,7 +159,7 @@ func replicaColumns(from replicatedSource, columns []state.Column) (all []replic
 	return all
 }
 
-// isReplicated reports a method that a table of Replicate cannot have.
+// isReplicated reports whether the table comes from Replicate. If so, it records the error that method is not allowed.
 func (s *stateRows) isReplicated(method string) bool {
 	if s.replicated {
 		s.p.errorf("%s: table %s is a copy of the database's; filter its rows downstream", method, s.name)

@@ -21,7 +21,7 @@ type report struct {
 
 // cause is a reason why the results of a step depend on more than the records.
 type cause struct {
-	step *string // it may be named later
+	step *string // a pointer, because Stream.Name may rename the step later
 	says string
 }
 

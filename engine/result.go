@@ -19,15 +19,15 @@ type State[K comparable] struct {
 	key *value.Codec[K]
 }
 
-// stateRows is a state, whatever its keys are.
+// stateRows is the part of a State or Table that does not depend on the key type.
 type stateRows struct {
 	p        *Pipeline
 	name     string
-	exchange *plan.Exchange // nil after a failure
+	exchange *plan.Exchange // nil if the declaration has failed
 	sources  []*sourceDef
 	trail    *trail
 	rows     *node[stateRow] // the input of the downstream stage; nil if there is none
-	timed    bool            // the stream that it is kept of has event times
+	timed    bool            // the state's input stream has event times
 	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
 	expires  func(Expiry)    // sets the TTL of AggregateRows; nil for other states
 	history  time.Duration   // how long a table keeps replaced rows
@@ -58,7 +58,7 @@ type stateRow struct {
 	cells []byte
 	span  Span
 	kind  keyedwindow.RowKind
-	from  int64 // of a late value: its time
+	from  int64 // the event time, if the row is a late value
 }
 
 // Updates emits the new value of each key that a batch changed, once per batch and key, in the order of shards and
@@ -125,7 +125,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		next := out.n.build(b)
 		dec, err := decoderOf[R](schema.Values)
 		if err != nil {
-			panic(err) // it was tried above
+			panic(err) // the same call succeeded above
 		}
 		return func(rc *rec, row stateRow) {
 			if row.kind != rowKind || row.cells == nil { // deletes are for FromState
@@ -172,7 +172,7 @@ func (s *stateRows) stage(step string) {
 	}
 }
 
-// lateRows attaches what takes the values that come too late for the windows of an operator.
+// lateRows attaches a consumer for the values that the state's window operator finds to be late.
 func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
 	s.stage("late for " + s.name)
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
@@ -195,7 +195,7 @@ type resultTask struct {
 	row    int64
 }
 
-// timedRow decodes the rows of a state with windows of time, or without windows.
+// timedRow returns the decoder for the rows of a state that has tumbling or sliding windows, or none if w is nil.
 func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 		row := stateRow{key: key, cells: b, kind: keyedwindow.Update}
@@ -221,7 +221,7 @@ func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateR
 	}
 }
 
-// keyedRow decodes the rows that an operator emits.
+// keyedRow returns the decoder for the rows of a state that has session or count windows.
 func keyedRow(w *window.Windows) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(_ *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 		r, err := keyedwindow.ReadRow(b)
@@ -249,7 +249,7 @@ func timeSpan(start, end int64) Span {
 }
 
 func (t *resultTask) Begin(tc *plan.TaskContext) error {
-	tc.Careful = true // a panic can't be blamed on a record here, but on its step and key
+	tc.Careful = true // there is no source record here, so a panic is attributed to its step and key
 	tc.Partition = batch.Partition{Source: t.name, Number: int32(tc.Shard)}
 	t.tc, t.row = tc, 0
 	return t.start(tc)

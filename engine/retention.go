@@ -9,26 +9,28 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file bounds the state of the operators that go by the times of changing rows.
+// This file implements retention for operators on updating streams, which drop a row once the watermark is far enough
+// past the row's time.
 
 func haveWatermarks(sources []*sourceDef) bool {
 	return !slices.ContainsFunc(sources, func(s *sourceDef) bool { return s.plan.Time == nil })
 }
 
-// ageRows makes the watermark of some sources the clock of a state that holds changing rows.
+// ageRows makes the rows of the state kept age with the watermark of the given sources.
 func (p *Pipeline) ageRows(kept *plan.State, sources []*sourceDef) {
 	p.timed[kept] = sources
 	ignoreSnapshots(sources)
 }
 
-// ignoreSnapshots keeps the rows of a database's snapshot from advancing the watermarks of some sources.
+// ignoreSnapshots keeps the rows of a database's snapshot from advancing the watermarks of the given sources.
 func ignoreSnapshots(sources []*sourceDef) {
 	for _, s := range sources {
 		s.agesRows = true
 	}
 }
 
-// horizon checks a retention that goes by the watermark of some sources. 0 means no limit.
+// horizon validates a retention, which is measured against the watermark of the given sources, and returns it as a
+// Horizon. A retention of 0 means no limit.
 func (o *operator) horizon(retention time.Duration, sources []*sourceDef) opstate.Horizon {
 	switch {
 	case retention == 0:
@@ -44,7 +46,7 @@ func (o *operator) horizon(retention time.Duration, sources []*sourceDef) opstat
 	return opstate.Horizon{}
 }
 
-// retentionText describes a horizon as the last part of a step.
+// retentionText returns the suffix that a retention adds to the description of a step.
 func retentionText(h opstate.Horizon) string {
 	if h.Retention == 0 {
 		return ""
@@ -52,7 +54,8 @@ func retentionText(h opstate.Horizon) string {
 	return ", retention " + time.Duration(h.Retention).String()
 }
 
-// final lets the followers forget the row with the given key, which can no longer change.
+// final notifies the downstream operators that the row with the given key can no longer change, so that they can drop
+// what they keep to retract it.
 func (p *producer) final(rc *rec, key []byte, buf *[]byte) {
 	p.notify(rc, key, updating.AppendFinal(nil, rc.tc.Batch.Time.UnixNano()), buf)
 }

@@ -21,15 +21,15 @@ import (
 //	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed), value.Wire
 const (
 	flagTimed  = 1 << iota // the row has an event time
-	flagRecord             // that of records: it can be late
-	flagRead               // partition and offset are those of the record that it comes from
-	flagPassed             // that partition isn't the block's
+	flagRecord             // the event time comes from a source record, so the row can be late
+	flagRead               // the partition and offset locate the row's source record
+	flagPassed             // the row has a partition of its own, which overrides the block's
 )
 
 // outbox collects the rows that one task has for one exchange.
 type outbox struct {
 	index int // of the exchange
-	parts int // of a repartitioning, each of which is a shard; 0: keys are placed as those of states
+	parts int // the number of partitions, each of which is a shard; 0 to choose the shard by key, as for a state
 	slots map[string]int
 	keys  [][]byte
 	rows  [][]byte
@@ -39,7 +39,8 @@ type outbox struct {
 	account spill.Account
 }
 
-// outboxOf returns the task's outbox for exchange e, which is the index-th.
+// outboxOf returns the task's outbox for exchange e, and creates it on the first call. index is the position of e in
+// the plan.
 func outboxOf(b *builder, e *plan.Exchange, index, parts int) *outbox {
 	if o, ok := b.memo[e]; ok {
 		return o.(*outbox)
@@ -62,7 +63,8 @@ func (o *outbox) clear() {
 	o.keys, o.rows = o.keys[:0], o.rows[:0]
 }
 
-// begin returns where the next row of key is to be appended, with all but its value written; end gives it back.
+// begin appends the header of a new row to the buffer of key, and returns that buffer. The caller appends the value and
+// passes the result to end. If it does not call end, the row is discarded.
 func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	o.relieve(rc)
 	slot, ok := o.slots[string(key)]
@@ -70,7 +72,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 		o.bytes += 2*len(key) + 128
 		slot = len(o.keys)
 		o.slots[string(key)] = slot
-		if slot < cap(o.keys) { // keeps the memory of the batch before
+		if slot < cap(o.keys) { // reuse the buffers of the previous batch
 			o.keys, o.rows = o.keys[:slot+1], o.rows[:slot+1]
 		} else {
 			o.keys = append(o.keys, nil)
@@ -127,7 +129,7 @@ func (o *outbox) flush(rc *rec) {
 	for slot, key := range o.keys {
 		rows := o.rows[slot]
 		if len(rows) == 0 {
-			continue // its first row couldn't be encoded
+			continue // none of the key's rows could be encoded
 		}
 		b := appendPartition(o.block[:0], p)
 		o.block = append(binary.AppendUvarint(b, uint64(len(rows))), rows...)
@@ -144,7 +146,7 @@ func (o *outbox) flush(rc *rec) {
 	}
 }
 
-// partKeys are the keys of n partitions.
+// partKeys returns the keys of n partitions.
 func partKeys(n int) [][]byte {
 	keys := make([][]byte, n)
 	for i := range keys {
@@ -156,7 +158,7 @@ func partKeys(n int) [][]byte {
 func partOf(key []byte) int {
 	v, _, err := value.DecodeKey(key)
 	if err != nil {
-		panic(err) // it is one of partKeys
+		panic(err) // the key comes from partKeys, so it is valid
 	}
 	return int(v.Int())
 }
@@ -173,9 +175,9 @@ type row struct {
 
 // side is one input of an exchange, in one task.
 type side interface {
-	// reset forgets the rows. Those that it gave away stay as they are.
+	// reset removes all rows. It does not reuse their memory, because the user's function may have kept them.
 	reset()
-	// add decodes a row and returns what follows it, and the row's number.
+	// add decodes the value at the start of b. It returns the rest of b, and the row's number within the side.
 	add(b []byte) (rest []byte, at int, err error)
 	size() int
 }
@@ -198,7 +200,7 @@ func (s *sideOf[T]) add(b []byte) ([]byte, int, error) {
 
 var errCutOff = errors.New("a group of rows is cut off")
 
-// readGroup appends the rows of a group to rows; their values go to the sides.
+// readGroup decodes the group in b. It appends each row to rows, and adds the row's value to its side.
 func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 	for len(b) > 0 {
 		var from batch.Partition
@@ -286,13 +288,13 @@ type rowsTask[R any] struct {
 	stage *plan.Exchange
 	sides []side
 	take  func(t *rowsTask[R], key []byte, rows []row) error
-	begin func() // of a task; may be nil
+	begin func() // if not nil, Begin calls it
 	rows  []row
 	sent  int64 // rows emitted
 }
 
 func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
-	tc.Careful = true // a panic can't be blamed on a record here, but on its step and key
+	tc.Careful = true // there is no source record here, so a panic is attributed to its step and key
 	tc.Partition = batch.Partition{Source: t.stage.Name, Number: int32(tc.Shard)}
 	t.sent = 0
 	if t.begin != nil {
@@ -318,7 +320,7 @@ func (t *rowsTask[R]) Row(key, group []byte) (err error) {
 
 func (t *rowsTask[R]) End() error { return t.finish() }
 
-// send emits a row that is derived from others, with the latest of their event times.
+// send emits a result with the given event time.
 func (t *rowsTask[R]) send(v R, time int64, mayBeLate bool) {
 	t.rc.offset, t.rc.time, t.rc.mayBeLate = t.sent, time, mayBeLate
 	t.sent++
@@ -349,7 +351,8 @@ func (p *Pipeline) addRowsExchange(n *stepName, kind, suffix string) (out flow, 
 	return flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}, e, index
 }
 
-// after notes that out comes of s.
+// after records that s is an input of out. out inherits the sources of s, and has event times only if all of its inputs
+// do.
 func after(out *flow, s flow) {
 	first := len(out.trail.from) == 0
 	out.trail.from = append(out.trail.from, s.trail)
@@ -381,7 +384,7 @@ func sendRows[T any](
 				return false
 			}
 			o.end(slot, row)
-			if e.IsLookup() { // each row is a group by itself
+			if e.IsLookup() { // a lookup takes each row as a separate group
 				o.flush(of)
 				o.clear()
 			}

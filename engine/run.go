@@ -39,7 +39,7 @@ type Handle struct {
 	run         *run.Supervisor
 	memoryLimit int64
 	schemas     []state.Schema
-	sql         func() query.SQL // for plain views; its queries share their limits
+	sql         func() query.SQL // runs the queries of plain views, which share one set of limits
 }
 
 // Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition, errors
@@ -68,7 +68,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		Delivery:  exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	}
-	if pl.Caller.IsProgram { // a command serves the status of a run that is refused
+	if pl.Caller.IsProgram { // a command skips this check, so that it can still serve the status of a refused run
 		cfg.Check = func(ctx context.Context, db *pebblestate.DB) error {
 			_, err := run.Compare(ctx, db, pl)
 			return err
@@ -86,7 +86,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 // runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.
 func (p *Pipeline) runnable() (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
 
-// spell puts an error in the terms of the running version of the pipeline.
+// spell words an error in the language (SQL, YAML or Go) and with the names of the running version of the pipeline.
 func (h *Handle) spell(err error) error { return run.PlanOf(h.run).Speller().Error(err) }
 
 // Wait blocks until the run has ended. It returns nil after a drain, and otherwise the error that ended the run.
@@ -110,7 +110,7 @@ func (h *Handle) WaitCaughtUp(ctx context.Context) error {
 		err = run.AwaitResyncs(ctx, h.run)
 	}
 	if failure := h.Status().Failure; err != nil && failure != nil && batch.KindOf(failure) == batch.Permanent {
-		return failure // it is why the sources are no longer read
+		return failure // this failure is the reason why the sources are no longer read
 	}
 	return h.spell(err)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// runLogger spells the phrases in warnings and errors.
+// runLogger words the arguments of warnings and errors in the pipeline's language: SQL, YAML or Go.
 type runLogger struct {
 	hclog.Logger
 	speller phrase.Speller

@@ -65,7 +65,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			if rc.tc.Legacy.EncodesHiddenFields {
 				encodeBatch = encodeInitial
 			}
-			buf = &sink.Buffer{} // that of the batch before is still to be delivered
+			buf = &sink.Buffer{} // the previous batch's buffer may not have been delivered yet
 			rc.tc.Sinks[def.index] = buf
 		})
 		var r sink.Record
@@ -114,7 +114,8 @@ type sinkDef struct {
 	plan   *plan.Sink
 	index  int  // in Plan.Sinks; known once the pipeline is compiled
 	upsert bool // it was added by UpsertTo
-	// For UpsertTo, these name the state of its rows, and its SQL table without schema and case, if it has one.
+	// These are set only by UpsertTo. rows names the state that holds the sink's rows. table is the name of its SQL
+	// table, if it has one, in lower case and without the schema.
 	rows, table string
 	// indivisible says why slots cannot deliver its output; nil if they can.
 	indivisible error
@@ -132,7 +133,7 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	return all
 }
 
-// addSink adds a sink to the pipeline; what is sent to it is up to the caller.
+// addSink adds a sink to the pipeline. The caller connects its input.
 func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}}
 	open := func(name string, env plan.Env) (sink.Sink, error) {

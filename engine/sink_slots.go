@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// DeliveredBySlots has the slots of a cluster write the output of the named sinks, each its own part. By default all
+// DeliveredBySlots makes each slot of a cluster write its own part of the output of the named sinks. By default all
 // output passes through the master, which limits a pipeline to what one process can write.
 //
 // Every value still arrives exactly once, and those with the same key arrive in order. A reader may see one slot's part

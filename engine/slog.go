@@ -79,7 +79,7 @@ func (s *slogLogger) ResetNamed(name string) hclog.Logger {
 	return &slogLogger{l: s.l.With("logger", name), name: name, args: s.args}
 }
 
-// SetLevel does nothing: the handler's level counts.
+// SetLevel does nothing, because the slog handler decides which levels are enabled.
 func (s *slogLogger) SetLevel(hclog.Level) {}
 
 func (s *slogLogger) GetLevel() hclog.Level {

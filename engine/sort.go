@@ -83,7 +83,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 		p.errorf("batch_limit of %d: it counts within a batch, so its stream cannot be windowed", n)
 		return out
 	case g.codec == nil:
-		return out // GroupBy has said why
+		return out // GroupBy has recorded the error
 	case err != nil:
 		p.errorf("batch_limit of %d: %w", n, err)
 		return out

@@ -50,7 +50,7 @@ func WindowQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(
 
 func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func(v T, row *V) R, key func(dst []byte, v T) ([]byte, error)) Stream[R] {
 	if st.exchange == nil {
-		return derive[R](s) // Aggregate has said why
+		return derive[R](s) // Aggregate has recorded the error
 	}
 	if st.keyed != nil {
 		s.p.errorf("query of state %s: the bounds of its windows (%s) depend on the data, so no key identifies one; use Updates or Closed", st.name, st.keyed)
@@ -67,7 +67,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 	return queryRows(s, "state_query", st.p, st.name, key, f, func() func([]byte, *V) error {
 		dec, err := decoderOf[V](cols)
 		if err != nil {
-			panic(err) // it was tried above
+			panic(err) // the same call succeeded above
 		}
 		return dec
 	})
@@ -120,7 +120,7 @@ func typedColumns(cols []state.Column) string {
 func lookupMoving[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
 	keys, err := value.KeyOf[K]()
 	if err != nil {
-		return derive[R](s) // its table has said so
+		return derive[R](s) // the table's declaration has recorded the error
 	}
 	rows, err := value.RowOf[V]()
 	if err != nil {
@@ -130,10 +130,10 @@ func lookupMoving[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
-// A task of a lookup remembers at most maxKnownBytes of rows. Each counts its stored size and perKnownRow.
+// A lookup task caches up to about maxKnownBytes of rows. A row counts as its stored size plus perKnownRow.
 const maxKnownBytes, perKnownRow = 4 << 20, 128
 
-// queryRows brings values to the rows of a state.
+// queryRows declares a lookup in the named state, which calls f with each value and the row of its key.
 func queryRows[T, V, R any](
 	s Stream[T], kind string, owner *Pipeline, name string,
 	key func(dst []byte, v T) ([]byte, error), f func(v T, row *V) R, decoder func() func([]byte, *V) error,
@@ -180,7 +180,7 @@ func queryRows[T, V, R any](
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
 			found, ok := known[string(key)]
 			if !ok {
-				// The key is found in the state of the batch, or of the snapshot: nothing is waited for.
+				// The read goes to the batch's state or to a query's snapshot, and does not need to be cancelled.
 				b, ok, err := t.rc.tc.State(name).Get(context.Background(), key)
 				if err != nil {
 					return err

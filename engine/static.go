@@ -21,7 +21,7 @@ type Table[K comparable, V any] struct {
 
 	static bool
 	rows   *stateRows  // of a table of latest rows; nil for others
-	moving *plan.State // of a table that changes while the pipeline runs; nil for a static one, and after a failure
+	moving *plan.State // the state of a table that can change; nil if the table is static or invalid
 }
 
 // Static declares a table that is read in full when the pipeline starts. It is copied into the store, so that a replay

@@ -69,8 +69,8 @@ type FailedView = run.FailedView
 //	Remedy      string  the setting that would let such rows pass; may be empty
 type Rejections = notice.Rejections
 
-// OpenWindows describes what one state holds back at the end of a bounded run. Options.Drain releases it, unless it
-// goes by batch time.
+// OpenWindows describes what one state holds back at the end of a bounded run. Options.Drain releases it, unless the
+// state uses batch time.
 //
 //	State     string
 //	Kind      string           window, session, or unmatched row (of a join)

@@ -24,13 +24,13 @@ type Stream[T any] struct {
 type flow struct {
 	p       *Pipeline
 	sources []*sourceDef
-	root    *sourceDef // set where the stream is what a source decodes
+	root    *sourceDef // the source, if the stream comes directly from From; otherwise nil
 	timed   bool       // its values have an event time
 	trail   *trail
 	at      []*int // parallelism limits of the tasks that the stream runs in; nil if there are none
 }
 
-// derive begins a stream behind s.
+// derive returns a new stream downstream of s, which runs in the same tasks.
 func derive[U, T any](s Stream[T]) Stream[U] {
 	n := &node[U]{}
 	return Stream[U]{flow: behind(s.flow, &n.stepName), n: n}

@@ -18,17 +18,18 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// rec is the record (or, in a later stage, the row) that is on its way through a chain.
+// rec describes the value that a chain is processing: a source record or, in a later stage, a row.
 type rec struct {
 	tc     *plan.TaskContext
 	r      *batch.Record // nil in later stages
-	key    []byte        // of the row, encoded; in later stages
+	key    []byte        // the row's encoded key, in later stages
 	offset int64
 	time   int64 // event time in nanoseconds; txstate.NoTime if there is none
-	// mayBeLate says of a row of a later stage that its time is that of records: results of windows are never late.
+	// mayBeLate is true for a row of a later stage whose event time comes from source records. It is false for the
+	// results of windows, which are never late.
 	mayBeLate bool
-	from      *origin // where the row was repartitioned; nil for records and for rows that stand for several
-	wire      []byte  // such a row, encoded
+	from      *origin // the origin of a row that another task passed on unchanged; otherwise nil
+	wire      []byte  // the encoded value of that row
 	err       error   // stops the task
 
 	recomputing
@@ -36,14 +37,15 @@ type rec struct {
 	retraction struct{ key, row, delta []byte } // scratch space
 }
 
-// origin is the record that a row comes from or, if there is no single one, the place that it had in the task that handed it over.
+// origin locates a row. If record is true, it is the location of the row's source record. Otherwise the row has no
+// single source record, and origin is its position in the task that sent it.
 type origin struct {
 	part   batch.Partition
 	offset int64
 	record bool
 }
 
-// fail stops the task. The first failure counts.
+// fail stops the task with err. It does nothing if err is nil or the task has already failed.
 func (rc *rec) fail(err error) {
 	if rc.err == nil {
 		rc.err = err
@@ -115,7 +117,7 @@ func (rc *rec) rejectWith(rej plan.Rejected) {
 // canBeLate reports whether the current value has the event time of a record. Results of windows are never late.
 func (rc *rec) canBeLate() bool { return rc.r != nil || rc.mayBeLate }
 
-// guard calls a user's function; a panic in it is a bad record of the step.
+// guard calls a user's function and reports whether it returned. If it panics, the current value is a bad record.
 func (rc *rec) guard(step string, f func()) (ok bool) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -127,7 +129,8 @@ func (rc *rec) guard(step string, f func()) (ok bool) {
 	return true
 }
 
-// try calls a function that can fail; its error, or a panic if the task is careful, is a bad record of the step.
+// try calls f and reports whether it succeeded. An error makes the current value a bad record. So does a panic, if the
+// chain is careful (see chains).
 func (rc *rec) try(b *builder, step string, f func() error) (ok bool) {
 	var err error
 	if !b.careful {
@@ -141,7 +144,7 @@ func (rc *rec) try(b *builder, step string, f func() error) (ok bool) {
 	return err == nil
 }
 
-// push hands a value on.
+// push passes a value to the next operator.
 type push[T any] func(rc *rec, v T)
 
 // node is a point in the graph to which consumers attach.
@@ -150,7 +153,7 @@ type node[T any] struct {
 	outs []func(b *builder) push[T]
 }
 
-// builder makes the closures of one task. Each task has its own: what they keep is no one else's.
+// builder builds the closures of one task. No other task shares them, so they can keep buffers without locking.
 type builder struct {
 	careful bool
 	memo    map[any]any
@@ -158,11 +161,11 @@ type builder struct {
 	// end runs in reverse order. An operator adds to it after building its downstream operators, so it emits its
 	// end-of-batch values before those operators end.
 	end   []func(rc *rec)
-	trace *tracer // nil: the chain notes nothing
+	trace *tracer // nil unless the chain records what each step emits
 }
 
-// build returns the function that takes the node's values. Within one task it is built once, also where several
-// ways lead to the node.
+// build returns the function that passes a value to all consumers of the node. It is built once for each builder, even
+// if several paths lead to the node.
 func (n *node[T]) build(b *builder) push[T] {
 	if b.trace != nil {
 		b.trace.enter(n, n.step)
@@ -194,7 +197,7 @@ func (n *node[T]) build(b *builder) push[T] {
 	return f
 }
 
-// chain is a node with everything behind it, for one task.
+// chain is a node and all operators downstream of it, built for one task.
 type chain[T any] struct {
 	push       push[T]
 	begin, end []func(rc *rec)
@@ -214,8 +217,9 @@ func newChain[T any](n chainStart[T], careful bool, trace *plan.Trace) *chain[T]
 	return &chain[T]{push: f, begin: b.begin, end: b.end}
 }
 
-// chains holds a task's two variants: the fast one lets panics through to the executor, which runs the batch again
-// with the careful one. That guards every user function by itself.
+// chains holds the two variants of a task's chain. The fast one lets a panic reach the executor, which then reruns the
+// task with the careful one. The careful one recovers from panics around each call of a user's function, so it can
+// identify the record and the step.
 type chains[T any] struct {
 	n             chainStart[T]
 	fast, careful *chain[T]
@@ -231,7 +235,7 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 		which = &c.careful
 	}
 	switch {
-	case tc.Trace != nil: // for this batch only
+	case tc.Trace != nil: // a traced chain is not kept for later batches
 		c.cur = newChain(c.n, tc.Careful, tc.Trace)
 	case *which == nil:
 		*which = newChain(c.n, tc.Careful, nil)
@@ -253,7 +257,8 @@ func (c *chains[T]) finish() error {
 		}
 		f(&c.rc)
 	}
-	if all := c.rc.tc.Rejected; len(all) > turnedAway { // what is handed on at the end has the offset of an earlier record
+	// A value that is emitted at the end of a batch can have the offset of an earlier record, so restore the order.
+	if all := c.rc.tc.Rejected; len(all) > turnedAway {
 		slices.SortStableFunc(all, func(a, b plan.Rejected) int { return cmp.Compare(a.Offset, b.Offset) })
 	}
 	return c.rc.err
@@ -265,7 +270,7 @@ type sourceTask[T any] struct {
 	dec    codec.Decode[T]
 	fields []string
 	header bool         // fields have been given to dec
-	inPath hive.Columns // those that dec was given last
+	inPath hive.Columns // the partition columns that dec was last given
 	v      T
 
 	skipTombstones bool
@@ -340,5 +345,5 @@ func (t *sourceTask[T]) ChangeDecoder() *debezium.Decoder {
 	return nil
 }
 
-// inGo spells the errors of decoders and encoders for rejected rows, which keep them as text.
+// inGo words the errors of decoders and encoders for a user of the Go API. A rejected row stores its error as text.
 var inGo = phrase.Speller{Language: phrase.Go}

@@ -110,7 +110,7 @@ func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
 		return false
 	}
 	rc.time = ns
-	if op != codec.OpSnapshot || !s.source.agesRows { // a snapshot is in no order of time
+	if op != codec.OpSnapshot || !s.source.agesRows { // the rows of a snapshot are not ordered by time
 		rc.tc.EventTime = max(rc.tc.EventTime, ns)
 	}
 	return true

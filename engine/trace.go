@@ -16,7 +16,7 @@ type tracer struct {
 	in  []int       // the steps that are being built, the outermost first
 }
 
-// enter begins a node, or notes another way that leads to one that has been built.
+// enter starts the trace of a node. If the node is already built, it only records another edge that leads to it.
 func (t *tracer) enter(n any, step string) {
 	id, built := t.ids[n]
 	if !built {
@@ -32,7 +32,7 @@ func (t *tracer) enter(n any, step string) {
 	}
 }
 
-// traced ends a node that enter began, and returns f with each of its calls noted.
+// traced finishes the node that enter started, and returns a wrapper of f that records each value.
 func traced[T any](t *tracer, f push[T]) push[T] {
 	id := t.in[len(t.in)-1]
 	t.in = t.in[:len(t.in)-1]
@@ -45,8 +45,8 @@ func traced[T any](t *tracer, f push[T]) push[T] {
 	}
 }
 
-// describe returns a digest of what *v holds, pointers followed, and a text for people. Two values that are equal in all that a
-// function may look at have one digest; addresses have no part in it.
+// describe returns a digest and a short, readable text of the value that v points to. It follows pointers and ignores
+// their addresses, so values with the same content have the same digest.
 func describe(v any) (digest uint64, text string) {
 	d := describer{h: xxhash.New()}
 	d.walk(reflect.ValueOf(v).Elem(), 0)
@@ -58,7 +58,7 @@ func describe(v any) (digest uint64, text string) {
 
 const (
 	textLimit = 80
-	deepest   = 16 // levels of a value that count; the limit also ends cycles
+	deepest   = 16 // how many levels of a value are described; the limit also ends cycles
 )
 
 type describer struct {
@@ -111,7 +111,7 @@ func (d *describer) walk(v reflect.Value, depth int) {
 			d.walk(v.Field(i), depth+1)
 		}
 		d.put("}")
-	default: // functions, channels: nothing that could be compared
+	default: // functions and channels have no content to compare
 		d.put("%s", v.Type())
 	}
 }

@@ -30,7 +30,7 @@ func (s *State[K]) TTLByBatch(ttl time.Duration) *State[K] {
 func (s *State[K]) expire(ttl time.Duration, clock plan.Clock) {
 	switch {
 	case s.exchange == nil:
-		return // Aggregate has said why
+		return // Aggregate has recorded the error
 	case s.expires != nil:
 		s.expires(Expiry{ttl, clock})
 		return
@@ -105,7 +105,7 @@ func (s *stateRows) expireRows(t plan.TTL) {
 	p.report.dependsOnBatches(&name, expiresByBatch)
 }
 
-// addStep adds a last step to the definition of a state, and returns that.
+// addStep appends a step to each path in the definition of the named state, and returns the definition.
 func (p *Pipeline) addStep(name, step string) *plan.StateDefinition {
 	d := &p.defined[slices.IndexFunc(p.defined, func(d plan.StateDefinition) bool { return d.Schema.Name == name })]
 	for i := range d.Paths {
@@ -119,8 +119,8 @@ func timedDeltas(e *plan.Exchange) bool {
 	return e.OutputState() != nil && e.OwnState().Clock == plan.ClockEvent
 }
 
-// correctTTLs returns the plan whose keys in event time also expire by the times of their rows. The outdated states, which
-// an earlier release has stored, keep the meaning that they have in old.
+// correctTTLs applies ttl.Correction to a plan: under a TTL in event time, a key then also expires when the gap between
+// two of its rows reaches the TTL. The outdated states, which an earlier release has stored, keep their old behaviour.
 func correctTTLs(old *plan.Plan, outdated []string) *plan.Plan {
 	exchanges, all := ttl.Correct(old.Exchanges, func(name string) bool { return slices.Contains(outdated, name) })
 	if len(all) == 0 {

@@ -18,17 +18,18 @@ import (
 // An updating stream starts at [FromTable], [FromState] or [Inserts]. Its operators are [TopN] and the functions whose
 // names end in Rows. [UpsertTo] writes it to a sink, and [Changes], [Upserts] and [NewValues] turn it into a [Stream].
 //
-// Functions are called only for new rows. What is retracted is the row that an operator received, even if a lookup or
-// [Batch.Time] would now give another, and a row that was rejected is never retracted. For this an operator called
-// NAME stores its updating input in the state NAME.inputs. [PureFunctions] avoids that. The types of stored rows must
-// have only exported fields.
+// Functions are called only for new rows. An operator retracts exactly the row that it received, even if a lookup or
+// [Batch.Time] would now give a different result. A row that was rejected is never retracted. For this an operator
+// called NAME stores its updating input in the state NAME.inputs. [PureFunctions] avoids that. The types of stored rows
+// must have only exported fields.
 type Updating[T any] struct {
 	s         Stream[identified[T]]
 	producers []*producer // those whose rows reach this point; none if the stream is append-only
 	old       *oldRows[T] // nil if its retracted rows cannot be computed
 }
 
-// identified is the new version of a row (package updating). It crosses exchanges, so its fields are exported.
+// identified is a new version of a row, together with its identity (see package updating). It crosses exchanges, so its
+// fields are exported.
 type identified[T any] struct {
 	ID  identity
 	Row T
@@ -80,7 +81,7 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
 	failed := updatingOf(Stream[identified[Result[K, R]]]{n: &node[identified[Result[K, R]]]{}, flow: flow{p: s.p, trail: s.trail}})
 	if s.exchange == nil {
-		return failed // Aggregate has reported why
+		return failed // Aggregate has recorded the error
 	}
 	decode, err := decoderOf[R](s.exchange.Rows().Schema.Values)
 	if err != nil {

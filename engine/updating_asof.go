@@ -10,11 +10,11 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// LookupRowsAsOf is [LookupAsOf] for an updating stream. Each version of a row is looked up once, as of its time at, and is
-// retracted with what it has found.
+// LookupRowsAsOf is [LookupAsOf] for an updating stream. Each version of a row is looked up once, as of the time that
+// at returns for it. When the row is retracted, so is the result of that lookup.
 //
-// The state called name holds each row until it is retracted, or until the table's watermark is retention past its time.
-// After that its result stays, and a change to it is late. A retention of 0 means no limit.
+// The state called name holds each row until it is retracted, or until the table's watermark is retention past its
+// time. After that its result is final, and a change to the row is late. A retention of 0 means no limit.
 func LookupRowsAsOf[T any, K comparable, V, R any](
 	u Updating[T], t Table[K, V], name string, key func(T) K, at func(T) time.Time, retention time.Duration, f func(v T, row *V) R,
 ) Updating[R] {
@@ -75,7 +75,7 @@ type rowAt[T any] struct {
 	row T
 }
 
-// withinHistory adds its time to each row of u, and rejects those whose versions a table no longer keeps.
+// withinHistory pairs each row of u with its time, and rejects the rows that are older than the table's history.
 func withinHistory[T any](u Updating[T], o *operator, history time.Duration, timeOf func(T) time.Time) Updating[rowAt[T]] {
 	out := derive[identified[rowAt[T]]](u.s)
 	attach(u.s, func(b *builder) push[identified[T]] {

@@ -43,8 +43,8 @@ func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
 
 // Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
 // [OpDelete] if the key no longer has one. If several rows have the same key, the one with the greatest upstream key
-// counts: that of the latest window, or of the greatest table key or group. Of the rows of [Inserts], the last counts.
-// The current rows are stored in a state called name.
+// wins: that of the latest window, or of the greatest table key or group. Of the rows of [Inserts], the last wins. The
+// current rows are stored in a state called name.
 func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Stream[Change[T]] {
 	o := newOperator(name, inputOf(u.s))
 	keys, err := value.KeyOf[K]()
@@ -104,8 +104,8 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 // Kafka topic with keyed records.
 type UpsertTarget[T any] interface {
 	Target[T]
-	// DeleteEncoder returns the function that makes the record which deletes a row. That record's Topic and Key must
-	// identify the row. The function follows the rules of Encode. The error says why the target cannot delete.
+	// DeleteEncoder returns a function that encodes the record for deleting a row, or an error if the target cannot
+	// delete. The record's Topic and Key must identify the row. The function follows the rules of Encode.
 	DeleteEncoder() (func(row T, r *sink.Record) error, error)
 }
 
@@ -140,7 +140,7 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	def.upsert = true
 	def.rows = o.name
 	if w, ok := target.(postgresWriter); ok {
-		_, table := w.PostgresTable() // it names that of any SQL database
+		_, table := w.PostgresTable() // despite its name, this returns the table for any SQL database
 		parts := relname.Split(table)
 		def.table = strings.ToLower(parts[len(parts)-1])
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // JoinRows returns f of each pair of current rows of a and b that have equal keys: an inner join without a time bound.
-// A change on either side updates the result. Null keys are equal to each other, as in [GroupBy]. [MatchRows] has
-// the rule of SQL for them, and further conditions.
+// A change on either side updates the result. Null keys are equal to each other, as in [GroupBy]. Use [MatchRows] to
+// treat nulls as SQL does, or to add further conditions.
 //
 // The operator's state is called name. It holds each row until it is retracted, so it grows without bound if a side is
 // append-only. With a ttl, a row is kept at most that long after its last change. Expiry retracts the row's results,
@@ -204,7 +204,7 @@ func sideEncoder[T any](o *operator, x Expiry, side byte, at func(T) time.Time, 
 			if err != nil {
 				return dst, err
 			}
-		case x.byEventTime(): // a late row counts as of the watermark
+		case x.byEventTime(): // the TTL of a late row starts at the watermark
 			dst = join.AppendStamp(dst, max(rc.time, int64(rc.tc.Watermark(o.e.OwnState().TimeSources))))
 		case x.after > 0:
 			dst = join.AppendStamp(dst, rc.tc.Batch.Time.UnixNano())

@@ -28,7 +28,7 @@ type Matching[K comparable, A, B any] struct {
 	matching[A, B]
 }
 
-// matching is what decides a match besides the keys.
+// matching holds the conditions of a match other than equal keys.
 type matching[A, B any] struct {
 	nulls string          // empty unless the user has chosen
 	where func(A, B) bool // nil for all pairs
@@ -71,7 +71,8 @@ func (m Matching[K, A, B]) NullsDistinct() Matching[K, A, B] {
 	return m
 }
 
-// NullsEqual makes null equal to null. That is the default, of which the command validate warns.
+// NullsEqual makes null equal to null. That is the default, but if a key can be null, the command validate warns unless
+// you choose explicitly.
 func (m Matching[K, A, B]) NullsEqual() Matching[K, A, B] {
 	m.nulls = nullsEqual
 	return m
@@ -153,7 +154,8 @@ func joinMatching[K comparable, A, B, R any](m Matching[K, A, B], name string, j
 	return joinRows(j, m.a, m.b, name, m.keyA, m.keyB, m.ttl)
 }
 
-// canBeNull reports whether a key can be null or have a null field, which it then has in its zero value.
+// canBeNull reports whether a key can be null or have a null field. It inspects the zero value of K, in which every
+// nullable field is null.
 func canBeNull[K comparable](keys *value.Codec[K]) bool {
 	key, err := keys.Encode(nil, *new(K))
 	for err == nil && len(key) > 0 {

@@ -72,7 +72,7 @@ type retractor struct {
 	index     int         // of the exchange
 	producers []*producer // sorted by name
 	of        *operator
-	needed    string // see plan.Copy
+	needed    string // why the operator must keep this copy; empty if it need not (see plan.Copy)
 }
 
 // appendKey appends the key under which an identity is stored. Unlike the producer's id, it does not change when other
@@ -90,10 +90,10 @@ type operator struct {
 	e         *plan.Exchange
 	index     int        // of e
 	retractor *retractor // nil if its input is append-only
-	// retractionsFirst is true if it has no key, and takes all retractions of a batch before any insert.
+	// retractionsFirst is true if the operator has no key, and receives all retractions of a batch before any insert.
 	retractionsFirst bool
-	upserts          bool   // it is a upsert.Operator
-	obstacle         string // why its results cannot be read from its state; may be empty
+	upserts          bool   // it is an upsert.Operator
+	obstacle         string // why its results cannot be read from its state; empty if they can
 
 	// These describe its inputs.
 	sources []*sourceDef
@@ -111,7 +111,8 @@ type input struct {
 
 func inputOf[T any](s Stream[T]) input { return input{s.p, s.sources, s.trail, s.timed} }
 
-// newOperator reserves a name. The caller then calls retract, if it takes retractions, and add.
+// newOperator reserves the name and starts the declaration of an operator. The caller then calls retract if the
+// operator takes retractions, and finally add.
 func newOperator(name string, inputs ...input) *operator {
 	p := inputs[0].p
 	p.addState(name)
@@ -242,7 +243,7 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 			case r.ID.Producer != 0:
 				delta = plan.Change{Row: rowBuf, Weight: 1}.Append(delta[:0])
 				err = out.Add(keyBuf, delta)
-			case o.retractionsFirst: // where updating.NewRetractor puts inserts
+			case o.retractionsFirst: // use the same key and shard as updating.NewRetractor does for inserts
 				keyBuf, delta = value.AppendKeyBool(keyBuf[:0], true), plan.Change{Row: rowBuf}.Append(delta[:0])
 				err = out.AddAt(out.Shards()-1, keyBuf, delta)
 			default:
@@ -259,13 +260,13 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 // operatorTask is the stage after an operator, in one shard.
 type operatorTask[R any] struct {
 	rowsTask[R]
-	// row takes what the operator emitted for a key. An error means that it is malformed.
+	// row handles the bytes that the operator emitted for a key. It returns an error if they are malformed.
 	row func(t *operatorTask[R], key, b []byte) error
 
 	identity, buf []byte // scratch space
 }
 
-// stageOf makes row feed out with what an exchange emits.
+// stageOf defines the stage after exchange e. Its tasks call row for each result of e, and row emits values to out.
 func stageOf[R any](e *plan.Exchange, out Stream[R], row func(t *operatorTask[R], key, b []byte) error) {
 	e.Next = func() plan.StageTask { return newOperatorTask(e, out.n, row) }
 }
@@ -377,7 +378,7 @@ func TTLByBatch(d time.Duration) Expiry { return Expiry{d, plan.ClockBatch} }
 // rowsExpire is why an operator with a TTL needs a copy of its input.
 const rowsExpire = "its rows expire"
 
-// expiry checks an optional argument. It returns the zero Expiry if there is none.
+// expiry validates the optional TTL argument of an operator. It returns the zero Expiry if that is missing or invalid.
 func (o *operator) expiry(given []Expiry) Expiry {
 	switch {
 	case len(given) == 0:
@@ -397,7 +398,7 @@ func (o *operator) expiry(given []Expiry) Expiry {
 
 func (x Expiry) byEventTime() bool { return x.after > 0 && x.clock == plan.ClockEvent }
 
-// timeOf returns the time from which a row's TTL counts, if that is not the batch timestamp.
+// timeOf returns the event time at which the current row's TTL starts, or 0 if the TTL does not use event time.
 func (x Expiry) timeOf(rc *rec) int64 {
 	if x.byEventTime() {
 		return rc.time
@@ -412,7 +413,7 @@ func (o *operator) followWatermark(x Expiry) {
 	}
 }
 
-// text describes an expiry as the last part of a step.
+// text returns the suffix that an expiry adds to the description of a step.
 func (x Expiry) text() string {
 	if x.after == 0 {
 		return ""

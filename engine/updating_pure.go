@@ -13,12 +13,14 @@ import (
 // An operator still stores its input after [ProcessRows], [LookupRows], [Dedup], [OverRows] or windows, and if it has a
 // TTL or windows itself. So do [Changes], [Upserts] and [UpsertTo], and an operator whose store already has that copy.
 //
-// The engine cannot see that a function has changed. After such a change, rebuild the operators behind it with the command
-// migrate --rebuild: otherwise they retract rows that they never received, which stops the run or gives wrong results.
+// The engine cannot see that a function has changed. After such a change, rebuild the operators downstream of it with
+// the command migrate --rebuild: otherwise they retract rows that they never received, which stops the run or gives
+// wrong results.
 func PureFunctions(p *Pipeline) { p.pure = true }
 
-// oldRows is a point in the graph that the retracted rows of an updating stream pass, on their way to the operators without
-// a copy. Its functions are shared by all tasks.
+// oldRows is the counterpart of a node for retracted rows. With PureFunctions, an operator need not keep a copy of its
+// input. Instead, each old upstream row passes through the same functions again, and reaches the operator as a
+// retraction. All tasks share the functions in takers.
 type oldRows[T any] struct {
 	takers []func(rc *rec, row T)
 }
@@ -29,7 +31,8 @@ func (o *oldRows[T]) push(rc *rec, row T) {
 	}
 }
 
-// withOld returns u, whose retracted rows pass old. That is nil if they cannot be computed.
+// withOld returns u with old as the source of its retracted rows. old is nil if they cannot be computed, and is ignored
+// without PureFunctions.
 func (u Updating[T]) withOld(old *oldRows[T]) Updating[T] {
 	if u.s.p.pure {
 		u.old = old
@@ -37,14 +40,15 @@ func (u Updating[T]) withOld(old *oldRows[T]) Updating[T] {
 	return u
 }
 
-// succeeds calls a function of the user on an old row. If it panics, it has rejected the row when that was new.
+// succeeds calls a user's function on an old row, and reports whether it returned. A pure function that panics now also
+// panicked when the row was new, so the row was rejected and there is nothing to retract.
 func succeeds(f func()) (ok bool) {
 	defer func() { ok = recover() == nil }()
 	f()
 	return true
 }
 
-// mapOld returns what a function makes of old rows, or nil if from is. It drops a row by returning false.
+// mapOld applies f to the old rows of from, and drops those for which f returns false. It returns nil if from is nil.
 func mapOld[T, U any](from *oldRows[T], f func(T) (U, bool)) *oldRows[U] {
 	if from == nil {
 		return nil
@@ -88,7 +92,8 @@ func mergeOld[T any](all []Updating[T]) *oldRows[T] {
 	return out
 }
 
-// sendOld sends the old rows of u to an operator as retractions, in the plans in which it has no copy.
+// sendOld sends the old rows of u to an operator as retractions, unless the operator keeps a copy of its input in the
+// running plan.
 func sendOld[T any](u Updating[T], o *operator, key, row encoder[T]) {
 	if u.old == nil {
 		if len(u.producers) > 0 {
@@ -115,23 +120,24 @@ func sendOld[T any](u Updating[T], o *operator, key, row encoder[T]) {
 			rc.fail(tooLarge(o.name, err))
 		}
 		sent := plan.SentRows{To: o.index, Retractions: 1}
-		if rc.retracts { // its rows are counted as retractions
+		if rc.retracts { // the runtime counts the Rows of such a task as retractions
 			sent = plan.SentRows{To: o.index, Rows: 1}
 		}
 		rc.tc.Rows.Add(sent)
 	})
 }
 
-// needsCopy makes the operator store its updating input, unless it has none.
+// needsCopy makes the operator keep a copy of its input, and records the first reason. It does nothing if the input is
+// append-only.
 func (o *operator) needsCopy(reason string) {
 	if r := o.retractor; r != nil && r.needed == "" {
 		r.needed = reason
 	}
 }
 
-// recomputing is the part of a task that knows which operators have no copy in its plan.
+// recomputing records, for one task, which operators keep no copy of their input in the running plan.
 type recomputing struct {
-	uncopied []bool // by the index of a retractor's exchange; nil if all have one
+	uncopied []bool // by the index of a retractor's exchange; nil if every operator keeps its copy
 }
 
 func (r *recomputing) setUncopied(uncopied []bool) { r.uncopied = uncopied }
@@ -139,10 +145,11 @@ func (r *recomputing) setUncopied(uncopied []bool) { r.uncopied = uncopied }
 // copies reports whether an operator keeps its copy.
 func (r *recomputing) copies(of *retractor) bool { return r.uncopied == nil || !r.uncopied[of.index] }
 
-// oldRowFunc takes a result that a batch replaces or deletes. An error means that it is malformed.
+// oldRowFunc handles a result that a batch replaces or deletes. It returns an error if the row is malformed.
 type oldRowFunc func(rc *rec, key, row []byte) error
 
-// emitsOld makes f take the old results of an exchange, in the plans that need them.
+// emitsOld registers f for the results of e that a batch replaces or deletes. f is called only if an operator
+// downstream keeps no copy of its input.
 func (p *Pipeline) emitsOld(e *plan.Exchange, f oldRowFunc) {
 	if p.oldRows == nil {
 		p.oldRows = map[*plan.Exchange][]oldRowFunc{}
@@ -184,7 +191,7 @@ func (p *Pipeline) compiler(base *plan.Plan) plan.Compiler {
 	}
 }
 
-// withCopies returns the plan that keeps the named copies and those that it needs.
+// withCopies returns the plan in which an operator keeps a copy of its input only if it needs one or copies names it.
 func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 	var all []plan.Copy
 	uncopied, retracting := make([]bool, len(base.Exchanges)), map[*plan.Exchange]bool{}
@@ -211,7 +218,7 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 		e := new(*old)
 		exchanges[i] = e
 		switch {
-		case uncopied[i]: // it keeps its place, and gets nothing
+		case uncopied[i]: // the exchange receives nothing, but stays so that the indexes do not change
 			e.Kind = new(plan.Shuffle)
 		case retracting[old]:
 			e.Next = func() plan.StageTask {

@@ -90,7 +90,7 @@ type RowWindows[T any] struct {
 	at      func(T) time.Time
 }
 
-// WindowsBy puts each row into the windows of w by its time at.
+// WindowsBy assigns each row to the windows of w that contain the time which at returns for it.
 func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOption) RowWindows[T] {
 	set := windowSettings{retention: DefaultRetention}
 	for _, o := range opts {

@@ -9,7 +9,7 @@ import (
 // inflows records which tasks send to each exchange, so that independent exchanges can run together.
 type inflows struct {
 	tasks map[int][]*int // by exchange: the Stream.at of its inputs
-	// hidden is set by operators that depend on others in further ways. All exchanges then run in order.
+	// hidden is set if an operator has a dependency that tasks does not show. All exchanges then run in order.
 	hidden bool
 }
 

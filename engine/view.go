@@ -17,9 +17,9 @@ import (
 )
 
 // ReadView returns all rows of a view, and the txid that they are from. It also reads a table with a primary key, and
-// the states and updating streams of other pipelines. For a view that is computed on read, import package adhoc. While a
-// table that the view needs is being copied from its database, ReadView waits. A view that has been removed from the
-// pipeline is an error, even if its rows are still stored.
+// the states and updating streams of pipelines in YAML or Go. For a view that is computed on read, import package
+// adhoc. While a table that the view needs is being copied from its database, ReadView waits. A view that has been
+// removed from the pipeline is an error, even if its rows are still stored.
 //
 // After an edit, ReadView waits for an added view, but a changed one has the rows of its previous query until it is
 // filled. [Handle.WaitCaughtUp] waits for that.
@@ -71,8 +71,9 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 	return w.rows, w.txid, nil
 }
 
-// whenLoaded calls read with the latest snapshot. While that fails with batch.CodeLoading, it waits for the next batch,
-// or for the run's own version, and calls read again.
+// whenLoaded calls read with the latest snapshot, and repeats the call while the rows are not there yet. After
+// batch.CodeLoading it first waits for the next batch. After query.ErrOtherVersion it waits until the store has this
+// run's version of the pipeline.
 func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebblestate.Snapshot) error) error {
 	var next batch.Txid
 	if run.PlanOf(h.run).StartsWithoutInput() { // its first batch writes the rows of totals
@@ -113,7 +114,7 @@ func findView(ctx context.Context, answers *query.Answers, snap *pebblestate.Sna
 	return t, t.Check(ctx)
 }
 
-// plainView returns nil unless the name is that of a readable view that is not stored.
+// plainView returns the named view if its rows are computed on each read, and otherwise nil.
 func plainView(answers *query.Answers, name string) *plan.Relation {
 	r := answers.Outline().Relation(relname.Canonical(name))
 	if r == nil || !r.IsComputed() {

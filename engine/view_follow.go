@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// FollowView yields all rows of a materialized view as of one txid, and then their changes in txid order. It also follows
-// a table with a primary key, and the states of other pipelines. T is as for [ReadView].
+// FollowView yields all rows of a materialized view as of one txid, and then their changes in txid order. It also
+// follows a table with a primary key, and the states of pipelines in YAML or Go. T is as for [ReadView].
 //
 // The Key of a row is an opaque ID, the same as in the HTTP API. Equal rows have different IDs. After each turn of this
 // loop, rows equals the view as of d.Txid:
@@ -34,10 +34,11 @@ import (
 //		}
 //	}
 //
-// A Delta covers whole batches. Commits never wait for the loop, so it may have the net effect of several. If the changed
-// rows are not known, as after a migration, when windows expire or in a cluster, it is a Reset. Expired is never set.
-// The iteration ends as that of [Reader.Subscribe] does. It also ends with an error if the view is removed from the
-// pipeline, or if a Reset exceeds the memory that [ReadView] allows. Changes that exceed it are replaced by a Reset.
+// A Delta covers whole batches. Commits never wait for the loop, so one Delta may have the net effect of several
+// batches. If the changed rows are not known, as after a migration, when windows expire or in a cluster, it is a Reset.
+// Expired is never set. The iteration ends as that of [Reader.Subscribe] does. It also ends with an error if the view
+// is removed from the pipeline, or if a Reset exceeds the memory that [ReadView] allows. Changes that exceed it are
+// replaced by a Reset.
 func FollowView[T any](ctx context.Context, h *Handle, name string) iter.Seq2[Delta[string, T], error] {
 	return func(yield func(Delta[string, T], error) bool) {
 		f := &follower[T]{h: h, decoder: newViewDecoder[T](h, name)}

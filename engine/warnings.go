@@ -11,7 +11,7 @@ import (
 
 // This file looks for signs that a pipeline misreads values that it accepts.
 
-// fieldsOf returns the fields that a decoder takes for null if a record does not have them.
+// fieldsOf returns the fields that a decoder reads as null if a record does not have them.
 func fieldsOf(dec any) plan.Fields {
 	if d, ok := dec.(interface{ OptionalFields() []string }); ok {
 		return plan.Fields{JSON: d.OptionalFields()}
@@ -31,7 +31,7 @@ func fieldsOf(dec any) plan.Fields {
 	return plan.Fields{}
 }
 
-// tags holds what the json tags of a pipeline's types imply.
+// tags collects warnings about json tags that the pipeline's codecs ignore.
 type tags struct {
 	warnings []plan.Warning
 }

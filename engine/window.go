@@ -10,21 +10,21 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// windows are the windows of a group.
+// windows holds the window settings of a Grouped.
 type windows[T any] struct {
 	plan.Windows
 	time *state.Window // Windows.Fixed
 	late lateValues[T]
 }
 
-// lateValues are where values go that come too late for their windows.
+// lateValues is the destination of the values that are too late for their windows.
 type lateValues[T any] struct {
-	n    *node[T] // nil: to the state _rejected
+	n    *node[T] // the stream of LateOf; if nil, late values are rejected
 	wire *value.Wire[T]
-	from *stateRows // the first aggregate of the group, which sends them: the others would send them once more
+	from *stateRows // the group's first aggregate; only it emits late values, to avoid duplicates
 }
 
-// settings returns nil for a group without windows.
+// settings returns the windows for the plan, or nil if w is nil.
 func (w *windows[T]) settings() *plan.Windows {
 	if w == nil {
 		return nil
@@ -51,8 +51,8 @@ type windowSettings struct{ retention time.Duration }
 // DefaultRetention is the default of [Retention].
 const DefaultRetention = plan.DefaultRetention
 
-// Retention sets how long a window's rows are kept after it has closed. That is batch time, except for sessions, which
-// use their own notion of time.
+// Retention sets how long a window's rows are kept after it has closed. The duration is measured in batch time, except
+// that sessions in event time measure it by the watermark.
 func Retention(d time.Duration) WindowOption { return func(w *windowSettings) { w.retention = d } }
 
 // GroupByWindow groups values by window and key. Tumbling, sliding and session windows use event time unless w has

@@ -93,7 +93,8 @@ func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 	return true
 }
 
-// session makes s.buf what a session takes of v.
+// session encodes the delta for a session window into s.buf, and reports whether it succeeded. If v may be late, the
+// delta also has what the operator needs to reject or forward it.
 func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
 	s.delta = keyedwindow.Delta{Time: rc.time, Cells: s.cells}
 	if s.mark.SessionEnded(rc.time, s.g.windows.Shape.Size()) && rc.canBeLate() {
@@ -111,7 +112,7 @@ func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
 	return true
 }
 
-// originOf is where the record, or the row, that is on its way comes from.
+// originOf returns the location and the content of the current record or row.
 func originOf(rc *rec) *keyedwindow.Origin {
 	o := &keyedwindow.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	switch {

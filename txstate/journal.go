@@ -23,8 +23,8 @@ type Journal interface {
 	// Fence resolves writes of unknown outcome. When it returns, each earlier write has either been applied or never
 	// will be.
 	Fence(ctx context.Context) error
-	// Append durably adds a record if the journal ends at after. The journal then ends at to. If Append fails, the
-	// outcome is unknown.
+	// Append durably adds a record, provided that the journal's end is the mark after. The mark to becomes the new end.
+	// If Append fails, the outcome is unknown.
 	Append(ctx context.Context, after, to Mark, record []byte) error
 	// Replace makes records the image as of a mark, and drops the writes up to that mark. The switch is atomic and
 	// happens once all records are stored. If the mark is beyond the journal's end, it becomes the end.

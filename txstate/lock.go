@@ -66,8 +66,8 @@ type Confirming interface {
 // Leased is a Mirror that can write under a lease.
 type Leased interface {
 	Mirror
-	// Under must be called before any other method, if at all. Each write then waits until the lease allows it, and
-	// none starts once the lease is lost. The mirror also has the servers reject writes from a former leader that has
-	// not yet detected the loss.
+	// Under makes the mirror write under lease. If it is called, that must be before any other method. Each write then
+	// waits until the lease allows it, and none starts once the lease is lost. The mirror also has the servers reject
+	// writes from a former leader that has not yet detected the loss.
 	Under(lease Lease)
 }

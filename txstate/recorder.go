@@ -49,6 +49,6 @@ type Recorder interface {
 	ExportPoint(ctx context.Context, store string, p Point) error
 	// Broken is closed once the run must stop. Err returns the reason.
 	Broken() <-chan struct{}
-	// Err is the permanent error that Broken was closed for; nil before that.
+	// Err returns the permanent error that closed Broken, or nil if it is still open.
 	Err() error
 }

@@ -2,8 +2,8 @@ package txstate
 
 import "github.com/tridentd/tridentd/batch"
 
-// Refusal is a row of a batch that a sink's or an external state's database did not accept. It is an input of the batch,
-// like its ranges: whoever computes the batch again rejects the row without contacting the database.
+// Refusal is a row of a batch that a sink's or an external state's database did not accept. It is an input of the
+// batch, like its ranges: a rerun of the batch rejects the row without contacting the database.
 type Refusal struct {
 	// Sink and State name the destination. Exactly one is set.
 	Sink, State string

@@ -7,9 +7,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// The rules that every Store applies to what it is asked to write.
+// This file has the checks that every Store applies before it writes.
 
-// CheckClaim returns an error unless epoch may follow held.
+// CheckClaim returns an error unless epoch is greater than held, the store's current epoch.
 func CheckClaim(held, epoch batch.Epoch) error {
 	if epoch > held {
 		return nil

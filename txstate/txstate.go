@@ -42,7 +42,7 @@ type SinkDigest struct {
 	Chain uint64
 }
 
-// StaticVersion records that a batch began to use a (new) content of a static table.
+// StaticVersion records that a batch began to use a new version of a static table.
 type StaticVersion struct {
 	Name   string
 	Rows   int64
@@ -86,12 +86,12 @@ type Entry struct {
 	// Ranges holds the partitions that moved, in batch.Partition order.
 	Ranges []RangeEntry
 	Idle   []batch.Partition
-	// Joined are the partitions admitted since the batch before, with their starts, in batch.Partition order:
-	// from this batch on they count for the watermark.
+	// Joined lists the partitions that were admitted since the previous batch, with their start positions, in
+	// batch.Partition order. From this batch on they count for the watermark.
 	Joined []batch.Position
 	// Drain lists the watermarks that the batch raised to close open windows, by source name.
 	Drain []batch.Advance
-	// Watermarks holds, by source name, what this batch left for the next; sources without one are left out.
+	// Watermarks holds the watermark of each source after this batch, by source name. Sources without one are left out.
 	Watermarks []Watermark
 	// Reset marks a manual entry (offsets reset). Its ranges were not processed: they were skipped or will be reread.
 	Reset bool
@@ -139,7 +139,7 @@ type Snapshot struct {
 	Epoch batch.Epoch
 	Chain uint64
 	Time  time.Time // of the last committed batch
-	// Positions holds every partition that was ever admitted, listed or not.
+	// Positions holds every partition that was ever admitted, even if its source no longer lists it.
 	Positions []SavedPosition
 	// Recorded are batches recorded and not yet committed, in txid order.
 	Recorded []Entry
@@ -149,8 +149,8 @@ type Snapshot struct {
 type SavedPosition struct {
 	batch.Position
 	EventTime int64      // as RangeEntry.EventTime
-	MovedAt   time.Time  // Time of the batch that last moved it, or else of the one it joined with; zero before that
-	Txid      batch.Txid // the batch that last moved it, or else the one it joined with; 0 before that
+	MovedAt   time.Time  // the timestamp of batch Txid; zero while Txid is 0
+	Txid      batch.Txid // the batch that last moved it; the same as Joined until one does
 	Joined    batch.Txid // the batch whose entry lists it as joined; 0 if none has committed yet
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 )
 
-// fate is what becomes of one call.
+// fate is the simulated outcome of one call.
 type fate uint8
 
 const (
@@ -15,12 +15,12 @@ const (
 	before         // fails before it does anything
 	after          // does its work, then fails
 	forever        // fails permanently, before it does anything
-	uncertain      // a commit that can't tell
+	uncertain      // a commit whose outcome is unknown
 	hang           // doesn't return until it is cancelled
 )
 
-// op is one call of an executor: steps with time between them, any of which may fail. Between two steps the
-// process may crash.
+// op is one call of an executor. It consists of steps, any of which may fail. Time passes between two steps, and the
+// process may crash there.
 type op struct {
 	w       *World
 	run     int
@@ -31,7 +31,8 @@ type op struct {
 	rand    *batch.Rand
 }
 
-// step runs the next step; done tells that it was the last or failed. A call of an earlier run is void.
+// step runs the next step. done is true if that was the last one or has failed. A call from before a crash or a restart
+// does nothing and returns errCancelled.
 func (o *op) step() (done bool, err error) {
 	o.w.mu.Lock()
 	defer o.w.mu.Unlock()
@@ -91,7 +92,7 @@ func (w *World) newOp(name string, id coordinator.ID, fs []*flight) (*op, fate) 
 	return o, what
 }
 
-// void is a call of a process that is dead: it does nothing.
+// void returns a call that does nothing, for a process that has crashed.
 func (w *World) void() *op { return &op{w: w, run: -1, rand: w.rand("void", coordinator.ID{})} }
 
 func (w *World) draw(name string, r *batch.Rand) fate {
@@ -125,7 +126,7 @@ func (f fate) work(name string, do func() error) []func() error {
 	}
 }
 
-// flight returns the flight of a batch if it is there in just this attempt.
+// flight returns the flight of b. It records a violation if this attempt of b is not in flight.
 func (w *World) flight(b *batch.Batch) *flight {
 	for _, f := range w.flights {
 		if f.b == b {
@@ -136,14 +137,14 @@ func (w *World) flight(b *batch.Batch) *flight {
 	return &flight{b: b}
 }
 
-// spend notes an attempt that has been planned, or failed or was dropped: the next must be above it.
+// spend marks an attempt as used, because it was planned or dropped. The txid's next attempt must be greater.
 func (w *World) spend(id coordinator.ID) {
 	if w.spent[id.Txid].Compare(id.Attempt) < 0 {
 		w.spent[id.Txid] = id.Attempt
 	}
 }
 
-// plan begins to plan b, which is the next after those in flight. ok is set when the op is done.
+// plan returns the call that plans b, which must directly follow the batches in flight. The call sets *ok.
 func (w *World) plan(b *batch.Batch, recorded bool, ok *bool) *op {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -201,7 +202,8 @@ func (w *World) plan(b *batch.Batch, recorded bool, ok *bool) *op {
 	return o
 }
 
-// planRanges takes a random share of what has been fetched, so that a second planning seldom gives the same.
+// planRanges plans b from the fetched records. While faults are on it takes a random part of them, so that planning a
+// batch again rarely gives the same ranges.
 func (w *World) planRanges(b *batch.Batch, r *batch.Rand) {
 	b.Ranges = nil
 	for i, p := range w.parts {
@@ -320,7 +322,7 @@ func (w *World) commit(bs []*batch.Batch) *op {
 	return o
 }
 
-// applyOutside applies b to the participant outside, once.
+// applyOutside applies b to the external participant, unless that has it already.
 func (w *World) applyOutside(b batch.Batch) error {
 	p := &w.outside
 	w.check(w.store.txid == b.Txid-1, "txid %d is applied outside while the store holds %d", b.Txid, w.store.txid)
@@ -329,7 +331,7 @@ func (w *World) applyOutside(b batch.Batch) error {
 	}
 	w.check(p.epoch == b.Attempt.Epoch, "txid %d of epoch %d reaches a participant of epoch %d", b.Txid, b.Attempt.Epoch, p.epoch)
 	switch p.txid {
-	case b.Txid: // applied before, the answer or the local write was lost
+	case b.Txid: // it was applied before, but the answer or the local write was lost
 		w.stats.Skipped++
 		w.check(sameBatch(p.last, b), "%s is skipped outside, applied was %s", describe(b), describe(p.last))
 		return nil
@@ -345,7 +347,8 @@ func (w *World) applyOutside(b batch.Batch) error {
 	}
 }
 
-// drop is an executor's Abort. If forget, what was fetched has to be fetched again.
+// drop models Executor.Abort. It returns true if it has also discarded the fetched records, which must then be fetched
+// again.
 func (w *World) drop(ids []coordinator.ID) (forget bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -380,7 +383,7 @@ func (w *World) drop(ids []coordinator.ID) (forget bool) {
 	return false
 }
 
-// success is an executor's Success.
+// success models Executor.Success.
 func (w *World) success(id coordinator.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -395,7 +398,7 @@ func (w *World) success(id coordinator.ID) {
 	w.succeeded = id.Txid
 }
 
-// reopen begins to open the store again. txid is set when the op is done.
+// reopen returns the call that reopens the store. The call sets *txid.
 func (w *World) reopen(n uint64, txid *batch.Txid) *op {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -412,7 +415,7 @@ func (w *World) reopen(n uint64, txid *batch.Txid) *op {
 		*txid = w.store.txid
 		return nil
 	})
-	if what == after { // what the store holds has been settled; opening it once more finds the same
+	if what == after { // the call will fail, so the store must stay broken for the next one
 		o.steps[0] = func() error { return nil }
 	}
 	return o

@@ -25,7 +25,7 @@ var Base = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // Script runs the scripts in a file or directory. Its commands, each of which prints the actions that follow:
 //
 //	new [max_pending=N] [max_commit=N] [interval=D] [timeout=D] [outside] [min=D] [max=D] [attempts=N] [for=D] [seed=N]
-//	start [txid=N] [epoch=N] [time=D] [recorded=(N@E.N,time=D,FROM-TO ...)]
+//	start [txid=N] [epoch=N] [time=D] [recorded=(T@E.N,D,FROM-TO) ...]
 //	ready | tick | drain | stop
 //	due at=D | due none
 //	planned T (FROM-TO) | planned T none         ranges of partition 0 of topic t
@@ -33,7 +33,7 @@ var Base = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 //	failed T [kind=permanent|interrupted|withdrawn] [code=C] [why=text]
 //	unknown T
 //	aborted [N] | reopened [N] txid=N | reopen-failed [N]
-//	wait D                                       the clock moves, nothing is told
+//	wait D                                       advances the clock without an event
 //	stats
 //
 // Times are given and printed as the duration since Base. Answers are those of the latest attempt, planning, abort

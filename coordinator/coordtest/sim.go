@@ -51,9 +51,9 @@ const (
 	stepLimit = 200_000
 )
 
-// Sim runs one Machine after another against a World on a virtual clock, in one goroutine. Calls take a random
-// time, their answers come late, twice and out of order, also after a restart; the process crashes at random
-// actions and between the steps of calls. Everything is a function of the seed.
+// Sim runs one Machine after another against a World on a virtual clock, in one goroutine. Calls take a random time.
+// Their answers may come late, twice, out of order or after a restart. The process crashes at random actions and
+// between the steps of calls. Everything is a function of the seed.
 type Sim struct {
 	setup Setup
 	w     *World
@@ -63,14 +63,14 @@ type Sim struct {
 
 	queue queue
 	seq   uint64
-	run   int // counts machines; what is scheduled for an earlier one is void
+	run   int // grows at each start and end of a machine, which cancels the items bound to it
 	timer uint64
 	calm  bool
 	steps int
 
 	batches map[batch.Txid]*batch.Batch // as the machine's caller holds them
 	calls   map[coordinator.ID][]*call
-	aborts  []func() bool // asked for and not done, in order; each tells whether it could be done
+	aborts  []func() bool // pending aborts, in order; each returns false while it must wait
 	dead    bool          // between a crash or a stop and the next start
 	tracing bool
 	trace   []string
@@ -96,7 +96,7 @@ type Result struct {
 func Simulate(seed uint64) (Result, error) {
 	s := newSim(seed)
 	err := s.simulate()
-	if err != nil { // once more, to tell the way there
+	if err != nil { // run the same seed again, this time with a trace
 		s = newSim(seed)
 		s.tracing = true
 		err = fmt.Errorf("%w\n%+v\n%s", s.simulate(), s.setup, strings.Join(s.trace, "\n"))
@@ -147,7 +147,7 @@ func (s *Sim) simulate() (err error) {
 	return fmt.Errorf("not converged after %d steps and %s: %+v", s.steps, s.now.Sub(Base), s.m.Stats())
 }
 
-// schedule runs fn after d; if bound, only while the present machine lives.
+// schedule runs fn after d. If bound is true, fn is skipped once the current machine has crashed or stopped.
 func (s *Sim) schedule(d time.Duration, bound bool, fn func()) {
 	s.seq++
 	it := &item{at: s.now.Add(d), seq: s.seq, fn: fn}
@@ -169,7 +169,7 @@ func (s *Sim) log(format string, args ...any) {
 	s.trace = append(s.trace, fmt.Sprintf("%-12s ", since(s.now))+fmt.Sprintf(format, args...))
 }
 
-// delay is how long something takes: mostly little, sometimes long.
+// delay returns a random duration, which is usually short and occasionally long.
 func (s *Sim) delay() time.Duration {
 	if s.chance(50) {
 		return time.Duration(s.r.IntN(500)) * time.Millisecond
@@ -177,7 +177,7 @@ func (s *Sim) delay() time.Duration {
 	return time.Duration(s.r.IntN(5000)) * time.Microsecond
 }
 
-// produce adds records until all are there.
+// produce adds a few records, and reschedules itself until all records of the setup exist.
 func (s *Sim) produce() {
 	n := min(s.setup.Records, int64(1+s.r.IntN(12)))
 	s.setup.Records -= n
@@ -227,7 +227,7 @@ func startOf(snap txstate.Snapshot) coordinator.Start {
 	return ev
 }
 
-// step gives the machine an event and performs what follows, if the process lives that long.
+// step passes an event to the machine and performs the resulting actions. The process may crash before any of them.
 func (s *Sim) step(ev coordinator.Event) {
 	s.log("  %T %+v", ev, ev)
 	actions := append([]coordinator.Action(nil), s.m.Step(s.now, ev)...)
@@ -261,8 +261,8 @@ func (s *Sim) restart() {
 	s.schedule(s.delay()+time.Millisecond, false, s.start)
 }
 
-// report brings an answer to the machine: late, perhaps twice. Answers that name an attempt may even reach the
-// machine of a later start.
+// report delivers an answer to the machine after a delay, and sometimes twice. Answers that name an attempt may even
+// reach the machine of a later start.
 func (s *Sim) report(ev coordinator.Event) {
 	stray := false
 	switch ev.(type) {
@@ -410,7 +410,7 @@ func (s *Sim) abort(a coordinator.Abort) {
 	}
 }
 
-// drop performs the aborts that can be, in order, and looks again later for the others.
+// drop performs the pending aborts in order. If one must still wait for a call, drop reschedules itself.
 func (s *Sim) drop() {
 	for len(s.aborts) > 0 && s.aborts[0]() {
 		s.aborts = s.aborts[1:]
@@ -420,11 +420,11 @@ func (s *Sim) drop() {
 	}
 }
 
-// item is something that happens at a time; of the same time, in the order in which it was scheduled.
+// item is a scheduled function. Items with the same time run in the order in which they were scheduled.
 type item struct {
 	at  time.Time
 	seq uint64
-	run int // 0: whatever machine lives
+	run int // the Sim.run to which it is bound, or 0
 	fn  func()
 }
 
@@ -447,7 +447,7 @@ func (q *queue) Pop() any {
 	return it
 }
 
-// answer is a call's answer: ev, or a failure of id.
+// answer returns a function that converts the error of a call to its event: ev for nil, and otherwise a failure of id.
 func answer(id coordinator.ID, ev coordinator.Event) func(error) coordinator.Event {
 	return func(err error) coordinator.Event {
 		switch {

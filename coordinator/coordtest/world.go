@@ -43,7 +43,7 @@ type World struct {
 
 	spent   map[batch.Txid]batch.Attempt              // the highest attempt that was planned or failed
 	trouble bool                                      // faults are on
-	plot    func(call string, id coordinator.ID) fate // decides the calls' fates in place of chance; may be nil
+	plot    func(call string, id coordinator.ID) fate // if not nil, it replaces the random choice of fates
 	stats   WorldStats
 }
 
@@ -72,7 +72,7 @@ type clock struct {
 	seed uint64
 }
 
-// store is what is durable.
+// store is the durable content of the local store.
 type store struct {
 	txid      batch.Txid
 	epoch     batch.Epoch
@@ -84,11 +84,11 @@ type store struct {
 	recorded  []batch.Batch
 }
 
-// participant is a store outside: it applies a batch at once and durably, if it follows on the last.
+// participant is an external store. It applies a batch immediately and durably, provided that it has the previous txid.
 type participant struct {
 	txid   batch.Txid
 	epoch  batch.Epoch
-	last   batch.Batch // the batch txid, to tell a repetition from another batch
+	last   batch.Batch // the last applied batch, to check that a repetition is identical
 	counts [][]uint8
 }
 
@@ -141,8 +141,8 @@ func (w *World) check(ok bool, format string, args ...any) bool {
 	return ok
 }
 
-// rand returns the random numbers of one happening: they depend on the seed and the names alone, not on what
-// else happens at the time.
+// rand returns the random numbers for one operation. They depend only on the seed, the run and the arguments, so
+// concurrent operations do not affect them.
 func (w *World) rand(what string, id coordinator.ID) *batch.Rand {
 	b := batch.Batch{Seed: w.seed}
 	p := batch.Partition{Source: fmt.Sprint(w.run), Topic: id.Attempt.String()}
@@ -227,10 +227,10 @@ func (w *World) Crash() {
 	}
 	w.flights, w.commits = nil, 0
 	w.alive = false
-	w.run++ // what still runs belongs to the past
+	w.run++ // calls that are still running no longer have any effect
 }
 
-// settle decides what of the writes not synced is durable: those before a random one.
+// settle makes a random prefix of the unsynced writes durable, and discards the rest.
 func (w *World) settle(why string) {
 	if len(w.pending) > 0 {
 		r := w.rand(why, coordinator.ID{Txid: w.store.txid, Attempt: batch.Attempt{Epoch: w.epoch}})
@@ -293,7 +293,7 @@ func (w *World) count(counts [][]uint8, r batch.Range, who string) {
 	}
 }
 
-// sameBatch tells whether two batches, attempts apart, are one.
+// sameBatch reports whether two batches are equal, ignoring their attempts.
 func sameBatch(a, b batch.Batch) bool {
 	return a.Txid == b.Txid && a.Time.Equal(b.Time) && a.Seed == b.Seed && slices.Equal(a.Ranges, b.Ranges)
 }

@@ -17,13 +17,14 @@ const (
 	cheap = 150 * time.Microsecond
 	// burst is how far batches may run ahead of their spacing.
 	burst = 4 * spacing
-	// streamBatches is the number of batches for which input counts as a stream after some has arrived during a batch.
+	// streamBatches is for how many batches the input counts as a steady stream, once some input has arrived while a
+	// batch was in flight.
 	streamBatches = 16
 	// manyRecords is the size from which a batch needs no spacing, because its fixed cost no longer matters.
 	manyRecords = 1000
 )
 
-// pacer decides how long new input waits before the machine hears of it. A backlog is not affected, because the
+// pacer decides how long new input waits before it is reported to the machine. A backlog is not affected, because the
 // machine plans again after every batch that it finds.
 //
 // Only Run's goroutine uses a pacer, except for processed.

@@ -39,8 +39,8 @@ const DefaultStopTimeout = 20 * time.Second
 
 // Executor does the work of batches. Methods that take a context return soon after it is cancelled.
 type Executor interface {
-	// Plan fills b with its ranges, or, if recorded, takes over those it holds. ok is false if there is nothing to
-	// do. It is called for one batch at a time, in txid order.
+	// Plan chooses the ranges of b. If recorded is true, it must use the ranges that b already has. ok is false if
+	// there is nothing to do. It is called for one batch at a time, in txid order.
 	Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error)
 	// Record makes the ranges of a processed batch durable. It is called for one batch at a time, in txid order.
 	Record(ctx context.Context, b *batch.Batch) error
@@ -49,7 +49,7 @@ type Executor interface {
 	// Commit makes consecutive batches durable. If its error doesn't wrap ErrUnknown, nothing has been written. Its
 	// context is never cancelled.
 	Commit(ctx context.Context, bs []*batch.Batch) error
-	// Abort drops what the batches hold, the newest first. No other call for them is running.
+	// Abort releases the resources of the batches, which are listed newest first. No other call for them is running.
 	Abort(bs []*batch.Batch)
 	// Reopen reopens the store after an unknown outcome and returns its last txid. The runner then calls Success for
 	// the commit's batches up to that txid, and Abort for the others.
@@ -63,7 +63,8 @@ type Executor interface {
 // Timer is implemented by an Executor whose pipeline wants batches at certain times even without data.
 type Timer interface {
 	// Due returns the next such time, or zero if there is none. It is called at the start, after every commit and after
-	// a planning that found nothing, and must not block. It must not return a time again at which Plan found nothing.
+	// a planning that found nothing, and must not block. Once Plan has found nothing to do at a due time, Due must not
+	// return that time again.
 	Due() time.Time
 }
 
@@ -88,10 +89,10 @@ type Config struct {
 type Runner struct {
 	cfg    Config
 	exec   Executor
-	timer  Timer // nil if the executor isn't one
+	timer  Timer // nil if the executor does not implement Timer
 	log    hclog.Logger
 	events chan coordinator.Event
-	idle   chan func() // received from by goroutines whose call has returned
+	idle   chan func() // idle goroutines receive their next job from it
 	drain  chan struct{}
 	stop   chan struct{}
 	ended  chan struct{} // closed when Run returns: late reports are dropped
@@ -109,7 +110,7 @@ type Runner struct {
 	pause   *time.Timer // ends the wait of new input
 	paused  bool        // pause is running
 	busy    bool        // a planned batch is in flight
-	limit   *time.Timer // of the end, once bounded
+	limit   *time.Timer // enforces Config.StopTimeout; it runs once bounded is set
 	bounded bool
 	warned  *coordinator.Failure
 	err     error
@@ -177,7 +178,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	defer r.pause.Stop()
 	defer r.limit.Stop()
 	defer func() {
-		for _, f := range r.flights { // all are released alike: the order doesn't matter
+		for _, f := range r.flights { // the order of cancellation does not matter
 			f.cancel()
 		}
 	}()
@@ -221,7 +222,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			if stopping {
 				return r.hangs()
 			}
-			r.Stop() // the end after a permanent failure takes too long
+			r.Stop() // draining after a permanent failure takes too long
 		}
 	}
 	return r.err
@@ -263,8 +264,8 @@ func batchOf(e txstate.Entry) batch.Batch {
 	return b
 }
 
-// asks tells whether the next time at which a batch is wanted may be another now: batches may have committed, or the planning
-// for that time found nothing.
+// asks reports whether Timer.Due may have changed with ev. That is so if batches may have committed, or if a planning
+// found nothing.
 func asks(ev coordinator.Event) bool {
 	switch ev := ev.(type) {
 	case coordinator.Committed, coordinator.Reopened:
@@ -283,7 +284,7 @@ func (r *Runner) askDue() {
 	r.step(coordinator.Due{At: r.timer.Due()})
 }
 
-// step gives the machine an event and performs what follows.
+// step passes an event to the machine and performs the resulting actions.
 func (r *Runner) step(ev coordinator.Event) {
 	now := r.cfg.Now()
 	r.mu.Lock()
@@ -307,7 +308,7 @@ func (r *Runner) step(ev coordinator.Event) {
 	}
 }
 
-// report logs failures and what came of them.
+// report logs each new failure, and the recovery from it.
 func (r *Runner) report(ev coordinator.Event, st coordinator.Stats) {
 	f := st.Failing
 	switch {
@@ -351,8 +352,8 @@ func (r *Runner) reportClock(now, stamp time.Time) {
 	}
 }
 
-// longestSleep limits a wait. Timers miss a step of the clock and the time that a machine is suspended, so the clock
-// must be read again. The coordinator repeats a request whose tick has come early.
+// longestSleep limits each wait for a tick. A timer does not notice when the clock is set or the host is suspended, so
+// the runner must read the clock regularly. If a tick comes early, the coordinator requests it again.
 const longestSleep = time.Second
 
 func (r *Runner) perform(now time.Time, a coordinator.Action) {
@@ -455,7 +456,8 @@ func (r *Runner) commit(a coordinator.Commit) {
 	})
 }
 
-// abort cancels at once, then drops when all calls have returned and the abort before is done.
+// abort cancels the calls of the batches. In the background, it waits for those calls and for the previous abort, and
+// then calls Executor.Abort.
 func (r *Runner) abort(a coordinator.Abort) {
 	fs := make([]*flight, len(a.Batches))
 	bs := make([]*batch.Batch, len(a.Batches))
@@ -477,7 +479,7 @@ func (r *Runner) abort(a coordinator.Abort) {
 			<-before
 		}
 		select {
-		case <-r.ended: // the stop ran out of time: the executor is no longer ours
+		case <-r.ended: // the stop has timed out and Run has returned, so the executor must not be called
 			return
 		default:
 		}
@@ -526,7 +528,8 @@ func (r *Runner) spawn(op string, fs []*flight, fn func() coordinator.Event) {
 	}
 }
 
-// work does a job, and further ones until Run returns. A new goroutine for each would spend more on growing its stack than a small batch takes.
+// work runs job, and then further jobs until Run returns. Goroutines are reused because growing a new stack takes
+// longer than a small batch does.
 func (r *Runner) work(job func()) {
 	for {
 		job()
@@ -545,7 +548,7 @@ func (r *Runner) send(ev coordinator.Event) {
 	}
 }
 
-// hangs is the error of a stop that ran out of time.
+// hangs returns the error of a stop that has timed out. It lists the calls that are still running.
 func (r *Runner) hangs() error {
 	now := r.cfg.Now()
 	r.mu.Lock()

@@ -41,7 +41,7 @@ type Stats struct {
 	Calls []Call
 }
 
-// Stats may be called at any time from any goroutine.
+// Stats returns the current state of the run. It may be called at any time from any goroutine.
 func (r *Runner) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -102,7 +102,7 @@ type Result struct {
 	db *pebblestate.DB
 	// Entries are the ledger's entries, in txid order.
 	Entries []txstate.Entry
-	// snaps holds what each batch left; snaps[0] is the empty store.
+	// snaps holds a snapshot after each batch, by txid. snaps[0] is the empty store.
 	snaps    []*pebblestate.Snapshot
 	outputs  scripted.Outputs
 	sinks    []string
@@ -186,7 +186,7 @@ func (r *Result) At(txid batch.Txid) *Result {
 
 func (r *Result) snap() *pebblestate.Snapshot { return r.snaps[len(r.snaps)-1] }
 
-// has tells whether a state has been written yet.
+// has reports whether a state has been written yet.
 func (r *Result) has(name string) bool {
 	r.t.Helper()
 	schemas, err := r.snap().Schemas()
@@ -233,7 +233,7 @@ func Changes[K comparable, V any](r *Result, name string) map[K]Change[V] {
 		was = State[K, V](before, name)
 	}
 	all := map[K]Change[V]{}
-	for k, v := range now { // order: a map is made
+	for k, v := range now { // order: the result is a map
 		w, ok := was[k]
 		switch {
 		case !ok:
@@ -242,7 +242,7 @@ func Changes[K comparable, V any](r *Result, name string) map[K]Change[V] {
 			all[k] = Change[V]{&w, &v}
 		}
 	}
-	for k, w := range was { // order: a map is made
+	for k, w := range was { // order: the result is a map
 		if _, ok := now[k]; !ok {
 			all[k] = Change[V]{Was: &w}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// watched is the key of a row in a state that Watch keeps. Row -1 holds how many there are.
+// watched is the key of a row in a state that Watch keeps. Row -1 holds the number of rows in the batch.
 type watched struct {
 	Txid, Row int64
 }
@@ -41,7 +41,7 @@ func Watch[T any](s engine.Stream[T], name string) {
 	}, "txid", "row")
 }
 
-// count is how many rows of a batch have been noted.
+// count returns the number of rows that Watch has stored for a batch so far.
 func count(st *engine.KV[watched, []byte], txid int64) (int64, error) {
 	b, ok, err := st.Get(watched{txid, -1})
 	if err != nil || !ok {

@@ -22,10 +22,10 @@ func (p part) compare(q part) int {
 
 func (p part) String() string { return fmt.Sprintf("%s-%d", p.topic, p.number) }
 
-// held is what the group holds for a partition.
+// held is the offset that the group holds for a partition, with its metadata.
 type held struct {
 	next     int64
-	stamp    *stamp // nil: of no tridentd
+	stamp    *stamp // nil if another program committed the offset
 	metadata string
 }
 
@@ -36,7 +36,7 @@ type mark struct {
 	at   time.Time
 }
 
-// finding is something that the group's offsets tell.
+// finding is a problem with the group's offset for one partition.
 type finding struct {
 	part   part
 	code   batch.Code
@@ -45,11 +45,11 @@ type finding struct {
 	remedy string // an imperative sentence
 }
 
-// view is what a comparison is made of, all of it as of one moment.
+// view holds the state of the mirror at one moment, for a comparison with the group's offsets.
 type view struct {
 	pipeline, source string
 	epoch            batch.Epoch
-	txid             batch.Txid // that the store has come to
+	txid             batch.Txid // the store's last committed txid
 	rewind           bool
 	refresh          time.Duration
 	now              time.Time
@@ -57,8 +57,8 @@ type view struct {
 	aside            map[part]refusal
 }
 
-// compare says which positions are to be written over what the group holds, and what is strange about that. The order
-// is that of positions.
+// compare returns the positions that must be written to the group, and the problems with the offsets that the group
+// has. Both are in the order of positions.
 func (v *view) compare(positions []txstate.SavedPosition, has map[part]held) (write []txstate.SavedPosition, findings []finding) {
 	for _, p := range positions {
 		at := part{p.Topic, p.Number}
@@ -95,13 +95,13 @@ func (v *view) one(p txstate.SavedPosition, at part, h held, there bool) (*findi
 	case v.rewind:
 		return nil, true
 	case h.stamp.Source != v.source:
-		// Of an epoch that is past: the source had another name then.
+		// An offset from an earlier epoch is taken to be this source's own, from before it was renamed.
 		if h.stamp.Epoch < v.epoch {
 			return nil, true
 		}
 		return v.occupied(at, h, "source "+h.stamp.Source), false
-	// It is the store's txid that counts, not the partition's: a store that was restored has passed the batch in which its
-	// predecessor moved the partition, even if the partition gets no more records.
+	// Compare with the store's txid, not the partition's. A restored store eventually passes the txid of the group's
+	// offset, but the partition's txid never does if the partition gets no more records.
 	case h.stamp.Txid > v.txid:
 		return &finding{
 			code: batch.CodeGroupAhead, stays: true,
@@ -132,7 +132,7 @@ func (v *view) occupied(at part, h held, who string) *finding {
 	}
 }
 
-// sum makes one failure of all findings with a code.
+// sum summarizes the findings with the given code in one error. There must be at least one.
 func sum(findings []finding, code batch.Code, source, group string) *batch.Error {
 	i := slices.IndexFunc(findings, func(f finding) bool { return f.code == code })
 	f := findings[i]

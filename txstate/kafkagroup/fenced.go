@@ -15,17 +15,17 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// The last versions of the transaction's requests in which a producer keeps its epoch from one transaction to the next, and adds
-// the group by a request of its own.
+// These are the last request versions in which a producer keeps its epoch from one transaction to the next, and adds
+// the group to a transaction with a separate request.
 const (
 	maxTxnOffsetCommit = 4
 	maxEndTxn          = 4
 )
 
 const (
-	// txnTimeout is after what a broker gives a transaction up whose producer is gone. A round is shorter.
+	// txnTimeout is the time after which the brokers abort an open transaction. It is longer than a round.
 	txnTimeout = 30 * time.Second
-	// settling is the time between two looks at a transaction that the brokers are still settling.
+	// settling is the pause between retries while the brokers complete the previous transaction.
 	settling = 20 * time.Millisecond
 )
 
@@ -44,10 +44,10 @@ func TransactionalID(pipeline, source string) string {
 // is fenced permanently.
 type fence struct {
 	lease    txstate.Lease
-	id       string // transactional
+	id       string // the transactional id
 	producer int64  // -1 before the first claim
 	epoch    int16
-	settled  bool  // claimed, and no failure came since
+	settled  bool  // the producer is claimed, and no transaction has failed since
 	deposed  error // another process has claimed the producer: nothing more is written
 }
 
@@ -64,8 +64,8 @@ func limitTransactions(v *kversion.Versions) {
 	v.SetMaxKeyVersion(int16(kmsg.EndTxn), maxEndTxn)
 }
 
-// claim makes the producer ours and settles what hung. It must have succeeded before the group is read: what a predecessor
-// left in the air would still land otherwise.
+// claim takes over the transactional id, which also ends any transaction that is still open. It must succeed before the
+// group is read. Otherwise a former leader's transaction could commit after the read.
 func (f *fence) claim(ctx context.Context, client *kgo.Client) error {
 	if f.deposed != nil {
 		return f.deposed
@@ -88,7 +88,7 @@ func (f *fence) claim(ctx context.Context, client *kgo.Client) error {
 	return whenSettled(ctx, func() error { return f.init(ctx, client) })
 }
 
-// init asks for the producer once: on condition of its epoch, or without one if none is known.
+// init sends one InitProducerID request. It is conditional on the producer's epoch, if that is known.
 func (f *fence) init(ctx context.Context, client *kgo.Client) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID = &f.id
@@ -111,10 +111,10 @@ func (f *fence) init(ctx context.Context, client *kgo.Client) error {
 	return nil
 }
 
-// pass waits until the lease lets something be written.
+// pass waits until the lease allows a write.
 func (f *fence) pass(ctx context.Context) error { return unconfirmed(f.lease.Pass(ctx)) }
 
-// confirm is pass, and doesn't rely on what was confirmed before.
+// confirm is like pass, but has the lease confirmed by a new request if the lease supports that.
 func (f *fence) confirm(ctx context.Context) error {
 	if l, ok := f.lease.(txstate.Confirming); ok {
 		return unconfirmed(l.Confirm(ctx))
@@ -122,7 +122,7 @@ func (f *fence) confirm(ctx context.Context) error {
 	return f.pass(ctx)
 }
 
-// unconfirmed names a lease's answer that is none.
+// unconfirmed turns an unclassified error of the lease, such as a timeout, into a transient batch.Error.
 func unconfirmed(err error) error {
 	if _, ok := errors.AsType[*batch.Error](err); err == nil || ok {
 		return err
@@ -139,7 +139,7 @@ func isFenced(err error) bool {
 }
 
 // whenSettled calls send until the brokers have finished the previous transaction. They acknowledge its end before they
-// write its markers, so meeting it is normal, and a failure only if it outlasts ctx.
+// write its markers, so a request often arrives too early. That is a failure only if it lasts until ctx ends.
 func whenSettled(ctx context.Context, send func() error) error {
 	for {
 		err := send()
@@ -156,7 +156,8 @@ func whenSettled(ctx context.Context, send func() error) error {
 	}
 }
 
-// transaction has write commit offsets, all or none, to a group without members. After a failure the producer must be claimed again.
+// transaction checks that the group has no members, and calls write in a transaction, so that all of its offsets commit
+// or none. After a failure the producer must be claimed again.
 func (f *fence) transaction(ctx context.Context, client *kgo.Client, group string, write func() error) (err error) {
 	defer func() {
 		if err != nil {
@@ -196,7 +197,7 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// request turns a commit of offsets into one that belongs to the transaction.
+// request sends the offsets of plain as part of the transaction, and calls answered with each partition's result.
 func (f *fence) request(ctx context.Context, client *kgo.Client, plain *kmsg.OffsetCommitRequest, answered func(topic string, partition int32, code int16)) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = f.id, f.producer, f.epoch, plain.Group
@@ -222,7 +223,7 @@ func (f *fence) request(ctx context.Context, client *kgo.Client, plain *kmsg.Off
 	return nil
 }
 
-// lost is the failure of a mirror whose master may write no more.
+// lost returns the error of a mirror whose process has lost the lock or has been fenced.
 func lost(group string, err error) *batch.Error {
 	return batch.NewError(batch.Transient, batch.CodeLockLost, "mirror", fmt.Errorf("consumer group %s: nothing is written any more: %w", group, err),
 		"make sure that one process runs the pipeline under one lock; the next run writes the offsets that this one has committed")

@@ -18,8 +18,9 @@ import (
 // membersText is the cause for a group with members.
 const membersText = "the group has members, whose offsets aren't overwritten"
 
-// unshared fails if the group has members. A broker itself refuses a plain commit of offsets from outside to such a group, but lets
-// one through that belongs to a transaction. Who joins between the answer and the commit isn't seen.
+// unshared fails if the group has members. The brokers refuse a plain offset commit to such a group from a client that
+// is not a member, but they accept a transactional one. A member that joins between this check and the commit goes
+// unnoticed.
 func unshared(ctx context.Context, client *kgo.Client, group string) error {
 	members, err := membersOf(ctx, client, group)
 	if err == nil && len(members) > 0 {
@@ -33,8 +34,8 @@ func unshared(ctx context.Context, client *kgo.Client, group string) error {
 	return err
 }
 
-// membersOf lists the client ids of a group's members, sorted. A group of the protocol in which the brokers assign the partitions
-// isn't there for those who ask for one of the classic protocol.
+// membersOf lists the client ids of a group's members, sorted. DescribeGroups finds only groups with the classic
+// protocol, so a group with the newer consumer protocol needs a second request.
 func membersOf(ctx context.Context, client *kgo.Client, group string) ([]string, error) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{group}
@@ -63,7 +64,8 @@ func membersOf(ctx context.Context, client *kgo.Client, group string) ([]string,
 	return members, nil
 }
 
-// assignedMembersOf is membersOf for a group whose partitions the brokers assign, where they know of such groups.
+// assignedMembersOf is membersOf for the consumer protocol, in which the brokers assign the partitions. It returns no
+// members if the brokers do not support that protocol.
 func assignedMembersOf(ctx context.Context, client *kgo.Client, group string) ([]string, error) {
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
 	if err != nil {

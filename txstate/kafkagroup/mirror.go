@@ -30,7 +30,7 @@ const (
 	// moved. A longer outage is a failure with its own backoff.
 	requestRetries = 3
 
-	// quiet is for how long a cause that comes and goes isn't warned of again.
+	// quiet is how long an error code must have been absent before it is logged as a warning again.
 	quiet = 5 * time.Minute
 )
 
@@ -47,11 +47,11 @@ type Mirror struct {
 	name   string
 	log    hclog.Logger
 	client *kgo.Client
-	fence  *fence // nil: a plain commit of offsets; set before the first round
+	fence  *fence // set by Under, before the first round; if nil, offsets are committed without transactions
 
 	ctx     context.Context
 	cancel  context.CancelFunc
-	wake    chan struct{} // room for one
+	wake    chan struct{} // has a buffer of one
 	closing chan struct{}
 	done    chan struct{}
 	once    sync.Once
@@ -63,25 +63,25 @@ type Mirror struct {
 
 	// Everything below belongs to the goroutine that does the rounds.
 
-	has     map[part]held // what the group holds, as far as known
-	known   bool          // has was read, and no failure came since
+	has     map[part]held // the group's offsets, as last read or written
+	known   bool          // the group has been read, and no round has failed since
 	readAt  time.Time
 	written map[part]mark
-	aside   map[part]refusal // partitions that are refused by themselves
+	aside   map[part]refusal // partitions whose offsets the brokers have refused
 	round   uint64           // the latest.seq that was written
 	roundAt time.Time
-	retryAt time.Time // after a failure; zero: there is none
+	retryAt time.Time // the end of the backoff; zero unless the last round failed
 	backoff time.Duration
 	warned  map[batch.Code]time.Time
 }
 
-// refusal is why a partition is left alone, and until when.
+// refusal holds the error with which the brokers refused a partition's offset, and the time of the next attempt.
 type refusal struct {
 	err   error
 	until time.Time
 }
 
-// latest is what Committed was last told. seq numbers the calls.
+// latest holds the arguments of the last call of Committed. seq counts the calls.
 type latest struct {
 	seq       uint64
 	txid      batch.Txid
@@ -123,14 +123,14 @@ func New(cfg Config) (*Mirror, error) {
 // Name implements txstate.Mirror.
 func (m *Mirror) Name() string { return m.name }
 
-// Carried implements txstate.Mirror: it lists the offsets of the source's topics that this pipeline has written,
-// under whichever source's name.
+// Carried implements txstate.Mirror: it lists the offsets of the source's topics that this pipeline has written, under
+// any source name.
 func (m *Mirror) Carried(ctx context.Context) ([]txstate.Carried, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
 	defer cancel()
 	if m.fence != nil {
-		// Whatever a predecessor left unfinished is settled first. Who may not do that may be able to read the group nevertheless, and
-		// may have written to it before.
+		// First end any transaction that a former leader left open. If this user is not authorized to do that, read the
+		// group anyway, because the pipeline may have written to it before.
 		if err := m.fence.claim(ctx, m.client); err != nil {
 			if e := failure(m.cfg.Group, err); e.Code != batch.CodeUnauthorized {
 				return nil, e
@@ -241,7 +241,7 @@ func (m *Mirror) flush() {
 	}
 }
 
-// next tells when a round is due.
+// next returns the time of the next round. ok is false before the first call of Committed.
 func (m *Mirror) next() (at time.Time, ok bool) {
 	m.mu.Lock()
 	seq := m.want.seq
@@ -257,7 +257,7 @@ func (m *Mirror) next() (at time.Time, ok bool) {
 	return m.readAt.Add(m.cfg.Reread), true
 }
 
-// do does a round and takes note of its outcome.
+// do runs a round and records its outcome.
 func (m *Mirror) do() {
 	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timeout)
 	defer cancel()
@@ -268,7 +268,7 @@ func (m *Mirror) do() {
 	now := time.Now()
 	m.roundAt = now
 	if err != nil {
-		// Whether a request that failed was carried out isn't known.
+		// A failed request may still have been applied, so the next round must reread the group.
 		m.known = false
 		m.backoff = min(max(2*m.backoff, m.cfg.RetryMin), m.cfg.RetryMax)
 		m.retryAt = now.Add(m.backoff)
@@ -322,14 +322,14 @@ func (m *Mirror) count(e *batch.Error) {
 	m.status.Failures[e.Code]++
 }
 
-// attempt reads the group if that is due and writes what differs. It returns what stands in the way of single
-// partitions, and the failure of the round as a whole.
+// attempt reads the group if that is due, and writes the offsets that differ. It returns the problems that keep
+// individual partitions from being written, and an error if the whole round has failed.
 func (m *Mirror) attempt(ctx context.Context, want *latest, rewind bool) (standing []*batch.Error, err error) {
 	if m.fence != nil {
 		if err := m.fence.claim(ctx, m.client); err != nil {
 			return nil, err
 		}
-		ctx = kadm.RequireStable(ctx) // the transaction before may still be landing
+		ctx = kadm.RequireStable(ctx) // the brokers may still be completing the previous transaction
 	}
 	read := !m.known || time.Since(m.readAt) >= m.cfg.Reread
 	if read {
@@ -373,7 +373,7 @@ func (m *Mirror) attempt(ctx context.Context, want *latest, rewind bool) (standi
 	return append(standing, m.setAside(refused)...), nil
 }
 
-// mine picks the source's positions that stand at an offset.
+// mine returns the positions of this source in the topics that it reads.
 func (m *Mirror) mine(positions []txstate.SavedPosition) []txstate.SavedPosition {
 	var mine []txstate.SavedPosition
 	for _, p := range positions {
@@ -408,8 +408,8 @@ func (m *Mirror) report(findings []finding, read bool) (standing []*batch.Error)
 	return standing
 }
 
-// setAside leaves partitions alone for a while that are refused by themselves, so that the others don't wait, and
-// returns why any partition is left alone.
+// setAside excludes the refused partitions from writes for Config.RetryMax, so that they do not delay the others. It
+// returns one error for each error code among all partitions that are set aside.
 func (m *Mirror) setAside(refused map[part]error) (standing []*batch.Error) {
 	now := time.Now()
 	for at, err := range refused {
@@ -432,7 +432,7 @@ func (m *Mirror) setAside(refused map[part]error) (standing []*batch.Error) {
 // fetch reads the group's offsets.
 func (m *Mirror) fetch(ctx context.Context) (map[part]held, error) {
 	offsets, err := kadm.NewClient(m.client).FetchOffsets(ctx, m.cfg.Group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a group that isn't there holds nothing
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a group that does not exist has no offsets
 		return nil, err
 	}
 	has := map[part]held{}
@@ -449,7 +449,7 @@ func (m *Mirror) fetch(ctx context.Context) (map[part]held, error) {
 	return has, nil
 }
 
-// write commits offsets to the group. What is refused for single partitions goes to refused.
+// write commits offsets to the group. It adds the errors that concern only one partition or topic to refused.
 func (m *Mirror) write(ctx context.Context, epoch batch.Epoch, positions []txstate.SavedPosition, refused map[part]error) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = m.cfg.Group

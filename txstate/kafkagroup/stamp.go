@@ -30,7 +30,7 @@ func (s stamp) encode() string {
 	return string(b)
 }
 
-// parseStamp returns nil for metadata that no tridentd has written.
+// parseStamp decodes an offset's metadata. It returns nil if tridentd did not write it.
 func parseStamp(metadata string) *stamp {
 	var s stamp
 	if err := json.Unmarshal([]byte(metadata), &s); err != nil || s.Version < 1 || s.Pipeline == "" {

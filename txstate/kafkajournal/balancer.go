@@ -19,7 +19,7 @@ import (
 // process has two members, for the slots and for the ledger, which share one balancer.
 type balancer struct {
 	kgo.GroupBalancer
-	protocol string // Kafka admits only members that have the same
+	protocol string // Kafka admits only members with the same protocol name
 	// partitions replaces the group leader's metadata, in which a lagging broker could omit a topic. All of its
 	// partitions would then be revoked.
 	partitions map[string]int32
@@ -87,7 +87,8 @@ func (b *balancer) ParseSyncAssignment(assignment []byte) (map[string][]int32, e
 	return b.GroupBalancer.ParseSyncAssignment(assignment)
 }
 
-// MemberBalancer hides the subscriptions of the members that are to get nothing from the sticky balancer.
+// MemberBalancer holds the election. It removes the subscriptions of the members that were not chosen, so that the
+// sticky balancer assigns them nothing.
 func (b *balancer) MemberBalancer(
 	members []kmsg.JoinGroupResponseMember,
 ) (kgo.GroupMemberBalancer, map[string]struct{}, error) {
@@ -128,7 +129,7 @@ type round struct {
 	kgo.GroupMemberBalancerOrError
 	partitions map[string]int32
 	members    []kmsg.JoinGroupResponseMember
-	candidates []fabric.Candidate // as members
+	candidates []fabric.Candidate // one for each element of members
 	verdict    fabric.Verdict
 }
 

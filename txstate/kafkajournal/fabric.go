@@ -129,7 +129,8 @@ func (f *kafkaFabric) Yield() {
 // Close implements fabric.Fabric.
 func (f *kafkaFabric) Close() { f.conn.client.Close() }
 
-// Join implements fabric.Fabric. It joins before it creates the exchange topic, of which a refused worker has no need.
+// Join implements fabric.Fabric. It joins before it creates the exchange topic, so that a worker which the group
+// refuses does not create it.
 func (f *kafkaFabric) Join(ctx context.Context) (fabric.Member, error) {
 	slots := f.topic(f.slots, 0)
 	if _, err := slots.ensure(ctx); err != nil {
@@ -212,8 +213,8 @@ func (w *worker) Leave(ctx context.Context) {
 	w.member.leave(ctx)
 }
 
-// alarm reports lost messages. An error that has not been received yet stands for later ones too, unless it is
-// transient and they are not.
+// alarm reports lost messages. It holds at most one error that has not been received. A later error is dropped, except
+// that a permanent one replaces a transient one.
 type alarm struct {
 	mu sync.Mutex // serializes the senders
 	c  chan error

@@ -53,7 +53,7 @@ func (t *topic) lost() error {
 }
 
 // failure classifies the error of a request. A refusal of access is permanent only until this process has held the
-// lock, because credentials and ACLs that are being replaced come back.
+// lock, because after that it may only mean that credentials or ACLs are being replaced.
 func (t *topic) failure(op string, err error) error {
 	if _, named := errors.AsType[*batch.Error](err); named || err == nil {
 		return err

@@ -51,7 +51,7 @@ type image struct {
 	Bytes  int64    `json:"bytes"`
 	From   position `json:"from"`
 	To     int64    `json:"to"`     // the Kafka offset after its last unit
-	Writes position `json:"writes"` // no write that the image lacks is before it
+	Writes position `json:"writes"` // every write that the image lacks is at or after this position
 }
 
 // position is a boundary between units: the first unit at or after the Kafka offset At has the number Seq.
@@ -64,7 +64,7 @@ func (h *head) journalHead() txstate.JournalHead {
 	return txstate.JournalHead{End: txstate.Mark(h.End), Image: h.Image.Offset, ImageBytes: h.Image.Bytes, Guarded: true}
 }
 
-// needed returns the lowest Kafka offset that the journal consists of.
+// needed returns the lowest Kafka offset that the journal still needs. Earlier records can be trimmed.
 func (h *head) needed() int64 { return min(h.Image.From.At, h.Image.Writes.At) }
 
 // tip is a head with its place in the topic. The zero value is that of a topic without units.

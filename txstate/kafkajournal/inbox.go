@@ -21,14 +21,17 @@ const (
 	pollWait, pollSlack = 2 * time.Second, 10 * time.Second
 	pollBytes           = 8 << 20
 	maxBackoff          = time.Second
-	// The messages of a response beyond maxShared bytes are copied, so that one that is kept does not keep all in memory.
+	// If a response is larger than maxShared bytes, its messages are copied. Otherwise a receiver that keeps one
+	// message would keep the whole response in memory.
 	maxShared = 64 << 10
-	// trimEvery is also the least time for which a consumed message stays, for the listeners in other processes.
+	// trimEvery is the time between two trims. A consumed message stays at least this long, so that listeners in other
+	// processes can still read it.
 	trimEvery = 10 * time.Second
 )
 
 // inboxes runs a worker's listeners. One goroutine for each broker long-polls the partitions that the broker leads. A
-// listener that meets an error leaves its poller, and returns to one when it has found the leader again.
+// listener that meets an error leaves its poller, looks up its partition's leader again, and joins that broker's
+// poller.
 type inboxes struct {
 	topic  *topic // on a client of its own, because a waiting fetch delays the others on its connection
 	alarm  *alarm
@@ -195,7 +198,7 @@ func (in *inboxes) poll(broker int32, p *poller) bool {
 			continue
 		}
 		l.backoff = 0
-		l.parts.expire(time.Now().Add(-exchangeRetention)) // the sender has crashed, or has been told of the loss
+		l.parts.expire(time.Now().Add(-exchangeRetention)) // the sender has crashed, or knows of the loss
 	}
 	return true
 }
@@ -301,10 +304,10 @@ func (in *inboxes) keepTrimming() {
 	}
 }
 
-// trimMark is where a listener was at one call of trim, and at the one before.
+// trimMark holds a listener's offset at one call of trim (consumed), and at the call before (trimmed).
 type trimMark struct{ consumed, trimmed int64 }
 
-// trim deletes what the listeners had consumed at its last call, which returned last.
+// trim deletes the messages that the listeners had consumed by the previous call. last is the result of that call.
 func (in *inboxes) trim(last map[*listener]trimMark) (map[*listener]trimMark, error) {
 	var below kadm.Offsets
 	now := map[*listener]trimMark{}

@@ -46,8 +46,8 @@ func (j *journal) Holder() string {
 	return last.Holder
 }
 
-// Acquire implements txstate.Lock. Even without wait it outlasts the session of a holder that has crashed, because the
-// group's rebalance does.
+// Acquire implements txstate.Lock. If the holder has crashed, Acquire waits for its session to expire even if wait is
+// false, because the group's rebalance takes that long.
 func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 	settings, err := j.topic.ensure(ctx)
 	if err != nil {

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	renewals = 4 // within a term
+	renewals = 4 // how often a lease is renewed within its term
 	// verifyLimit bounds the check whether a write failed because the lock is lost.
 	verifyLimit = 5 * time.Second
 )
 
 // lease is the lock while it is held. It is lost when the group elects another process or the journal's head has
-// another token, and not when its term passes. Writes are fenced anyway, so an outage of the brokers ends no run.
+// another token, and not when its term passes. Writes are fenced anyway, so an outage of the brokers need not stop a
+// run.
 type lease struct {
 	j      *journal
 	member *member // nil for a slot's journal
@@ -143,12 +144,14 @@ func (l *lease) exclusively(ctx context.Context, f func() error) error {
 	}
 }
 
-// settle replaces a producer that has failed, which decides the outcome of its last write. REQUIRES: exclusively.
+// settle replaces a producer that has failed, which decides the outcome of its last write. It must be called through
+// exclusively.
 func (l *lease) settle(ctx context.Context) error {
 	if l.producer != nil {
 		return l.Err()
 	}
-	// The first check avoids fencing a successor. Only the second is certain.
+	// Check the token twice. This check avoids fencing a successor needlessly, but may read a stale head. The check
+	// after newProducer is the reliable one.
 	if err := l.verify(ctx); err != nil {
 		return err
 	}
@@ -246,7 +249,7 @@ func (l *lease) Release(ctx context.Context) error {
 	if l.member != nil {
 		l.member.leave(ctx)
 	}
-	go func() { // a write that is still in progress is not waited for
+	go func() { // do not wait for a write that is still in progress
 		l.turn <- struct{}{}
 		l.discard()
 		<-l.turn

@@ -113,8 +113,9 @@ func (m *member) poll(ctx context.Context) {
 	}
 }
 
-// explain classifies the error of a session. Members with another protocol may have crashed, so their refusal is
-// permanent only once it has outlasted their sessions. The caller holds m.mu.
+// explain classifies the error of a session. The group refuses this member while it has members with another protocol.
+// Those may have crashed, so the error is permanent only once it has lasted longer than a session. The caller holds
+// m.mu.
 func (m *member) explain(err error) error {
 	t := m.topic
 	if !errors.Is(err, kerr.InconsistentGroupProtocol) {

@@ -105,7 +105,7 @@ func (o *outbox) supervise(ctx context.Context) {
 		}
 		o.current.Store(next)
 		failed.client.Close()
-		o.alarm.raise(cause) // last, so that what is sent in response takes the new producer
+		o.alarm.raise(cause) // this comes last, so that messages sent in response use the new producer
 	}
 }
 
@@ -143,6 +143,6 @@ func (o *outbox) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, o.topic.timeout)
 	defer cancel()
 	client := o.current.Load().client
-	_ = client.Flush(ctx) // the receivers must cope with a worker that crashes, too
+	_ = client.Flush(ctx) // receivers must tolerate lost messages anyway, because a worker can crash
 	client.Close()
 }

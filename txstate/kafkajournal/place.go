@@ -93,7 +93,7 @@ func newJournal(t *topic, g *group) *journal {
 	return &journal{topic: t, reader: &reader{topic: t}, group: g, self: self}
 }
 
-// connect does no I/O. The caller closes the connection's client.
+// connect creates a connection without doing I/O. The caller closes the connection's client.
 func (p Place) connect(pipeline string, log hclog.Logger) (*connection, error) {
 	if _, err := p.Describe(); err != nil || p.err != nil {
 		return nil, cmp.Or(err, p.err)

@@ -39,7 +39,7 @@ type cursor struct {
 	position
 }
 
-// note records a committed head, after which there is no other below the offset searched.
+// note caches a committed head. The caller guarantees that there is no later head below the offset searched.
 func (r *reader) note(t tip, searched int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +95,8 @@ func (r *reader) findOnce(ctx context.Context, settle bool) (tip, error) {
 	if p, err := t.locate(ctx); err != nil || !p.exists {
 		return tip{}, err
 	}
-	// The start is read first. Any head that is found afterwards then needs nothing below it.
+	// Read the log start before the head. In the other order, a trim in between would look like a loss of records that
+	// the head needs.
 	start, err := t.offset(ctx, logStart)
 	if err != nil {
 		return tip{}, err
@@ -247,7 +248,8 @@ func (v *view) Writes(after int64) iter.Seq2[[]byte, error] {
 	return v.scan(v.r.writesAfter(&v.tip.head, after), to, keyWrite, func(h *head) bool { return h.End.Offset > after })
 }
 
-// scan yields the wanted records with a key from the units between a position and an offset that follows a head.
+// scan reads the units between from and the Kafka offset to, which must directly follow a head. It yields the record of
+// each unit that has the given key and whose head want accepts.
 func (v *view) scan(from position, to int64, key string, want func(*head) bool) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var record []byte

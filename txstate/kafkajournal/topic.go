@@ -23,8 +23,8 @@ import (
 
 const (
 	retryPause = 50 * time.Millisecond
-	// A denial that a known topic or offset exists may be stale. It counts once the brokers have repeated it for
-	// denialTime, and at least minDenials times.
+	// A broker with stale metadata may deny that a known topic or offset exists. Such a denial is believed only once it
+	// has been repeated for denialTime, and at least minDenials times.
 	denialTime, minDenials = 3 * time.Second, 10
 
 	// The limits of a record batch. Below the minimum, a head might not fit.
@@ -109,7 +109,7 @@ type denials struct {
 	since time.Time
 }
 
-// persist adds a denial, and reports whether they are to be believed.
+// persist counts a denial, and reports whether the denials have lasted long enough to be believed.
 func (d *denials) persist() bool {
 	d.n++
 	if d.n == 1 {
@@ -237,8 +237,8 @@ func (t *topic) offset(ctx context.Context, b bound) (offset int64, err error) {
 	return offset, err
 }
 
-// end returns the high watermark, which is known to have reached an offset. A deposed leader can report a lower one, so
-// the topic counts as truncated only if that persists.
+// end returns the high watermark, which is known to be at least reached. A former leader of the partition can report a
+// lower one, so the topic counts as truncated only if that persists.
 func (t *topic) end(ctx context.Context, reached int64) (int64, error) {
 	for missing := new(denials); ; {
 		end, err := t.offset(ctx, highWatermark)

@@ -11,7 +11,8 @@ import (
 const watchWait = 10 * time.Second
 
 // Watch returns a function that waits until the journal may have grown since the call of Watch, for at most watchWait.
-// It spares a follower the polling. It is for one goroutine, which must have returned before Close.
+// A follower uses it instead of polling. Only one goroutine may call the function, and the call must return before
+// Close.
 func (j *journal) Watch() (wait func(context.Context)) {
 	_, from := j.reader.cached()
 	return func(ctx context.Context) {

@@ -14,8 +14,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// createTables is one statement, so that all tables are there or none; its lock keeps processes that start at once apart. Records are
-// packed already: the server isn't to try. docs/reference/no-disk.md explains the columns.
+// createTables is one statement, so it creates all tables or none. Its advisory lock serializes processes that start at
+// the same time. Records are already compressed, so STORAGE EXTERNAL keeps the server from compressing them again.
+// docs/reference/no-disk.md explains the columns.
 const createTables = `DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('tridentd_journals'));
 CREATE TABLE IF NOT EXISTS tridentd_journals (
@@ -37,16 +38,16 @@ const (
 	ourTurn = ours + " AND turn = $3"
 )
 
-// journal is that of one pipeline, as one process sees it.
+// journal is the journal of one pipeline, as one process sees it.
 type journal struct {
 	db       *sqldb.DB
 	pipeline string
 	term     time.Duration // of a lease
-	token    string        // stands in the row while this process holds the lock
+	token    string        // is stored in the pipeline's row while this process holds the lock
 	self     string
 
 	turn   atomic.Int64
-	lease  atomic.Pointer[lease]  // the last that was taken
+	lease  atomic.Pointer[lease]  // the latest lease; nil before Acquire and after Release
 	holder atomic.Pointer[string] // who was last seen to hold the lock
 }
 
@@ -74,7 +75,9 @@ func (j *journal) failure(op string, err error) error {
 	return e
 }
 
-// write runs a statement that returns a number if the lock is held. Its first parameters are those of ours.
+// write runs a statement that is conditional on the lock, and that returns one number if it takes effect. $1 and $2 are
+// the pipeline and the token, and args follow them. If the statement returns no row, write checks whether the lock is
+// lost.
 func (j *journal) write(ctx context.Context, op, query string, args ...any) (n int64, err error) {
 	l := j.lease.Load()
 	if l == nil {
@@ -116,7 +119,7 @@ func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq
 	if err != nil {
 		return err
 	}
-	if err := j.sweep(ctx); err != nil { // images that were cut off
+	if err := j.sweep(ctx); err != nil { // delete the parts of interrupted images
 		return err
 	}
 	var part, bytes int64
@@ -135,7 +138,7 @@ func (j *journal) Replace(ctx context.Context, at txstate.Mark, records iter.Seq
 	if err != nil {
 		return err
 	}
-	_ = j.sweep(ctx) // the image counts; what is left goes before the next one, which tells a failure
+	_ = j.sweep(ctx) // the image is complete; the next Replace sweeps again and reports any failure
 	return nil
 }
 
@@ -155,7 +158,7 @@ func (j *journal) sweep(ctx context.Context) error {
 	return nil
 }
 
-// exists tells whether the tables are there.
+// exists reports whether the journal's tables exist.
 func (j *journal) exists(ctx context.Context) (there bool, err error) {
 	_, err = j.row(ctx, "looking for its tables", "SELECT to_regclass('tridentd_journals') IS NOT NULL", nil, &there)
 	return there, err
@@ -192,12 +195,12 @@ func (j *journal) Read(ctx context.Context, f func(txstate.JournalView) error) e
 	return f(v)
 }
 
-// view is a transaction that reads.
+// view is a snapshot of the journal, in a read-only transaction.
 type view struct {
 	j     *journal
 	ctx   context.Context
 	tx    *sql.Tx
-	limit *time.Timer // ends ctx; it runs while the server is waited for
+	limit *time.Timer // cancels ctx on a timeout; it runs only while the view waits for the server
 	head  txstate.JournalHead
 	image int64
 }
@@ -231,7 +234,7 @@ func (v *view) records(query string, n int64) iter.Seq2[[]byte, error] {
 			yield(nil, v.failure(err))
 			return
 		}
-		defer rows.Close() //nolint:errcheck // Err tells
+		defer rows.Close() //nolint:errcheck // rows.Err reports any failure
 		for rows.Next() {
 			var record []byte
 			if err = rows.Scan(&record); err != nil {

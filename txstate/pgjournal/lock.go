@@ -22,8 +22,8 @@ const (
 	expiry = "clock_timestamp() + $3::bigint * interval '1 millisecond'"
 )
 
-// Acquire implements txstate.Lock. Without wait it fails only once the holder has shown a sign of life: the lease of one that has
-// crashed is waited out, so that a restart needs no second attempt.
+// Acquire implements txstate.Lock. If wait is false, it fails only once it has seen the holder renew its lease. It thus
+// waits for the lease of a crashed holder to expire, so that a restart succeeds on the first attempt.
 func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 	there, err := j.exists(ctx)
 	if err == nil && !there {
@@ -38,7 +38,7 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 		var epoch batch.Epoch
 		var turn int64
 		sent := time.Now()
-		// The token is there already if an earlier attempt's answer was lost.
+		// The row already has our token if the answer to an earlier attempt was lost.
 		taken, err := j.row(ctx, "taking the lock", "INSERT INTO tridentd_journals AS j (pipeline, token, expires, holder) VALUES ($1, $2, "+expiry+", $4)"+
 			" ON CONFLICT (pipeline) DO UPDATE SET token = $2, expires = excluded.expires, holder = $4, turn = j.turn + 1 WHERE j.token = $2 OR j.expires <= clock_timestamp() RETURNING epoch, turn",
 			[]any{j.pipeline, j.token, j.term.Milliseconds(), j.self}, &epoch, &turn)
@@ -127,7 +127,7 @@ func (l *lease) renew(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// A connection that hangs is given up in time for another to save the lease.
+		// Give up on a hanging connection early enough for another one to renew the lease.
 		call, cancel := context.WithTimeout(ctx, max(l.j.term/2, time.Second))
 		_ = l.Confirm(call) // Lost reports a loss, and Pass a lasting failure
 		cancel()
@@ -152,7 +152,7 @@ func (l *lease) Confirm(ctx context.Context) error {
 	return l.Err()
 }
 
-// Pass implements txstate.Gate. Where the lease is in doubt and can't be renewed, the failure is transient.
+// Pass implements txstate.Gate. If the lease is in doubt and can't be renewed, the failure is transient.
 func (l *lease) Pass(ctx context.Context) error {
 	if time.Now().Before(*l.sure.Load()) {
 		return l.Err()

@@ -94,7 +94,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if err != nil {
 		return []doctor.Finding{doctor.Of("ledger", err)}
 	}
-	defer j.db.Close() //nolint:errcheck // it has been asked only
+	defer j.db.Close() //nolint:errcheck // it only reads
 	subject := "journal in postgres " + j.db.Place
 	var standby, durable, allowed bool
 	_, err = j.row(ctx, "querying the server's status", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on' AND current_setting('synchronous_commit') <> 'off',

@@ -60,7 +60,7 @@ func Simple(txid batch.Txid, epoch batch.Epoch) (txstate.Entry, []txstate.SavedP
 	return e, []txstate.SavedPosition{{Position: r.Position(), EventTime: txstate.NoTime, MovedAt: at, Txid: txid, Joined: 1}}
 }
 
-// EntryGen generates random entries that use every field.
+// EntryGen generates random entries. It sets every field except Counts.Dead, Semantics, HeldSinks and Suspensions.
 func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry] {
 	return rapid.Custom(func(t *rapid.T) txstate.Entry {
 		e := txstate.Entry{

@@ -94,7 +94,8 @@ func (r *Record) reached() {
 	r.status.Err, r.status.Since = nil, time.Time{}
 }
 
-// unreached notes a failure of the start, and is it: permanent if it has lasted for RetryFor. REQUIRES: r.work is held.
+// unreached records a failure at startup, and returns the error for the caller. That error becomes permanent once the
+// failure has lasted for RetryFor. REQUIRES: r.work is held.
 func (r *Record) unreached(err error) error {
 	e := failure(err)
 	now := r.cfg.Now()

@@ -52,7 +52,7 @@ func Check(ctx context.Context, conn CheckConn, cfg Config) []doctor.Finding {
 // WriteSize returns the approximate size of the largest request that writes these positions, and the bound for any
 // number of positions.
 func WriteSize(cfg Config, positions []batch.Position) (size, bound int) {
-	const header = 40 // of an operation, and the rest of its path
+	const header = 40 // the bytes of an operation's header, and of its path below the base
 	want, overhead := sampleContent(&cfg, positions), header+len(cfg.Chroot+cfg.Base())
 	size = overhead + len(want.record.encode())
 	for _, p := range want.pages {
@@ -78,7 +78,7 @@ type check struct {
 	speller  phrase.Speller
 	conn     CheckConn
 	cfg      Config
-	base     string // from the root
+	base     string // the base path, including the chroot
 	probe    string // a name that no znode has
 	findings []doctor.Finding
 }
@@ -112,7 +112,7 @@ func (c *check) run(ctx context.Context) {
 		}
 		return
 	}
-	// The pipeline needs no permission to delete here. Without it the znode goes with the session.
+	// The pipeline needs no permission to delete here. If the delete fails, the znode is removed when the session ends.
 	defer c.conn.Delete(ctx, node, -1) //nolint:errcheck // see above
 	warning, err := sameEnsemble(ctx, c.conn, node)
 	if err != nil {

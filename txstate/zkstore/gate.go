@@ -22,7 +22,8 @@ func (r *Record) Pass(ctx context.Context) error {
 		if r.cfg.WhileAway == Continue || r.Holding() == nil {
 			return nil
 		}
-		// With everything written no round would come of itself that finds out, warns and counts the time.
+		// If everything is written, no round is scheduled. Request one, so that the failure is logged and counts
+		// towards RetryFor.
 		r.urge()
 		t := time.NewTimer(recheck)
 		select {

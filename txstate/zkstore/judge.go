@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// judge returns nil if the store s may overwrite a record, because that is an earlier point of the store's history.
-// held are the positions stored with the record.
+// judge returns nil if the store s may overwrite the record found. It may if the record shows a point of the store's
+// own history. held are the positions stored with the record.
 //
 // The digest chain decides, since a restored or recomputed store has another identity and the same history. The
 // identity decides only if the ledger no longer has the record's txid.
@@ -27,7 +27,7 @@ func judge(ctx context.Context, path, pipeline string, s *txstate.Standing, foun
 		return foreign(path, pipeline, fmt.Sprintf("it is the record of pipeline %s, at txid %d of epoch %d, written %s", found.Pipeline, at, found.Epoch, stamp(found.Written)),
 			remedyShared(strings.TrimSuffix(path, "/"+recordName)))
 	case at == 0:
-		return nil // nothing of it can be lost
+		return nil // the record shows no committed batch, so overwriting it loses nothing
 	case at > s.Txid && found.Store != s.Store && found.Store != "":
 		return foreign(path, pipeline, fmt.Sprintf("another store of this pipeline has written it: store %s is at txid %d%s, written %s; this store, %s, is at txid %d%s",
 			found.Store, at, listCarried(held), stamp(found.Written), s.Store, s.Txid, listSaved(s.Positions)), remedyAhead)
@@ -128,7 +128,8 @@ type findings struct {
 // judgeAll judges every znode. mine is what this run has written or tried to write.
 func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[string]held, mine map[string]mark, rewind bool) (f findings, err error) {
 	f.garbled = map[string]held{}
-	// Where the record can be read it says how far the pipeline has come, whatever a page holds.
+	// An empty store needs the znodes to show whether the pipeline has run. A readable record is enough for that, even
+	// if a page is corrupt.
 	_, unread := parseRecord(there[recordName].data)
 	unknown := s.Empty && !rewind && len(mine) == 0 && unread != nil
 	for _, name := range names(mine) {

@@ -21,7 +21,7 @@ const layoutVersion = 1
 const (
 	recordName  = "record"
 	sourcesName = "sources"
-	// garbledInfix joins a node's name and the transaction that wrote what couldn't be read, in the name of the node that keeps that.
+	// garbledInfix is part of the name of a znode that keeps a copy of corrupt content. See garbledName.
 	garbledInfix = ".garbled-"
 )
 
@@ -29,10 +29,10 @@ const (
 const (
 	// maxPage bounds a page, unless a single position is longer.
 	maxPage = 200 << 10
-	// maxRequest bounds what is written at once. ZooKeeper takes 1 MiB; paths and ACLs come on top.
+	// maxRequest limits the size of one request. It leaves room for paths and ACLs below ZooKeeper's limit of 1 MiB.
 	maxRequest = 800 << 10
-	// positionSize is what a position takes besides its topic, at most: with the largest numbers, so that which page a
-	// partition is on depends on nothing but the partitions there are.
+	// positionSize is the largest size of an encoded position, without its topic. Pages are filled by this size and not
+	// by the actual one, so a partition does not move to another page as its offset grows.
 	positionSize = len(`{"topic":,"partition":-2147483648,"next":-9223372036854775808,"txid":18446744073709551615},` + "\n")
 	headerSize   = 1024 // of a page without its positions
 )
@@ -77,10 +77,10 @@ func (r *recordNode) encode() []byte {
 	return append(b, '\n')
 }
 
-// chainText is how a chain is written: JSON's numbers don't reach that far everywhere.
+// chainText formats a chain as hexadecimal text, because not every JSON parser can read a 64-bit number exactly.
 func chainText(chain uint64) string { return fmt.Sprintf("%016x", chain) }
 
-// parseRecord fails for what no tridentd has written.
+// parseRecord decodes the znode record. It fails on content that tridentd did not write.
 func parseRecord(b []byte) (*recordNode, error) {
 	var r recordNode
 	if err := json.Unmarshal(b, &r); err != nil {
@@ -112,7 +112,7 @@ type positionPart struct {
 	Txid      batch.Txid `json:"txid"`
 }
 
-// encode writes a page with one position a line. It is in an object's usual form otherwise.
+// encode returns the page as a JSON object, with each position on its own line.
 func (p *pageNode) encode() []byte {
 	b := make([]byte, 0, 256+len(p.Positions)*positionSize)
 	b = append(b, `{"tridentd":`...)
@@ -165,16 +165,16 @@ func parsePage(b []byte) (*pageNode, error) {
 // pageName is the name of a page's node.
 func pageName(page int) string { return fmt.Sprintf("%04d", page) }
 
-// garbledName is the name of the node that keeps what couldn't be read of the node of the given name. The same content always
-// gets the same name.
+// garbledName returns the name of the znode that keeps a copy of a corrupt znode. mzxid is the transaction that wrote
+// the corrupt content, so a retry does not make a second copy.
 func garbledName(name string, mzxid int64) string {
 	return name + garbledInfix + strconv.FormatInt(mzxid, 16)
 }
 
 func isGarbledName(name string) bool { return strings.Contains(name, garbledInfix) }
 
-// pages cuts a source's positions, which are in order, into pages. A partition's page depends on which
-// partitions there are, not on where they stand: a page that hasn't moved stays the same to the byte.
+// pages divides a source's sorted positions into pages. A partition's page depends on the set of partitions, and not on
+// their offsets. A page whose partitions have not advanced therefore keeps the same bytes.
 func pages(pipeline, store, source string, positions []txstate.SavedPosition) []pageNode {
 	var all []pageNode
 	size := maxPage
@@ -207,7 +207,7 @@ func quotedSize(s string) int {
 	return n
 }
 
-// content is all that a record consists of, by path below the base.
+// content holds the data of all znodes that make up a record.
 type content struct {
 	record recordNode
 	pages  []pageContent // by source and page
@@ -219,7 +219,7 @@ type pageContent struct {
 	data   []byte
 }
 
-// contentOf makes the nodes that show a point.
+// contentOf returns the content of the znodes for a store's position.
 func contentOf(pipeline, store string, at *txstate.Point, working *workingPart, written time.Time) content {
 	c := content{record: recordNode{
 		Pipeline: pipeline, Store: store, Epoch: at.Epoch,
@@ -229,7 +229,7 @@ func contentOf(pipeline, store string, at *txstate.Point, working *workingPart, 
 	if at.Time.IsZero() {
 		c.record.Committed.Time = time.Time{}
 	}
-	if store == "" { // nor is the chain known
+	if store == "" { // a caller that does not know the store does not know its chain either
 		c.record.Committed.Chain = ""
 	}
 	rest := slices.DeleteFunc(slices.Clone(at.Positions), func(p txstate.SavedPosition) bool {
@@ -251,7 +251,7 @@ func contentOf(pipeline, store string, at *txstate.Point, working *workingPart, 
 	return c
 }
 
-// sameButWritten tells whether two records differ in nothing but the time at which they were written.
+// sameButWritten reports whether two records are equal, ignoring the time at which they were written.
 func sameButWritten(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true

@@ -19,11 +19,11 @@ import (
 // detects that before it acts, whichever of its goroutines runs first.
 type Lease struct {
 	lock    *Lock
-	node    string // ours, below the chroot
-	version int32  // of the node, since the lock was taken
+	node    string // the path of our znode, relative to the chroot
+	version int32  // the version of that znode when the lock was taken
 	session int64
 
-	wake    chan struct{} // asks for a confirmation now; room for one
+	wake    chan struct{} // requests a confirmation now; has a buffer of one
 	release chan struct{}
 	stopped chan struct{}
 	lost    chan struct{}
@@ -77,7 +77,7 @@ func (e *Lease) Guard() []any {
 	return []any{&zk.CheckVersionRequest{Path: e.node, Version: e.version}}
 }
 
-// state says how things stand now, by the clock, and takes note of a loss.
+// state reads the clock and returns the current state of the lease. If it has expired, state marks it as lost.
 func (e *Lease) state() (tenancy, error) {
 	now, timeout := e.lock.now(), e.lock.conn.Session().Timeout
 	e.mu.Lock()
@@ -187,8 +187,8 @@ func (e *Lease) run() {
 	}
 }
 
-// next is the time until the lease is to be confirmed again, or has run out. While the connection is down it is looked at more
-// often.
+// next returns the time until the next confirmation, or until the lease expires if that is sooner. While the connection
+// is down, it returns at most recheck.
 func (e *Lease) next() time.Duration {
 	e.mu.Lock()
 	t := e.tenure
@@ -200,8 +200,8 @@ func (e *Lease) next() time.Duration {
 	return max(min(wait, t.left(e.lock.now())), 0)
 }
 
-// confirm asks whether the node still stands: by a request that the leader answers, so that no server that is itself cut off
-// from the ensemble can.
+// confirm checks that our znode is unchanged, and extends the tenure. It uses Multi, which goes through the ensemble's
+// leader, so a server that is cut off from the ensemble cannot answer it.
 func (e *Lease) confirm() {
 	if !e.same() {
 		return
@@ -216,7 +216,7 @@ func (e *Lease) confirm() {
 	switch {
 	case errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrBadVersion):
 		if e.same() {
-			e.lose(fmt.Errorf("its node %s was removed or changed", e.lock.cfg.Chroot+e.node)) //nolint:errcheck // it is kept
+			e.lose(fmt.Errorf("its node %s was removed or changed", e.lock.cfg.Chroot+e.node)) //nolint:errcheck // Err returns it
 		}
 		return
 	case err != nil || !e.same():
@@ -229,7 +229,8 @@ func (e *Lease) confirm() {
 	e.mu.Unlock()
 }
 
-// within bounds a request by limit and by the time after which the lock is lost anyway, so that this is noticed then.
+// within returns the context of a request. It ends after limit, or when the lease expires if that is sooner, so that a
+// hanging request does not delay noticing the loss.
 func (e *Lease) within(limit time.Duration) (context.Context, context.CancelFunc) {
 	e.mu.Lock()
 	left := e.tenure.left(e.lock.now())
@@ -237,18 +238,18 @@ func (e *Lease) within(limit time.Duration) (context.Context, context.CancelFunc
 	return context.WithTimeout(e.ctx, min(limit, left))
 }
 
-// same tells whether the session is the one that the lock was taken in. With another, even if the node is still there, nothing
-// keeps it there.
+// same reports whether the connection still has the session in which the lock was taken. If not, it marks the lease as
+// lost: the znode may still exist, but can be removed at any moment.
 func (e *Lease) same() bool {
 	s := e.lock.conn.Session()
 	if s.ID == e.session || s.ID == 0 {
 		return true
 	}
-	e.lose(errors.New("the session in which it was taken has ended")) //nolint:errcheck // it is kept
+	e.lose(errors.New("the session in which it was taken has ended")) //nolint:errcheck // Err returns it
 	return false
 }
 
-// watch has a removal of the node noticed at once.
+// watch sets a watch on our znode, so that its removal is noticed at once. It returns nil if the request fails.
 func (e *Lease) watch() <-chan zk.Event {
 	ctx, cancel := e.within(cleanupLimit)
 	defer cancel()
@@ -256,13 +257,13 @@ func (e *Lease) watch() <-chan zk.Event {
 	if err != nil {
 		return nil
 	}
-	if !there { // since the last confirmation
+	if !there { // it was removed after the last confirmation
 		e.poke()
 	}
 	return gone
 }
 
-// lose takes note that the lock is lost, and returns why: the first cause counts.
+// lose marks the lock as lost, and returns the lease's error. Only the first cause is kept.
 func (e *Lease) lose(cause error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -315,7 +316,7 @@ func (e *Lease) Claim(ctx context.Context, epoch batch.Epoch) error {
 			l.log.Info("epoch claimed", "epoch", uint64(epoch))
 			return nil
 		}
-		e.poke() // if our node is gone, that is soon known
+		e.poke() // check at once whether our znode is gone
 	}
 	return last
 }
@@ -346,7 +347,7 @@ func (e *Lease) Release(ctx context.Context) error {
 func (r *Record) Under(lease txstate.Lease) {
 	e, ok := lease.(interface{ Guard() []any })
 	if !ok {
-		return // the lock lies elsewhere: a deposed master finds the record's version changed, as without one
+		return // the lock is not in ZooKeeper, so writes are conditional only on the versions of the znodes
 	}
 	r.work.Lock()
 	defer r.work.Unlock()

@@ -28,14 +28,15 @@ const (
 	lockDirName = "lock"
 	epochName   = "epoch"
 
-	// lockFormat is the version of what the nodes hold. Readers accept later ones, which only add fields.
+	// lockFormat is the version of the content of the lock and epoch znodes. Readers accept later ones, which only add
+	// fields.
 	lockFormat = 1
 
-	// sequenceDigits are what ZooKeeper appends to the name of a sequential node.
+	// sequenceDigits is the number of digits that ZooKeeper appends to the name of a sequential znode.
 	sequenceDigits = 10
 	// cleanupLimit bounds the removal of a znode that no caller waits for.
 	cleanupLimit = time.Second
-	// claims is how often in a row a claim may find the epoch changed.
+	// claims is the number of times that Claim tries to write the epoch.
 	claims = 3
 )
 
@@ -67,31 +68,31 @@ type Lock struct {
 	conn    LockConn
 	release func(ctx context.Context) error
 	name    string
-	dir     string // of the nodes, below the chroot
-	epoch   string // the node
+	dir     string // the parent of the queue's znodes, relative to the chroot
+	epoch   string // the path of the znode that holds the epoch
 	log     hclog.Logger
-	now     func() time.Duration // a clock as sinceBoot
-	process string               // sets this lock's nodes apart from all others
+	now     func() time.Duration // the clock; sinceBoot, except in tests
+	process string               // a random prefix of the names of our znodes
 
 	mu       sync.Mutex
 	holder   string
-	queued   *queued // the node that waits or holds; nil: none
-	attempts int     // nodes that were made, or may have been
+	queued   *queued // our znode in the queue, or nil
+	attempts int     // the number of attempts to create that znode
 	lease    *Lease
 	watched  watched // the node before ours
 }
 
-// queued is a node of ours.
+// queued is this process's znode in the lock's queue.
 type queued struct {
 	name    string // below dir
-	session int64  // that it ends with
+	session int64  // the session that owns it
 }
 
 // watched is a znode that is watched for removal. Clients keep each requested watch until it fires, so a znode is
 // watched only once.
 type watched struct {
 	name    string // below dir
-	session int64  // that the watch ends with
+	session int64  // the session in which the watch was set
 	gone    <-chan zk.Event
 }
 
@@ -185,7 +186,7 @@ func (l *Lock) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 		case err != nil:
 			return nil, err
 		case first == "":
-			l.forget() // the node is gone: another one
+			l.forget() // our znode is gone, so queue again with a new one
 			continue
 		case first == q.name:
 			lease, err := l.take(ctx, q, sent)
@@ -218,7 +219,8 @@ func (l *Lock) held(holder string) error {
 	return e
 }
 
-// queue returns the node that stands in the queue for us, made if there is none. Neither a node nor an error: it was gone at once.
+// queue returns our znode in the lock's queue, and creates one if the current session has none. It returns nil, nil if
+// the new znode has already disappeared.
 func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	l.mu.Lock()
 	q := l.queued
@@ -226,7 +228,7 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	if q != nil && q.session == l.conn.Session().ID {
 		return q, nil
 	}
-	// What earlier attempts left would stand before us for as long as our own session lasts.
+	// Delete the znodes of earlier attempts. They would stay ahead of us in the queue for as long as our session lasts.
 	mine, err := l.mine(ctx)
 	if err != nil {
 		return nil, err
@@ -244,7 +246,7 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 	path, err := l.conn.Create(ctx, l.dir+"/"+prefix, encodeNode(self(l.cfg.Now(), false)), zk.FlagEphemeral|zk.FlagSequence, l.cfg.ACL)
 	name := path[strings.LastIndexByte(path, '/')+1:]
 	if err != nil {
-		// The reply may have been lost: our prefix tells our node.
+		// The znode may exist although the reply was lost. Look for it by its prefix.
 		all, lerr := l.mine(ctx)
 		if lerr != nil {
 			return nil, err
@@ -255,17 +257,17 @@ func (l *Lock) queue(ctx context.Context) (*queued, error) {
 		}
 		name = all[i]
 	}
-	// Which session it hangs on is what the server says, not what we believe to have.
+	// Ask the server which session owns the znode, because the connection may have a new session by now.
 	_, stat, err := l.conn.Get(ctx, l.dir+"/"+name)
 	switch {
 	case errors.Is(err, zk.ErrNoNode):
-		return nil, nil //nolint:nilnil // gone already, by its session's end or by hand
+		return nil, nil //nolint:nilnil // its session has ended, or another client has deleted it
 	case err != nil:
 		return nil, err
 	}
 	warning, err := sameEnsemble(ctx, l.conn, l.dir+"/"+name)
 	if err != nil {
-		return nil, err // the znode goes with the session, or with the next attempt
+		return nil, err // the end of the session, or the next attempt, removes the znode
 	}
 	if warning != "" {
 		l.log.Warn(warning, "remedy", remedyUnchecked, "code", string(batch.CodeZKEnsemble))
@@ -323,7 +325,7 @@ func (l *Lock) place(ctx context.Context, q *queued) (first, before string, err 
 	return all[0], before, nil
 }
 
-// sequence is the number of a node in the queue; -1 if it can't be one.
+// sequence returns the sequence number at the end of a znode's name, or -1 if there is none.
 func sequence(name string) int64 {
 	if len(name) <= sequenceDigits {
 		return -1
@@ -335,7 +337,7 @@ func sequence(name string) int64 {
 	return int64(n)
 }
 
-// ask finds out who holds the lock.
+// ask reads the first znode of the queue, and returns a description of the lock's holder.
 func (l *Lock) ask(ctx context.Context, first string) (string, error) {
 	data, _, err := l.conn.Get(ctx, l.dir+"/"+first)
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
@@ -375,10 +377,10 @@ func (l *Lock) await(ctx context.Context, before string) error {
 	return nil
 }
 
-// watch returns a channel that something comes from when the node before ours is removed or changed, or when the session ends; nil if
-// it is gone.
+// watch returns a channel that receives when the znode before ours is removed or changed, or when the session ends. It
+// returns nil if that znode is already gone.
 func (l *Lock) watch(ctx context.Context, before string) (<-chan zk.Event, error) {
-	session := l.conn.Session().ID // before the request: at worst it is watched once more
+	session := l.conn.Session().ID // read before the request, so that a new session at worst causes a second watch
 	l.mu.Lock()
 	w := l.watched
 	l.mu.Unlock()
@@ -401,8 +403,9 @@ func (l *Lock) unwatch() {
 	l.watched = watched{}
 }
 
-// take makes us the holder. The write goes through the leader, so that it succeeds only if the node, and with it the session,
-// still is; sent is when the queue was asked for. Neither a lease nor an error: the place in the queue is lost.
+// take marks our znode as the holder's, and returns the lease. The write goes through the ensemble's leader, so it
+// succeeds only if the znode and its session still exist. The lease counts from sent, the time at which the request to
+// list the queue was sent. take returns nil, nil if we have lost our place in the queue.
 func (l *Lock) take(ctx context.Context, q *queued, sent time.Duration) (txstate.Lease, error) {
 	node := l.dir + "/" + q.name
 	text := encodeNode(self(l.cfg.Now(), true))
@@ -445,8 +448,8 @@ func (l *Lock) forget() {
 	l.queued = nil
 }
 
-// withdraw gives the place in the queue up, as far as that can be done at once: otherwise the session's end does it, or the next
-// Acquire.
+// withdraw tries to delete our znode within cleanupLimit. If that fails, the end of the session or the next Acquire
+// removes it.
 func (l *Lock) withdraw(ctx context.Context) {
 	l.mu.Lock()
 	q := l.queued

@@ -75,22 +75,22 @@ func makeSharedParents(ctx context.Context, conn Conn, cfg *Config) error {
 	return nil
 }
 
-// held is a node as it is in ZooKeeper, as far as known. The data of a node that only has children are nil.
+// held is the last known content of a znode. data is nil for a znode that serves only as a directory.
 type held struct {
 	data    []byte
 	version int32
 	mzxid   int64
 }
 
-// mark is what this run knows of a node that it writes: what the node held when it was last written, judged by then, and
-// what was to be written over it, which may have happened or not.
+// mark holds the contents of a znode that this run recognizes as its own. last is what the run last wrote, or read and
+// accepted. tried is the data of a later write whose outcome is unknown.
 type mark struct{ last, tried []byte }
 
 func (m mark) is(data []byte) bool {
 	return m.last != nil && bytes.Equal(m.last, data) || m.tried != nil && bytes.Equal(m.tried, data)
 }
 
-// errChanged says that a node wasn't as it was when it was last read.
+// errChanged means that a znode has changed since it was last read.
 var errChanged = errors.New("a znode was changed by another client")
 
 func isConflict(err error) bool {
@@ -109,10 +109,10 @@ func sourceDir(source string) string { return sourcesName + "/" + source }
 
 func pagePath(source string, page int) string { return sourceDir(source) + "/" + pageName(page) }
 
-// full is a node's path from the root, for messages.
+// full returns a znode's path including the chroot, for messages.
 func (r *Record) full(name string) string { return r.cfg.Chroot + r.base + "/" + name }
 
-// read fetches everything below the base, by path below it. What can't be one of the record's nodes is left out.
+// read returns the znodes of the record, keyed by their paths relative to the base. It ignores other znodes.
 func (r *Record) read(ctx context.Context) (map[string]held, error) {
 	there := map[string]held{}
 	get := func(name string) error {
@@ -129,7 +129,7 @@ func (r *Record) read(ctx context.Context) (map[string]held, error) {
 		there[name] = held{data: data, version: stat.Version, mzxid: stat.Mzxid}
 		return nil
 	}
-	// The record first: what is written meanwhile shows as positions ahead of it, never behind.
+	// Read the record first. A concurrent write can then make the positions newer than the record, but never older.
 	if err := get(recordName); err != nil {
 		return nil, err
 	}
@@ -165,14 +165,14 @@ func (r *Record) read(ctx context.Context) (map[string]held, error) {
 	return there, nil
 }
 
-// position is what a page holds of a partition, and who wrote it.
+// position is a partition's position on a page, with the pipeline that wrote it.
 type position struct {
 	txstate.Carried
 	pipeline string
 }
 
-// positions lists what the pages hold that can be read, in batch.Partition order. A partition that is on two pages, as it has
-// just moved from one to the other, counts with its later txid.
+// positions lists the positions on all readable pages, in batch.Partition order. A partition can be on two pages while
+// it moves from one to the other. The position with the later txid then wins.
 func positions(there map[string]held) []position {
 	var epoch batch.Epoch
 	if rec, err := parseRecord(there[recordName].data); err == nil {
@@ -209,7 +209,7 @@ func (r *Record) carried(there map[string]held) []txstate.Carried {
 	return all
 }
 
-// change is one operation of a write, with what it leaves.
+// change is one operation of a write, with the state of its znode afterwards.
 type change struct {
 	op   any
 	name string
@@ -220,11 +220,12 @@ type change struct {
 
 func (c *change) size() int { return len(c.data) + len(c.name) + opSize }
 
-// opSize is what an operation takes besides its path and data, with its ACL.
+// opSize estimates the size of an operation with its ACL, but without its path and data.
 const opSize = 512
 
-// changes says what turns what is there into what is wanted. Pages come from the last to the first: when partitions move to
-// later pages, each is on some page at any time. The record, and what is removed, come last.
+// changes returns the operations that turn the existing znodes into the wanted ones. Pages are written from last to
+// first, so that a partition which moves to a later page is always on some page. The record and the deletions come
+// last. If over is true, surplus pages of other pipelines are deleted too.
 func (r *Record) changes(there map[string]held, want *content, over bool) []change {
 	var all []change
 	create := func(name string, data []byte) {
@@ -266,7 +267,7 @@ func (r *Record) changes(there map[string]held, want *content, over bool) []chan
 			continue
 		}
 		page, err := parsePage(there[name].data)
-		// What can't be read has been kept beside it.
+		// In a run, keepGarbled has already copied an unreadable page.
 		if over || err != nil || page.Pipeline == r.cfg.Pipeline {
 			all = append(all, change{op: &zk.DeleteRequest{Path: r.base + "/" + name, Version: there[name].version}, name: name, gone: true})
 		}
@@ -274,7 +275,7 @@ func (r *Record) changes(there map[string]held, want *content, over bool) []chan
 	return all
 }
 
-// apply writes changes, in as few requests as their size allows, and keeps there and mine up to date.
+// apply writes changes, in as few requests as their size allows, and updates the maps there and mine.
 func (r *Record) apply(ctx context.Context, there map[string]held, mine map[string]mark, all []change) error {
 	if len(all) == 0 {
 		return nil
@@ -293,7 +294,7 @@ func (r *Record) apply(ctx context.Context, there map[string]held, mine map[stri
 		ops := r.guard()
 		for _, c := range all[:n] {
 			ops = append(ops, c.op)
-			// Whatever becomes of the request: what it would leave is ours.
+			// Remember the data before sending it, so that it is recognized as ours even if the reply is lost.
 			switch {
 			case c.gone:
 				delete(mine, c.name)
@@ -319,7 +320,7 @@ func (r *Record) apply(ctx context.Context, there map[string]held, mine map[stri
 	return nil
 }
 
-// guard is what each request begins with that writes.
+// guard returns the checks with which each write request begins.
 func (r *Record) guard() []any {
 	if r.cfg.Guard == nil {
 		return nil
@@ -327,7 +328,7 @@ func (r *Record) guard() []any {
 	return r.cfg.Guard()
 }
 
-// changedOr tells a request that found something else than was read from one that failed.
+// changedOr marks err with errChanged if it is a conflict with another write. It returns other errors unchanged.
 func changedOr(err error) error {
 	if isConflict(err) {
 		return fmt.Errorf("%w: %w", errChanged, err)
@@ -350,7 +351,7 @@ func (r *Record) keepGarbled(ctx context.Context) error {
 		beside := garbledName(name, node.mzxid)
 		keep := &zk.CreateRequest{Path: r.base + "/" + beside, Data: node.data[:min(len(node.data), maxRequest)], Acl: r.cfg.ACL}
 		err := r.conn.Multi(ctx, append(r.guard(), keep)...)
-		if err != nil && !errors.Is(err, zk.ErrNodeExists) { // kept before
+		if err != nil && !errors.Is(err, zk.ErrNodeExists) { // an earlier attempt may have made the copy
 			return changedOr(err)
 		}
 		r.log.Warn("a znode cannot be read; keeping a copy and rewriting it",

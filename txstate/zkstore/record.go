@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// quiet is how long a recurring cause is not logged again.
+	// quiet is how long an error code must have been absent before it is logged as a warning again.
 	quiet = 5 * time.Minute
 	// slack is how far a write may exceed UpdateInterval before a stalling pipeline waits.
 	slack = time.Second
@@ -38,7 +38,7 @@ type Record struct {
 
 	ctx     context.Context
 	cancel  context.CancelFunc
-	wake    chan struct{} // room for one
+	wake    chan struct{} // has a buffer of one
 	closing chan struct{}
 	done    chan struct{}
 	broken  chan struct{}
@@ -46,28 +46,28 @@ type Record struct {
 
 	mu       sync.Mutex
 	want     wanted
-	standing txstate.Standing // as Reconcile was told
+	standing txstate.Standing // the argument of Reconcile
 	begun    map[batch.Txid]batch.Attempt
 	rewind   bool
-	behind   time.Time // since when something committed isn't written; zero if everything is
+	behind   time.Time // since when a commit has been unwritten; valid while status.Pending is set
 	urgent   bool      // a batch is held back, and no round has found out why yet
 	status   txstate.MirrorStatus
-	err      error         // what broken was closed for
+	err      error         // the error that closed broken
 	changed  chan struct{} // closed and replaced when a round ends
 
 	work sync.Mutex // held over a round; guards what is below, and is taken before mu
 
-	there   map[string]held // what ZooKeeper holds, as far as known
-	known   bool            // there was read, and no failure came since
-	garbled map[string]held // what of there can't be read and isn't kept beside yet
+	there   map[string]held // the znodes, as last read or written
+	known   bool            // the znodes have been read, and nothing has failed since
+	garbled map[string]held // the corrupt znodes that keepGarbled has yet to copy
 	mine    map[string]mark
 	round   uint64 // the latest wanted.seq that was written
 	roundAt time.Time
-	retryAt time.Time // after a failure; zero: there is none
+	retryAt time.Time // the end of the backoff; zero unless the last round failed
 	wasDown bool      // the connection was down at that failure
 	backoff time.Duration
 	warned  map[batch.Code]time.Time
-	overdue bool // a failure has lasted for RetryFor, and that was told
+	overdue bool // it has been logged that a failure has lasted for RetryFor
 }
 
 // wanted is the latest position to write. seq counts the requests.
@@ -347,7 +347,7 @@ func (r *Record) away() error {
 	return nil
 }
 
-// working is the first batch that has begun and not committed. REQUIRES: r.mu is held.
+// working returns the first batch that has begun and not committed. REQUIRES: r.mu is held.
 func (r *Record) working(committed batch.Txid) *workingPart {
 	var first *workingPart
 	for txid, a := range r.begun { // order: the lowest counts
@@ -372,7 +372,7 @@ func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Po
 		if err == nil {
 			return nil
 		}
-		r.known = false // whether a request that failed was carried out isn't known
+		r.known = false // a failed request may still have been applied
 		if !errors.Is(err, errChanged) {
 			return err
 		}
@@ -523,7 +523,7 @@ func (r *Record) count(code batch.Code) {
 	r.status.Failures[code]++
 }
 
-// warn tells that the record can't be written. REQUIRES: r.work is held.
+// warn logs that the record can't be written. REQUIRES: r.work is held.
 func (r *Record) warn(e *batch.Error, now time.Time) {
 	what := "the record in ZooKeeper is not up to date; retrying, and batches continue"
 	if r.cfg.WhileAway == Stall {

@@ -14,12 +14,12 @@ type tenure struct {
 	confirmed time.Duration // when the latest answered request was sent
 }
 
-// tenancy is what a tenure says at one moment.
+// tenancy is the state of a tenure at one moment.
 type tenancy uint8
 
 const (
 	valid    tenancy = iota // surely held
-	doubtful                // held, but an answer is overdue: nothing is begun
+	doubtful                // held, but a confirmation is overdue, so Pass blocks
 	expired                 // another process may hold it
 )
 
@@ -31,7 +31,7 @@ const (
 	marginParts = 6
 )
 
-// confirm takes note that a request sent at the given time has been answered.
+// confirm records that a request sent at the given time has been answered.
 func (t *tenure) confirm(sent time.Duration) { t.confirmed = max(t.confirmed, sent) }
 
 // grant records the session timeout that the current server granted, which may differ from the requested one. The
