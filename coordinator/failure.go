@@ -52,8 +52,8 @@ func (m *Machine) fail(now time.Time, i int, err error) {
 		s.notBefore = now
 		return
 	}
-	m.charge(now, s, err)
-	err = m.bound(now, s, err)
+	m.countFailure(now, s, err)
+	err = m.applyRetryLimits(now, s, err)
 	m.drop(i)
 	if batch.KindOf(err) == batch.Permanent {
 		m.halt(s.batch.Txid, err)
@@ -62,8 +62,8 @@ func (m *Machine) fail(now time.Time, i int, err error) {
 	s.notBefore = now.Add(m.cfg.Retry.backoff(s.batch.Seed, s.batch.Txid, s.failures))
 }
 
-// charge counts a failure of s.
-func (m *Machine) charge(now time.Time, s *slot, err error) {
+// countFailure counts a failure of s.
+func (m *Machine) countFailure(now time.Time, s *slot, err error) {
 	s.failures++
 	if s.failures == 1 {
 		s.since = now
@@ -74,8 +74,8 @@ func (m *Machine) charge(now time.Time, s *slot, err error) {
 	}
 }
 
-// bound turns a transient failure of s into a permanent one if the settings allow no further attempt.
-func (m *Machine) bound(now time.Time, s *slot, err error) error {
+// applyRetryLimits turns a transient failure of s into a permanent one if the settings allow no further attempt.
+func (m *Machine) applyRetryLimits(now time.Time, s *slot, err error) error {
 	r := m.cfg.Retry
 	took := now.Sub(s.since)
 	if batch.KindOf(err) == batch.Permanent || !(r.Attempts > 0 && s.failures >= r.Attempts || r.For > 0 && took >= r.For) {
@@ -120,7 +120,7 @@ func (m *Machine) expire(now time.Time) {
 func (m *Machine) commitUnknown(now time.Time, err error) {
 	if m.mode != running {
 		// The run is ending, so leave it to the next start to read the outcome.
-		m.charge(now, m.slots[0], err)
+		m.countFailure(now, m.slots[0], err)
 		txid := m.slots[0].batch.Txid
 		m.drop(0)
 		m.halt(txid, err)
@@ -173,8 +173,8 @@ func (m *Machine) reopened(now time.Time, txid batch.Txid) {
 func (m *Machine) reopenFailed(now time.Time, err error) {
 	s := m.slots[0]
 	m.reopenSent = false
-	m.charge(now, s, err)
-	err = m.bound(now, s, err)
+	m.countFailure(now, s, err)
+	err = m.applyRetryLimits(now, s, err)
 	if m.mode != running || batch.KindOf(err) == batch.Permanent {
 		m.reopening = false
 		m.drop(0)

@@ -25,17 +25,17 @@ type trail struct {
 	updatesOf string // the state whose Updates start here
 }
 
-// behind returns the trail of a stream that an operator derives from t.
-func (t *trail) behind(step *string) *trail { return &trail{from: []*trail{t}, step: step} }
+// downstream returns the trail of a stream that an operator derives from t.
+func (t *trail) downstream(step *string) *trail { return &trail{from: []*trail{t}, step: step} }
 
 // stepNumber matches the number in a label such as "map 3". A definition omits that number, because it changes when an
 // operator is added elsewhere.
 var stepNumber = regexp.MustCompile(` \d+$`)
 
-// ways returns each chain of operators from a source to the end of the trail, and the tables that they look up. It
+// paths returns each chain of operators from a source to the end of the trail, and the tables that they look up. It
 // omits three operators: a peek changes nothing, a merge only combines chains, and event times are described with the
 // source.
-func (t *trail) ways() (ways []plan.Path, tables []string) {
+func (t *trail) paths() (paths []plan.Path, tables []string) {
 	if t == nil {
 		return nil, nil
 	}
@@ -51,16 +51,16 @@ func (t *trail) ways() (ways []plan.Path, tables []string) {
 		tables = append(tables, t.table)
 	}
 	for _, f := range t.from {
-		ws, ts := f.ways()
+		ws, ts := f.paths()
 		tables = append(tables, ts...)
 		for _, w := range ws {
 			if step != "" && step != "peek" && step != "merge" && step != "event time" {
 				w.Steps = append(slices.Clip(w.Steps), step)
 			}
-			ways = append(ways, w)
+			paths = append(paths, w)
 		}
 	}
-	return ways, tables
+	return paths, tables
 }
 
 // joins returns the names of the join states on the trail.
@@ -96,17 +96,17 @@ func (t *trail) states() (names []string) {
 
 // defineFlow adds a sink or a named operator to the definition, together with the sources that feed it.
 func (p *Pipeline) defineFlow(t *trail, name, text string) {
-	ways, _ := t.ways()
-	p.flows = append(p.flows, plan.Flow{Name: name, Text: text, Sources: plan.SourcesOf(ways)})
+	paths, _ := t.paths()
+	p.flows = append(p.flows, plan.Flow{Name: name, Text: text, Sources: plan.SourcesOf(paths)})
 }
 
 // define records a state's lineage.
 func (p *Pipeline) define(t *trail, name string, last ...string) {
-	ways, tables := t.ways()
-	for i := range ways {
-		ways[i].Steps = append(slices.Clip(ways[i].Steps), last...)
+	paths, tables := t.paths()
+	for i := range paths {
+		paths[i].Steps = append(slices.Clip(paths[i].Steps), last...)
 	}
-	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Paths: ways, Tables: tables, Joins: t.joins()})
+	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Paths: paths, Tables: tables, Joins: t.joins()})
 }
 
 // roles returns the identities of the pipeline's states and of their companions.

@@ -150,7 +150,7 @@ func joinInTime[K comparable, A, B, R any](
 	wireB, errB := value.WireOf[B]()
 	switch {
 	case b.p != p:
-		p.strange(j.kind, b.p)
+		p.reportForeignStream(j.kind, b.p)
 		return out
 	case !a.timed || !b.timed:
 		p.errorf("%s: a stream has no event time; call EventTime on each source, "+

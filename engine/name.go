@@ -47,7 +47,7 @@ func nameStep(s flow, n *stepName, name string, stream any) {
 		t.step = &kind
 	}
 	n.step = name
-	p.defineFlow(s.trail, "operator "+name, way(s.trail, stream))
+	p.defineFlow(s.trail, "operator "+name, describePaths(s.trail, stream))
 	if n.stage != nil {
 		n.stage.Name = name
 	}

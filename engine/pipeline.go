@@ -210,8 +210,8 @@ func (p *Pipeline) errorf(format string, args ...any) {
 	p.errs = append(p.errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
 }
 
-// strange records the error that an operator was given a stream of another pipeline or query.
-func (p *Pipeline) strange(what string, other *Pipeline) {
+// reportForeignStream records the error that an operator was given a stream of another pipeline or query.
+func (p *Pipeline) reportForeignStream(what string, other *Pipeline) {
 	if p.outer == nil && other.outer == nil {
 		p.errorf("%s: streams of two pipelines, %s and %s", what, p.name, other.name)
 		return

@@ -89,7 +89,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 	wire, err := value.WireOf[T]()
 	switch {
 	case s.g.s.p != p:
-		p.strange(r.what, s.g.s.p)
+		p.reportForeignStream(r.what, s.g.s.p)
 		return
 	case s.g.windows != nil:
 		p.errorf("%s: it matches values within a batch, so its streams cannot be windowed", r.what)

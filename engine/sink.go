@@ -50,8 +50,8 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	}
 	def := addSink(p, name, target)
 	p.report.sink(name, s.trail)
-	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+way(s.trail, s))
-	p.describe("sink %s: %s, from %s", name, def.plan.Describe, way(s.trail, s))
+	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, s))
+	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
 	step := "sink " + name
 	encodeInitial := encodeValue
 	if t, ok := target.(initialEncoder[T]); ok {
@@ -161,11 +161,11 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	return def
 }
 
-// way describes in one line the steps that lead to a stream. Without any, it names the stream's type.
-func way(t *trail, stream any) string {
-	ways, _ := t.ways()
+// describePaths describes in one line the steps that lead to a stream. Without any, it names the stream's type.
+func describePaths(t *trail, stream any) string {
+	paths, _ := t.paths()
 	var all []string
-	for _, w := range ways {
+	for _, w := range paths {
 		all = append(all, strings.Join(append([]string{w.Source}, w.Steps...), " > "))
 	}
 	if len(all) == 0 {

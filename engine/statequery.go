@@ -116,8 +116,8 @@ func typedColumns(cols []state.Column) string {
 	return fmt.Sprint(texts)
 }
 
-// lookupMoving is Lookup in a table that changes while the pipeline runs.
-func lookupMoving[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
+// lookupInState is Lookup in a table that changes while the pipeline runs.
+func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
 	keys, err := value.KeyOf[K]()
 	if err != nil {
 		return derive[R](s) // the table's declaration has recorded the error

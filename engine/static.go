@@ -90,7 +90,7 @@ func badRow(name string, p batch.Partition, offset int64, err error) error {
 // sees the updates of the current batch.
 func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
 	if t.moving != nil {
-		return lookupMoving(s, t, key, f)
+		return lookupInState(s, t, key, f)
 	}
 	out := derive[R](s)
 	if !t.static {

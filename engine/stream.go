@@ -33,12 +33,12 @@ type flow struct {
 // derive returns a new stream downstream of s, which runs in the same tasks.
 func derive[U, T any](s Stream[T]) Stream[U] {
 	n := &node[U]{}
-	return Stream[U]{flow: behind(s.flow, &n.stepName), n: n}
+	return Stream[U]{flow: downstream(s.flow, &n.stepName), n: n}
 }
 
-// behind returns the flow after a step that runs in the tasks of f.
-func behind(f flow, n *stepName) flow {
-	return flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.behind(&n.step), at: f.at}
+// downstream returns the flow after a step that runs in the tasks of f.
+func downstream(f flow, n *stepName) flow {
+	return flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.downstream(&n.step), at: f.at}
 }
 
 // attach adds a consumer of the values of s.
@@ -143,7 +143,7 @@ func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 	attach(first, forward)
 	for _, s := range others {
 		if s.p != first.p {
-			first.p.strange("Merge", s.p)
+			first.p.reportForeignStream("Merge", s.p)
 			continue
 		}
 		out.timed = out.timed && s.timed

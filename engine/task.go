@@ -250,7 +250,7 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 }
 
 func (c *chains[T]) finish() error {
-	turnedAway := len(c.rc.tc.Rejected)
+	rejectedBefore := len(c.rc.tc.Rejected)
 	for _, f := range slices.Backward(c.cur.end) {
 		if c.rc.err != nil {
 			break
@@ -258,7 +258,7 @@ func (c *chains[T]) finish() error {
 		f(&c.rc)
 	}
 	// A value that is emitted at the end of a batch can have the offset of an earlier record, so restore the order.
-	if all := c.rc.tc.Rejected; len(all) > turnedAway {
+	if all := c.rc.tc.Rejected; len(all) > rejectedBefore {
 		slices.SortStableFunc(all, func(a, b plan.Rejected) int { return cmp.Compare(a.Offset, b.Offset) })
 	}
 	return c.rc.err

@@ -103,7 +103,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	step := "rows of " + s.name
 	out := Stream[identified[R]]{
 		n:    &node[identified[R]]{},
-		flow: flow{p: s.p, sources: s.sources, trail: s.trail.behind(&step), at: []*int{&s.exchange.Parallel}},
+		flow: flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
 	}
 	rows := s.exchange.Rows()
 	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes

@@ -127,7 +127,7 @@ func uncheckedOperator(name string, inputs ...input) *operator {
 	o := &operator{p: inputs[0].p, name: name, e: plan.NewExchange(name, nil), trail: &trail{}, timed: true}
 	for _, in := range inputs {
 		if in.p != o.p {
-			o.p.strange(name, in.p)
+			o.p.reportForeignStream(name, in.p)
 		}
 		o.trail.from = append(o.trail.from, in.trail)
 		o.timed = o.timed && in.timed
@@ -176,10 +176,10 @@ func (o *operator) defineStates() {
 	if o.retractor != nil {
 		all = append(all, o.p.exchanges[o.retractor.index].OwnState())
 	}
-	ways, _ := o.trail.ways()
+	paths, _ := o.trail.paths()
 	for _, s := range append(all, o.e.OwnState(), o.e.IndexState()) {
 		if s != nil {
-			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Paths: ways}
+			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Paths: paths}
 			o.p.defined = append(o.p.defined, d)
 			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
 		}

@@ -189,7 +189,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		start.Recorded = append(start.Recorded, batchOf(e))
 	}
 	r.step(start)
-	r.askDue()
+	r.updateDue()
 	for stopping := false; !r.done; {
 		ready := r.exec.Ready()
 		if r.paused {
@@ -198,8 +198,8 @@ func (r *Runner) Run(ctx context.Context) error {
 		select {
 		case ev := <-r.events:
 			r.step(ev)
-			if asks(ev) {
-				r.askDue()
+			if mayChangeDue(ev) {
+				r.updateDue()
 			}
 		case <-ready:
 			r.admit()
@@ -220,7 +220,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			r.Stop()
 		case <-r.limit.C:
 			if stopping {
-				return r.hangs()
+				return r.stopTimeoutError()
 			}
 			r.Stop() // draining after a permanent failure takes too long
 		}
@@ -264,9 +264,9 @@ func batchOf(e txstate.Entry) batch.Batch {
 	return b
 }
 
-// asks reports whether Timer.Due may have changed with ev. That is so if batches may have committed, or if a planning
-// found nothing.
-func asks(ev coordinator.Event) bool {
+// mayChangeDue reports whether Timer.Due may have changed with ev. That is so if batches may have committed, or if a
+// planning found nothing.
+func mayChangeDue(ev coordinator.Event) bool {
 	switch ev := ev.(type) {
 	case coordinator.Committed, coordinator.Reopened:
 		return true
@@ -277,7 +277,7 @@ func asks(ev coordinator.Event) bool {
 	}
 }
 
-func (r *Runner) askDue() {
+func (r *Runner) updateDue() {
 	if r.timer == nil || r.done {
 		return
 	}
@@ -548,8 +548,8 @@ func (r *Runner) send(ev coordinator.Event) {
 	}
 }
 
-// hangs returns the error of a stop that has timed out. It lists the calls that are still running.
-func (r *Runner) hangs() error {
+// stopTimeoutError returns the error of a stop that has timed out. It lists the calls that are still running.
+func (r *Runner) stopTimeoutError() error {
 	now := r.cfg.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()

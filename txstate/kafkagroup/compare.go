@@ -132,8 +132,8 @@ func (v *view) occupied(at part, h held, who string) *finding {
 	}
 }
 
-// sum summarizes the findings with the given code in one error. There must be at least one.
-func sum(findings []finding, code batch.Code, source, group string) *batch.Error {
+// summarize combines the findings with the given code into one error. There must be at least one.
+func summarize(findings []finding, code batch.Code, source, group string) *batch.Error {
 	i := slices.IndexFunc(findings, func(f finding) bool { return f.code == code })
 	f := findings[i]
 	more := 0

@@ -89,7 +89,7 @@ func explain(group string, err error) (code batch.Code, text string, advice phra
 	return batch.CodeUnavailable, "", phrase.Plain("")
 }
 
-// ofPartition reports whether an error concerns one partition or topic only.
-func ofPartition(err error) bool {
+// isPartitionError reports whether an error concerns one partition or topic only.
+func isPartitionError(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }

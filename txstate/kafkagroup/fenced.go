@@ -25,8 +25,8 @@ const (
 const (
 	// txnTimeout is the time after which the brokers abort an open transaction. It is longer than a round.
 	txnTimeout = 30 * time.Second
-	// settling is the pause between retries while the brokers complete the previous transaction.
-	settling = 20 * time.Millisecond
+	// settlePause is the pause between retries while the brokers complete the previous transaction.
+	settlePause = 20 * time.Millisecond
 )
 
 // TransactionalID returns the transactional id that commits a source's offsets under a lease.
@@ -146,7 +146,7 @@ func whenSettled(ctx context.Context, send func() error) error {
 		if !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.UnstableOffsetCommit) {
 			return err
 		}
-		t := time.NewTimer(settling)
+		t := time.NewTimer(settlePause)
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -167,7 +167,7 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 	if err := f.pass(ctx); err != nil {
 		return err
 	}
-	if err := unshared(ctx, client, group); err != nil {
+	if err := checkNoMembers(ctx, client, group); err != nil {
 		return err
 	}
 	err = whenSettled(ctx, func() error {

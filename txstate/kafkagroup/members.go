@@ -18,10 +18,10 @@ import (
 // membersText is the cause for a group with members.
 const membersText = "the group has members, whose offsets aren't overwritten"
 
-// unshared fails if the group has members. The brokers refuse a plain offset commit to such a group from a client that
-// is not a member, but they accept a transactional one. A member that joins between this check and the commit goes
+// checkNoMembers fails if the group has members. The brokers refuse a plain offset commit to such a group from a client
+// that is not a member, but they accept a transactional one. A member that joins between this check and the commit goes
 // unnoticed.
-func unshared(ctx context.Context, client *kgo.Client, group string) error {
+func checkNoMembers(ctx context.Context, client *kgo.Client, group string) error {
 	members, err := membersOf(ctx, client, group)
 	if err == nil && len(members) > 0 {
 		more := ""

@@ -220,7 +220,7 @@ func (m *Mirror) run() {
 			return
 		case <-m.wake:
 		case <-timer:
-			m.do()
+			m.runRound()
 		}
 	}
 }
@@ -229,7 +229,7 @@ func (m *Mirror) run() {
 // seconds, and only until Close gives up.
 func (m *Mirror) flush() {
 	for m.Status().Pending {
-		m.do()
+		m.runRound()
 		if err := m.Status().Err; err == nil || batch.CodeOf(err) != batch.CodeGroupCoordinator {
 			return
 		}
@@ -257,8 +257,8 @@ func (m *Mirror) next() (at time.Time, ok bool) {
 	return m.readAt.Add(m.cfg.Reread), true
 }
 
-// do runs a round and records its outcome.
-func (m *Mirror) do() {
+// runRound runs a round and records its outcome.
+func (m *Mirror) runRound() {
 	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Timeout)
 	defer cancel()
 	m.mu.Lock()
@@ -394,7 +394,7 @@ func (m *Mirror) report(findings []finding, read bool) (standing []*batch.Error)
 				continue
 			}
 			seen = append(seen, f.code)
-			e := sum(of, f.code, m.cfg.Source, m.cfg.Group)
+			e := summarize(of, f.code, m.cfg.Source, m.cfg.Group)
 			if read {
 				m.count(e)
 			}
@@ -438,7 +438,7 @@ func (m *Mirror) fetch(ctx context.Context) (map[part]held, error) {
 	has := map[part]held{}
 	for topic, parts := range offsets {
 		for number, o := range parts {
-			if o.Err != nil && !ofPartition(o.Err) {
+			if o.Err != nil && !isPartitionError(o.Err) {
 				return nil, o.Err
 			}
 			if o.Err == nil && o.At >= 0 {
@@ -482,7 +482,7 @@ func (m *Mirror) write(ctx context.Context, epoch batch.Epoch, positions []txsta
 			m.has[at] = h
 			delete(m.aside, at)
 			m.written[at] = mark{next: h.next, txid: h.stamp.Txid, at: now}
-		case ofPartition(err):
+		case isPartitionError(err):
 			refused[at] = err
 		default:
 			failed = err

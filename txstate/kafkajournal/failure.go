@@ -30,8 +30,8 @@ func (t *topic) stop(code batch.Code, remedy phrase.Phrase, format string, args 
 	return e
 }
 
-// repairing returns the remedy for a topic that cannot be used as it is.
-func (t *topic) repairing() phrase.Phrase {
+// repairRemedy returns the remedy for a topic that cannot be used as it is.
+func (t *topic) repairRemedy() phrase.Phrase {
 	if t.repair == nil {
 		return phrase.Plain("delete the topic, and let the pipeline create it")
 	}
@@ -43,7 +43,7 @@ func (t *topic) unavailable(format string, args ...any) error {
 }
 
 func (t *topic) corrupt(format string, args ...any) error {
-	return t.stop(batch.CodeStoreDamaged, t.repairing(), format, args...)
+	return t.stop(batch.CodeStoreDamaged, t.repairRemedy(), format, args...)
 }
 
 func (t *topic) lost() error {

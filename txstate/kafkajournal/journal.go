@@ -57,7 +57,7 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 	if j.group == nil {
 		l, err = j.claim(ctx, nil, settings.batchBytes)
 	} else {
-		l, err = j.stand(ctx, wait, settings.batchBytes)
+		l, err = j.campaign(ctx, wait, settings.batchBytes)
 	}
 	if err != nil {
 		return nil, err
@@ -67,8 +67,8 @@ func (j *journal) Acquire(ctx context.Context, wait bool) (txstate.Lease, error)
 	return l, nil
 }
 
-// stand joins the election, and claims the journal once it is won.
-func (j *journal) stand(ctx context.Context, wait bool, batchBytes int) (l *lease, err error) {
+// campaign joins the election, and claims the journal once it is won.
+func (j *journal) campaign(ctx context.Context, wait bool, batchBytes int) (l *lease, err error) {
 	m, err := j.group.join(j.topic)
 	if err != nil {
 		return nil, err

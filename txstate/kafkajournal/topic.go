@@ -155,7 +155,7 @@ func (t *topic) locate(ctx context.Context) (p partition, err error) {
 		case seen != nil && *seen != m.TopicID:
 			return t.corrupt("the topic was deleted and recreated")
 		case len(m.Partitions) > 0 && len(m.Partitions) != int(t.partitions):
-			return t.stop(batch.CodeConfiguration, t.repairing(),
+			return t.stop(batch.CodeConfiguration, t.repairRemedy(),
 				"the topic has %d partitions, but must have %d", len(m.Partitions), t.partitions)
 		case i < 0, m.Partitions[i].Leader < 0,
 			known.exists && known.id == m.TopicID && m.Partitions[i].LeaderEpoch < known.epoch:

@@ -26,7 +26,7 @@ func (r *Record) Reconcile(ctx context.Context, s txstate.Standing) error {
 		defer cancel()
 	}
 	r.known = false
-	err := r.look(asking, &s, rewind)
+	err := r.readAndJudge(asking, &s, rewind)
 	if err == nil {
 		r.reached()
 		return nil
@@ -38,7 +38,7 @@ func (r *Record) Reconcile(ctx context.Context, s txstate.Standing) error {
 		r.warnAs(e, "ZooKeeper cannot be queried; the pipeline starts, and the record is compared later", r.cfg.Now())
 		return nil
 	}
-	return r.unreached(err)
+	return r.startupFailure(err)
 }
 
 // Carried implements txstate.Mirror. It lists the positions that this pipeline has written. If committed batches
@@ -49,7 +49,7 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 	defer r.work.Unlock()
 	there, err := r.read(ctx)
 	if err != nil {
-		return nil, r.unreached(err)
+		return nil, r.startupFailure(err)
 	}
 	r.reached()
 	empty := txstate.Standing{Empty: true}
@@ -62,7 +62,7 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 		case name == recordName:
 			rec, err := parseRecord(node.data)
 			if err != nil {
-				return nil, garbled(r.full(name), r.cfg.Pipeline, readable(node.data, err))
+				return nil, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 			}
 			pipeline = rec.Pipeline
 			if pipeline != r.cfg.Pipeline {
@@ -72,7 +72,7 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 			empty.Epoch = rec.Epoch
 		default:
 			if _, err := parsePage(node.data); err != nil && there[recordName].data == nil {
-				return nil, garbled(r.full(name), r.cfg.Pipeline, readable(node.data, err))
+				return nil, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 			}
 		}
 	}
@@ -94,9 +94,9 @@ func (r *Record) reached() {
 	r.status.Err, r.status.Since = nil, time.Time{}
 }
 
-// unreached records a failure at startup, and returns the error for the caller. That error becomes permanent once the
-// failure has lasted for RetryFor. REQUIRES: r.work is held.
-func (r *Record) unreached(err error) error {
+// startupFailure records a failure at startup, and returns the error for the caller. That error becomes permanent once
+// the failure has lasted for RetryFor. REQUIRES: r.work is held.
+func (r *Record) startupFailure(err error) error {
 	e := failure(err)
 	now := r.cfg.Now()
 	r.mu.Lock()

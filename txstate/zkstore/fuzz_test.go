@@ -67,7 +67,7 @@ func FuzzEpoch(f *testing.F) {
 		if err != nil && batch.KindOf(err) != batch.Permanent {
 			t.Errorf("%v is transient", err)
 		}
-		if _, err := l.ask(t.Context(), "x-0000000001"); err != nil {
+		if _, err := l.readHolder(t.Context(), "x-0000000001"); err != nil {
 			t.Error(err)
 		}
 	})

@@ -168,7 +168,7 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 		}
 		switch {
 		case err != nil && unknown:
-			return f, garbled(r.full(name), r.cfg.Pipeline, readable(node.data, err))
+			return f, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 		case err != nil:
 			f.garbled[name] = node
 		case pipeline != r.cfg.Pipeline:
@@ -181,8 +181,8 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 	return f, nil
 }
 
-// readable describes unreadable content: the parse error and the first bytes.
-func readable(data []byte, err error) error {
+// describeUnreadable describes unreadable content: the parse error and the first bytes.
+func describeUnreadable(data []byte, err error) error {
 	if len(data) == 0 {
 		return errors.New("it is empty")
 	}

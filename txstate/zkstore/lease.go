@@ -203,7 +203,7 @@ func (e *Lease) next() time.Duration {
 // confirm checks that our znode is unchanged, and extends the tenure. It uses Multi, which goes through the ensemble's
 // leader, so a server that is cut off from the ensemble cannot answer it.
 func (e *Lease) confirm() {
-	if !e.same() {
+	if !e.sameSession() {
 		return
 	}
 	e.mu.Lock()
@@ -215,11 +215,11 @@ func (e *Lease) confirm() {
 	err := e.lock.conn.Multi(ctx, e.Guard()...)
 	switch {
 	case errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrBadVersion):
-		if e.same() {
+		if e.sameSession() {
 			e.lose(fmt.Errorf("its node %s was removed or changed", e.lock.cfg.Chroot+e.node)) //nolint:errcheck // Err returns it
 		}
 		return
-	case err != nil || !e.same():
+	case err != nil || !e.sameSession():
 		return
 	}
 	e.mu.Lock()
@@ -238,9 +238,9 @@ func (e *Lease) within(limit time.Duration) (context.Context, context.CancelFunc
 	return context.WithTimeout(e.ctx, min(limit, left))
 }
 
-// same reports whether the connection still has the session in which the lock was taken. If not, it marks the lease as
-// lost: the znode may still exist, but can be removed at any moment.
-func (e *Lease) same() bool {
+// sameSession reports whether the connection still has the session in which the lock was taken. If not, it marks the
+// lease as lost: the znode may still exist, but can be removed at any moment.
+func (e *Lease) sameSession() bool {
 	s := e.lock.conn.Session()
 	if s.ID == e.session || s.ID == 0 {
 		return true

@@ -195,7 +195,7 @@ func (l *Lock) Acquire(ctx context.Context, wait bool) (txstate.Lease, error) {
 			}
 			return lease, err
 		}
-		holder, err := l.ask(ctx, first)
+		holder, err := l.readHolder(ctx, first)
 		switch {
 		case err != nil:
 			return nil, err
@@ -337,8 +337,8 @@ func sequence(name string) int64 {
 	return int64(n)
 }
 
-// ask reads the first znode of the queue, and returns a description of the lock's holder.
-func (l *Lock) ask(ctx context.Context, first string) (string, error) {
+// readHolder reads the first znode of the queue, and returns a description of the lock's holder.
+func (l *Lock) readHolder(ctx context.Context, first string) (string, error) {
 	data, _, err := l.conn.Get(ctx, l.dir+"/"+first)
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return "", err
@@ -503,7 +503,7 @@ func (l *Lock) readEpoch(ctx context.Context) (batch.Epoch, int32, error) {
 	}
 	var n epochNode
 	if err := json.Unmarshal(data, &n); err != nil || n.Version < 1 || n.Epoch < 1 {
-		e := batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "lock", fmt.Errorf("the node %s can't be read: %w", l.cfg.Chroot+l.epoch, readable(data, cmp.Or(err, errNoEpoch))),
+		e := batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "lock", fmt.Errorf("the node %s can't be read: %w", l.cfg.Chroot+l.epoch, describeUnreadable(data, cmp.Or(err, errNoEpoch))),
 			"stop all processes of this pipeline, then run in zkCli: delete "+l.cfg.Chroot+l.epoch)
 		e.Pipeline = l.cfg.Pipeline
 		return 0, 0, e

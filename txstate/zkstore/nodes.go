@@ -303,7 +303,7 @@ func (r *Record) apply(ctx context.Context, there map[string]held, mine map[stri
 			}
 		}
 		if err := r.conn.Multi(ctx, ops...); err != nil {
-			return changedOr(err)
+			return markConflict(err)
 		}
 		for _, c := range all[:n] {
 			if c.gone {
@@ -328,8 +328,8 @@ func (r *Record) guard() []any {
 	return r.cfg.Guard()
 }
 
-// changedOr marks err with errChanged if it is a conflict with another write. It returns other errors unchanged.
-func changedOr(err error) error {
+// markConflict marks err with errChanged if it is a conflict with another write. It returns other errors unchanged.
+func markConflict(err error) error {
 	if isConflict(err) {
 		return fmt.Errorf("%w: %w", errChanged, err)
 	}
@@ -352,7 +352,7 @@ func (r *Record) keepGarbled(ctx context.Context) error {
 		keep := &zk.CreateRequest{Path: r.base + "/" + beside, Data: node.data[:min(len(node.data), maxRequest)], Acl: r.cfg.ACL}
 		err := r.conn.Multi(ctx, append(r.guard(), keep)...)
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) { // an earlier attempt may have made the copy
-			return changedOr(err)
+			return markConflict(err)
 		}
 		r.log.Warn("a znode cannot be read; keeping a copy and rewriting it",
 			"node", r.full(name), "kept", r.full(beside), "code", string(batch.CodeRecordGarbled))

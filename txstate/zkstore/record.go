@@ -72,9 +72,9 @@ type Record struct {
 
 // wanted is the latest position to write. seq counts the requests.
 type wanted struct {
-	seq   uint64
-	told  bool // point is set
-	point txstate.Point
+	seq      uint64
+	hasPoint bool // point is set
+	point    txstate.Point
 }
 
 var (
@@ -127,7 +127,7 @@ func (r *Record) Committed(txid batch.Txid, epoch batch.Epoch, positions []txsta
 func (r *Record) Advance(p txstate.Point) {
 	now := r.cfg.Now()
 	r.mu.Lock()
-	r.want = wanted{seq: r.want.seq + 1, told: true, point: p}
+	r.want = wanted{seq: r.want.seq + 1, hasPoint: true, point: p}
 	maps.DeleteFunc(r.begun, func(txid batch.Txid, _ batch.Attempt) bool { return txid <= p.Txid })
 	if !r.status.Pending {
 		r.status.Pending, r.behind = true, now
@@ -141,7 +141,7 @@ func (r *Record) Advance(p txstate.Point) {
 func (r *Record) Begun(txid batch.Txid, attempt batch.Attempt) {
 	r.mu.Lock()
 	r.begun[txid] = attempt
-	again := attempt.N > 1 && r.want.told
+	again := attempt.N > 1 && r.want.hasPoint
 	if again {
 		r.want.seq++
 	}
@@ -154,7 +154,7 @@ func (r *Record) Begun(txid batch.Txid, attempt batch.Attempt) {
 // urge starts a round even if there is nothing to write, so that what blocks a batch is logged and timed.
 func (r *Record) urge() {
 	r.mu.Lock()
-	due := r.want.told && r.status.Err == nil && !r.urgent
+	due := r.want.hasPoint && r.status.Err == nil && !r.urgent
 	r.urgent = r.urgent || due
 	r.mu.Unlock()
 	if due {
@@ -243,7 +243,7 @@ func (r *Record) run(renewed <-chan struct{}) {
 		select {
 		case <-r.closing:
 			if r.Status().Pending {
-				r.do()
+				r.runRound()
 			}
 			return
 		case <-r.broken:
@@ -255,7 +255,7 @@ func (r *Record) run(renewed <-chan struct{}) {
 			r.reread()
 		case <-timer:
 			if r.due() {
-				r.do()
+				r.runRound()
 			}
 		}
 	}
@@ -291,7 +291,7 @@ func (r *Record) next() (wait time.Duration, ok bool) {
 	defer r.work.Unlock()
 	now := r.cfg.Now()
 	switch {
-	case !want.told:
+	case !want.hasPoint:
 		return 0, false
 	case !r.retryAt.IsZero() && r.wasDown:
 		return min(r.retryAt.Sub(now), recheck), true
@@ -312,8 +312,8 @@ func (r *Record) due() bool {
 	return r.retryAt.IsZero() || !r.cfg.Now().Before(r.retryAt) || r.wasDown && r.away() == nil
 }
 
-// do runs a round and records its outcome.
-func (r *Record) do() {
+// runRound runs a round and records its outcome.
+func (r *Record) runRound() {
 	r.work.Lock()
 	defer r.work.Unlock()
 	began := r.cfg.Now()
@@ -321,7 +321,7 @@ func (r *Record) do() {
 	want, rewind, standing := r.want, r.rewind, r.standing
 	working := r.working(want.point.Txid)
 	r.mu.Unlock()
-	if !want.told {
+	if !want.hasPoint {
 		return
 	}
 	p := &want.point
@@ -362,7 +362,7 @@ func (r *Record) working(committed batch.Txid) *workingPart {
 func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Point, working *workingPart, rewind bool) error {
 	want := contentOf(r.cfg.Pipeline, s.Store, p, working, r.cfg.Now())
 	for try := 1; ; try++ {
-		if err := r.look(ctx, s, rewind); err != nil {
+		if err := r.readAndJudge(ctx, s, rewind); err != nil {
 			return err
 		}
 		err := r.keepGarbled(ctx)
@@ -383,8 +383,8 @@ func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Po
 	}
 }
 
-// look reads and judges the znodes, unless they are known. It writes nothing. REQUIRES: r.work is held.
-func (r *Record) look(ctx context.Context, s *txstate.Standing, rewind bool) error {
+// readAndJudge reads and judges the znodes, unless they are known. It writes nothing. REQUIRES: r.work is held.
+func (r *Record) readAndJudge(ctx context.Context, s *txstate.Standing, rewind bool) error {
 	if r.known {
 		return nil
 	}
