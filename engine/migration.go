@@ -35,8 +35,8 @@ type Migration struct {
 // before its first batch, after creating a savepoint. Until then reads show the states as they were, and
 // [Handle.Status] shows the progress. The migration closes and reopens the store, which ends subscriptions.
 //
-// A new store, and one that has applied a migration of this name, ignore it. The workers of a cluster do not apply it;
-// stop them and call admin.Migrate, which does.
+// A new store, and one that has applied a migration of this name, ignore it. In a cluster, the first master of the
+// new version applies it.
 func WithMigration(m Migration) PipelineOption {
 	return func(p *Pipeline) {
 		p.checkName("migration", m.Name)
