@@ -1,7 +1,6 @@
 package yaml
 
 import (
-	"cmp"
 	_ "embed"
 	"fmt"
 	"slices"
@@ -34,6 +33,7 @@ func Reference() []byte {
 	for line := range strings.Lines(referenceText) {
 		if isHeading(line) {
 			p.writePending()
+			p.section = strings.Trim(line, "# \n")
 		}
 		p.writeLine(line)
 	}
@@ -49,6 +49,8 @@ type referencePage struct {
 	anchors  map[string]string
 	headings []string         // the anchors of the text's own sections
 	pending  []pendingSection // linked to, but not written yet
+	section  string           // the title of the section that is being written
+	tables   []settingsTable  // the tables that have been written
 }
 
 type pendingSection struct {
@@ -121,20 +123,6 @@ func (p *referencePage) writeLine(line string) {
 	}
 }
 
-func (p *referencePage) writeTable(path string, settings []*setting.Field) {
-	p.out.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
-	for _, c := range settings {
-		def, doc := cmp.Or(c.Default, "–"), c.Doc
-		if c.Required {
-			def = "**required**"
-		}
-		if c.Example != "" && !strings.Contains(c.Example, "\n") {
-			doc += " Example: `" + c.Example + "`"
-		}
-		fmt.Fprintf(&p.out, "| `%s` | %s | %s | %s |\n", c.Name, p.valueOf(path, c), def, doc)
-	}
-}
-
 func (p *referencePage) writeSteps() {
 	p.out.WriteString("| step | value | description |\n|---|---|---|\n")
 	for _, c := range fieldAt(p.grammar, stepsPath).Fields {
@@ -171,7 +159,8 @@ func (p *referencePage) writePending() {
 		if !strings.HasSuffix(p.out.String(), "\n\n") {
 			p.out.WriteString("\n")
 		}
-		fmt.Fprintf(&p.out, "#### `%s`\n\n", s.path)
+		p.section = "`" + s.path + "`"
+		fmt.Fprintf(&p.out, "#### %s\n\n", p.section)
 		p.writeTable(s.path, inner(s.field).Fields)
 		p.out.WriteString("\n")
 	}

@@ -93,6 +93,28 @@ func TestReferenceHasEverySetting(t *testing.T) {
 	walk("", grammar())
 }
 
+func TestReferenceDescribesAGroupOnce(t *testing.T) {
+	host := &setting.Field{Name: "host", Kind: setting.String, Required: true, Doc: "The host."}
+	user := &setting.Field{Name: "user", Kind: setting.String, Doc: "The user."}
+	admin := &setting.Field{Name: "user", Kind: setting.String, Default: "admin", Doc: "The user."}
+	p := &referencePage{section: "First server"}
+	p.writeTable("", []*setting.Field{host, user})
+
+	p.out.Reset()
+	p.section = "Second server"
+	p.writeTable("", []*setting.Field{host, user})
+	want := "Settings as in [First server](#first-server): `host` (required), `user`.\n"
+	if got := p.out.String(); got != want {
+		t.Errorf("a repeated group: got %q, want %q", got, want)
+	}
+
+	p.out.Reset()
+	p.writeTable("", []*setting.Field{host, admin})
+	if got := p.out.String(); !strings.Contains(got, "| admin |") || !strings.Contains(got, "The host.") {
+		t.Errorf("a group with another default is not described in full:\n%s", got)
+	}
+}
+
 // The examples are parts of a file: some of its sections, or a list of steps.
 func TestReferenceExamplesFitTheGrammar(t *testing.T) {
 	var schema map[string]any
