@@ -11,21 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// TestPagesWithPostgres follows the pages that need PostgreSQL or psql, and both ways through the tutorial.
+// TestPagesWithPostgres follows the pages that need PostgreSQL or psql.
 func TestPagesWithPostgres(t *testing.T) {
 	t.Parallel()
 	const readmeOrders = `CREATE TABLE orders (id bigint PRIMARY KEY, customer text, amount numeric(12,2));
 		INSERT INTO orders VALUES (1, 'ann', 19.95), (2, 'bob', 5), (3, 'ann', 10.10)`
-	for _, c := range []struct{ name, page, without, database string }{
-		{"README", "README.md", "", readmeOrders},
-		{"summary table", "docs/recipes/cdc-to-postgresql.md", "", readmeOrders},
-		{"joins", "docs/recipes/join-with-your-tables.md", "", readmeOrders},
-		{"tutorial with PostgreSQL", "docs/tutorial.md", `KAFKA_BROKERS|load\.sql`, ""},
-		{"tutorial with Kafka", "docs/tutorial.md", "DATABASE_URL", ""},
+	for _, c := range []struct{ name, page, database string }{
+		{"README", "README.md", readmeOrders},
+		{"summary table", "docs/recipes/cdc-to-postgresql.md", readmeOrders},
+		{"joins", "docs/recipes/join-with-your-tables.md", readmeOrders},
+		{"tutorial", "docs/tutorial.md", ""},
+		{"guide to PostgreSQL", "docs/guide/postgres.md", ""},
+		{"guide to Kafka", "docs/guide/kafka.md", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales", "sales-dead", "revenue"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -34,7 +35,7 @@ func TestPagesWithPostgres(t *testing.T) {
 				session: &session{t: t, dir: t.TempDir()},
 				env:     []string{"DATABASE_URL=" + newReplicated(t, c.database).url, "KAFKA_BROKERS=" + cluster.ListenAddrs()[0]},
 			}
-			term.followPage(c.page, c.without, term.run)
+			term.followPage(c.page, "", term.run)
 		})
 	}
 }
