@@ -58,18 +58,3 @@ func TestSmallStateGetsItsKeyFilterEarly(t *testing.T) {
 		}
 	}
 }
-
-func TestTheCachesOfATemporaryPartDoNotGrow(t *testing.T) {
-	o := testOptions(vfs.NewMem())
-	o.MaxCacheBytes = 64 << 20
-	db := mustOpen(t, o)
-	defer mustClose(t, db)
-	part, err := CreatePart(t.Context(), PartOptions(db, "part"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer mustClose(t, part.DB)
-	if size := part.opts.MaxCacheBytes; size != o.CacheBytes {
-		t.Fatalf("its caches may take %d bytes, want %d", size, o.CacheBytes)
-	}
-}

@@ -405,6 +405,8 @@ func commitWrite(db *DB, w *write) error {
 			w.states[set.State].cache.SplitGaps(set, w.committed.txid)
 		}
 	}
+	number := db.current.Load().number + 1
+	db.residency.BeginCommit(number)
 	// The order of these two is what keeps stale values out of the cache.
 	if err := db.publish(w.committed.txid, w.states); err != nil {
 		return err
@@ -413,12 +415,13 @@ func commitWrite(db *DB, w *write) error {
 	db.rec.forget(w.committed.txid)
 	for i := range w.commits {
 		for _, set := range w.commits[i].Sets {
-			w.states[set.State].cache.Commit(set)
+			w.states[set.State].cache.Commit(number, set)
 			for _, watch := range db.watches {
 				watch.written(set)
 			}
 		}
 	}
+	db.residency.EndCommit()
 	return nil
 }
 

@@ -26,6 +26,8 @@ type Cursor struct {
 	gaps  []cache.Gap // of the shard
 	steps int         // that the iterator has taken over Pebble's entries
 
+	resident cache.Cursor // answers instead of the iterator where it can
+
 	// After a Seek, key is the first row from from on; nil if there is none.
 	sought           bool
 	from, key, value []byte
@@ -33,7 +35,11 @@ type Cursor struct {
 
 // Cursor returns a cursor over the rows of a state whose keys begin with state.IndexMark.
 func (s *Snapshot) Cursor(name string) *Cursor {
-	return &Cursor{snap: s, table: s.v.states[name], shard: -1}
+	c := &Cursor{snap: s, table: s.v.states[name], shard: -1}
+	if c.table != nil {
+		c.resident = c.table.cache.Cursor(s.v.number)
+	}
+	return c
 }
 
 // Close releases the cursor.
@@ -41,6 +47,7 @@ func (c *Cursor) Close() error {
 	if c.it == nil {
 		return nil
 	}
+	c.resident.Close()
 	stats := iteratorOf(c).Stats()
 	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
 	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
@@ -84,6 +91,9 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	if c.table == nil {
 		return nil, nil, nil
 	}
+	if key, value, ok := c.resident.Seek(shard, from); ok {
+		return key, value, nil
+	}
 	if err := c.enter(shard); err != nil {
 		return nil, nil, err
 	}
@@ -92,6 +102,9 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	}
 	next := c.sought && c.key != nil && len(from) == len(c.key)+1 && from[len(c.key)] == 0 && bytes.HasPrefix(from, c.key)
 	c.from = append(c.from[:0], from...)
+	if !next {
+		c.resident.Missed()
+	}
 	valid, skipped := c.advance(next)
 	if err := c.load(valid); err != nil {
 		return nil, nil, err
@@ -157,9 +170,13 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error)
 	if c.table == nil {
 		return nil, nil, nil
 	}
+	if key, value, ok := c.resident.SeekBefore(shard, to); ok {
+		return key, value, nil
+	}
 	if err := c.enter(shard); err != nil {
 		return nil, nil, err
 	}
+	c.resident.Missed()
 	valid, skipped := c.retreat(to)
 	if err := c.load(valid); err != nil {
 		return nil, nil, err

@@ -76,6 +76,7 @@ type DB struct {
 
 	upkeep    *upkeep.Upkeep
 	cacheSize upkeep.CacheSize
+	residency *cache.Residency
 
 	// basing is held while bases are made or removed; taken before writing.
 	basing sync.Mutex
@@ -91,6 +92,7 @@ type version struct {
 
 	snap   io.Closer // see snapshotOf
 	hosted *version  // of the host, which has the rows of a staged store
+	number uint64    // counts the versions of the handle from 1
 	txid   batch.Txid
 	states map[string]*table // immutable
 	layout uint64            // see LayoutOf
@@ -215,8 +217,12 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	}()
 	v := &version{txid: txid, states: states, placement: db.rec.placement, format: db.rec.format}
 	old := db.current.Load()
+	v.number = 1
 	v.layout = layoutAfter(old, v, db.planWritten)
 	db.planWritten = false
+	if old != nil {
+		v.number = old.number + 1
+	}
 	select {
 	case v.snap = <-taken:
 	case <-db.failed: // a failure can leave Pebble's locks taken
@@ -233,6 +239,7 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 	db.versions.Add(1)
 	db.current.Store(v)
 	if old != nil {
+		db.evictUnused(old, v)
 		old.probes.superseded.Store(true)
 		db.discardProbes(old)
 	}

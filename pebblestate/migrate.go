@@ -138,15 +138,23 @@ func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]
 
 // releaseCaches returns the memory of the caches that are no longer used to their budget.
 func releaseCaches(before, after map[string]*table) {
+	for _, c := range unusedCaches(before, after) {
+		c.Release()
+	}
+}
+
+// unusedCaches returns the caches that only the earlier states have, in any order.
+func unusedCaches(before, after map[string]*table) (unused []*cache.Cache) {
 	used := map[*cache.Cache]bool{}
 	for _, t := range after { // order: a set
 		used[t.cache] = true
 	}
 	for _, t := range before { // order: each by itself
 		if !used[t.cache] {
-			t.cache.Release()
+			unused = append(unused, t.cache)
 		}
 	}
+	return unused
 }
 
 // migrateStates drops, renames and redefines, and returns the states as they are then.

@@ -91,6 +91,7 @@ func open(ctx context.Context, o Options) (_ *DB, err error) {
 		db.hosting = &hosting{host: o.host}
 	}
 	db.upkeep = upkeep.New()
+	db.residency = cache.NewResidency(o.ResidentBytes, o.merge, db.upkeep.Wake)
 	if err := db.open(ctx); err != nil {
 		return nil, adviseRepair(ctx, o, err)
 	}
@@ -363,7 +364,7 @@ func (db *DB) load() (map[string]*table, error) {
 	rangeDeletions := db.rec.rangeDeletions.Load() // a follower loads after each write
 	db.rec = record{format: f}
 	db.rec.rangeDeletions.Store(rangeDeletions)
-	db.rec.budget = cache.NewBudget(db.cacheSize.Bytes())
+	db.rec.budget = cache.NewBudget(db.cacheSize.Bytes(), db.residency)
 	if db.rec.mark, err = markOf(db, pebbleOf(db)); err != nil {
 		return nil, err
 	}

@@ -70,9 +70,7 @@ type Options struct {
 	// MaxCacheBytes is the size to which each of them grows with the store, and once a backlog has ended: see
 	// DB.NoteBacklog. If it is less than CacheBytes, they do not grow.
 	MaxCacheBytes int64
-	// ResidentBytes has no effect.
-	//
-	// Deprecated: The store no longer keeps copies of whole shards. Give the memory to MaxCacheBytes.
+	// ResidentBytes is the memory for complete copies of the shards that are read often, once a backlog has ended.
 	ResidentBytes int64
 	// MemTableBytes is the size at which a memtable is flushed to an SSTable.
 	MemTableBytes int64

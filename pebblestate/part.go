@@ -46,7 +46,7 @@ func PartOptions(db *DB, name string) Options {
 	o := db.opts
 	o.Dir, o.Shards = o.FS.PathJoin(o.Dir, name), db.format.Shards
 	o.Lock, o.Journal, o.Remote = nil, nil, nil
-	o.MaxCacheBytes = o.CacheBytes // the memory limit has room for grown caches only once
+	o.MaxCacheBytes, o.ResidentBytes = o.CacheBytes, 0 // the memory limit has room for those only once
 	return o
 }
 

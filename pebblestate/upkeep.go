@@ -11,12 +11,14 @@ import (
 // startUpkeep starts adapting the store to a pipeline that has caught up. See package upkeep.
 func (db *DB) startUpkeep() {
 	upkeep.Start(db.upkeep, upkeep.Store{
-		Pebble:    pebbleOf(db),
-		Layout:    upkeep.Layout{FirstRow: []byte{kindRow}, BaseLevelBytes: db.opts.baseLevelBytes, MaxLevel0: l0FileThreshold},
-		CacheSize: &db.cacheSize,
-		Logger:    db.opts.Logger,
-		Guard:     db.background,
-		HasRoom:   func(bytes int64) bool { return checkFree(&db.opts, bytes) == nil },
+		Pebble:       pebbleOf(db),
+		Layout:       upkeep.Layout{FirstRow: []byte{kindRow}, BaseLevelBytes: db.opts.baseLevelBytes, MaxLevel0: l0FileThreshold},
+		CacheSize:    &db.cacheSize,
+		Logger:       db.opts.Logger,
+		Guard:        db.background,
+		HasRoom:      func(bytes int64) bool { return checkFree(&db.opts, bytes) == nil },
+		ShardsWanted: db.residency.TakeWanted,
+		LoadShards:   db.loadShards,
 	})
 }
 

@@ -43,14 +43,14 @@ func TestAllSlotsOfAWorkerStayWithinItsShareOfMemory(t *testing.T) {
 
 func TestCachesUseTheMemoryThatTheLimitAllows(t *testing.T) {
 	const mib = 1 << 20
-	for _, c := range []struct{ limit, asked, start, most int64 }{
-		{256 * mib, 0, 16 * mib, 16 * mib},
-		{8192 * mib, 0, 48 * mib, 512 * mib},
-		{8192 * mib, 4 * mib, 4 * mib, 4 * mib},
-		{0, 0, 48 * mib, 48 * mib},
+	for _, c := range []struct{ limit, asked, start, most, resident int64 }{
+		{256 * mib, 0, 16 * mib, 16 * mib, 0},
+		{8192 * mib, 0, 48 * mib, 512 * mib, 960 * mib},
+		{8192 * mib, 4 * mib, 4 * mib, 4 * mib, 0},
+		{0, 0, 48 * mib, 48 * mib, 0},
 	} {
 		b := NewBudget(c.limit, c.asked, 0)
-		if b.Cache != c.start || max(b.Cache, b.MaxCache) != c.most {
+		if b.Cache != c.start || max(b.Cache, b.MaxCache) != c.most || b.Resident != c.resident {
 			t.Errorf("the budget is %+v, want %+v", b, c)
 		}
 	}

@@ -19,11 +19,13 @@ import (
 // the store's batches and log.
 //
 // Two more shares limit numbers instead of sizes: a quarter for records in flight, and an eighth for tables that wait
-// for compaction. What batches make of their records spills to disk beyond a fifth.
+// for compaction. What batches make of their records spills to disk beyond a fifth. Resident shards get an
+// eighth of what exceeds smallLimit.
 type Budget struct {
 	Limit     int64 // 0: none; all others are the defaults then
 	Cache     int64 // of values, and once more of blocks
 	MaxCache  int64 // see pebblestate.Options.MaxCacheBytes
+	Resident  int64 // see pebblestate.Options.ResidentBytes
 	MemTable  int64
 	Sublevels int64 // see pebblestate.Options.MaxSublevels
 	Fetched   int64 // over all sources
@@ -36,6 +38,7 @@ type Budget struct {
 
 const (
 	defaultCache  = 48 << 20  // holds about half a million small values
+	smallLimit    = 512 << 20 // up to which batches need all that the caches leave
 	minMemTable   = 64 << 10  // that a store accepts
 	rowBytes      = 512       // of a record in flight, beyond its own bytes and their copies
 	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
@@ -55,7 +58,7 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	}
 	b.Cache = min(b.Cache, limit/16)
 	if cache == 0 {
-		b.MaxCache = limit / 16
+		b.MaxCache, b.Resident = limit/16, max(limit-smallLimit, 0)/8
 	}
 	b.InFlight, b.Backlog = min(b.InFlight, limit/16), min(b.Backlog, limit/16)
 	b.MemTable = min(b.MemTable, max(limit/16/pebblestate.MemTables, minMemTable))
@@ -71,6 +74,7 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 func (b Budget) BoundStore(o pebblestate.Options) pebblestate.Options {
 	o.CacheBytes = b.Cache
 	o.MaxCacheBytes = b.MaxCache
+	o.ResidentBytes = b.Resident
 	o.MemTableBytes = b.MemTable
 	o.MaxSublevels = b.Sublevels
 	return o

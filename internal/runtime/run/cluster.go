@@ -107,8 +107,7 @@ func slotOptions(cfg *Config, whole pebblestate.Options) func(int) pebblestate.O
 	return func(slot int) pebblestate.Options {
 		o := whole
 		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
-		o.CacheBytes, o.MaxCacheBytes = cache, cache
-		o.MemTableBytes = memTable
+		o.CacheBytes, o.MaxCacheBytes, o.ResidentBytes, o.MemTableBytes = cache, cache, 0, memTable
 		if cfg.TuneStore != nil {
 			cfg.TuneStore(&o)
 		}

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"bytes"
 	"sync"
 	"sync/atomic"
 
@@ -24,6 +25,11 @@ type Cache struct {
 	sized  sync.Once
 	// shardBytes is the average size of a shard in tables, when the state was first read.
 	shardBytes atomic.Int64
+	wanted     atomic.Bool // some shard is due to become resident
+
+	// Only LoadShards uses these.
+	loadRounds   int
+	averageBytes int64 // a recent average size of a shard in tables
 }
 
 // Budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
@@ -32,10 +38,12 @@ type Budget struct {
 	used    atomic.Int64  // by values
 	filters atomic.Int64  // by key filters
 	readers atomic.Int64  // the number of cache shards that have been read
+
+	residency *Residency // has a limit of its own
 }
 
 // NewBudget returns a budget of limit bytes. The caller may raise the limit.
-func NewBudget(limit *atomic.Int64) *Budget { return &Budget{limit: limit} }
+func NewBudget(limit *atomic.Int64, r *Residency) *Budget { return &Budget{limit: limit, residency: r} }
 
 // Used returns the bytes that cached values take.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -59,7 +67,10 @@ func (b *Budget) resize(had, want int64) int64 {
 }
 
 type cacheShard struct {
-	mu      sync.Mutex
+	mu sync.Mutex
+	// While the shard is resident, values and keys are empty.
+	shardCopy
+
 	commits uint64
 	read    bool // until the first read, commits do not fill the shard
 	// unread counts the values that commits have added since a read last found one. Beyond maxUnread, as in a bulk load,
@@ -81,17 +92,24 @@ func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64)
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.resident {
+		return bytes.Clone(s.rows.get(key)), true, 0
+	}
 	if !s.read {
 		s.read = true
 		c.budget.readers.Add(1)
 	}
 	hash := xxhash.Sum64(key)
 	if s.keys.excludes(hash) {
+		c.missed(s, 1)
 		return nil, true, s.commits
 	}
 	value, found = s.values.get(c.budget, hash, key)
 	if value != nil {
 		s.unread = 0
+	}
+	if !found {
+		c.missed(s, 1)
 	}
 	return value, found, s.commits
 }
@@ -137,9 +155,9 @@ const largeValue = 2 << 10
 // maxUnread bounds cacheShard.unread. A commit that begins below it caches all its values.
 const maxUnread = 128
 
-// Commit applies what a batch has written. It must follow the publication of its version, and the calls must be in
-// txid order.
-func (c *Cache) Commit(set *state.WriteSet) {
+// Commit applies what a batch has written. It must follow the publication of the version with the given number, and the
+// calls must be in txid order.
+func (c *Cache) Commit(version uint64, set *state.WriteSet) {
 	if set.Spilled != nil {
 		c.forget()
 		return
@@ -149,17 +167,22 @@ func (c *Cache) Commit(set *state.WriteSet) {
 		if len(writes) == 0 && len(set.DropWindows) == 0 {
 			continue
 		}
-		c.commitShard(shard, set.DropWindows, writes)
+		c.commitShard(version, shard, set.DropWindows, writes)
 	}
 }
 
-// commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes.
-func (c *Cache) commitShard(shard int, dropped [][]byte, writes []state.Write) {
+// commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is that of
+// its version.
+func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commits++
-	if !s.read {
+	if len(dropped) > 0 {
+		s.evict(c.budget.residency)
+	}
+	c.commitCopy(s, number, writes)
+	if s.resident || !s.read {
 		return
 	}
 	if len(dropped) > 0 {
@@ -197,6 +220,7 @@ func (c *Cache) forget() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
+		s.evict(c.budget.residency)
 		s.forgetValues(c.budget)
 		s.mu.Unlock()
 	}

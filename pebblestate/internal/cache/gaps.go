@@ -95,6 +95,9 @@ func (s *cacheShard) splitGaps(writes []state.Write, txid batch.Txid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.indexed = txid
+	if s.resident { // its readers seldom need the gaps
+		s.gaps = nil
+	}
 	if !fillsGap(s.gaps, writes) {
 		return
 	}

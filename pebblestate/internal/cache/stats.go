@@ -8,6 +8,7 @@ type Stats struct {
 
 // ShardStats describes one shard of a Cache.
 type ShardStats struct {
+	Resident     bool
 	FilterWords  int // the size of the key filter
 	FilterMisses int // the reads of absent keys that count towards building the next key filter
 }
@@ -18,7 +19,7 @@ func (c *Cache) Stats() Stats {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		stats.Shards[i] = ShardStats{FilterWords: len(s.keys.words), FilterMisses: s.keys.misses}
+		stats.Shards[i] = ShardStats{Resident: s.resident, FilterWords: len(s.keys.words), FilterMisses: s.keys.misses}
 		s.mu.Unlock()
 	}
 	c.queues.mu.Lock()

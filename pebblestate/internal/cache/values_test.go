@@ -11,7 +11,7 @@ import (
 )
 
 func budgetOf(limit int64) *Budget {
-	b := &Budget{limit: new(atomic.Int64)}
+	b := &Budget{limit: new(atomic.Int64), residency: new(Residency)}
 	b.limit.Store(limit)
 	return b
 }

@@ -1,7 +1,7 @@
 // Package upkeep adapts a store to a pipeline that has caught up (ADR 0042).
 //
 // Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The upkeep
-// compacts level 0 when that costs less than it saves reads, and lets the caches grow. It runs
+// compacts level 0 when that costs less than it saves reads, makes shards resident, and lets the caches grow. It runs
 // only after tables have changed, reads have added up, or a backlog has ended.
 package upkeep
 
@@ -17,6 +17,9 @@ import (
 
 // BacklogGrace is how long after the end of a backlog the upkeep waits, in case the source has only paused.
 const BacklogGrace = 200 * time.Millisecond
+
+// loadPause is the least time between two rounds of loading shards.
+const loadPause = 100 * time.Millisecond
 
 // backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its
 // effect.
@@ -102,6 +105,9 @@ func (u *Upkeep) BeginBacklog() { u.backlogEnd.Store(endless) }
 
 // EndBacklog notes the last batch of the current backlog, if there is one.
 func (u *Upkeep) EndBacklog(last batch.Txid) { u.backlogEnd.CompareAndSwap(endless, uint64(last)) }
+
+// InBacklog reports whether there is a backlog whose end is not known.
+func (u *Upkeep) InBacklog() bool { return u.backlogEnd.Load() == endless }
 
 // ErrStopped means that the upkeep has ended, because its store was closed or has failed.
 var ErrStopped = errors.New("the upkeep has stopped")

@@ -20,6 +20,9 @@ type Store struct {
 	Guard func(func() error) error
 	// HasRoom reports whether the device can take further bytes.
 	HasRoom func(bytes int64) bool
+	// ShardsWanted reports whether there has been a reason to call LoadShards since the last call.
+	ShardsWanted func() bool
+	LoadShards   func(context.Context) error
 }
 
 // worker is the goroutine of an Upkeep. It is a separate type, because an Upkeep must not lead to Pebble's types: see
@@ -43,7 +46,7 @@ func Start(u *Upkeep, s Store) {
 
 // run ends with ctx, or when the database has failed.
 func (w *worker) run(ctx context.Context) error {
-	var grace <-chan time.Time
+	var grace, pause <-chan time.Time
 	var graceAfter uint64 = endless // the end of the backlog for which grace was started
 	for {
 		switch end := w.backlogEnd.Load(); {
@@ -57,11 +60,21 @@ func (w *worker) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.store.CacheSize.grow(size, caughtUp && !busy)
+		// Compacted tables are loaded faster. The caches grow last, so that the loads do not fill them with blocks.
+		calm := caughtUp && !busy
+		if calm && pause == nil && w.store.ShardsWanted() {
+			if err := w.store.LoadShards(ctx); err != nil {
+				return err
+			}
+			pause = time.After(loadPause)
+		}
+		w.store.CacheSize.grow(size, calm)
 		select {
 		case <-w.wake:
 		case <-grace:
 			grace = nil
+		case <-pause:
+			pause = nil
 		case done := <-w.requests:
 			done <- w.finishCompactions(ctx)
 		case <-ctx.Done():

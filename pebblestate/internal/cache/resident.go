@@ -1,0 +1,166 @@
+package cache
+
+import (
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/state"
+)
+
+// A shard of a state is resident if all its rows are in memory. Its reads, also those of absent keys and of ranges,
+// then do without Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has caught
+// up, the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current. A shard
+// is evicted when a commit brings what it cannot take: too much, a large row, dropped windows, or writes that have
+// spilled.
+//
+// Invariant: a resident shard equals that of every version from shardCopy.asOf on, except of the one that
+// residency.updating names (TestResidentShardsEqualPebble).
+
+// Residency is what the resident shards of a database share.
+type Residency struct {
+	limit int64 // in bytes; 0: no shard is resident
+	used  atomic.Int64
+	merge MergeFunc
+
+	// updating is the number of the version that a commit has published, or is about to, without having reached all
+	// shards yet; or 0.
+	updating atomic.Uint64
+
+	wanted atomic.Bool // some cache.wanted is set
+	signal func()      // is called when wanted is set
+}
+
+// MergeFunc appends to dst the value that a merge operand makes of an older value.
+type MergeFunc = func(dst, older, newer []byte) ([]byte, error)
+
+// NewResidency allows resident shards to take limit bytes. It calls signal, which must not block, when a shard is due
+// to be loaded.
+func NewResidency(limit int64, merge MergeFunc, signal func()) *Residency {
+	return &Residency{limit: limit, merge: merge, signal: signal}
+}
+
+// Used returns the bytes that the resident shards take.
+func (r *Residency) Used() int64 { return r.used.Load() }
+
+// TakeWanted reports whether a shard has become due to be loaded since the last call.
+func (r *Residency) TakeWanted() bool { return r.wanted.Swap(false) }
+
+// BeginCommit must precede the publication of a version. Its cursors do not use resident shards until EndCommit.
+func (r *Residency) BeginCommit(version uint64) { r.updating.Store(version) }
+
+// EndCommit follows the calls of Cache.Commit for all writes of a version.
+func (r *Residency) EndCommit() { r.updating.Store(0) }
+
+// EvictResident ends the residency of all shards.
+func (c *Cache) EvictResident() {
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		s.evict(c.budget.residency)
+		s.mu.Unlock()
+	}
+}
+
+// shardCopy is the part of a cacheShard that makes it resident.
+type shardCopy struct {
+	resident bool
+	rows     sortedRows
+	asOf     uint64 // the number of the version that was loaded, or of the last one that has changed the shard
+
+	// misses counts the reads that a copy would have made cheaper. The upkeep looks at the shard when it reaches due.
+	misses, due int
+	loading     *missedWrites // while it is being loaded
+}
+
+// minMisses pay for the fixed cost of loading a shard.
+const minMisses = 8
+
+func (s *shardCopy) isDue() bool { return !s.resident && s.misses >= max(s.due, minMisses) }
+
+// missed counts reads of a shard that is not resident. The caller holds its lock.
+func (c *Cache) missed(s *cacheShard, reads int) {
+	s.misses += reads
+	if s.isDue() && !c.wanted.Load() {
+		c.want()
+	}
+}
+
+// want asks the upkeep to look at the shards that are due.
+func (c *Cache) want() {
+	c.wanted.Store(true)
+	if r := c.budget.residency; r.limit > 0 && !r.wanted.Swap(true) {
+		r.signal()
+	}
+}
+
+// evict ends the residency or the loading of a shard. Each time, it takes more reads to start another.
+func (s *shardCopy) evict(r *Residency) {
+	if s.loading != nil {
+		s.loading.lost = true
+	}
+	if s.resident {
+		r.used.Add(-s.rows.bytes)
+		s.resident, s.rows, s.misses, s.due = false, sortedRows{}, 0, 2*max(s.due, minMisses)
+	}
+}
+
+// writesPerMiss is how many writes of one commit count as a read, in a shard that has been read. So a backlog, which
+// costs far more than loading what it has written, also pays for the shards that it has seldom read.
+const writesPerMiss = 8
+
+// commitCopy applies the writes of the version with the given number to the copy of a shard, if it has one.
+func (c *Cache) commitCopy(s *cacheShard, number uint64, writes []state.Write) {
+	if s.loading != nil {
+		s.loading.add(number, writes)
+	}
+	if !s.resident {
+		if s.misses > 0 {
+			c.missed(s, len(writes)/writesPerMiss)
+		}
+		return
+	}
+	r := c.budget.residency
+	before := s.rows.bytes
+	ok := s.rows.apply(r.merge, writes)
+	s.asOf = number
+	grown := s.rows.bytes - before
+	if grown != 0 {
+		r.used.Add(grown)
+	}
+	if !ok || grown > 0 && r.used.Load() > r.limit {
+		s.evict(r)
+	}
+}
+
+// apply does to the rows what Pebble does with the writes. If it returns false, they are incomplete.
+func (r *sortedRows) apply(merge MergeFunc, writes []state.Write) bool {
+	for i := range writes {
+		w := &writes[i]
+		if w.Op == state.Delete {
+			r.delete(w.Key)
+			continue
+		}
+		value := w.Value
+		if w.Op == state.Merge {
+			var err error
+			if value, err = merged(merge, r.get(w.Key), value); err != nil {
+				return false // Pebble reports it to the reader of the key
+			}
+		}
+		if !r.takes(w.Key, value) {
+			return false
+		}
+		r.put(w.Key, value)
+	}
+	return true
+}
+
+// merged returns the value that an operand makes of a stored one, which is nil if there is none.
+func merged(merge MergeFunc, stored, operand []byte) (_ []byte, err error) {
+	if stored != nil {
+		if operand, err = merge(nil, stored, operand); err != nil {
+			return nil, err
+		}
+	}
+	return agg.Folded(operand)
+}

@@ -1,0 +1,93 @@
+package pebblestate
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+)
+
+// loadShards makes the shards resident whose reads have paid for that. It stops when a backlog begins.
+func (db *DB) loadShards(ctx context.Context) error {
+	v := db.current.Load() // only its states are used, so it needs no reference
+	if v == nil {
+		return ErrClosed
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.states)) {
+		if v.placement.remote(name) {
+			continue
+		}
+		t := v.states[name]
+		if err := t.cache.LoadShards(ctx, storedState{db, name, t}, db.upkeep.InBacklog); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// evictUnused evicts the resident shards of the states that a version no longer has.
+func (db *DB) evictUnused(before, after *version) {
+	if before.layout == after.layout || db.residency.Used() == 0 {
+		return
+	}
+	for _, c := range unusedCaches(before.states, after.states) {
+		c.EvictResident()
+	}
+}
+
+// storedState implements cache.Stored.
+type storedState struct {
+	db    *DB
+	name  string
+	table *table
+}
+
+func (s storedState) prefix(shard int) []byte {
+	return appendShard(slices.Clone(s.table.prefix), shard)
+}
+
+func (s storedState) Bytes() int64 {
+	size, _ := s.db.sizeOnDisk(s.table.prefix) // reads and writes report a failure of the database
+	return size.Bytes
+}
+
+func (s storedState) ShardBytes(shard int) (int64, error) {
+	size, err := s.db.sizeOnDisk(s.prefix(shard))
+	return size.Bytes, err
+}
+
+func (s storedState) ReadShard(ctx context.Context, shard int, take func(key, value []byte) bool) (uint64, bool, error) {
+	v, err := s.db.acquire()
+	if err != nil {
+		return 0, false, err
+	}
+	defer s.db.release(v)
+	prefix := s.prefix(shard)
+	it, err := rowSnapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
+	if err != nil {
+		return 0, false, s.db.failedRead(err)
+	}
+	complete := true
+	for valid := it.First(); valid; valid = it.Next() {
+		value, err := it.ValueAndErr()
+		if err != nil || !take(it.Key()[len(prefix):], value) {
+			complete = false
+			break
+		}
+	}
+	// A row that cannot be read is reported to the batch that needs it.
+	if it.Close() != nil {
+		complete = false
+	}
+	return v.number, complete, nil
+}
+
+func (s storedState) HoldCommits() (inUse bool, release func()) {
+	s.db.writing.Lock()
+	// Close ends the upkeep before it takes the current version away.
+	now := s.db.current.Load().states[s.name]
+	return now != nil && now.cache == s.table.cache, s.db.writing.Unlock
+}
