@@ -70,7 +70,7 @@ parts:
 }
 
 // maxStreamed returns how many bytes of a stream's records may wait for the brokers. The client limits only their
-// number. It is a small part of the stream's room, because all slots of a worker may be sending at once.
+// number. It is a small part of the stream's room, because the client holds copies of them.
 func maxStreamed(stream *sink.Stream) int {
 	const least, most, share = 1 << 20, 8 << 20, 48
 	if stream.Room == 0 {

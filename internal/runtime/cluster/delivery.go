@@ -18,7 +18,7 @@ func (t *tenure) openTargets(ctx context.Context, generation uint64) {
 	s := t.share.Load()
 	targets := deliver.NewSlot(deliver.SlotConfig{
 		Plan: t.worker.cfg.Plan, Slot: t.slot, Generation: generation, Epoch: t.epoch, Logger: t.log,
-		Receipts: s.Receipts, Confirm: t.journal.Fence, Memory: t.worker.cfg.Limits.Spill,
+		Receipts: s.Receipts, Confirm: t.journal.Fence, Memory: t.worker.cfg.Limits.Spill, Room: t.worker.room,
 	})
 	t.machine.SetReceipts(string(s.Receipts()))
 	t.exec.Targets = targets

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pool"
@@ -66,6 +67,7 @@ type Worker struct {
 	fabric fabric.Versioned
 	exec   *remote.Worker
 	post   *post
+	room   *semaphore.Weighted // see deliver.SlotConfig.Room
 
 	version   string
 	bulletin  bulletin
@@ -120,6 +122,7 @@ func New(cfg Config) (*Worker, error) {
 		owners: map[int]*owner{}, version: options.Version, regrouped: make(chan struct{}, 1), fetching: make(pool.Permits, 1),
 		bulletin: bulletin{doubted: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
 		fitness:  fitness{changed: make(chan struct{}, 1), streaks: map[string]streak{}},
+		room:     semaphore.NewWeighted(cfg.Limits.Spill.Ceiling),
 	}
 	w.post = newPost(options, w.hear)
 	w.exec = exec.NewWorker(exec.WorkerConfig{

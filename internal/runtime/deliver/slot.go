@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
@@ -28,6 +29,8 @@ type SlotConfig struct {
 	Generation uint64       // of the slot's rows
 	Epoch      batch.Epoch  // of the slot's owner
 	Memory     spill.Limits // of the worker
+	// Room has the size Memory.Ceiling, and is shared by the slots of the worker. Without a ceiling it may be nil.
+	Room *semaphore.Weighted
 	// Receipts returns those of the batches that the slot has applied.
 	Receipts func() Receipts
 	// Confirm fails unless the caller is still the slot's latest owner.
@@ -216,7 +219,7 @@ func (s *Slot) screen(ctx context.Context, t *slotTarget, j *compute.Job, pieces
 		if tolerant(s.cfg.Plan) {
 			limit = max(firstSearch, len(refused))
 		}
-		found, err := s.prepare(ctx, t, out, limit)
+		found, err := s.prepareInRoom(ctx, t, out, limit)
 		if err != nil || len(found) == 0 {
 			return refused, err
 		}
@@ -332,7 +335,7 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 	if err != nil {
 		return err
 	}
-	found, err := s.prepare(ctx, t, out, 1)
+	found, err := s.prepareInRoom(ctx, t, out, 1)
 	switch {
 	case err != nil:
 		return err

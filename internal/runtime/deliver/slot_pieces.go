@@ -89,11 +89,7 @@ func (s *Slot) outputFor(t *slotTarget, out sink.Output, read source, whole *spi
 	if budget := s.cfg.Memory.Budget; budget > 0 { // one worker may have all slots
 		limit = max(budget/int64(2*s.cfg.Plan.Cluster.Slots), 1)
 	}
-	filled, err := withRecords(out, read, limit, nil)
-	if filled.Stream != nil {
-		filled.Stream.Room = s.cfg.Memory.Ceiling
-	}
-	return filled, err
+	return withRecords(out, read, limit, nil)
 }
 
 // pinning returns a source that pins the records that it yields.

@@ -196,6 +196,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkRejected(f, res); err != nil {
 		return err
 	}
+	if err := x.checkOutputFits(f, res); err != nil {
+		return err
+	}
 	if previous != nil && previous.trial.OnTrial() && x.committer.targets.Any() { // it may still be withdrawn
 		if err := wait(ctx, previous.committed); err != nil {
 			return err
@@ -270,6 +273,7 @@ func (x *Executor) commit(ctx context.Context, flights []*flight) error {
 func (x *Executor) Success(b *batch.Batch) {
 	f := x.line.flight(b)
 	x.remote.Finish(b, remote.Run.Commit)
+	x.planner.overflows.noteCommit(b)
 	if x.planner.retire(f) {
 		defer x.sources.signal()
 	}

@@ -33,6 +33,8 @@ type planner struct {
 	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
 	backlog backlog
 	holds   sinkHolds
+	// overflows limits the ranges of a cluster.
+	overflows overflows
 	// suspended has the operators that the next batch skips. Writers hold mu.
 	suspended atomic.Pointer[runaway.Set]
 	// firstBatch is fixed once open has returned.
@@ -48,6 +50,7 @@ type planner struct {
 	active   []int                                // by source: how many partitions had data in the last batch
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
 	perRange int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
+	shrunkTo int64                                // overflows.limit for the batch that is being planned
 	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
@@ -103,6 +106,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	tables := p.tables.clone()
 	p.mu.Unlock()
 	p.perRange = 0
+	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	if !recorded {
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
@@ -134,6 +138,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	f.trial = p.holds.now().Batch(b.Txid, j.HeldSinks, p.onTrial(b))
 	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
+	f.shrunkTo = p.shrunkTo
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
@@ -359,7 +364,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
-		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records)),
+		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records), cmp.Or(p.shrunkTo, math.MaxInt64)),
 		Bytes:   share(bytes / batches),
 	}, records
 }

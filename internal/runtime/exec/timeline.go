@@ -56,6 +56,8 @@ type flight struct {
 	screened []string        // see forgetRefusals
 	trial    lifecycle.Batch // fixed by Plan
 	fixed    bool            // it had its ranges before it was planned, and must keep them
+
+	shrunkTo int64 // overflows.limit when the batch was planned
 }
 
 // finish publishes the batch's result to its successors.

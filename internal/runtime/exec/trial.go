@@ -91,6 +91,9 @@ func (x *Executor) avoid(f *flight, sink string, failure error) {
 
 // processFailed returns the error for a batch whose computation has failed.
 func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) error {
+	if err := x.retryOverflow(f, failure); err != nil {
+		return err
+	}
 	if x.suspendCulprit(f, failure) {
 		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
 	}

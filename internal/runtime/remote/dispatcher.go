@@ -112,7 +112,14 @@ func (r *Dispatcher) Spread() int64 {
 	if r == nil || r.plan.Cluster.Uneven || len(r.plan.Sinks)+len(r.plan.ExternalStates) > 0 || r.plan.Ledger.Changes {
 		return 1
 	}
-	return int64(len(slices.Compact(slices.Sorted(slices.Values(r.cluster.Owners())))))
+	return int64(r.workers())
+}
+
+// CanUseMoreWorkers reports whether a worker has several slots.
+func (r *Dispatcher) CanUseMoreWorkers() bool { return r != nil && r.workers() < r.plan.Cluster.Slots }
+
+func (r *Dispatcher) workers() int {
+	return len(slices.Compact(slices.Sorted(slices.Values(r.cluster.Owners()))))
 }
 
 // Distributed returns the emitter of a cluster's source.
