@@ -3,13 +3,17 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/window"
 )
 
 // bulky is a target whose records have a header of the given size.
@@ -68,6 +72,27 @@ func TestRemedyForBatchTooLargeOnACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	out.check(t, partitions+1, func(int) bool { return false })
+}
+
+type expiringTable struct{ table }
+
+func (expiringTable) Expires() bool { return true }
+
+func TestALargeWindowExpiresInATableThatTakesNoStream(t *testing.T) {
+	t.Parallel()
+	const expiring, staying, keyBytes = 840, 360, 32 << 10 // 26 MiB expire
+	s := newSite(t)
+	p, in := s.reading(expiring+staying, []engine.PipelineOption{onCluster, engine.WithMemoryLimit(engine.MinMemoryLimit)})
+	timed := in.EventTime(func(v number) time.Time { return time.Unix(int64(v.N), 0) }, 0)
+	key := func(v number) string { return fmt.Sprintf("%-*d", keyBytes, v.N) }
+	grouped := engine.GroupByWindow(timed, window.Tumbling(expiring*time.Second), key, "k", engine.Retention(0))
+	engine.Aggregate(grouped, "totals", agg.Count[number]("n"), expiringTable{table{&s.totals}})
+	if err := s.start(p, engine.Options{UntilCaughtUp: true}).Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if got := len(s.totals.Content()); got != staying {
+		t.Errorf("the table has %d rows, want %d", got, staying)
+	}
 }
 
 // greedy is a sink that needs all the room of a worker for a stream.

@@ -403,6 +403,9 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 		if err == nil {
 			out, err = withoutRefused(out, t.of.Schema.Name, res.Job)
 		}
+		if err == nil {
+			out, err = c.admitDrops(t, &changes, out)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -51,6 +51,18 @@ func (t *target) checkFit(out *sink.Output) error {
 	return out.Err()
 }
 
+// admitDrops loads a cluster's output for a table that takes no stream, if the batch's own changes fit. The deletions of
+// expired windows do not count, because no smaller batch has fewer of them, and released clusters deliver any number.
+func (c *Targets) admitDrops(t *table, changes, out *sink.Output) (*sink.Output, error) {
+	if c.cfg.Plan.Cluster == nil || !t.of.Expires || out.Stream == nil || sink.Streams(t.Sink) {
+		return out, nil
+	}
+	if err := t.checkFit(changes); err != nil {
+		return nil, err
+	}
+	return withRecords(*out, sourceOf(out), 0, nil)
+}
+
 // prepareInRoom is prepare within the memory that the slots of a worker share. A stream first gets an equal part of it.
 // A target that needs more gets all of it, while no other slot prepares a stream.
 func (s *Slot) prepareInRoom(ctx context.Context, t *slotTarget, out *sink.Output, limit int) ([]sink.Refusal, error) {
