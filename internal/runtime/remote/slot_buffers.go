@@ -16,7 +16,11 @@ func (w *Worker) recycle(r *slotRun) {
 	if r.generation != w.buffers.Generation() { // it may hold some of those that were to be dropped
 		return
 	}
+	// Spare buffers are in no account, and each may in turn grow to the input of the busiest slot and exchange.
+	largest := int64(r.space.Quarter() / max(len(r.inputs)*len(r.outgoing), 1))
 	for _, d := range r.received {
-		w.received.Put(d)
+		if d.Bytes() <= largest {
+			w.received.Put(d)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
@@ -42,5 +43,25 @@ func TestWorkerDropsItsBuffersAfterABacklog(t *testing.T) {
 	}
 	if reusesFirst(1, pool.QuietBatches) {
 		t.Error("the buffer of the backlog was kept")
+	}
+}
+
+func TestWorkerKeepsOnlyBuffersThatAreSmallForItsBudget(t *testing.T) {
+	t.Parallel()
+	const budget, slots, exchanges = 1 << 20, 4, 2
+	for size, want := range map[int]bool{budget / 64: true, budget / 16: false} {
+		w, d := new(Worker), new(plan.Deltas)
+		d.Reset(1)
+		if err := d.Add(nil, make([]byte, size)); err != nil {
+			t.Fatal(err)
+		}
+		w.recycle(&slotRun{
+			variant: variant{stages: &compute.Stages{}}, job: &compute.Job{Batch: &batch.Batch{}},
+			space: spilltest.Space(t, budget), received: []*plan.Deltas{d},
+			inputs: make([]exchangeInbox, exchanges), outgoing: make([]messageWriter, slots),
+		})
+		if _, kept := w.received.Get(); kept != want {
+			t.Errorf("a buffer of %d bytes is kept: %t", size, kept)
+		}
 	}
 }
