@@ -131,11 +131,13 @@ func (l *largeRun) declare(statements string) {
 	l.must(os.WriteFile(l.file, []byte(l.text), 0o644))
 }
 
-// declareSink adds a sink. It and its topic are named after its deliverer.
+// declareSink adds a sink. It and its topic are named after its deliverer. A loaded machine needs more than the default
+// timeout to send the large batch.
 func (l *largeRun) declareSink(deliverer, query string) {
 	l.kafka.TopicNamed(l.t, l.topic(deliverer), 1, nil)
 	l.declare(fmt.Sprintf(`CREATE TABLE %s
-  WITH (connector = 'kafka', topic = 'NAME-%[1]s', format = 'json', key = 'id', delivered_by = '%[1]s') AS %s;`, deliverer, query))
+  WITH (connector = 'kafka', topic = 'NAME-%[1]s', format = 'json', key = 'id', delivered_by = '%[1]s',
+    transaction_timeout = '10m') AS %s;`, deliverer, query))
 }
 
 func (l *largeRun) send(topic string, n int, value func(i int) string) {
@@ -196,6 +198,28 @@ func (l *largeRun) awaitInput() {
 	l.logf("%d records are committed", l.sent)
 }
 
+// awaitDelivery waits until the slots have applied all committed batches, which they do after they have delivered them.
+// A cluster that is stopped leaves a long delivery to its next start.
+func (l *largeRun) awaitDelivery() {
+	l.await("the delivery", func() error {
+		master, committed, err := l.settled()
+		if err != nil {
+			return err
+		}
+		st, err := l.status(master)
+		if err != nil {
+			return err
+		}
+		for _, slot := range st.Cluster.Slots {
+			if slot.Applied < committed {
+				return fmt.Errorf("slot %d is at txid %d of %d", slot.Slot, slot.Applied, committed)
+			}
+		}
+		return nil
+	})
+	l.logf("the slots have applied all batches")
+}
+
 // killDuring calls begin, which must cause the large batch. It kills a worker that has journaled a part of that batch,
 // and then the master when it has sent some records to a sink. Workers with empty directories replace them. Once a
 // later batch has committed, it stops the cluster.
@@ -206,6 +230,7 @@ func (l *largeRun) killDuring(sink string, begin func()) {
 	l.killTrapped("leader", nil)
 	l.setOwner(2, "has no items")
 	l.awaitInput()
+	l.awaitDelivery()
 	l.stopWorkers()
 }
 
