@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// definition describes the pipeline by its parts: what text says as a whole.
+// definition returns a structured description of everything that decides the results. Pipeline.text describes the same
+// things in one string, which shows only whether two pipelines differ. Their definitions also show which parts differ.
 func (p *Pipeline) definition(computed Description) *plan.Definition {
 	d := &plan.Definition{Flows: p.flows(), Roles: plan.Roles{}}
 	for _, s := range p.Decl.Sources {

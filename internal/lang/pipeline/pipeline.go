@@ -108,7 +108,8 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	return p, nil
 }
 
-// Pipeline is a checked pipeline. It is immutable.
+// Pipeline is a checked pipeline. Its meaning does not change after parsing. Compiling it updates caches in Binder and
+// Computation, which a mutex guards.
 type Pipeline struct {
 	Decl        *decl.Declaration
 	Binder      *Binder

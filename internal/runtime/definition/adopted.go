@@ -13,7 +13,7 @@ import (
 )
 
 // TypesOn returns p with the types and views that a store has taken from its database, unless p has its own already.
-// It comes before any plan.Choices. p may be nil.
+// Call it before applying any plan.Choices. p may be nil.
 func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if p == nil || p.Following.Retype == nil || p.Following.Written != nil {
 		return p, nil

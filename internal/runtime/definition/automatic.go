@@ -20,7 +20,7 @@ func (c *Change) WithFills(given plandiff.Decisions) plandiff.Decisions {
 	if r := c.settled(filled); r != nil && !c.NeedsInput(r) {
 		return filled
 	}
-	// A view that has only another name keeps its rows, if that spares reading the input again.
+	// A view that has only been renamed keeps its rows, if that avoids reading the input again.
 	renamed := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
 	if r := c.settled(renamed); r != nil && !c.NeedsInput(r) {
 		return renamed

@@ -23,7 +23,7 @@ const incompatible = "the pipeline has changed, and its stored state is incompat
 type Change struct {
 	Plan    *plan.Plan
 	Was, Is plan.Definition
-	Stored  []state.Schema // of the store's states
+	Stored  []state.Schema // the schemas of the store's states
 	Trimmed bool           // the ledger no longer begins at txid 1, or its input is gone
 	// HasCommitted is false for a store without a ledger entry, which any pipeline can continue.
 	HasCommitted bool
@@ -57,8 +57,8 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 	return c, nil
 }
 
-// addReturningSources adds to c.Was the sources in SQL that were removed earlier, and continue at their positions.
-// A view of one would otherwise begin empty, and lack the rows before those.
+// addReturningSources adds to c.Was the SQL sources that an earlier change removed and that now resume from their
+// stored positions. Otherwise a view of such a source would begin empty, and lack the rows before those positions.
 func (c *Change) addReturningSources(positions []txstate.SavedPosition) {
 	read := map[string]bool{}
 	for _, at := range positions {
@@ -105,7 +105,8 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	return err
 }
 
-// Differs reports whether p computes something else than the pipeline that has committed to a store, if any has.
+// Differs reports whether p computes different results from the pipeline that last committed to the store. It returns
+// false if nothing has committed.
 func Differs(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 	have, known, err := db.Plan(ctx)
 	if _, last := db.Ledger(); err != nil || !known || last == 0 {
@@ -148,7 +149,7 @@ func Migrations(ctx context.Context, db Reader) (applied map[string]string, know
 	return maps.Clone(was.Migrations), true, nil
 }
 
-// Applied returns the migrations that the store has applied once it has that of the pipeline.
+// Applied returns the migrations that the store has applied, plus the one that the pipeline declares.
 func (c *Change) Applied() map[string]string {
 	applied := map[string]string{}
 	maps.Copy(applied, c.Was.Migrations)
@@ -158,7 +159,8 @@ func (c *Change) Applied() map[string]string {
 	return applied
 }
 
-// resolveAlone returns what a start of p does about the differences, or refuses them. c.Is is the definition of p.
+// resolveAlone resolves the differences as a start of p does, without any decisions. It returns an error if they need a
+// migration. c.Is must be the definition of p.
 func (c *Change) resolveAlone(ctx context.Context, db Reader, p *plan.Plan) (*plandiff.Resolution, error) {
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
 	if err != nil {
@@ -224,7 +226,7 @@ func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
 	return len(r.Filled) > 0 && FilledFromStored(c.Plan, r) == nil && c.TableCorrection(r) == nil
 }
 
-// Wording returns what describes the change to users.
+// Wording returns the plandiff.Wording that describes the change to users.
 func (c *Change) Wording() plandiff.Wording { return plandiff.Wording{Was: &c.Was, Is: &c.Is} }
 
 // Refusal returns the error for the differences that the given decisions leave open. Its remedy is one command that
@@ -255,7 +257,7 @@ func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, needsI
 	needsInput = c.NeedsInput(r)
 	if needsInput && c.Trimmed && !d.FromInput {
 		d.FromInput = true
-		if len(is.Replicas) > 0 { // those are then copied again, which concerns all their readers
+		if len(is.Replicas) > 0 { // the replicated tables are then copied again, which affects all their readers
 			d = plandiff.Suggest(c.Was, is, stored, d)
 		}
 	}

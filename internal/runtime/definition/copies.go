@@ -44,7 +44,7 @@ func Schemas(db Reader) ([]state.Schema, error) {
 	return snap.Schemas()
 }
 
-// Holds returns a function that reports whether one of the schemas has a name.
+// Holds returns a function that reports whether one of the schemas has the given name.
 func Holds(stored []state.Schema) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == name })

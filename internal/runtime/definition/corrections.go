@@ -98,7 +98,8 @@ func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
 	return version == txstate.SemanticsInitial, err
 }
 
-// correctionNote is how the ledger entry of a migration says that a state or a source has a correction.
+// correctionNote returns the step with which a migration's ledger entry records that it has applied a correction to a
+// state or a source.
 func correctionNote(correction, name string) plandiff.LedgerStep {
 	return plandiff.LedgerStep{Action: plandiff.ActionCorrect, Correction: correction, Name: name}
 }
@@ -130,7 +131,8 @@ func correctedStates(ctx context.Context, db Reader) (map[plandiff.LedgerStep]bo
 	return migrationNotes(ctx, db, snap.Txid)
 }
 
-// migrationNotes returns what the migrations list that end at a txid, without a batch between them.
+// migrationNotes returns the steps of the consecutive migrations that end at txid last. It searches backwards until it
+// reaches a batch or a rename.
 func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[plandiff.LedgerStep]bool, error) {
 	notes := map[plandiff.LedgerStep]bool{}
 	renames := func(s plandiff.LedgerStep) bool {

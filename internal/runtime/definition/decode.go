@@ -10,13 +10,14 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/convert"
 )
 
-// decoded is a stored definition with its result, which is never modified.
+// decoded is a stored definition in its encoded and decoded forms. It is never modified.
 type decoded struct {
 	stored     string
 	definition plan.Definition
 }
 
-// lastDecoded spares a run from decoding its definition for each of its checks, for which the batches of a reload wait.
+// lastDecoded caches the most recently decoded definition. Many checks need the stored definition, and during a reload
+// batches wait for those checks.
 var lastDecoded atomic.Pointer[decoded]
 
 // decodeShared returns a stored definition as it is. The caller must not modify it.
@@ -33,8 +34,8 @@ func decodeShared(stored []byte) (*plan.Definition, error) {
 	return &last.definition, nil
 }
 
-// Decode reads a stored definition. Its states are those that a conversion leaves. The caller may modify the result,
-// except for the elements of its states' Joins and the bytes of its encoded plans.
+// Decode reads a stored definition. It describes the states as they are after conversion to the current format. The
+// caller may modify the result, except for the elements of its states' Joins and the bytes of its encoded plans.
 func Decode(stored []byte) (plan.Definition, error) {
 	shared, err := decodeShared(stored)
 	if err != nil {

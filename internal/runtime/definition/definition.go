@@ -92,9 +92,9 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	return bytes.Equal(encoded, PlanFor(0, d).Definition)
 }
 
-// Stored returns the stored definition of the plan that produced the store's states. A store without one is
-// assumed to have the definition is, except for the states, which have their own schemas. The states are those
-// that a conversion leaves. The definition's Roles cover all of them.
+// Stored returns the stored definition of the plan that produced the store's states. If the store has none, Stored
+// builds one from the stored schemas and from the sources and tables of the given definition. It describes the states
+// as they are after conversion to the current format. The definition's Roles cover all of them.
 func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
-// An operator lacks the rows that its failure state has. So a pipeline may stop failing views for these rows, by
-// another policy or by a new sink that cannot be held, only if there are none, or if the operator is rebuilt.
+// An operator does not have the rows that are in its failure state. A change can stop such rows from failing their
+// views, either with another policy or by adding a sink that cannot be held. That would silently lose the rows, so it
+// is allowed only if there are none, or if the operator is rebuilt.
 
 // MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
 // which the pipeline no longer keeps. The command that a refusal advises includes the given decisions.
@@ -72,8 +73,8 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 	return names
 }
 
-// checkNoFailingRows returns an error if one of the endedFailures has a row. placed reports that it has left out
-// those on the slots of a cluster.
+// checkNoFailingRows returns an error if one of the endedFailures has a row. placed is true if some of them could not
+// be checked, because their rows are on the slots of a cluster.
 func (c *Change) checkNoFailingRows(
 	ctx context.Context, db Reader, r *plandiff.Resolution, given plandiff.Decisions,
 ) (placed bool, _ error) {

@@ -12,12 +12,12 @@ import (
 
 // Gain is a rebuild that gives some queries cheaper plans than their stored ones.
 type Gain struct {
-	Labels []string // of those views and sinks
+	Labels []string // the views and sinks to rebuild
 	Remedy phrase.Phrase
 }
 
-// Gains returns the rebuilds from which a store would gain. The queries over streams get one of their own, because only
-// that needs the input again. p may have the stored plans or new ones.
+// Gains returns the rebuilds that would give a store's queries cheaper plans. Queries over streams get a separate
+// rebuild, because only they need the input to be read again. p may have either the stored plans or new ones.
 func Gains(ctx context.Context, db Reader, p *plan.Plan) (all []Gain, err error) {
 	if len(p.QueryHistory) == 0 {
 		return nil, nil

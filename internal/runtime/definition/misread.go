@@ -122,7 +122,7 @@ func warnOfLostValues(log hclog.Logger, m *plan.Misread) {
 		"table", m.Source, "columns", strings.Join(m.Lost, ", "), "remedy", remedy)
 }
 
-// complete marks the misread sources in c.Was, which release 5435f998 has not done.
+// complete sets c.Misread, and marks those sources in c.Was, because release 5435f998 did not mark them.
 func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 	if c.Misread, err = misreadIn(ctx, db, c.Plan, &c.Was); err != nil {
 		return err
@@ -138,8 +138,9 @@ func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 	return nil
 }
 
-// KeepingMisread returns the plan in which the outdated sources stay so, unless a resolution corrects them. A table must be
-// rebuilt, which needs no input. For a stream, it is enough to accept the change.
+// KeepingMisread returns a plan in which the misread sources keep their old behaviour, except for those that the
+// resolution corrects. To correct a table, it must be rebuilt, which needs no input. To correct a stream, it is enough
+// to accept the change.
 func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
 	choices := c.Plan.Choices
 	choices.Outdated = slices.Clone(choices.Outdated)
@@ -179,7 +180,8 @@ func (r *TableCorrection) Covers(name string) bool {
 	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == r.roles.Owner(name) })
 }
 
-// TableCorrection returns nil unless a resolution fills an outdated table and can do without the input.
+// TableCorrection returns how to fill the states of a resolution by correcting outdated tables. It returns nil if the
+// resolution fills no such table, or needs the input.
 func (c *Change) TableCorrection(r *plandiff.Resolution) *TableCorrection {
 	way := &TableCorrection{roles: r.Roles}
 	for _, m := range c.Misread {

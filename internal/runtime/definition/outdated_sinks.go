@@ -38,8 +38,8 @@ func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*p
 	return kept, nil
 }
 
-// KeepingOutdatedSinks returns the plan for a migration that corrects only the sinks which it is asked to rebuild. all
-// stands for those that upsert, because the others need a further decision.
+// KeepingOutdatedSinks returns the plan for a migration that corrects only the sinks which it is asked to rebuild. If
+// all is set, it also corrects every sink that upserts. Other sinks need an explicit decision.
 func KeepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string, all bool) (*plan.Plan, error) {
 	if len(p.SinkCorrections()) == 0 {
 		return p, nil

@@ -16,10 +16,11 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// This file decides what becomes of each plan.OutlivedPlan. One that an edit causes is replaced, and its view is filled
-// with that edit. One that the store has inherited from an earlier release continues at first, because the ledger and a
-// recorded batch need it. The next start or migration then heals it, if stored tables suffice for that. Otherwise it
-// stays until the user rebuilds it: its states may have the only copy of a stream's rows.
+// This file decides what happens to each plan.OutlivedPlan. If an edit outdates a plan, the plan is replaced, and its
+// view is filled as part of that edit. An outlived plan that the store has inherited from an earlier release keeps
+// running at first, because the ledger and any recorded batch need it. The next start or migration replaces it if its
+// view can be filled from stored tables. Otherwise it stays until the user rebuilds it, because its states may have the
+// only copy of a stream's rows.
 
 // keepingInherited returns p with the outlived plans that have to stay. p has been compiled with the given choices, and
 // has replaced them all.
@@ -64,7 +65,8 @@ func (c *Change) editsViewsOf(o plan.OutlivedPlan, kept []plan.QueryPlan) bool {
 	return slices.ContainsFunc(o.StoredViews, wasRenamed) && slices.ContainsFunc(c.Was.Queries, isRemoved)
 }
 
-// keeping says how to keep an inherited plan. It returns "" if the plan is replaced, as it is in replanned.
+// keeping returns how an inherited plan is kept, or "" if it is replaced. replanned is the pipeline's plan with all
+// outlived plans replaced.
 func (c *Change) keeping(replanned *plan.Plan, o plan.OutlivedPlan) plan.Keeping {
 	heals := c.storesNothing(o) || fillsFromTables(replanned, o)
 	mustEnd := o.CannotRun && !heals && !c.hasRecorded
@@ -167,8 +169,8 @@ func (c *Change) WithReplanned(d plandiff.Decisions) plandiff.Decisions {
 	return d
 }
 
-// awaitsRebuild reports whether a state has rows of a stream under an inherited plan. The view below it has been
-// computed again since, perhaps from less input.
+// awaitsRebuild reports whether a state holds rows of a stream under an inherited plan, so that only an explicit
+// rebuild may replace them. The view that it reads has since been recomputed, perhaps from less input.
 func (c *Change) awaitsRebuild(name string) bool {
 	return slices.ContainsFunc(c.replanned(), func(o plan.OutlivedPlan) bool {
 		s := stateOfQuery(&c.Is, o.Name)
@@ -259,8 +261,8 @@ func outlivedIn(d *plan.Definition) Outlived {
 	return slices.DeleteFunc(slices.Clone(d.Queries), func(q plan.QueryPlan) bool { return plan.KeepingOf(q) == "" })
 }
 
-// OutlivedAt returns those of a snapshot. p is Version.Plan. A reader without a pipeline gets none, so that it can dump
-// their rows.
+// OutlivedAt returns the queries that keep outlived plans in a snapshot. p is Version.Plan. A reader without a pipeline
+// gets none, so that it can dump their rows.
 func OutlivedAt(ctx context.Context, snap *pebblestate.Snapshot, p *plan.Plan) (Outlived, error) {
 	sum, encoded, err := stores.PlanOf(snap)
 	if err != nil || encoded == nil || p == nil || !p.IsSQL() {

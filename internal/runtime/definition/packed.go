@@ -23,7 +23,7 @@ type unpacked struct {
 	Keepings map[string]plan.Keeping `json:"outlived,omitempty"`
 }
 
-// packed is the stored form of any other. J is that of each plan.StateDefinition.Joins.
+// packed is the stored form of a definition with long lists. J is the type that encodes plan.StateDefinition.Joins.
 type packed[J any] struct {
 	unpacked
 	States    []packedState[J] `json:"states"`
@@ -67,7 +67,7 @@ type nameTable struct {
 	index map[string]int
 }
 
-// runsOf adds the names that the table lacks.
+// runsOf encodes a list as ranges of the table's names. It adds any names that the table lacks.
 func (t *nameTable) runsOf(list []string) (all runs) {
 	end := 0 // of the last run
 	for _, name := range list {

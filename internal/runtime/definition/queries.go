@@ -71,8 +71,8 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	return c.keepingInherited(p, choices)
 }
 
-// withEditedStreams adds the results of plan.QueryHistory.AfterEdit to the stored plans that stay. It adds none while one
-// of those lacks a correction, because its readers must lack that too.
+// withEditedStreams adds the results of plan.QueryHistory.AfterEdit to the stored plans that stay. It adds nothing if
+// any of those plans lacks a correction, because the queries that read such a plan must also stay uncorrected.
 func (c *Change) withEditedStreams(kept []plan.QueryPlan) []plan.QueryPlan {
 	if slices.ContainsFunc(kept, func(q plan.QueryPlan) bool { return c.Plan.CorrectionsOf(q) != nil }) {
 		return kept
@@ -122,8 +122,8 @@ func KeepingOutdatedQueries(ctx context.Context, db Reader, p *plan.Plan, rebuil
 	return c.keepingQueries(rebuilt)
 }
 
-// migrationTarget returns the plan that the remedy for a change leads to. That is p, with the stored plans of the
-// queries that the change itself does not make it rebuild.
+// migrationTarget returns the plan that results from following the remedy for a change. That is p, except that queries
+// keep their stored plans unless the change requires rebuilding them.
 func (c *Change) migrationTarget(p *plan.Plan) (*plan.Plan, error) {
 	corrected, kept := *c, *c
 	corrected.Plan = p

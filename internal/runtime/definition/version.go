@@ -65,7 +65,7 @@ func CompileScript(p *plan.Plan, script plan.Script) (*plan.Plan, error) {
 	return other, nil
 }
 
-// pinned is a store with the definition of one of its snapshots, whatever it has stored since.
+// pinned is a Reader that always returns the definition of one snapshot, even if the store has replaced it since.
 type pinned struct {
 	Reader
 	plan pebblestate.Plan
@@ -74,7 +74,8 @@ type pinned struct {
 
 func (db *pinned) Plan(context.Context) (pebblestate.Plan, bool, error) { return db.plan, true, nil }
 
-// withTypes returns p with the adopted types. If it does not fit those, it stays as it is, and its states differ.
+// withTypes returns p with the store's adopted types and imported views. If p does not compile with them, withTypes
+// returns p unchanged, and the affected states are later reported as mismatches.
 func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
 	if p.Following.Retype == nil {
 		return p
@@ -104,9 +105,10 @@ func (db *pinned) mismatches(ctx context.Context, p *plan.Plan) map[string]pland
 	if len(all) == 0 {
 		return nil
 	}
-	// They may be due only to stored plans or to old meanings that the store keeps. Finding out takes a compilation.
+	// The mismatches may be caused only by stored plans or old semantics that the store keeps. Checking that requires
+	// compiling the pipeline again.
 	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
-	if err != nil { // a run reports it, and a reader is merely refused more
+	if err != nil { // a run reports this error; a reader only loses access to more states
 		return all
 	}
 	if continuing.Sum() == db.plan.Sum {

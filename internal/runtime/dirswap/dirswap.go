@@ -21,8 +21,8 @@ type Swap struct {
 	notef func(format string, args ...any) // reports where a replaced store is kept
 }
 
-// New follows links from the data directory, even dangling ones: the new store must be on the disk that the link points
-// to.
+// New returns a Swap for a data directory. It follows symbolic links, even dangling ones, because the new store must be
+// on the disk that the link points to.
 func New(dir string, notef func(format string, args ...any)) (*Swap, error) {
 	if _, err := os.Stat(dir); err != nil && !errors.Is(err, os.ErrNotExist) { // for example, a cycle of links
 		return nil, err
@@ -97,7 +97,8 @@ func (s *Swap) Install(suffix string) error {
 		}
 		return platform.RenameDurably(s.Staging(), s.dir)
 	}
-	// After the exchange the old store has the new one's name, so that must not be the name that Stage deletes.
+	// The exchange gives the old store the new store's name. So rename the new store first: Stage deletes whatever is
+	// in the staging directory.
 	ready := s.dir + pebblestate.SuffixRestored
 	if err := platform.RenameDurably(s.Staging(), ready); err != nil {
 		return err

@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// restFactor is how many times longer than a failed try the rest after it is, so that tries take a tenth of the time.
+	// restFactor is the rest after a failed try, as a multiple of that try's duration. It limits tries to a tenth of
+	// the time.
 	restFactor = 9
 	// The pause after an operator's failed try doubles between these limits. It matters for tries that fail quickly.
 	firstTryPause = time.Second
@@ -18,7 +19,8 @@ const (
 	maxRelapsePause   = time.Hour
 )
 
-// Healing decides when the suspended operators of views are filled again, one at a time. The zero value knows none.
+// Healing decides when the suspended operators of views are filled again, one at a time. The zero value is ready to
+// use.
 type Healing struct {
 	operators []healingOperator
 	trying    string // the operator whose try is running, or ""
@@ -49,9 +51,9 @@ type Outcome uint8
 // The outcomes.
 const (
 	TryHealed   Outcome = iota
-	TryTimedOut         // the operator has run away for all the time that it had
-	TryFailed           // for any other reason
-	TryYielded          // to a reload
+	TryTimedOut         // the operator has exceeded its timeout
+	TryFailed           // the try has failed for any other reason
+	TryYielded          // a reload has interrupted the try
 )
 
 // Relapse says that the first try for an operator is delayed, because it has been suspended again.
@@ -60,7 +62,8 @@ type Relapse struct {
 	Pause    time.Duration
 }
 
-// Observe takes the operators that the store has suspended. No try is running.
+// Observe updates the machine with the operators that are now suspended, and returns those that have relapsed. It must
+// not be called while a try is running.
 func (h *Healing) Observe(now time.Time, suspended []string) (relapses []Relapse) {
 	h.operators = slices.DeleteFunc(h.operators, func(o healingOperator) bool {
 		if o.healed.IsZero() {
@@ -82,7 +85,8 @@ func (h *Healing) Observe(now time.Time, suspended []string) (relapses []Relapse
 	return relapses
 }
 
-// Hurry makes a try for each suspended operator due, because a user has asked for that. No try is running.
+// Hurry makes a try for each suspended operator due, because a user has asked for that. It must not be called while a
+// try is running.
 func (h *Healing) Hurry(now time.Time) {
 	for i := range h.operators {
 		if o := &h.operators[i]; o.healed.IsZero() {

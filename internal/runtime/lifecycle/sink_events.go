@@ -24,7 +24,7 @@ type (
 	// Failed says that a batch has failed and is not recorded. Sinks.CanAvoid must be true.
 	Failed struct {
 		Batch  Batch
-		Sink   string // that has refused a row, or ""
+		Sink   string // the sink that has refused a row, or ""
 		Fault  Fault
 		Detail string
 		Now    time.Time

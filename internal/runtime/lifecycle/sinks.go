@@ -18,7 +18,7 @@ const (
 // Sink describes a sink that can be held.
 type Sink struct {
 	Name   string
-	Tables []string // that it reads
+	Tables []string // the tables that it reads
 	Ties   []string // the sinks that share a table or a foreign key with it
 }
 
@@ -32,7 +32,8 @@ const (
 	NoBatch                    // in a bounded run
 )
 
-// Sinks decides which sinks each batch holds, and which added tables are paused. A value never changes.
+// Sinks decides which sinks each batch holds, and which added tables are paused. It is immutable: Step returns a new
+// value.
 type Sinks struct {
 	All    []Sink
 	Trials Trials
@@ -43,7 +44,7 @@ type Sinks struct {
 }
 
 type state struct {
-	hold     Cause      // of the next batch
+	hold     Cause      // why the next batch holds the sink
 	lastHeld batch.Txid // 0 once a later batch has corrected the sink
 	foreseen Foreseen
 
@@ -128,7 +129,8 @@ func (ev Planning) apply(m *Sinks) (actions []Action) {
 	return actions
 }
 
-// ownCause returns the first cause that holds a sink, apart from its ties. An incomplete table can explain a failing query.
+// ownCause returns the first cause that holds a sink, apart from its ties. An incomplete table takes precedence over a
+// failing query, because it may be the reason for the failure.
 func (m *Sinks) ownCause(sink Sink, ev Planning) (cause Cause) {
 	s, found := m.states[sink.Name], ev.Found[sink.Name]
 	switch {
@@ -237,7 +239,7 @@ func (m Sinks) Group(name string) []string {
 // IsHeld reports whether the next batch holds a sink.
 func (m Sinks) IsHeld(name string) bool { return m.states[name].hold.Kind != None }
 
-// Held lists those sinks, sorted.
+// Held returns the sorted names of the sinks that the next batch holds.
 func (m Sinks) Held() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.states)), func(name string) bool { return !m.IsHeld(name) })
 }

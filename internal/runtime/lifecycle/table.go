@@ -13,8 +13,8 @@ type Table struct {
 	Name      string
 	Essential bool // its rows reach a destination that cannot be corrected, so its suspension blocks all batches
 	Unread    bool // no view or sink reads it
-	// Since is the offset at which the table got its present columns, or was last to be copied again. No batch reads
-	// the records before it any more, and the first from there on is a load.
+	// Since is the offset at which the table got its current columns, or at which a new copy was last requested.
+	// Batches no longer read the records before it, and the records from it on begin with a load.
 	Since int64
 	// Committed and Whole are the offsets after the last committed batch, and after the last whole transaction.
 	Committed, Whole int64
@@ -30,16 +30,16 @@ type Mark struct {
 	Loads      bool                 // the record begins a whole copy
 }
 
-// Log is the event of a mark in the current transaction.
+// Log records a mark in the current transaction.
 func (t *Table) Log(m Mark) { t.marks = append(t.marks, m) }
 
-// EndTransaction is the event that the log has whole transactions up to an offset, and nothing after it.
+// EndTransaction records that the log ends at an offset, with a complete transaction. It discards any later marks.
 func (t *Table) EndTransaction(end int64) {
 	t.Whole = end
 	t.marks = slices.DeleteFunc(t.marks, func(m Mark) bool { return m.Offset >= end })
 }
 
-// Commit is the event of a batch that has committed up to an offset. Tables.Committed must follow.
+// Commit records that a batch has committed up to an offset. The caller must then call Tables.Committed.
 func (t *Table) Commit(end int64) {
 	t.Committed = end
 	t.Stored = t.At(end)

@@ -8,8 +8,9 @@ type Tables struct {
 	Postponed error // see Failed; the caller only reads it
 }
 
-// Failed is the event of a batch that has failed on its rows. ends has the offsets up to which it read. If a table is
-// suspended, the database may never have had those rows together. The failure is then postponed until no table is.
+// Failed records that a batch has failed on its rows, and reports whether the failure is postponed. ends has the
+// offsets up to which the batch read. While a table is suspended, a batch can combine rows that never existed together
+// in the database, so its failure is postponed until no table is suspended.
 func (m *Tables) Failed(ends map[*Table]int64, failure error) (postponed bool) {
 	for _, t := range m.All {
 		suspended := t.Stored != nil || slices.ContainsFunc(t.marks, func(m Mark) bool { return m.Suspension != nil })
@@ -24,7 +25,8 @@ func (m *Tables) Failed(ends map[*Table]int64, failure error) (postponed bool) {
 	return false
 }
 
-// Committed is the event that follows the calls of Table.Commit for a batch.
+// Committed must be called after the calls of Table.Commit for a batch. It clears a postponed failure once no table
+// blocks batches.
 func (m *Tables) Committed() {
 	if m.Postponed != nil && !m.Blocked() {
 		m.Postponed = nil

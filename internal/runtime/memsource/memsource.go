@@ -36,7 +36,7 @@ func (s *Source) Part(p batch.Partition) *Part {
 	return s.Parts[p]
 }
 
-// End is the offset behind the last record, or the start if there is none.
+// End returns the offset after the last record, or the start offset if there is no record.
 func (p *Part) End() int64 {
 	if n := len(p.Records); n > 0 {
 		return p.Records[n-1].Offset + 1
@@ -103,7 +103,7 @@ func (m *memory) Plan(p batch.Partition, from int64, limit emitter.Limit) (batch
 	return batch.Range{Partition: p, Start: from, End: end, LeaderEpoch: batch.NoEpoch}, end > from
 }
 
-// chunkSize is how many records come at once.
+// chunkSize is the maximum number of records in a chunk.
 const chunkSize = 100
 
 func (m *memory) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
@@ -114,7 +114,8 @@ func (m *memory) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk)
 	recs := part.from(r.Start)
 	recs = recs[:sort.Search(len(recs), func(i int) bool { return recs[i].Offset >= r.End })]
 	for some := range slices.Chunk(recs, chunkSize) {
-		// A copy: what is handed over may be used only until yield returns, and who keeps or changes it must be found.
+		// Records are valid only until yield returns. Pass a copy and overwrite it afterwards, so that tests detect a
+		// caller that keeps them.
 		c := batch.Chunk{Fields: m.s.Fields, Records: Clone(some)}
 		if err := yield(&c); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Altered is a table that keeps its rows under other columns.
+// Altered is a table that keeps its rows although its columns change.
 type Altered struct {
 	plandiff.Alteration
 	// States are the schemas of the table and its companions, as they are from now on.
@@ -37,8 +37,8 @@ func (a *Altered) rewrites() (all []rewrite) {
 	return all
 }
 
-// convertLoaded reduces the list of loaded columns to those whose values the table keeps. The list can have more than the
-// table had, because records that were pending when it lost a column still name that.
+// convertLoaded reduces the list of loaded columns to those whose values the table keeps. The list can name a column
+// that the table had already lost, because records that were pending at that time still name it.
 func (a *Altered) convertLoaded(_, row []byte) ([]byte, error) {
 	row, err := replica.LoadedOnly(row, &a.Was)
 	if err != nil {

@@ -26,14 +26,14 @@ import (
 
 // Edits are the changes that Apply makes to a store.
 type Edits struct {
-	Plan            pebblestate.Plan      // of the pipeline as it is from now on
+	Plan            pebblestate.Plan      // the plan after the migration
 	Did             []plandiff.LedgerStep // what is done, for the ledger; not empty
-	Drop            []string              // states
+	Drop            []string              // the names of the states to drop
 	Rename, Sources map[string]string
-	Schemas         []state.Schema // of kept states that are described otherwise
+	Schemas         []state.Schema // the new schemas of states that keep their rows
 	// Filled lists the states that are computed again, with their timers and windows.
 	Filled []state.Schema
-	// Resend has those of them, by name, whose rows the next batch sends to a sink.
+	// Resend holds, by name, the filled states whose rows the next batch sends to a sink.
 	Resend map[string]Resend
 	// Private names the states of which the ledger entry has no digest.
 	Private map[string]bool
@@ -41,7 +41,7 @@ type Edits struct {
 	Retimed  []string
 	Replayed *pebblestate.DB // may be nil
 	Reorder  []Reordered
-	// Alter lists the tables that keep their rows under other columns.
+	// Alter lists the tables that keep their rows although their columns change.
 	Alter []Altered
 	// Reindex lists the indexes that are filled from the rows that their views have afterwards.
 	Reindex []Reindexed
@@ -51,15 +51,15 @@ type Edits struct {
 	Staged []fill.StagedState
 	// Suspended replaces the rows of runaway.State, unless it is nil.
 	Suspended runaway.Record
-	// Digests gives the ledger entry the digests of the states of Filled, which takes a scan of them.
+	// Digests adds the digests of the filled states to the ledger entry, which requires scanning those states.
 	Digests bool
 	Build   string
 	Now     time.Time
 }
 
-// Reordered is a kept state whose aggregates change places, as agg.Reorder has it.
+// Reordered is a state that keeps its rows while the order of its aggregates changes. See agg.Reorder.
 type Reordered struct {
-	Schema state.Schema // as it is from now on
+	Schema state.Schema // after the migration
 	Order  []int
 }
 
@@ -70,8 +70,8 @@ type Reindexed struct {
 	Schema state.Schema // of its state
 }
 
-// Apply applies a migration and returns its ledger entry. One write decides, so db may be read meanwhile.
-// No batch may run.
+// Apply applies a migration and returns its ledger entry. A single write makes the migration take effect, so db may be
+// read meanwhile. No batch may run.
 func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
@@ -128,7 +128,7 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 	}
 	e.Chain = compute.Chain(snap.Chain, &e)
 	migration.Entry = e
-	// The state of a sink is written again, together with its old rows.
+	// A resent sink's state is not taken over as staged. It is rewritten, merged with its old rows.
 	taken := slices.DeleteFunc(slices.Clone(m.Staged), func(s fill.StagedState) bool {
 		_, resent := m.Resend[s.Schema.Name]
 		return resent
@@ -145,8 +145,8 @@ func entryTime(now time.Time, head *txstate.Snapshot) time.Time {
 	return now
 }
 
-// describeImport keeps what the states are like under the plan of the import that the ledger begins with, if that plan has never
-// run: a later fill must know the columns of the imported rows.
+// describeImport stores a definition for the plan of the import that the ledger begins with, if that plan has never
+// run. A later fill needs it to know the columns of the imported rows.
 func describeImport(ctx context.Context, db *pebblestate.DB) error {
 	for e, err := range db.Store().Entries(ctx, 1, 1) {
 		if err != nil || e.Imported == "" {
@@ -164,8 +164,8 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// retime gives e the fill's watermarks of the retimed sources, and of those that have none. It returns their positions, with the
-// fill's event times.
+// retime copies watermarks from the replayed store into e, for the retimed sources and for sources that have no
+// watermark yet. It returns the positions of those sources, with the event times from the replayed store.
 func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
 	if m.Replayed == nil {
 		return nil, nil
@@ -179,7 +179,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	for _, w := range e.Watermarks {
 		stays[w.Source] = true
 	}
-	// The resets of a fill carry no watermarks on.
+	// Reset entries in the replayed store have no watermarks, so search backwards for the last batch.
 	for txid, reset := from.Txid, true; txid > 0 && reset; txid-- {
 		for last, err := range m.Replayed.Store().Entries(ctx, txid, txid) {
 			if err != nil {
@@ -198,7 +198,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	for _, p := range saved {
 		if to, ok := m.Sources[p.Source]; ok {
 			p.Source = to
-		} else if slices.Contains(renamed, p.Source) { // an earlier source of that name has left it, and it ends
+		} else if slices.Contains(renamed, p.Source) { // a removed source had this name; its position is dropped
 			continue
 		}
 		at, read := seen[p.Partition]
@@ -213,8 +213,8 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	return positions, nil
 }
 
-// checkSettled refuses a store with batches that are recorded and haven't committed: the pipeline that recorded them
-// settles them.
+// checkSettled returns an error if the store has batches that are recorded but not committed. Only the pipeline that
+// recorded them can finish them.
 func checkSettled(snap *txstate.Snapshot) error {
 	n := len(snap.Recorded)
 	if n == 0 {

@@ -14,8 +14,9 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// checkCells refuses to keep rows that the pipeline could not add to. Comparing definitions does not find those of a
-// store whose definition has no kinds of cells, or of a state that returns to the pipeline.
+// checkCells returns an error if a state would keep aggregate cells that the new pipeline cannot combine with its own.
+// Comparing definitions misses this if the stored definition does not record the kinds of cells, or if a removed state
+// returns to the pipeline.
 func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *plandiff.Resolution) error {
 	if len(r.Open) > 0 {
 		return nil // these are reported first

@@ -53,7 +53,7 @@ func describeStep(s *plandiff.Step) string {
 	return s.Means
 }
 
-// describeAspect says what differs. A difference without values has a sentence for its aspect.
+// describeAspect says what differs. If a difference has no old or new value, its Aspect is already a full description.
 func describeAspect(d *plandiff.Difference) string {
 	if d.Was == "" && d.Is == "" {
 		return d.Aspect

@@ -8,12 +8,13 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
-// clocks returns the timestamp of a round, and the time for which it computes each operator of p that follows the clock,
-// by the name of its state.
+// clocks returns the timestamp of a round. For each operator of p that follows the clock, it also returns the time as
+// of which the round computes that operator, keyed by the name of its state.
 //
-// For a new operator that is the present. One that the store has already may be behind, and the states that are kept have
-// seen only what it has emitted so far. Its staged copy must agree with that, so it stays before its first timer, and
-// before any that a further batch could set. The next batch then brings all of them to the present together.
+// A new operator is computed as of the present. An operator that the store already has may lag, and the states that are
+// kept have seen only what it has emitted so far. Its staged copy must agree with them, so the copy's time stays before
+// the operator's first timer, and before any timer that a later batch could set. The next batch then advances all
+// operators to the present together.
 func (f *filling) clocks(ctx context.Context, p *plan.Plan, last bool) (present time.Time, _ map[string]int64, _ error) {
 	head, err := f.env.Host.Store().Load(ctx)
 	if err != nil {

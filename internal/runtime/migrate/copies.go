@@ -37,7 +37,7 @@ type copyEdits struct {
 type copyPlanner struct {
 	plan       *plan.Plan
 	was        *plan.Definition
-	holds      func(name string) bool // of the store
+	holds      func(name string) bool // reports whether the store has a state
 	r          *plandiff.Resolution
 	fromStored bool // the states to fill are computed from stored ones
 	imported   bool // the ledger begins with imported rows
@@ -87,8 +87,8 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	return e, nil
 }
 
-// copies returns the plan's copies. A pipeline in Go lists none and needs all, so those that the previous one did
-// without are added.
+// copies returns the input copies of the plan's operators. A pipeline in Go needs every copy but lists none, so for it
+// the result is the copies that the previous pipeline did not store.
 func (p *copyPlanner) copies() []plan.Copy {
 	if len(p.plan.Copies) > 0 {
 		return p.plan.Copies

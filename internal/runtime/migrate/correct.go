@@ -20,7 +20,7 @@ import (
 
 // doubts are what correctTable could not decide from the stored rows.
 type doubts struct {
-	columns []string // that have a plan.Doubtful value, which is kept
+	columns []string // the columns with a plan.Doubtful value, which is kept
 	// keys counts the keys that were stored in several spellings, of which the latest is not known. key is one of them.
 	keys int
 	key  string
@@ -30,11 +30,12 @@ type doubts struct {
 var (
 	// spellingsSchema has a row for each stored key: the corrected key and the stored one, with the latter as the value.
 	spellingsSchema = state.Schema{Name: "_spellings", Kind: "opaque"}
-	// winnersSchema has the stored key whose rows each corrected key gets.
+	// winnersSchema maps each corrected key to the stored key whose rows it gets.
 	winnersSchema = state.Schema{Name: "_winners", Kind: "opaque"}
 )
 
-// correctTable writes the corrected rows and timers of a table into a staged store. states are those of the table, its own first.
+// correctTable writes the corrected rows and timers of a table into a staged store. states lists the table's own state,
+// followed by its companions.
 func correctTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misread, states []state.Schema) (doubts, error) {
 	old, err := from.Snapshot()
 	if err != nil {
@@ -67,7 +68,7 @@ func correctTable(ctx context.Context, into, from *pebblestate.DB, m *plan.Misre
 	return r.doubts, nil
 }
 
-// loadState makes a state's rows in a staged store those that it has in from.
+// loadState replaces the rows of a state in the staged store db with its rows in the store from.
 func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
 	snap, err := from.Snapshot()
 	if err != nil {
@@ -80,7 +81,7 @@ func loadState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) er
 	return nil
 }
 
-// adoptState makes the rows and the timers of a state in db those that it has in from. db must have no timers of it yet.
+// adoptState copies the rows and timers of a state into db. db must not have any timers of that state yet.
 func adoptState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) error {
 	if err := loadState(ctx, db, from, s); err != nil {
 		return err
@@ -240,7 +241,7 @@ func (r *correcting) chooseWinners(own *pebblestate.Snapshot, put putRow) error 
 			return nil
 		}
 		winner = append(winner[:0], stored...)
-		return put(key, winner) // which replaces the previous one
+		return put(key, winner) // this replaces the previous winner
 	})
 }
 

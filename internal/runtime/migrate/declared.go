@@ -52,7 +52,8 @@ func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bo
 	return slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return !s.ByItself() }), nil
 }
 
-// healsAtStart is AtStart for a pipeline that asks for no migration. It still needs one to replace outlived plans.
+// healsAtStart implements AtStart for a pipeline that requests no migration. A migration is still needed if the store
+// has outlived plans to replace.
 func healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
 	if err := definition.Check(ctx, db, p); err != nil {
 		return false, err
@@ -97,8 +98,9 @@ func (o Options) check(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*
 // surveyLimit bounds the wait for the sources in lostInput.
 const surveyLimit = 10 * time.Second
 
-// lostInput describes a partition whose source has deleted the first records that a whole ledger has read, or returns "".
-// It leaves a source that does not answer to the migration itself.
+// lostInput describes a partition whose source has deleted the first records that the ledger refers to, or returns ""
+// if there is none. The ledger must not have been trimmed. A source that does not answer is skipped, because the
+// migration itself will report it.
 func lostInput(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (string, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil {

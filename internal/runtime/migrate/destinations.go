@@ -59,8 +59,9 @@ func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error 
 	return checkAddresses(ctx, p, db, edited)
 }
 
-// checkAddresses refuses a sink whose server lacks its output, unless it is among the edited ones. The store has no
-// addresses, so it cannot show whether they have changed. A server that does not answer therefore passes.
+// checkAddresses returns an error if the server of a sink lacks the output that the sink has committed. It skips the
+// edited sinks. The store does not record addresses, so there is no evidence that one has changed, and a server that
+// does not answer passes the check.
 func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edited []deliver.Edit) error {
 	given, err := compute.LoadGiven(ctx, p, db)
 	if err != nil || !slices.ContainsFunc(given, func(g compute.Given) bool { return g.Txid > 0 }) {
@@ -116,7 +117,8 @@ func (t *Target) previewDestinations(ctx context.Context, r *resolution) error {
 	return nil
 }
 
-// warnIfUnavailable lets the command migrate work where a destination cannot be reached. It returns any other error.
+// warnIfUnavailable turns a transient error into a warning, so that the migrate command works while a destination is
+// unreachable. It returns a permanent error unchanged.
 func (t *Target) warnIfUnavailable(err error) error {
 	if err == nil || batch.KindOf(err) == batch.Permanent {
 		return err
@@ -125,7 +127,8 @@ func (t *Target) warnIfUnavailable(err error) error {
 	return nil
 }
 
-// unlessOffline is warnIfUnavailable for the command migrate. A run gets every error, and tries again.
+// unlessOffline applies warnIfUnavailable if the migrate command runs the migration. For a running pipeline it returns
+// every error, because the run retries.
 func (m *migration) unlessOffline(err error) error {
 	if m.repeats {
 		return err
@@ -155,7 +158,7 @@ func sinkRefusal(name string, err error) error {
 		fmt.Errorf("the change is refused, because sink %s would fail: %w", name, e.Err), "undo the change, or "+e.Remedy))
 }
 
-// editedSinks lists the sinks that the change adds or alters, and those that also names.
+// editedSinks lists the sinks that the change adds or alters, plus the sinks named in the argument.
 func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 	c := r.change
 	if !c.HasCommitted {
@@ -218,7 +221,7 @@ func changedColumns(was, is *plan.Definition, sink string) (changed []sinkport.C
 	return changed
 }
 
-// followSinks sets given and histories.
+// followSinks loads r.given, and computes r.histories as they will be after the migration.
 func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err error) {
 	c := r.change
 	if r.given, err = compute.LoadGiven(ctx, c.Plan, db); err != nil {
@@ -239,14 +242,14 @@ func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err e
 func (r *resolution) followSink(is *plan.QuerySink, written, now batch.Txid) {
 	was, h := r.change.Was.Sink(is.Name), r.histories[is.Name]
 	switch {
-	case was == nil && is.Upserts && slices.Contains(r.Filled, is.State): // it returns, perhaps to another destination
+	case was == nil && is.Upserts && slices.Contains(r.Filled, is.State): // a removed sink returns, perhaps to another destination
 		h.MovedAt = now
 	case was != nil && was.Destination != is.Destination:
 		if written > h.MovedAt && !slices.Contains(h.Left, was.Destination) {
 			h.Left = append(slices.Clip(h.Left), was.Destination)
 		}
 		h.MovedAt, h.RekeyedAt = now, 0
-	case written < max(h.MovedAt, h.RekeyedAt): // the destination is still as an earlier migration has found it
+	case written < max(h.MovedAt, h.RekeyedAt): // the sink has written nothing since an earlier migration
 		return
 	default:
 		former, differs := r.formerKeys(is)

@@ -26,7 +26,7 @@ type filling struct {
 	edits Edits
 
 	steps   []step // in the order in which they depend on each other
-	rounds  int    // that have ended
+	rounds  int    // the number of completed rounds
 	closers []io.Closer
 	mapped  *pebblestate.DB // has the results of all mappings; nil if there are none
 
@@ -95,7 +95,8 @@ func (f *filling) inputOf(name string) fill.Input {
 	return fill.Input{Store: f.env.Host, State: f.edits.oldName(name)}
 }
 
-// followsBatches reports whether the steps can catch up with batches. The others are for rare decisions of the user.
+// followsBatches reports whether the fill can catch up with running batches. Only a few rarely used kinds of migration
+// cannot.
 func (f *filling) followsBatches() bool {
 	return !f.o.FromInput && f.r.correction == nil && f.r.copies.write == nil && len(f.edits.Reorder) == 0
 }
@@ -151,7 +152,7 @@ func (f *filling) addRewrites(ctx context.Context) error {
 
 // rewrite converts the value of each row of a state.
 type rewrite struct {
-	schema  state.Schema // as it is from now on
+	schema  state.Schema // after the migration
 	convert func(key, row []byte) ([]byte, error)
 }
 

@@ -69,7 +69,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	return db, round, f.explainReplay(err)
 }
 
-// explainReplay words the error of a replay for a migration. It returns nil for nil.
+// explainReplay rewrites an error of a replay so that it suits a migration. err may be nil.
 func (m *migration) explainReplay(err error) error {
 	if err != nil && batch.CodeOf(err) == batch.CodeBadRecord {
 		m.adviseCopy(err)

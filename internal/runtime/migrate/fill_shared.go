@@ -9,11 +9,12 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 )
 
-// A round compares all results of each changed key of an operator that the fill shares with a running view. A condition
-// on the clock has few keys, and so may a join. The last round would then grow with the tables. So the fill computes such
-// an operator again, follows the changes of its input instead, and discards that copy at the switch.
+// When a fill reads an operator that it shares with a running view, each round compares all results of every changed
+// key. A condition on the clock has few keys with many results each, and so may a join, so the last round would take
+// longer as the tables grow. To avoid that, the fill computes its own copy of such an operator from the changes of the
+// operator's input, and discards the copy at the switch.
 
-// repeatedStates returns the states of those operators, for a fill of the given ones.
+// repeatedStates returns the states of the shared operators that a fill of the given states computes again.
 func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated []string, _ error) {
 	if !f.running || !f.Plan.IsSQL() {
 		return nil, nil
@@ -46,7 +47,8 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 	return repeated, nil
 }
 
-// hasCopyOfInput reports whether an operator may have received other rows than its producers would give it now.
+// hasCopyOfInput reports whether the store has a copy of an operator's input. Such an operator may have received
+// different rows from those that its producers would give it now.
 func (f *filling) hasCopyOfInput(name string) bool {
 	isStored := definition.Holds(f.r.change.Stored)
 	return slices.ContainsFunc(f.Plan.Copies, func(c plan.Copy) bool { return c.Owner == name && isStored(c.Schema.Name) })

@@ -123,8 +123,8 @@ func (f *filling) adviseRebuild(err error) {
 	}
 }
 
-// adviseTwoSteps adds a remedy to the failure of a query, if the fill has taken a new table for empty, or has read a
-// suspended one.
+// adviseTwoSteps adds a remedy to the failure of a query, if the fill has treated a new table as empty, or has read a
+// suspended table.
 func (f *filling) adviseTwoSteps(err error) {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || !f.Plan.IsSQL() {
@@ -173,8 +173,8 @@ func (f *filling) withPolicies(d *plan.Plan) *plan.Plan {
 	return d
 }
 
-// explain words the error of a fill as the pipeline's file does. It removes the txid and the offset, which are
-// not the pipeline's.
+// explain rewrites an error of a fill with the names that the pipeline's file uses. It removes the txid, the partition
+// and the offset, because those of a fill do not correspond to the pipeline's.
 func (m *migration) explain(err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		e.Partition.Topic = "" // the sources of a fill are the pipeline's stages

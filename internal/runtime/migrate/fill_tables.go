@@ -91,9 +91,9 @@ func (r *resolution) readersOf(tables ...*plan.Received) (names []string) {
 // keepsOwner reports whether the operator that a state belongs to keeps its rows.
 func (r *resolution) keepsOwner(name string) bool { return r.Keeps(r.Roles.Owner(name)) }
 
-// fillReaders extends the fill to the states that read some copied tables, because no batch will bring them the rows. If
-// the copy has the position of the batches, that is needed only for the new ones. It returns false, and changes nothing,
-// if those states cannot be computed from stored rows.
+// fillReaders extends the fill to the states that read some copied tables, because no batch will bring them the rows.
+// aligned means that the copy is at the same position as the batches, in which case only new states need the fill. It
+// returns false, and changes nothing, if those states cannot be computed from stored rows.
 func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	if !f.Plan.IsSQL() || !f.followsBatches() {
 		return false
@@ -244,7 +244,7 @@ func (f *filling) addLiveCopies(ctx context.Context, copies []Copy) error {
 // copyPoll is how often a fill looks for further records of a copy.
 const copyPoll = 10 * time.Millisecond
 
-// readCopy passes on the records of a copy until it has the position of the batches.
+// readCopy passes the records of a copy to take, until the copy reaches the position of the running batches.
 func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.TakeRecords) error {
 	stored, expected := map[string]int64{}, map[string]int64{}
 	for {

@@ -52,7 +52,7 @@ func (d Run) InPlace(ctx context.Context) (Result, error) {
 
 var reloading = Options{Automatic: true, reloading: true}
 
-// CheckReload returns the reason why a running pipeline cannot change to p, as far as that is known without reading any
+// CheckReload returns an error if a running pipeline cannot change to p, as far as that is known without reading any
 // record. It writes nothing, so batches may run meanwhile.
 func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
 	if _, last := db.Ledger(); last == 0 { // a change has nothing to invalidate
@@ -76,7 +76,7 @@ func checkSettledForReload(ctx context.Context, db *pebblestate.DB) error {
 	return e
 }
 
-// decideInPlace is decide for a migration of the store itself.
+// decideInPlace is like decide, for a migration that changes the store in place instead of a copy.
 func (m *migration) decideInPlace(ctx context.Context) (Result, *resolution, Edits, error) {
 	result, r, e, err := m.decide(ctx)
 	if err != nil {
@@ -173,7 +173,8 @@ func makeBase(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// removeOldBases takes time in proportion to the files that only those have.
+// removeOldBases removes all but the newest keptBases base snapshots. The time that it takes grows with the number of
+// files that only the removed snapshots use.
 func (m *migration) removeOldBases() {
 	bases, err := m.db.Bases()
 	if err == nil && len(bases) > keptBases {
@@ -184,8 +185,8 @@ func (m *migration) removeOldBases() {
 	}
 }
 
-// Recover cleans up after a migration in place that was killed, and logs what it finds. One that had not decided has left
-// rows without a name, and one that had may have left no base snapshot.
+// Recover cleans up after an in-place migration that was killed, and logs what it finds. If the migration had not taken
+// effect, Recover removes its staged rows. If it had, Recover creates the base snapshot that may be missing.
 func Recover(ctx context.Context, db *pebblestate.DB, log hclog.Logger) error {
 	found, err := db.DiscardStaged()
 	if err != nil {

@@ -58,7 +58,7 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	return nil, nil
 }
 
-// leaving lists the names under which an index keeps none of the rows that it has.
+// leaving lists the states whose existing rows are removed from an index: the dropped, renamed and filled states.
 func (f *switchRows) leaving() []string {
 	names := slices.Concat(f.Drop, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Filled {

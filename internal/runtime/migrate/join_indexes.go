@@ -13,7 +13,8 @@ import (
 // same rows in it as before. That is certain only if it is filled from the stored table, and has followed that table
 // without a copy. Otherwise the index stays as it is, and the filled joins store both their sides.
 
-// keepingJoinIndexes returns the plan in which they do. It returns the plan of the change if that is not necessary.
+// keepingJoinIndexes returns a plan in which the filled joins store both their sides, so that the shared indexes stay
+// unchanged. If that is not necessary, it returns the plan of the change.
 func (r *resolution) keepingJoinIndexes() (*plan.Plan, error) {
 	c := r.change
 	isFilled := func(name string) bool { return slices.Contains(r.Filled, name) }

@@ -223,7 +223,7 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
 }
 
-// decide resolves the change. The edits say nothing was done if no step needs a migration.
+// decide resolves the change. Edits.Did is empty if no step needs a migration.
 func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, error) {
 	snap, err := m.db.Store().Load(ctx)
 	if err == nil && !m.o.reloading { // see checkSettledForReload

@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Previous returns the version that has written db, if a start of p should run that and then reload p. The result has
-// the settings of p, which has passed AtStart. It is nil if the start fills and copies nothing automatically. An error
-// says why the previous version cannot run.
+// Previous returns the version that wrote db, compiled with the settings of p, if a start should run that version first
+// and then reload p. It returns nil if the start has nothing to fill or copy automatically, and an error if the
+// previous version cannot run. p must have passed AtStart.
 //
 // takesOver says that the process is a standby. Otherwise the user may have stopped the pipeline to change a sink.
 func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver bool) (*plan.Plan, error) {

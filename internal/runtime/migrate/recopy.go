@@ -18,7 +18,7 @@ import (
 
 // A migration can empty a database's table, so that it is copied again: see plandiff.Alteration.
 
-// addEmptied replaces the states of those tables by empty ones, unless the fill has a copy of them.
+// addEmptied replaces the states of the emptied tables with empty ones, unless the fill has copied those tables.
 func (f *filling) addEmptied(ctx context.Context) (err error) {
 	for _, a := range f.edits.Alter {
 		if !a.Emptied {
@@ -47,8 +47,9 @@ func (r *resolution) fillsFrom(t plan.Replica) bool {
 	})
 }
 
-// emptyFetched changes a resolution that reruns the recorded batches, if it needs tables whose rows those lack. Such tables
-// are copied again. stored and d are what it has been resolved with.
+// emptyFetched handles a migration that reruns the recorded batches, but needs a table whose rows are not in them
+// because an earlier fill copied it. It resolves the change again with such tables emptied, so that they are copied
+// again. stored and d are the arguments with which r was resolved.
 func (r *resolution) emptyFetched(ctx context.Context, db *pebblestate.DB, stored []state.Schema, d plandiff.Decisions) (err error) {
 	c := r.change
 	if len(c.Is.Replicas) == 0 || !c.NeedsInput(r.Resolution) {

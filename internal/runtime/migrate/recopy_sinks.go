@@ -16,7 +16,8 @@ import (
 // The copy of an emptied table brings no deletes for the rows that the database has lost meanwhile. So in YAML and Go too,
 // a sink that upserts remembers what it has written, and the batch that loads the table deletes the keys that are gone.
 
-// resendRecopied adds those sinks to Resends. It refuses a sink that would keep such rows, unless the user accepts that.
+// resendRecopied adds the upserting sinks downstream of an emptied table to r.Resends. It returns an error for a sink
+// that cannot delete its obsolete rows, unless the user has accepted that.
 func (r *resolution) resendRecopied() error {
 	c := r.change
 	if c.Plan.IsSQL() {

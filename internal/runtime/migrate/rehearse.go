@@ -71,8 +71,8 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 	return nil
 }
 
-// replacedSinks names the running sinks that the change fills again. One that it removes must not be held, because
-// the switch could come before its correction.
+// replacedSinks names the running sinks that the change fills again. It omits sinks that the change removes. Those must
+// not be held, because the switch could remove them before they have received the withheld rows.
 func (r *resolution) replacedSinks() (names []string) {
 	for _, s := range r.change.Was.Sinks {
 		if slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }) {
@@ -108,7 +108,7 @@ func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, 
 	return false, nil
 }
 
-// failingRows is failing.Read for a state as the switch leaves it.
+// failingRows calls failing.Read on the rows that a state will have after the switch.
 func (f *switchRows) failingRows(name string) (_ *failing.Error, fails bool, _ error) {
 	snap := f.from(name)
 	if snap == nil {
@@ -154,7 +154,7 @@ func (r *resolution) awaitsInput(sinkName string) bool {
 	})
 }
 
-// resentChanges yields what the first batch makes of the rows of a sink's filled state.
+// resentChanges yields the change that the first batch will send for each row of a sink's filled state.
 func resentChanges(stored rows) iter.Seq2[deliver.StoredRow, error] {
 	return func(yield func(deliver.StoredRow, error) bool) {
 		for row, err := range stored {

@@ -16,13 +16,13 @@ import (
 
 // Batches is what a reload needs of the running version.
 type Batches interface {
-	// Block keeps new batches from beginning, or lets them again.
+	// Block prevents new batches from beginning if blocked is true, and allows them again if it is false.
 	Block(blocked bool)
 	// HoldSinks keeps the batches from writing to some sinks, as far as those can be held.
 	HoldSinks(names []string) (release func())
-	// Age returns that of the oldest batch in flight, or 0.
+	// Age returns the age of the oldest batch in flight, or 0 if there is none.
 	Age() time.Duration
-	// Copy begins to copy those of a plan's tables that are new or have other columns.
+	// Copy begins to copy the tables of p that are new or whose columns have changed.
 	Copy(ctx context.Context, p *plan.Plan) ([]Copy, error)
 }
 
@@ -39,7 +39,8 @@ type Reload struct {
 	copies   []Copy
 	switched bool // the store has taken the rows of filling
 	replays  atomic.Bool
-	// decided is the result of the fill's decision, and layout is what pebblestate.LayoutOf has returned before that.
+	// decided is the result of deciding the migration for the fill. layout is the store's pebblestate.LayoutOf just
+	// before that decision.
 	decided Result
 	layout  uint64
 
@@ -55,8 +56,9 @@ var ErrFillAgain = errors.New("the new rows must be computed in another way")
 // ReadsLedger reports whether the fill reruns the ledger, which must then not be trimmed. Any goroutine may call it.
 func (c *Reload) ReadsLedger() bool { return c.replays.Load() }
 
-// Close frees what Fill has computed, unless the store has switched to it. It must be called before the store is closed.
-// Deleting files can take long, so a Switch that succeeds leaves this until batches run again.
+// Close frees what Fill has computed, unless the store has switched to it. It must be called before the store is
+// closed. Deleting files can take long, so a successful Switch does not call Close; its caller does once batches run
+// again.
 func (c *Reload) Close() {
 	for _, copied := range c.copies {
 		copied.Close()
@@ -223,7 +225,8 @@ func layoutOf(db *pebblestate.DB) uint64 {
 	return pebblestate.LayoutOf(snap)
 }
 
-// update gives the fill the edits of one that has been decided after the last batch.
+// update replaces the edits of the running fill with those of now, which was decided after the last batch. It returns
+// ErrFillAgain if the two do not fill the same states.
 func (c *Reload) update(now *filling) error {
 	f := c.filling
 	if f.r.copied != nil && !now.fillReaders(f.r.copied, f.r.loaded) {

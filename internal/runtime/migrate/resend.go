@@ -10,17 +10,19 @@ import (
 
 // Resend describes the fill of an operator's state whose keys all get a timer at plan.WakeAtOnce.
 type Resend struct {
-	Deletes bool // the keys and values that the state has had count too
+	Deletes bool // the old rows are merged in, so that obsolete ones are deleted
 	// Merge returns the value of a key, given the old and the new one. Either can be nil.
 	Merge func(was, is []byte) ([]byte, error)
-	// If the key gets further columns or a wider type, FormerKey returns the old key for a new value, and NewKey the reverse.
+	// FormerKey and NewKey are set if the key gains columns or gets a wider type. FormerKey returns the old key for a
+	// new value, and NewKey returns the new key for an old value.
 	FormerKey, NewKey func(val []byte) ([]byte, error)
-	// If the destination can tell equal keys apart, these return the written form of the key of an old and a new value.
+	// OldSpelling and NewSpelling are set if the destination distinguishes keys that the engine treats as equal. They
+	// return the key of an old and of a new value, as it is written to the destination.
 	OldSpelling, NewSpelling func(val []byte) ([]byte, error)
 }
 
-// respelled returns nil if the destination has the same key for two values. Otherwise the old one must be deleted there,
-// and it returns a key under which that waits.
+// respelled returns nil if an old and a new value have the same key in the destination. Otherwise the old row must be
+// deleted there, and respelled returns the key under which the state keeps that row until then.
 func (r Resend) respelled(was, is []byte) ([]byte, error) {
 	if r.OldSpelling == nil {
 		return nil, nil

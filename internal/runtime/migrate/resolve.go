@@ -21,7 +21,7 @@ import (
 
 // This file decides what a migration has to do, from the stored pipeline, the new one and the options.
 
-// resolution is what the decisions make of a change.
+// resolution is the result of applying the decisions to a change of the pipeline.
 type resolution struct {
 	*plandiff.Resolution
 	change     *definition.Change
@@ -37,7 +37,7 @@ type resolution struct {
 	// incomplete is plan.Definition.IncompleteViews after the change.
 	incomplete []string
 
-	given     []compute.Given             // as Plan.Sinks
+	given     []compute.Given             // indexed like Plan.Sinks
 	histories map[string]plan.SinkHistory // of the sinks, after the change
 	// fromStored says that the filled states are computed from stored ones, and not from the input.
 	fromStored bool
@@ -91,8 +91,9 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	return o.resolveFor(ctx, r.change.Plan, db)
 }
 
-// resolveDecided is resolve for the user's own decisions. Unless they also correct all outdated queries, the plan of its
-// result keeps those that they do not rebuild. So it does with the sources whose values were misread.
+// resolveDecided resolves a change with the user's own decisions. Unless those decisions correct all outdated queries,
+// the resulting plan keeps the outdated queries that they do not rebuild. The same applies to sources whose values were
+// misread.
 func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, declared bool) (*resolution, error) {
 	asked := o
 	if declared {
@@ -127,8 +128,8 @@ func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblest
 	return full, fullErr
 }
 
-// resolveKeepingMisread is resolveFor, with the misread sources that the decisions do not correct left as they are.
-// So are the tables whose record keys have not been checked, and the sources that ignore partition columns.
+// resolveKeepingMisread is like resolveFor, but keeps the old behaviour wherever the decisions do not correct it: for
+// misread sources, for tables whose record keys have not been checked, and for sources that ignore partition columns.
 func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	r, err := o.resolveFor(ctx, pl, db)
 	if err != nil {
@@ -157,7 +158,7 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 	return o.resolveFor(ctx, kept, db)
 }
 
-// resolveFor is resolve for the plan as it is.
+// resolveFor resolves the change to pl, without first choosing between old and corrected behaviours as resolve does.
 func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
 	c, err := definition.ChangeOf(ctx, db, pl)
 	if err != nil {
@@ -259,7 +260,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 // stays reports whether the change leaves the rows that are stored under a name.
 func (r *resolution) stays(name string) bool { return r.OldName(name) == name }
 
-// filledFrom says where the rows of a state come from that is filled without the input.
+// filledFrom describes where a state's new rows come from, for a state that is filled without reading the input.
 func (r *resolution) filledFrom(name string) string {
 	if r.correction.Covers(name) {
 		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"

@@ -26,7 +26,7 @@ type Healing struct {
 	Patience float64
 }
 
-// states lists those to fill. h may be nil.
+// states lists the states that the healing fills. h may be nil.
 func (h *Healing) states(p *plan.Plan) []string {
 	if h == nil {
 		return nil
@@ -112,7 +112,7 @@ func (f *filling) guarded(ctx context.Context, run step, last bool) error {
 	}
 }
 
-// newGuard returns the guard for the next round. It keeps nothing of f that a later round changes.
+// newGuard returns the guard for the next round. The guard refers to no field of f that a later round changes.
 func (f *filling) newGuard() *runaway.Guard {
 	r, host, patience := f.r, f.env.Host, map[*plan.Internal]float64{}
 	for _, x := range f.Plan.Outline.Internals {
@@ -130,7 +130,8 @@ func (f *filling) newGuard() *runaway.Guard {
 }
 
 // patienceWith implements runaway.Fill.Patience. The first round of a new view may take any time, and so may a rebuild
-// that the user has asked for. Later rounds follow the batches, which wait for the last.
+// that the user has asked for. Later rounds get the normal timeouts, because they must keep up with the batches, and
+// batches wait for the last round.
 func (f *filling) patienceWith(x *plan.Internal) float64 {
 	switch {
 	case f.rounds > 0:
@@ -143,7 +144,7 @@ func (f *filling) patienceWith(x *plan.Internal) float64 {
 	return 0
 }
 
-// isRetry reports whether an automatic change fills one of some views or sinks while that is suspended.
+// isRetry reports whether the change is automatic, and one of the given views or sinks was suspended before it.
 func (f *filling) isRetry(relations []string) bool {
 	if len(f.wasSuspended) == 0 || f.o.Decides() {
 		return false

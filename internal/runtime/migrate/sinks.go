@@ -85,7 +85,8 @@ func viewRow(values []value.Value, row []byte) (err error) {
 	return err
 }
 
-// rowConverter returns a function that gives an encoded row other columns. Those that it lacks are null.
+// rowConverter returns a function that converts an encoded row from one list of columns to another. New columns are
+// null.
 func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 	if slices.Equal(from, to) {
 		return func(row []byte) ([]byte, error) { return row, nil }

@@ -18,7 +18,7 @@ import (
 // rows yields rows of a state, whose bytes stay valid.
 type rows = iter.Seq2[pebblestate.Row, error]
 
-// switchRows provides those rows.
+// switchRows provides the rows that the switch writes.
 type switchRows struct {
 	*Edits
 	ctx    context.Context
@@ -26,7 +26,7 @@ type switchRows struct {
 	staged map[*pebblestate.DB]*pebblestate.Snapshot // the stores of Edits.Staged
 
 	filled  []state.Schema
-	sources []rows // as filled
+	sources []rows // the rows of each state in filled
 }
 
 func newSwitchRows(ctx context.Context, db *pebblestate.DB, m *Edits) (f *switchRows, err error) {

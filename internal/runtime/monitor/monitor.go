@@ -134,7 +134,8 @@ func exchangeOf(p *plan.Plan, stage int) *plan.Exchange {
 	return nil
 }
 
-// KeyOf returns the key with the most rows as messages show it. ok tells an empty text from the lack of a key.
+// KeyOf returns the key with the most rows as messages show it. ok is false if there is no such key. The text of a key
+// can be empty.
 func KeyOf(p *plan.Plan, u effort.Usage) (text string, ok bool) {
 	e := exchangeOf(p, u.Stage)
 	if e == nil || e.FormatKey == nil || len(u.Key) == 0 {

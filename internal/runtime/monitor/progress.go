@@ -12,7 +12,8 @@ import (
 // Progress is the usage of a batch or a fill, with one element for each stage that has begun.
 type Progress []effort.Usage
 
-// Add returns the progress with that of a concurrent part of the same batch, such as a slot of a cluster.
+// Add merges the progress of a concurrent part of the same batch, such as a cluster's slot, into p, and returns the
+// result.
 func (p Progress) Add(part Progress) Progress {
 	for _, u := range part {
 		i := slices.IndexFunc(p, func(other effort.Usage) bool { return other.Stage == u.Stage })

@@ -46,7 +46,7 @@ type Board struct {
 // warning is the first warning about a subject.
 type warning struct {
 	plan.Warning
-	reports int64 // of that subject; a task makes at most one for each batch
+	reports int64 // how often the subject was reported; a task reports it at most once for each batch
 }
 
 // New returns an empty board.
@@ -73,7 +73,7 @@ func (b *Board) Follow(p *plan.Plan) {
 	b.warnings = nil
 }
 
-// Warn counts a warning, and logs it unless its subject has had one.
+// Warn counts a warning, and logs it if it is the first about its subject.
 func (b *Board) Warn(w plan.Warning) {
 	b.mu.Lock()
 	i := slices.IndexFunc(b.warnings, func(o warning) bool { return o.Subject == w.Subject })

@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// maxWatched is after how many records a field counts as absent. It bounds the cost of watching.
+	// maxWatched is the number of records after which a field that none of them has counts as absent. It bounds the
+	// cost of watching.
 	maxWatched = 100_000
-	// liveWait is how long after its first record a run that does not end by itself decides that.
+	// liveWait is how long a continuous run waits after its first record before it reports absent fields.
 	liveWait = 10 * time.Second
 )
 
@@ -210,7 +211,7 @@ func objectIn(value []byte) []byte {
 	return value
 }
 
-// mayHave is a cheap test that is true if a document has the field.
+// mayHave is a cheap filter. It returns false only if the document certainly lacks the field.
 func mayHave(doc []byte, path string) bool {
 	last := path[strings.LastIndexByte(path, '.')+1:]
 	return bytes.Contains(doc, []byte(last)) || bytes.IndexByte(doc, '\\') >= 0

@@ -60,7 +60,7 @@ func (w *watch) warnOfCase(path, actual string) (warned bool) {
 	return true
 }
 
-// suggest proposes the name of a field, written as the pipeline's file must.
+// suggest returns a remedy that proposes a field name, quoted if the pipeline's language requires that.
 func (w *watch) suggest(name string) string {
 	name = safetext.EscapeLine(name)
 	if w.inSQL && name != strings.ToLower(name) {

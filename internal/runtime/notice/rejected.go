@@ -98,9 +98,9 @@ func (b *Board) locate(at plan.Origin) string {
 	return fmt.Sprintf("%s offset %d", at.Partition, at.Offset)
 }
 
-// fingerprint is equal for errors that probably differ only in their data. They come from any library and from the
-// user's functions, so it knows no wording. It drops quoted text and words with digits, except for a label such as
-// "line2:".
+// fingerprint returns a text that is equal for errors that probably differ only in their data. Errors can come from any
+// library or user function, so it assumes no particular wording. It drops quoted text and words with digits, except for
+// a label such as "line2:".
 func fingerprint(cause string) string {
 	if first := strings.IndexAny(cause, `"'`+"`{["); first >= 0 {
 		last := max(first, strings.LastIndexAny(cause, `"'`+"`}]"))

@@ -47,7 +47,8 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 	return a.checkTotals(ctx, snap, states)
 }
 
-// AdmitRows is Admit for a reader of all columns of a state.
+// AdmitRows is like Admit, for a reader of all columns of one state. It also refuses a hidden state, and a table with a
+// column that its database no longer delivers.
 func (a *Answers) AdmitRows(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
 	if a.Hides(state) { // a follower may have found it before it was withdrawn
 		return a.unknown(snap, state, nil)
@@ -58,7 +59,8 @@ func (a *Answers) AdmitRows(ctx context.Context, snap *pebblestate.Snapshot, sta
 	return a.checkLost(ctx, snap, state, allColumnsOf(snap, state))
 }
 
-// AdmitAs is AdmitRows for a reader that decodes the rows by a schema of its own pipeline.
+// AdmitAs is like AdmitRows, for a reader that decodes rows with the schema own from its own pipeline. It also returns
+// an error if the stored rows do not fit that schema.
 func (a *Answers) AdmitAs(ctx context.Context, snap *pebblestate.Snapshot, own *state.Schema) error {
 	if a.fits(snap, own) {
 		return a.AdmitRows(ctx, snap, own.Name)

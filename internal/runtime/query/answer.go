@@ -43,7 +43,7 @@ type Answers struct {
 	totals     func() map[string][]*total
 
 	mu     sync.Mutex
-	tables map[string]builtTable // of static tables, the version that was asked last
+	tables map[string]builtTable // the most recently requested version of each static table
 }
 
 type builtTable struct {
@@ -51,13 +51,14 @@ type builtTable struct {
 	built  any
 }
 
-// NewAnswers is for a caller that reads no rows, or has computed them with p itself. Any other needs a Gate.
+// NewAnswers returns the Answers of p without comparing p with a store. Use it only if you read no rows, or rows that p
+// itself has computed. Otherwise use a Gate.
 func NewAnswers(p *plan.Plan) *Answers { return NewGate(p, GateOptions{}).Own() }
 
 // Plan returns the plan that the answers come from. It is empty if the reader has none.
 func (a *Answers) Plan() *plan.Plan { return a.plan }
 
-// Named finds a query of a plan. The error for one that isn't there names those that are.
+// Named returns the query of p with the given name. If there is none, the error lists the queries that exist.
 func Named(p *plan.Plan, name string) (*plan.Query, error) {
 	var have []string
 	for _, q := range p.Queries {
@@ -80,9 +81,9 @@ func Named(p *plan.Plan, name string) (*plan.Query, error) {
 type Answer struct {
 	Txid  batch.Txid
 	Query *plan.Query
-	// Parts is what the tasks left at the query's end, in their order.
+	// Parts holds the outputs of the query's last tasks, in task order.
 	Parts []any
-	// Notices are those of Rewound.
+	// Notices are messages for the reader. See Rewound.Notices.
 	Notices []string
 }
 
@@ -265,7 +266,7 @@ func (r *answering) run(args any) (err error) {
 	return context.Cause(r.ctx)
 }
 
-// take keeps what a task has left at the query's end.
+// take adds a task's output, if it has any, to the answer.
 func (r *answering) take(tc *plan.TaskContext) {
 	if left := tc.Persist[0]; left != nil {
 		r.answer.Parts = append(r.answer.Parts, left)
@@ -331,7 +332,7 @@ func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 	return nil
 }
 
-// inOrder gives all deltas to one task, as they came.
+// inOrder passes all deltas to one task, in the order in which they were emitted.
 func (r *answering) inOrder(task plan.StageTask, in *plan.Deltas) error {
 	if err := context.Cause(r.ctx); err != nil {
 		return err

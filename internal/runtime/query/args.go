@@ -17,8 +17,8 @@ import (
 // Arg is an argument of a query as text.
 type Arg struct{ Name, Text string }
 
-// ParseArgs takes words as arguments of a query that has params: NAME=VALUE where NAME is a parameter's, and otherwise the value of the
-// first parameter that no word before has given one.
+// ParseArgs parses command-line words as arguments for the given parameters. A word of the form NAME=VALUE sets the
+// parameter NAME, if that exists. Any other word sets the first parameter that has no value yet.
 func ParseArgs(params []state.Column, words []string) ([]Arg, error) {
 	var args []Arg
 	given := func(name string) bool { return slices.ContainsFunc(args, func(a Arg) bool { return a.Name == name }) }
@@ -36,8 +36,8 @@ func ParseArgs(params []state.Column, words []string) ([]Arg, error) {
 	return args, nil
 }
 
-// ArgsJSON makes a JSON object of arguments as a query takes them. Values are written as keys are: see Prefixes. Those that aren't
-// given are left out.
+// ArgsJSON returns the arguments as the JSON object that a query expects. Their values have the same text format as
+// keys (see Prefixes). Parameters without an argument are omitted.
 func ArgsJSON(params []state.Column, args []Arg) ([]byte, error) {
 	b := []byte{'{'}
 	for i, a := range args {
@@ -68,7 +68,7 @@ func ArgsJSON(params []state.Column, args []Arg) ([]byte, error) {
 	return append(b, '}'), nil
 }
 
-// argJSON writes one argument as JSON. What is no column of its own is given as JSON text.
+// argJSON encodes one argument as JSON. For a parameter of type any, the text must be JSON already.
 func argJSON(typ, text string) ([]byte, error) {
 	if typ == "any" {
 		if !json.Valid([]byte(text)) {
@@ -82,7 +82,7 @@ func argJSON(typ, text string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if typ == "decimal" && !v.IsNull() { // all its digits
+	if typ == "decimal" && !v.IsNull() { // as a string, to keep all digits
 		return json.Marshal(v.Decimal().String())
 	}
 	return value.AppendJSON(nil, v), nil

@@ -21,7 +21,7 @@ func (t *Table) Unstored() []plan.UnstoredColumn {
 	return t.answers.plan.Following.Unstored[t.Schema.Name]
 }
 
-// CheckStored fails if one of some columns is among Unstored.
+// CheckStored returns an error if any of the given columns is not stored. See Unstored.
 func (t *Table) CheckStored(columns []string) error {
 	for _, c := range t.Unstored() {
 		if slices.Contains(columns, c.Name) {

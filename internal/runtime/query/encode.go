@@ -20,7 +20,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Encoder makes rows of a state of what they show: the inverse of Decode.
+// Encoder encodes the column values that a query shows into stored rows of a state. It is the inverse of Decode.
 type Encoder struct {
 	schema state.Schema
 	zero   []byte // the cells of a value without records
@@ -28,8 +28,8 @@ type Encoder struct {
 	wanted map[string]bool
 }
 
-// NewEncoder returns the encoder of a state; zero returns the cells of a value without records, for a state of aggregates. The
-// error says why rows of this state can't be made.
+// NewEncoder returns the encoder for a state, or an error if the state's rows cannot be rebuilt from their columns. For
+// a state of aggregates, zero must return the cells of a group without records.
 func NewEncoder(s state.Schema, zero func() []byte) (*Encoder, error) {
 	e := &Encoder{schema: s, wanted: map[string]bool{}}
 	switch {
@@ -50,12 +50,12 @@ func NewEncoder(s state.Schema, zero func() []byte) (*Encoder, error) {
 	return e, nil
 }
 
-// Values names the columns that aren't the key's.
+// Values returns the columns that are not part of the key.
 func (e *Encoder) Values() []state.Column { return e.schema.Values }
 
-// Row encodes a row that is given by its columns, as JSON shows them. All columns must be there, and no other.
+// Row encodes a row from the JSON values of its columns. fields must have every column of the state, and nothing else.
 func (e *Encoder) Row(fields map[string]json.RawMessage) (key, val []byte, err error) {
-	for name := range fields { // order: any that is wrong will do; there is one in most cases
+	for name := range fields { // order: it is enough to report any one unknown column
 		if !e.wanted[name] {
 			return nil, nil, phrase.Errorf("%s has no column %q", phrase.State(e.schema.Name), name)
 		}
@@ -123,8 +123,8 @@ func (e *Encoder) aggregate(fields map[string]json.RawMessage, c state.Column) (
 	return agg.Shown{Value: v}, err
 }
 
-// FromJSON reads a value of a column's type from the JSON that queries show it as; where JSON has several ways to write one (a
-// decimal as a string or a number, a float without a fraction), all will do.
+// FromJSON parses a value of the given column type from JSON, in the format that queries return. It also accepts
+// equivalent forms, such as a decimal as a string or a number, or a float without a fraction.
 func FromJSON(typ string, raw json.RawMessage) (value.Value, error) {
 	raw = bytes.TrimSpace(raw)
 	if string(raw) == "null" {
@@ -224,7 +224,7 @@ func wideInt(b *big.Int) (value.Value, error) {
 	return value.WideIntOf(new(big.Int).Rsh(b, 64).Int64(), lo.Uint64()), nil
 }
 
-// anyJSON reads a value whose type only the JSON says: a number without fraction and exponent is an integer.
+// anyJSON parses a value and infers its type from the JSON. A number without a fraction or an exponent is an integer.
 func anyJSON(raw json.RawMessage, text string, quoted bool) (value.Value, error) {
 	switch {
 	case quoted:

@@ -17,11 +17,13 @@ import (
 type Evidence struct {
 	State string
 	Key   []byte
-	// Admits reports whether the state can be read while the row has a value, which is nil if there is no row.
+	// Admits reports whether the state can be read while this row has the given value. value is nil if the row is
+	// absent.
 	Admits func(ctx context.Context, value []byte) (bool, error)
 }
 
-// Evidence returns the rows that decide about a state, for as long as the plan stays that of the snapshot.
+// Evidence returns the rows that determine whether a state is complete. The result is valid only for the snapshot's
+// plan.
 func (a *Answers) Evidence(snap *pebblestate.Snapshot, state string) (all []Evidence) {
 	for _, r := range a.replicas {
 		if r.feeds(state) {
@@ -59,8 +61,8 @@ func (r *replicated) evidenceFor(state string) Evidence {
 	return Evidence{State: plan.RoleLoad.Of(r.State), Key: []byte{}, Admits: admits}
 }
 
-// Unchecked returns the tables for which inbox.AwaitsCheck is true, which no Evidence shows. If states are given, it
-// returns only the tables beneath those.
+// Unchecked returns the tables for which inbox.AwaitsCheck is true. Evidence does not cover that condition. If states
+// are given, Unchecked returns only the tables that they depend on.
 func (g *Gate) Unchecked(ctx context.Context, snap *pebblestate.Snapshot, states ...string) (all []*plan.Received, _ error) {
 	a, err := g.At(snap)
 	if err != nil {

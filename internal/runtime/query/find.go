@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Find returns the row of a state that has the given key columns, with its stored key. Of several, it returns the first.
+// Find returns the row of a state that has the given key columns, with its stored key. If several rows match, it
+// returns the first.
 func Find(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, key []byte) (_ pebblestate.Row, found bool, _ error) {
 	val, found, err := snap.Get(ctx, s.Name, key)
 	if found || err != nil || !view.MayExtendKeys(s) {

@@ -21,12 +21,12 @@ type Gate struct {
 	latest  atomic.Pointer[[2]opened] // the newest first; readers use both while a change takes effect
 }
 
-// GateOptions are for the readers of a store that no run has open.
+// GateOptions configure a Gate. Refusal is for readers of a store that no run has open.
 type GateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
-	// Importing is for a run instead. It says that the pipeline has a later plan.Import than the store.
+	// Importing is set by a run whose pipeline has a later plan.Import than the store.
 	Importing bool
 }
 
@@ -44,7 +44,8 @@ func NewGate(p *plan.Plan, o GateOptions) *Gate {
 	return g
 }
 
-// Own returns the Answers of the reader's pipeline, for describing it. Rows must be read with those of At.
+// Own returns the Answers of the reader's own pipeline. Use them only to describe the pipeline, and use At to read
+// rows.
 func (g *Gate) Own() *Answers { return g.own }
 
 // At returns the Answers for a snapshot, and for those that Answers.Rewind finds through it.

@@ -16,9 +16,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Prefixes encodes the leading columns of a key, given as text, in the order of keys. The word null stands for a null in every
-// column but a string's. Where only the values say of which type they are, a text stands for each value that is shown so, and
-// there are as many prefixes; none is the beginning of another.
+// Prefixes encodes leading key columns, given as text, and returns the matching key prefixes in key order. The word
+// null means a null, except in a string column. In a column of type any, a text matches every value that is displayed
+// as that text, and each such value gets its own prefix. No result is a prefix of another.
 func Prefixes(s state.Schema, keys []string) ([][]byte, error) {
 	if len(keys) > len(s.Key) {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query",
@@ -43,7 +43,7 @@ func Prefixes(s state.Schema, keys []string) ([][]byte, error) {
 	return slices.CompactFunc(all, bytes.Equal), nil
 }
 
-// parse returns what a text stands for in a column of a type.
+// parse returns the values that a text can mean in a column of the given type.
 func parse(typ, text string) ([]value.Value, error) {
 	if typ == "any" {
 		return shownAs(text), nil
@@ -107,8 +107,8 @@ func parseAs(typ, text string) (value.Value, error) {
 	return value.Value{}, fmt.Errorf("a %s can't be looked up by text", typ)
 }
 
-// shownAs returns the values of all types that are shown as text, as a table shows them or as JSON does. Quotes are JSON's: what stands
-// between them is a string, and nothing else.
+// shownAs returns all values, of any type, that a table or JSON displays as the given text. A text that is a quoted
+// JSON string matches only that string.
 func shownAs(text string) []value.Value {
 	raw := json.RawMessage(text)
 	if json.Valid(raw) {

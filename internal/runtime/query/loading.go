@@ -21,7 +21,8 @@ func checkFirstLoad(ctx context.Context, snap *pebblestate.Snapshot) error {
 	return stillLoading("the pipeline", loading.Progress)
 }
 
-// completeSince says that something is complete from a txid on. A migration can empty it, and then changes the layout.
+// completeSince records the txid from which a table or a total is known to be complete. It is valid for only one layout
+// of the store, because a migration, which changes the layout, can remove the rows again.
 type completeSince struct {
 	layout uint64
 	txid   batch.Txid
@@ -31,13 +32,13 @@ func completeAt(snap *pebblestate.Snapshot) *completeSince {
 	return &completeSince{layout: pebblestate.LayoutOf(snap), txid: snap.Txid()}
 }
 
-// covers reports whether it is complete in a snapshot. c may be nil.
+// covers reports whether c applies to a snapshot. c may be nil.
 func (c *completeSince) covers(snap *pebblestate.Snapshot) bool {
 	return c != nil && c.layout == pebblestate.LayoutOf(snap) && snap.Txid() >= c.txid
 }
 
-// checkLoaded fails if one of some states needs rows or columns of a table that have not been copied from its database
-// yet. Before the first batch, all states do.
+// checkLoaded fails if any of the given states needs rows or columns of a table that have not been copied from its
+// database yet. Before the first batch, all states do.
 func (a *Answers) checkLoaded(ctx context.Context, snap *pebblestate.Snapshot, states []string) error {
 	if a.loaded.Load().covers(snap) {
 		return nil

@@ -11,7 +11,7 @@ import (
 
 // This file reads many keys or spans at a time. In a cluster, they share one request to each slot if they are sorted.
 
-// GetMany iterates over the rows of those keys that a state has, in the order of the keys.
+// GetMany iterates over the rows with the given keys, in the order of keys. It skips keys that have no row.
 func GetMany(ctx context.Context, snap *pebblestate.Snapshot, name string, keys [][]byte) iter.Seq2[pebblestate.Row, error] {
 	if pebblestate.InSlots(snap, name) {
 		read := stageport.SlotRead{State: name, Shard: pebblestate.AllShards, Access: stageport.Points}

@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Schema returns the schema of a state in a snapshot. The error for a state that isn't there names those that are.
+// Schema returns the schema of a state in a snapshot. If the state does not exist, the error lists the states that do.
 func Schema(snap *pebblestate.Snapshot, name string) (state.Schema, error) {
 	t, err := NewAnswers(nil).Table(snap, name)
 	if err != nil {
@@ -28,7 +28,7 @@ func Schema(snap *pebblestate.Snapshot, name string) (state.Schema, error) {
 	return t.Schema, nil
 }
 
-// Columns are the columns of a state's rows: its key's, then its values'.
+// Columns returns the key columns of a state, followed by its value columns.
 func Columns(s state.Schema) []state.Column {
 	cols := append([]state.Column(nil), s.Key...)
 	if s.Kind == "opaque" {
@@ -43,7 +43,7 @@ func Rows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, keys 
 	return (&Table{Schema: s, snap: snap}).Rows(ctx, keys, emit)
 }
 
-// Decode appends the columns of a row: its key's, then its values'.
+// Decode appends the key columns and then the value columns of a stored row to row, and returns the result.
 func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, error) {
 	return DecodeUsed(row, s, key, val, nil)
 }
@@ -90,7 +90,7 @@ func Key(s state.Schema, key []byte) ([]value.Value, error) {
 	return row, nil
 }
 
-// garbledJSON tells whether a value is to be shown as JSON text and isn't. Decoders don't look into it.
+// garbledJSON reports whether a value is marked as JSON but is not valid JSON. The decoders do not check that.
 func garbledJSON(v value.Value) bool {
 	if v.Kind() == value.List {
 		return slices.ContainsFunc(v.List(), garbledJSON)

@@ -16,7 +16,7 @@ import (
 
 // A state that has been removed from the pipeline stays readable until it is dropped. Its readers get a warning.
 
-// Warner is server.Warner.
+// Warner is a RowWriter that accepts warnings. It has the same method as server.Warner.
 type Warner interface {
 	Warn(text string)
 }

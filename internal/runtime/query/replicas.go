@@ -11,7 +11,7 @@ import (
 // replicated is a table that is copied from a database. Its load state says whether it is complete.
 type replicated struct {
 	*plan.Received
-	definition *plan.Definition // that declares it
+	definition *plan.Definition // the definition that declares the table
 	currentAt  atomic.Uint64    // a txid at which it is not suspended
 }
 
@@ -25,8 +25,8 @@ func plannedReplicas(p *plan.Plan) (all []*replicated) {
 	return all
 }
 
-// storedReplicas returns the tables of a stored definition, which may be nil. That does not say which columns each view
-// reads, so a view needs all of them.
+// storedReplicas returns the tables of a stored definition, which may be nil. A definition does not record which
+// columns each view reads, so every view is assumed to read all of them.
 func storedReplicas(d *plan.Definition) (all []*replicated) {
 	if d == nil {
 		return nil
@@ -46,7 +46,7 @@ func (r *replicated) feeds(state string) bool {
 	return reads
 }
 
-// feedsFrom reports whether a state depends on one of some columns of the table.
+// feedsFrom reports whether a state depends on any of the given columns of the table.
 func (r *replicated) feedsFrom(columns []string, state string) bool {
 	if r.Readers == nil {
 		return len(columns) > 0 && r.feeds(state)

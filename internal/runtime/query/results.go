@@ -20,7 +20,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// ResultKeys selects the keys of an operator with From <= key < To. A nil bound is none.
+// ResultKeys selects the keys of an operator with From <= key < To. A nil From or To leaves that side unbounded.
 type ResultKeys struct {
 	From, To []byte
 	// Start, if it is not nil, is one of those keys. The keys that EachResult would visit before it are left out.
@@ -162,7 +162,7 @@ type enumerator struct {
 	group     keyGroup // see resultsInSlots
 	context   plan.KeyContext
 	key       []byte
-	stopped   error // by the caller
+	stopped   error // the error of yield or of the context
 }
 
 func (n *enumerator) cursor() index.Cursor { return n.cursorOf(n.indexName) }
@@ -246,7 +246,8 @@ func (n *enumerator) indexedKeys(keys ResultKeys) error {
 	return nil
 }
 
-// firstKey returns the least key, from the given one on, that has a row in a part of a shard; nil if there is none.
+// firstKey returns the smallest operator key, at or after from, that has a row in the given part of a shard. It returns
+// nil if there is none.
 func (n *enumerator) firstKey(c index.Cursor, shard, part int, from []byte) ([]byte, error) {
 	lead := index.AppendPart(nil, shard, part)
 	row, _, err := c.Seek(shard, append(slices.Clip(lead), from...))

@@ -59,14 +59,14 @@ func (s *Selection) errorf(format string, args ...any) error {
 		phrase.Errorf("%s: %w", phrase.State(s.schema.Name), fmt.Errorf(format, args...)), "")
 }
 
-// Between keeps the encoded keys with from <= key < to. A nil bound is none.
+// Between keeps the encoded keys with from <= key < to. A nil from or to leaves that side unchanged.
 func (s *Selection) Between(from, to []byte) {
 	for i := range s.spans {
 		s.spans[i].Narrow(from, to)
 	}
 }
 
-// Narrow keeps the keys with from <= key < to. A nil bound is none.
+// Narrow keeps the keys with from <= key < to. A nil from or to leaves that side unchanged.
 func (s *Span) Narrow(from, to []byte) {
 	if bytes.Compare(from, s.From) > 0 {
 		s.From = from
@@ -76,8 +76,8 @@ func (s *Span) Narrow(from, to []byte) {
 	}
 }
 
-// Range keeps the keys whose column after the leading ones starts with prefix and has from <= value < to. An empty text
-// is no condition.
+// Range narrows the selection by the first key column after the leading ones. That column must start with prefix, and
+// satisfy from <= value < to. Empty arguments are ignored.
 func (s *Selection) Range(prefix, from, to string) error {
 	if prefix == "" && from == "" && to == "" {
 		return nil
@@ -154,7 +154,7 @@ func (s *Selection) Match(condition string) error {
 // Containing keeps the keys of which some column contains text, ignoring case.
 func (s *Selection) Containing(text string) { s.contains = strings.ToLower(text) }
 
-// NewestWindows keeps the n windows that end with the newest one in a snapshot, and later ones.
+// NewestWindows keeps the n newest windows as of a snapshot, and any windows that start later.
 func (s *Selection) NewestWindows(ctx context.Context, snap *pebblestate.Snapshot, n int) error {
 	w := s.schema.Window
 	if w == nil {
@@ -203,7 +203,8 @@ func (s *Selection) Candidates(ctx context.Context, t *Table, start []byte) iter
 	}
 }
 
-// Has reports whether an encoded key is selected. A malformed key in its ranges is, so that decoding reports it.
+// Has reports whether an encoded key is selected. A malformed key within the selection's ranges counts as selected, so
+// that decoding it reports the error.
 func (s *Selection) Has(key []byte) bool {
 	if !slices.ContainsFunc(s.spans, func(sp span) bool {
 		return bytes.Compare(sp.From, key) <= 0 && (sp.To == nil || bytes.Compare(key, sp.To) < 0)

@@ -17,7 +17,7 @@ type slotCursor struct {
 	snap *pebblestate.Snapshot
 	name string
 
-	// rows are the first rows from the key from on. complete says that there are no others.
+	// rows caches consecutive rows, starting at the key from. complete means that no rows follow them.
 	from     []byte
 	rows     []pebblestate.Row
 	complete bool

@@ -49,7 +49,8 @@ func isOneKey(e *plan.Exchange, span Span) bool {
 	return err == nil && len(rest) == 0 && bytes.Equal(span.To, enc.PrefixEnd(span.From))
 }
 
-// keyGroup is some keys of an operator. The first read of a part of its index fetches that part for all of them.
+// keyGroup is a set of an operator's keys that are fetched together. The first read from a part of the operator's index
+// fetches that part for all keys in the group.
 type keyGroup struct {
 	keys  [][]byte
 	parts map[indexPart]*fetchedPart
@@ -90,7 +91,8 @@ func (c *groupCursor) Seek(shard int, from []byte) (key, value []byte, _ error) 
 	return rows[0].Key, nonNil(rows[0].Value), nil
 }
 
-// partOf returns the group's rows in the part of a stored key. It leaves out the keys that exceed aheadBytes.
+// partOf returns the group's rows in the part of the index that contains a stored key. It fetches at most aheadBytes,
+// and omits the keys whose rows do not fit.
 func (c *groupCursor) partOf(shard int, stored []byte) (*fetchedPart, error) {
 	rest, ok := bytes.CutPrefix(stored, shardStart(shard))
 	if len(c.group.keys) == 0 || !ok || len(rest) == 0 {

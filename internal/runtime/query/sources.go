@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// MaxStaleness returns that of the plan.
+// MaxStaleness returns the plan's limit on the staleness of reads.
 func (a *Answers) MaxStaleness() time.Duration { return a.plan.MaxStaleness }
 
 // Sources names all sources of the plan.

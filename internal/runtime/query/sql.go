@@ -18,9 +18,9 @@ import (
 type SQL interface {
 	// Answer runs a query, and writes its result to w.
 	Answer(ctx context.Context, q SQLRequest, w RowWriter) error
-	// WithAnswers returns the SQL of another plan. The queries of both share their limits.
+	// WithAnswers returns an SQL that queries another plan, and shares its limits with this one.
 	WithAnswers(a *Answers) SQL
-	// Advice returns a line for each index that the queries keep lacking.
+	// Advice returns a line for each missing index that queries have repeatedly needed.
 	Advice() []string
 }
 
@@ -33,7 +33,7 @@ type SQLRequest struct {
 	MaxRows  int64         // 0 for all
 }
 
-// RowWriter is server.RowWriter.
+// RowWriter receives the result of a query. It has the same methods as server.RowWriter.
 type RowWriter interface {
 	Begin(txid batch.Txid, columns []state.Column) error
 	Row(values []value.Value) error
@@ -63,23 +63,25 @@ type SQLOptions struct {
 	Dir    string      // for temporary files; empty for the system's
 	// Busy reports whether a batch is being processed. It is nil if the process runs no pipeline.
 	Busy func() bool
-	// Costs returns those that the process knows. It may be nil.
+	// Costs returns the known costs of tables, views and sinks. It may be nil.
 	Costs func(context.Context) []Cost
 }
 
-// Cost is what the operators of a table, a view or a sink take. An operator with several owners counts for each in
-// equal parts, so the costs add up to those of the pipeline.
+// Cost is the time and disk space that the operators of a table, a view or a sink use. A shared operator is divided
+// equally among its owners, so the costs add up to the pipeline's total.
 type Cost struct {
 	Name  string
 	Time  time.Duration // on all threads together
 	Bytes int64         // on disk
-	// SharedTime and SharedBytes are the parts of those that come from operators with other owners, SharedWith.
+	// SharedTime and SharedBytes are the parts of Time and Bytes that come from shared operators. SharedWith names
+	// their other owners.
 	SharedTime  time.Duration
 	SharedBytes int64
 	SharedWith  []string
 }
 
-// NewSQL returns what runs ad hoc queries over what a reads.
+// NewSQL returns an SQL that runs ad hoc queries over the tables of a. In a program built without SQL, every query
+// fails.
 func NewSQL(a *Answers, o SQLOptions) SQL {
 	if support == nil {
 		return withoutSQL{}

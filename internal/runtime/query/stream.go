@@ -79,8 +79,9 @@ func (t *Table) scanStream(ctx context.Context, selected ResultKeys, start []byt
 	}
 }
 
-// Compute runs the steps of a stream over the current results of its operators. It passes what the tasks leave to take,
-// in pieces that each belong to one key. start is as for Scan, but only selects the first key.
+// Compute runs the steps of a stream over the current results of its operators. It calls take with the tasks' output,
+// in pieces that each belong to one key. start is a row's key as in Scan, but Compute begins with the first row of the
+// operator key that contains it.
 func (t *Table) Compute(ctx context.Context, span Span, start []byte, take func(key []byte, left any) error) error {
 	return t.compute(ctx, ResultKeys{From: span.From, To: span.To}, start, take)
 }

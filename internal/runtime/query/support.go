@@ -15,7 +15,7 @@ import (
 // SQLSupport is all that needs PostgreSQL's parser or protocol. Only the programs that import the public package adhoc
 // link it.
 type SQLSupport interface {
-	// NewSQL returns what runs ad hoc queries over what the Answers read.
+	// NewSQL returns an SQL that runs ad hoc queries over the tables of the Answers.
 	NewSQL(*Answers, SQLOptions) SQL
 	// NewTexts returns the Texts of a table that has SQL types.
 	NewTexts(*Table) Texts
@@ -46,14 +46,14 @@ type Pipeline interface {
 	IsStandby() bool
 	// Budget returns the memory that all readers share.
 	Budget() *quota.Pool
-	// Staleness returns what is known about the sources. A later snapshot has all that it claims. It may wait for another
-	// process, and waits longer if the result is required.
+	// Staleness reports how fresh each source is. A snapshot taken after the call is at least that fresh. It may wait
+	// for another process, and waits longer if required is true.
 	Staleness(ctx context.Context, required bool) staleness.Report
 	// FileWarning is empty unless the pipeline's file differs from what is running.
 	FileWarning() string
 	// Speller spells errors for the running version of the pipeline.
 	Speller() phrase.Speller
-	// MemoryLimit is that of the process in bytes, or 0 if there is none.
+	// MemoryLimit returns the memory limit of the process in bytes, or 0 if there is none.
 	MemoryLimit() int64
 }
 

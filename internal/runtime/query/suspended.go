@@ -11,8 +11,9 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// While a table is suspended, the states that depend on it mix its old rows with newer ones of other tables. No reader
-// gets those. One that calls Rewind reads the last txid before the suspension instead, and any other gets an error.
+// While a table is suspended, the states that depend on it mix its old rows with newer ones of other tables. Readers
+// must never see that mixture. A reader that calls Rewind gets the last txid before the suspension instead, and any
+// other reader gets an error.
 
 // Rewound is the result of Answers.Rewind.
 type Rewound struct {
@@ -24,8 +25,8 @@ type Rewound struct {
 	Notices []string
 }
 
-// Rewind returns the latest snapshot in which no table that some states need is suspended. If that is gone, it returns
-// snap, on which reading the states fails.
+// Rewind returns the latest snapshot in which none of the tables that the given states depend on is suspended. If that
+// snapshot is no longer retained, or a table has a fault, it returns snap, and reading the states then fails.
 func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
 	r := Rewound{Snapshot: snap}
 	for {
@@ -54,7 +55,7 @@ func RewindTables(snap *pebblestate.Snapshot, tables ...*Table) Rewound {
 	return tables[0].answers.Rewind(snap, states...)
 }
 
-// rewound returns the table in the snapshot that a reader of only this table gets.
+// rewound returns a copy of t that reads the snapshot that Rewind chooses for this table alone.
 func (t *Table) rewound() *Table {
 	r := RewindTables(t.snap, t)
 	moved := t.At(r.Snapshot)
@@ -62,7 +63,7 @@ func (t *Table) rewound() *Table {
 	return &moved
 }
 
-// suspension returns a suspended table that one of some states needs, preferring one that has a fault.
+// suspension returns a suspended table that any of the given states needs, preferring one that has a fault.
 func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table string, found *receiver.Suspension, _ error) {
 	for _, source := range a.replicas {
 		if source.currentAt.Load() == uint64(snap.Txid()) || !slices.ContainsFunc(states, source.feeds) {
@@ -80,8 +81,8 @@ func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table
 	return table, found, nil
 }
 
-// checkSuspended fails if one of some states needs a table that is suspended. The code is batch.CodeSuspended for a
-// fault, and otherwise batch.CodeLoading.
+// checkSuspended fails if any of the given states needs a table that is suspended. The code is batch.CodeSuspended for
+// a fault, and otherwise batch.CodeLoading.
 func (a *Answers) checkSuspended(snap *pebblestate.Snapshot, states []string) error {
 	table, s, err := a.suspension(snap, states)
 	switch {

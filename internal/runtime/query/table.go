@@ -25,7 +25,7 @@ type Table struct {
 	Stream *plan.Stream // nil for a state
 	// SQL has the declared columns of a table or a view of a pipeline in SQL.
 	SQL []plan.SQLColumn
-	// Indexes are those of a view that the snapshot has.
+	// Indexes lists the view's indexes that exist in the snapshot.
 	Indexes []plan.Index
 	// Pace may be set. It is called between small pieces of the work of computing a stream, and may wait.
 	Pace func()
@@ -37,15 +37,15 @@ type Table struct {
 	notices []string // see Rewound
 }
 
-// Definition returns that of the plan. It is empty if there is none.
+// Definition returns the plan's definition, or an empty one if the plan has none.
 func (a *Answers) Definition() *plan.Definition {
 	return cmp.Or(a.plan.Definition, new(plan.Definition))
 }
 
-// Declarations returns those of the plan.
+// Declarations returns the plan's declarations.
 func (a *Answers) Declarations() plan.Declarations { return a.plan.Declarations }
 
-// Functions returns those of the plan.
+// Functions returns the plan's functions.
 func (a *Answers) Functions() any { return a.plan.Functions }
 
 // Streams returns the streams of the plan, also those that are unreadable.
@@ -99,8 +99,9 @@ func (a *Answers) usableIndexes(snap *pebblestate.Snapshot, view string) []plan.
 	})
 }
 
-// Omits reports whether the store runs this version without a state of the plan, as the stored plans of earlier releases
-// do. That is not so for a state that awaits a migration: a read that needs it must be refused.
+// Omits reports whether a state of the plan is legitimately absent from the store, as it can be with a plan that an
+// earlier release has stored. It returns false for a state that awaits a migration, because a read that needs such a
+// state must be refused.
 func (a *Answers) Omits(snap *pebblestate.Snapshot, state string) bool {
 	_, stored := snap.Schema(state)
 	return !stored && a.mismatches[state] != plandiff.NotComputed
@@ -143,7 +144,7 @@ func (a *Answers) Find(snap *pebblestate.Snapshot, name string) (*Table, error) 
 	return a.Table(snap, name)
 }
 
-// canonical returns orders for public.orders, if that is a table or a view in SQL.
+// canonical removes the default schema from the name of an SQL table or view, so public.orders becomes orders.
 func (a *Answers) canonical(name string) string {
 	if canonical := relname.Canonical(name); a.plan.SQLColumns[canonical] != nil {
 		return canonical
@@ -189,13 +190,13 @@ func (t *Table) IsSource() bool {
 	return slices.ContainsFunc(t.answers.plan.Sources, func(s *plan.Source) bool { return s.ID == t.Schema.Name })
 }
 
-// TimeZone returns that of a pipeline in SQL. It is empty for UTC.
+// TimeZone returns the time zone of a pipeline in SQL, or "" for UTC.
 func (t *Table) TimeZone() string { return t.answers.Definition().TimeZone }
 
-// Snapshot returns the one that has the table's rows, which may have been rewound.
+// Snapshot returns the snapshot that the table reads. It may have been rewound.
 func (t *Table) Snapshot() *pebblestate.Snapshot { return t.snap }
 
-// Txid is that of the table's snapshot.
+// Txid returns the txid of the table's snapshot.
 func (t *Table) Txid() batch.Txid { return t.snap.Txid() }
 
 // CheckAtLeast fails if a suspension has moved the table before the txid that a request needs.
@@ -206,7 +207,7 @@ func (t *Table) CheckAtLeast(ctx context.Context) error {
 	return atleast.Check(ctx, t.Txid())
 }
 
-// Write is Rows for a RowWriter. It reports what is wrong with the request before it begins.
+// Write writes the rows that Rows would select to w. It validates the request before it calls w.Begin.
 func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := cmp.Or(t.Check(ctx), t.CheckAtLeast(ctx)); err != nil {
 		return err
@@ -281,7 +282,7 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 	}
 }
 
-// isOneRow reports whether a span is one whole key of a state that has one row for each.
+// isOneRow reports whether a span covers exactly one complete key, in a state that stores one row for each key.
 func (t *Table) isOneRow(span Span) bool {
 	if t.Schema.Kind == "opaque" || len(t.Schema.Key) == 0 || len(t.Schema.Values) == 0 {
 		return false

@@ -26,7 +26,7 @@ func WantsText(w RowWriter) bool {
 	return ok && t.WantsText()
 }
 
-// TextFollows calls that method of a writer for which WantsText is true.
+// TextFollows calls w.TextFollows. WantsText(w) must be true.
 func TextFollows(w RowWriter, sqlTypes []string) { w.(TextWriter).TextFollows(sqlTypes) }
 
 // Texts converts between the stored values of a table and their text. It is for one goroutine at a time.
@@ -39,7 +39,8 @@ type Texts interface {
 	Parse(column int, text string) (value.Value, error)
 }
 
-// Texts returns nil unless t is a table or a view in SQL, or the rejected rows of such a pipeline.
+// Texts returns the converter between the table's values and their text. It returns nil unless t is a table, a view or
+// the rejected rows of a pipeline in SQL.
 func (t *Table) Texts() Texts {
 	if o := t.answers.Outline(); o != nil && t.Schema.Name == compute.RejectedState {
 		return rejectedTexts{o}
@@ -55,7 +56,8 @@ func (a *Answers) TextsOf(s state.Schema) Texts {
 	return (&Table{Schema: s, SQL: a.plan.SQLColumns[s.Name], answers: a}).Texts()
 }
 
-// Keys returns the values of leading key columns as Prefixes takes them. They may also be given as psql shows them.
+// Keys converts values of leading key columns from psql's format to the format that Prefixes expects. It leaves values
+// that are already in that format unchanged.
 func (t *Table) Keys(given []string) []string {
 	keys := slices.Clone(given)
 	for i, text := range keys[:min(len(keys), len(t.Schema.Key))] {

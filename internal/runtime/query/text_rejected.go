@@ -10,7 +10,7 @@ import (
 )
 
 // rejectedTexts is the Texts of the state _rejected in a pipeline in SQL. It says where a row comes from in the words
-// of the file, and shows a record as text if it is any.
+// of the file, and shows a record as text if it is valid UTF-8.
 type rejectedTexts struct{ outline *plan.Outline }
 
 // The columns of _rejected that say where a row comes from.
@@ -28,7 +28,7 @@ func (rejectedTexts) Types() []string {
 	}
 }
 
-// Convert implements Texts. It also takes only the key of a row.
+// Convert implements Texts. The row may consist of only the key columns.
 func (t rejectedTexts) Convert(row []value.Value) {
 	at := batch.Partition{Source: row[sourceColumn].Str(), Topic: row[topicColumn].Str()}
 	if t.outline.IsStage(at) {

@@ -16,10 +16,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Outline returns that of the plan. It is nil unless the pipeline is in SQL.
+// Outline returns the plan's outline, or nil if the pipeline is not in SQL.
 func (a *Answers) Outline() *plan.Outline { return a.plan.Outline }
 
-// Speller returns that of the plan.
+// Speller returns the Speller for the plan's language.
 func (a *Answers) Speller() phrase.Speller { return a.plan.Speller() }
 
 // IsInternal reports whether a state is the engine's, a sink's or an operator's, which listings leave out.

@@ -72,7 +72,7 @@ func changes(ctx context.Context, was, now *pebblestate.Snapshot, name string, d
 	}
 }
 
-// decode fills in what the pair holds.
+// decode sets the key and the old and new values of c from the pair.
 func (p *pair) decode(c *Change, before state.Schema, decodeRow rowDecoder) error {
 	for _, side := range []struct {
 		schema state.Schema

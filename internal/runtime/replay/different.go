@@ -23,18 +23,18 @@ import (
 type Different struct {
 	Txid      batch.Txid
 	What      string // "state counts", "counts", "chain"
-	Want, Got string // recorded, and now
+	Want, Got string // the recorded and the replayed result
 	// Keys are the first differing keys, in key order. If Writes is set, they are writes of batch Txid. Otherwise the
 	// stored data allows no closer comparison, and they are rows of the last committed state.
 	Keys   []Key
 	Writes bool
 	Causes []string // likely ones, the likeliest first
 
-	state   string // if that is What differs
+	state   string // the state's name, if What refers to a state
 	speller phrase.Speller
 }
 
-// Key is one key that differs, with its values as text; empty where there is none.
+// Key is one key that differs. Want and Got are its recorded and replayed values as text, and are empty if absent.
 type Key struct {
 	State, Key, Want, Got string
 	// From lists the partitions whose records reach the key in that batch, if they are known.
@@ -76,7 +76,7 @@ func (d *Different) Error() string {
 	return b.String()
 }
 
-// told puts a difference into words.
+// told converts a verify.Difference into a Different, with its likely causes.
 func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
 	t := &Different{Txid: d.Txid, What: d.What, Want: d.Want, Got: d.Got, Causes: r.causes(ctx, d)}
 	t.state = d.State
@@ -88,13 +88,14 @@ func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
 	return t
 }
 
-// explain finds out what there is to know about the first batch that differs.
+// explain returns the error for the first batch that differs, with the differing keys if it can find them.
 func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *verify.Difference) error {
 	found := r.told(ctx, d)
 	if r.o.To != r.last || found.Writes || d.Kept || r.o.SkipStates {
 		return found
 	}
-	// Only the final states have been kept: the rest is run unseen, up to them.
+	// The store has kept only the final states, so run the remaining batches without comparing them, and then compare
+	// those states.
 	if _, err := r.drive(ctx, db, d.Txid, r.o.To, r.last+1); err != nil {
 		r.o.Logger.Warn("the batches after the first different one cannot be run", "error", err)
 		return found
@@ -172,8 +173,8 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 		g := at[w.Partition]
 		delete(at, w.Partition)
 		switch {
-		case w.Topic == "": // it only says that the source has been opened before
-		case g == nil && w.Txid == 0 && w.Joined == 0: // no batch has begun with it so far
+		case w.Topic == "": // a marker that the source has been opened before
+		case g == nil && w.Txid == 0 && w.Joined == 0: // no batch has included the partition yet
 		case g == nil:
 			return different("the position of "+w.Partition.String(), positionText(w), "none")
 		case positionText(w) != positionText(g):
@@ -188,7 +189,7 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// positionText is all of a saved position but its partition.
+// positionText formats a saved position, without its partition.
 func positionText(p *txstate.SavedPosition) string {
 	text := fmt.Sprintf("offset %d, moved by txid %d, joined with txid %d", p.Next, p.Txid, p.Joined)
 	if p.LeaderEpoch != batch.NoEpoch {

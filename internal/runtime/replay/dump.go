@@ -108,11 +108,12 @@ func oneBatch(ctx context.Context, p *plan.Plan, o Options) (*run, *txstate.Entr
 // Write is what a batch did to one key of a state.
 type Write struct {
 	Schema state.Schema
-	Key    []value.Value // as many columns as could be decoded: of a dropped window its start
+	Key    []value.Value // the columns that could be decoded; for a dropped window, its start
 	// Op is "set", "add" (Change is merged into what is there), "delete", or "drop window" (all rows whose key begins with Key).
 	Op     string
 	Change []value.Value // what is added
-	// Old and New are the values before and after the batch, or nil if there is no row. Known reports which are known.
+	// Old and New are the values before and after the batch, or nil if there is no row. KnownOld and KnownNew report
+	// whether each of them is known.
 	Old, New           []value.Value
 	KnownOld, KnownNew bool
 }
@@ -128,7 +129,7 @@ type Written struct {
 }
 
 // Writes calls yield with the writes of batch o.To, ordered by state and key. It reads the kept changes, or else reruns
-// the batches up to o.To as Verify does. It does nothing for an entry that NoBatch names.
+// the batches up to o.To as Verify does. It does nothing for an entry that is not a batch (see NoBatch).
 func Writes(ctx context.Context, p *plan.Plan, o Options, yield func(Write) error) (from Written, err error) {
 	r, e, err := oneBatch(ctx, p, o)
 	if err != nil {
@@ -176,7 +177,7 @@ func Writes(ctx context.Context, p *plan.Plan, o Options, yield func(Write) erro
 	if r.base >= r.o.To {
 		panic("replay: a base snapshot is at the requested batch")
 	}
-	// The batches are run whatever comes of them.
+	// Run all the batches, even if their results differ from the recording.
 	drive := func(first, last batch.Txid) (*pebblestate.Snapshot, error) {
 		d, err := r.drive(ctx, db, first, last, r.o.To+1)
 		if err != nil {
@@ -236,12 +237,13 @@ func (r *run) keptSchemas(ctx context.Context, snap *pebblestate.Snapshot, sum u
 	return schemas, nil
 }
 
-// rawSchema shows a state of which nothing is known as bytes.
+// rawSchema returns a schema that shows the keys and values of an unknown state as bytes.
 func rawSchema(name string) state.Schema {
 	return state.Schema{Name: name, Key: []state.Column{{Name: "key", Type: "bytes"}}, Values: []state.Column{{Name: "value", Type: "bytes"}}}
 }
 
-// passWrites decodes writes. Unless they are nil, was and is have the values before and behind the batch.
+// passWrites decodes writes and passes them to yield. was and is are snapshots from before and after the batch. Both
+// are nil if those are not available.
 func (r *run) passWrites(ctx context.Context, sets []*state.WriteSet, schemas map[string]state.Schema, is, was *pebblestate.Snapshot, yield func(Write) error) error {
 	for _, set := range sets {
 		s, known := schemas[set.State]
@@ -280,7 +282,7 @@ func (r *run) passWrites(ctx context.Context, sets []*state.WriteSet, schemas ma
 	return nil
 }
 
-// decodeWrite decodes one write; one of a state that isn't known as bytes.
+// decodeWrite decodes one write. If the state's schema is not known, it returns the key and the values as bytes.
 func decodeWrite(ctx context.Context, s state.Schema, known bool, w *state.Write, is, was *pebblestate.Snapshot) (d Write, err error) {
 	if known && s.Kind == "opaque" { // an operator's index has keys of its own
 		if key, err := query.Key(s, w.Key); err != nil || len(key) < len(s.Key) {

@@ -83,7 +83,7 @@ func (f *Filler) Advance(ctx context.Context, db *pebblestate.DB, clocks map[str
 		return err
 	}
 	last := f.r.last
-	if p := f.r.pace; p != nil { // it would hold back the watermarks that the later entries leave to the next round
+	if p := f.r.pace; p != nil { // later entries must wait: the pace would cap the watermarks that the next round needs
 		last = p.setBy
 	}
 	if last <= f.done {
@@ -127,12 +127,12 @@ func (f *Filler) follow(ctx context.Context) (err error) {
 
 // era is a part of a ledger in which the sources had the same names.
 type era struct {
-	end batch.Txid        // the migration that gave them others, which isn't of it; 0: it lasts
-	now map[string]string // what they are called by now, where that is something else
+	end batch.Txid        // the migration that renames sources after this era; 0 for the last era
+	now map[string]string // the current name of each source that has since been renamed
 }
 
-// prepare reads the whole ledger for what must be known before it is run, and has it run in the names and with the sources and
-// tables of the run's plan.
+// prepare reads the whole ledger once, to collect what the fill must know before it starts. It also sets r.translate,
+// which adapts each entry to the names, sources and static tables of the run's plan.
 func (r *run) prepare(ctx context.Context, how *Filling) error {
 	var eras []era // the last one first
 	var migrations []txstate.Entry
@@ -165,7 +165,7 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 		if before == nil {
 			before = map[string]string{}
 		}
-		for old, to := range migrationOf(m.Migrated).Sources { // order: each name by itself
+		for old, to := range migrationOf(m.Migrated).Sources { // order: the names are independent
 			before[old] = to
 			if later, ok := now[to]; ok {
 				before[old] = later
@@ -184,7 +184,7 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 	if err != nil {
 		return err
 	}
-	if r.first > 1 { // a batch that is made up is the first
+	if r.first > 1 { // the ledger is trimmed, so the first batch is synthetic
 		first, used = r.first-1, nil
 	}
 	fresh, err := r.newTables(ctx, first, used)
@@ -267,8 +267,8 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	})
 }
 
-// newTables reads the present content of the static tables that the first batch didn't use, so that it can begin with them. used are
-// the first batches that used each.
+// newTables reads the current content of the static tables that the first batch did not use, so that the fill's first
+// batch can use them. used maps each table to the first batch that used it.
 func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]batch.Txid) (fresh []txstate.StaticVersion, err error) {
 	if first == 0 {
 		return nil, nil
@@ -288,7 +288,7 @@ func (r *run) newTables(ctx context.Context, first batch.Txid, used map[string]b
 	return fresh, nil
 }
 
-// table is exec.Config.Tables.
+// table returns a version of a static table. It implements exec.Overrides.Tables.
 func (r *run) table(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error) {
 	if t, ok := r.tables[name]; ok && t.Digest == digest {
 		return t, true, nil

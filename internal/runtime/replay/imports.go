@@ -15,17 +15,17 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// imported are rows that an import has brought into a state.
+// imported describes the rows that an import wrote to one state.
 type imported struct {
 	txid   batch.Txid
 	table  txstate.StaticVersion // their copy in the store
-	state  string                // as it is called by now
-	schema *state.Schema         // that they were written with; nil if no plan tells
+	state  string                // the state's current name
+	schema *state.Schema         // the schema at the time of the import; nil if unknown
 }
 
 type imports []*imported
 
-// follow takes the rows through a migration.
+// follow applies a migration's drops and renames to the list.
 func (all *imports) follow(m *Filling) {
 	*all = slices.DeleteFunc(*all, func(i *imported) bool { return slices.Contains(m.Drop, i.state) })
 	for _, i := range *all {
@@ -33,7 +33,7 @@ func (all *imports) follow(m *Filling) {
 	}
 }
 
-// followImports takes note of what the ledger's next entry means for imported rows.
+// followImports updates the list of imports with the ledger's next entry.
 func (r *run) followImports(ctx context.Context, all *imports, e *txstate.Entry) (err error) {
 	if len(e.Migrated) > 0 {
 		all.follow(migrationOf(e.Migrated))
@@ -59,8 +59,8 @@ func (r *run) followImports(ctx context.Context, all *imports, e *txstate.Entry)
 	return nil
 }
 
-// loadImports makes tables of the run of the rows whose states the plan keeps, in its names and order of columns. It returns them
-// by the txid that brings them.
+// loadImports adds the imported rows to r.tables, with the plan's state names and column order. It skips states that
+// the plan no longer has. It returns the versions of those tables, keyed by the txid of their import.
 func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]txstate.StaticVersion, error) {
 	by := map[batch.Txid][]txstate.StaticVersion{}
 	schemas := compute.SchemasOf(r.plan)
@@ -75,7 +75,7 @@ func (r *run) loadImports(ctx context.Context, all imports) (map[batch.Txid][]tx
 				phrase.Errorf("the rows that txid %d imported into %s have other columns than it has now", i.txid, phrase.State(i.state)),
 				"rename the state and backfill it, which leaves out the imported rows")
 		}
-		t, _, err := r.o.Store.StaticWith(ctx, i.table.Name, i.table.Digest) // one that is gone is missed when its turn comes
+		t, _, err := r.o.Store.StaticWith(ctx, i.table.Name, i.table.Digest) // a missing table fails when its import is replayed
 		if err != nil {
 			return nil, err
 		}

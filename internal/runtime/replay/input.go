@@ -18,34 +18,37 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// input is what the sources still hold. The batches that the ledger has keep their borders and clocks, so that a fill ends with
-// the windows closed that the store has closed; for what lies before them batches are made up.
+// input describes the records that the sources still hold. The ledger's batches keep their boundaries and timestamps,
+// so that a fill closes the same windows as the store has. Records from before the ledger's first entry are read in
+// synthetic batches.
 type input struct {
-	starts map[batch.Partition]int64 // the lowest offset of each partition that is there
-	phases [2]phase                  // of the sources that are loaded first, and of the others
-	joined []batch.Position          // the partitions of both
-	idle   []batch.Partition         // those of which nothing is left before the ledger
-	clock  time.Time                 // of the ledger's first entry
-	tables []txstate.StaticVersion   // that the first batch begins with
+	starts map[batch.Partition]int64 // the lowest offset of each partition that still exists
+	phases [2]phase                  // first the sources with LoadFirst, then the others
+	joined []batch.Position          // the partitions of both phases
+	idle   []batch.Partition         // the partitions without records from before the ledger
+	clock  time.Time                 // the timestamp of the ledger's first entry
+	tables []txstate.StaticVersion   // the static tables of the first batch
 }
 
-// phase is ranges that are read side by side. Each batch takes the same share of each, which keeps their times near each other.
+// phase is a set of ranges that are read together. Each batch reads the same fraction of every range, which keeps their
+// event times close to each other.
 type phase struct {
 	ranges  []batch.Range
 	batches int64
 }
 
-// madeUpRecords is how many offsets of a partition a batch that is made up takes, unless the pipeline says.
+// madeUpRecords is the number of offsets that a synthetic batch reads from a partition, unless the pipeline sets a
+// limit.
 const madeUpRecords = 20_000
 
-// survey asks the sources what they hold.
+// survey queries the sources for the offsets that they still hold, and plans the synthetic batches.
 func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion) (*input, error) {
 	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.stands.Time}
 	if e := r.entry(ctx, r.first); e != nil {
 		in.clock = e.Time
 	}
 	if r.first > 1 {
-		in.phases[1].batches = 1 // for partitions and tables to begin with
+		in.phases[1].batches = 1 // at least one, to introduce the partitions and static tables
 		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports and resets of that time; "+
 			"results that depend on batch boundaries, timestamps or seeds may differ", r.first))
 	}
@@ -89,13 +92,14 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 	return in, nil
 }
 
-// beginning is where the ledger, as far as it is kept, first has a partition.
+// beginning is the first position of a partition in the retained part of the ledger.
 type beginning struct {
 	next  int64
 	joins bool // it wasn't read before
 }
 
-// beginnings are those of all partitions that have been read. sources are those that get other names now.
+// beginnings returns the beginning of every partition that has been read. sources maps the old names of the sources
+// that are being renamed to their new names.
 func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[batch.Partition]beginning, error) {
 	all := map[batch.Partition]beginning{}
 	note := func(p batch.Partition, b beginning) {
@@ -123,7 +127,8 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 	return all, nil
 }
 
-// add has a range read before the ledger's batches, at most so many offsets at a time. Ranges come in the order of their partitions.
+// add schedules a range to be read before the ledger's batches. most limits its offsets in each batch. The caller must
+// add ranges in partition order.
 func (in *input) add(s *plan.Source, g batch.Range, most int64) {
 	ph := &in.phases[1]
 	if s.LoadFirst {
@@ -137,10 +142,10 @@ func (in *input) add(s *plan.Source, g batch.Range, most int64) {
 	}
 }
 
-// batches counts those that are made up.
+// batches returns the number of synthetic batches.
 func (in *input) batches() int64 { return in.phases[0].batches + in.phases[1].batches }
 
-// share is what the i-th batch of the phase reads.
+// share returns the ranges that the i-th batch of the phase reads.
 func (ph *phase) share(i int64) (ranges []txstate.RangeEntry) {
 	for _, g := range ph.ranges {
 		each, rest := (g.End-g.Start)/ph.batches, (g.End-g.Start)%ph.batches
@@ -152,7 +157,8 @@ func (ph *phase) share(i int64) (ranges []txstate.RangeEntry) {
 	return ranges
 }
 
-// around yields the batches that are made up, then the recorded ones without what is gone, counted from txid 1.
+// around yields the synthetic batches, and then the recorded batches without the records that the sources have deleted.
+// It renumbers all of them from txid 1.
 func (in *input) around(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		var txid batch.Txid
@@ -181,7 +187,7 @@ func (in *input) around(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txst
 	}
 }
 
-// clip takes out of an entry what the sources don't hold any more.
+// clip removes from an entry the partitions and offsets that the sources no longer hold.
 func (in *input) clip(e *txstate.Entry) {
 	gone := func(p batch.Partition) bool {
 		_, there := in.starts[p]

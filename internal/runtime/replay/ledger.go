@@ -9,14 +9,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A ledger may have millions of entries. It is read twice, once for what a replay must know before it begins, and once while the
-// batches are run, and no more of it is held than of the batches at work.
+// A ledger may have millions of entries, so a replay keeps only those of the running batches in memory. It reads the
+// ledger twice: first to collect what it must know in advance, and then to run the batches.
 
 // outline is what a replay knows beforehand of the entries that it runs.
 type outline struct {
-	starts  map[string][]batch.Position // by source: of every partition that joins
-	chain   uint64                      // of the last
-	records int64                       // that those from Options.From on read
+	starts  map[string][]batch.Position // the first position of each joining partition, by source
+	chain   uint64                      // the digest chain of the last entry
+	records int64                       // the number of records read from Options.From on
 }
 
 func (o *outline) take(e *txstate.Entry, from batch.Txid) {
@@ -32,8 +32,8 @@ func (o *outline) take(e *txstate.Entry, from batch.Txid) {
 	}
 }
 
-// entries yields the entries of the batches from first to last, as they are to be run. One that isn't there is an error: they were
-// when the replay began.
+// entries yields the ledger entries from first to last, adapted by r.translate if that is set. A missing entry is an
+// error, because all of them existed when the replay began.
 func (r *run) entries(ctx context.Context, first, last batch.Txid) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		if first > last {
@@ -59,7 +59,7 @@ func (r *run) entries(ctx context.Context, first, last batch.Txid) iter.Seq2[txs
 	}
 }
 
-// entry is that of a batch that is run; nil if it can't be read.
+// entry returns the ledger entry of a replayed batch, or nil if it cannot be read.
 func (r *run) entry(ctx context.Context, txid batch.Txid) *txstate.Entry {
 	for e, err := range r.entries(ctx, txid, txid) {
 		if err == nil {

@@ -9,25 +9,28 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// pace has a fill end with just the windows closed, and the timers fired, that the store has closed and fired. A fill sends
-// nothing: what it closed beyond that would never reach a sink, and what it left open would reach it twice.
+// pace makes a fill close exactly the windows, and fire exactly the timers, that the store has closed and fired. This
+// matters because a fill writes to no sink. A window that only the fill closed would never reach a sink, and a window
+// that only the store closed would reach it twice.
 //
-// So its watermarks, which may be others by another lateness, go no further than those that the store's last batch went by, and two
-// batches without records follow the last: one brings them there, and one goes by them.
+// The fill's watermarks can differ from the recorded ones, for example if the allowed lateness has changed. So pace
+// caps them at the watermarks that the store's last batch used, and appends two empty batches. The first raises the
+// watermarks to that cap, and the second closes the windows and fires the timers that are then due.
 type pace struct {
-	ends     map[string]int64 // by source; one that isn't there goes its own way
-	last     batch.Txid       // of the batches with records
+	ends     map[string]int64 // the watermark cap by source; other sources have no cap
+	last     batch.Txid       // the last batch before the empty ones
 	setBy    batch.Txid       // the entry before the store's last batch; 0 if there is none
-	finishes bool             // this is the last round of the fill, which the batches without records follow
+	finishes bool             // this is the fill's last round, so the empty batches follow
 }
 
 // paceBatches is how many batches a pace adds.
 const paceBatches = 2
 
-// paceOf returns the pace of the sources that have a watermark, but for those that are retimed; nil if there are none.
+// paceOf returns the pace for the sources that have a watermark and are not retimed, or nil if there are none.
 func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch.Txid, source string) string) (*pace, error) {
 	p := &pace{ends: map[string]int64{}}
-	// A batch goes by what the entry before it left. Commands carry watermarks on, and close nothing.
+	// A batch uses the watermarks of the entry before it. Resets and migrations pass watermarks on but close no
+	// windows, so search backwards for the last batch, and then take the entry before that.
 	for txid, behindBatch := r.last, false; txid >= r.first; txid-- {
 		left, reset := map[string]int64{}, false
 		for e, err := range r.o.Store.Store().Entries(ctx, txid, txid) {
@@ -62,9 +65,9 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 	return p, nil
 }
 
-// lower takes the ends back to earlier watermarks.
+// lower reduces each cap to the given watermark of its source, or to NoTime if the source has none.
 func (p *pace) lower(to map[string]int64) {
-	for source, end := range p.ends { // order: each source by itself
+	for source, end := range p.ends { // order: the sources are independent
 		if at, ok := to[source]; ok {
 			p.ends[source] = min(end, at)
 		} else {
@@ -73,7 +76,8 @@ func (p *pace) lower(to map[string]int64) {
 	}
 }
 
-// watermark is exec.Config.Watermark.
+// watermark returns the watermark to use for a source, given the one that the fill has computed. It implements
+// exec.Overrides.Watermark.
 func (p *pace) watermark(txid batch.Txid, source string, own int64) int64 {
 	end, ok := p.ends[source]
 	hasRecords := !p.finishes || txid <= p.last
@@ -83,7 +87,7 @@ func (p *pace) watermark(txid batch.Txid, source string, own int64) int64 {
 	return end
 }
 
-// behind yields the entries, and the batches that follow them, which have the clock of the last batch.
+// behind yields the entries, followed by the pace's empty batches, which have the timestamp of the last batch.
 func (p *pace) behind(entries iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		var next txstate.Entry

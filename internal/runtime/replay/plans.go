@@ -17,13 +17,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A ledger may have been made by several plans, one after the other. A plan can only make again what it has made: a replay runs
-// the last stretch of batches of its own plan, up to the one that it was asked for, and begins at a store as of that stretch's
-// beginning. What a migration has done to the states isn't in the ledger: no stretch goes beyond one.
+// A ledger may have been written by several plans in turn, and a plan can reproduce only its own batches. So a replay
+// runs the last stretch of consecutive batches of its own plan, up to the requested txid. It starts from a copy of the
+// store at or after the beginning of that stretch. A stretch never crosses a migration, because the ledger does not
+// record the rows that a migration has changed.
 
 // PlanChange is a point of the ledger at which the plan changed.
 type PlanChange struct {
-	Txid batch.Txid // the first of the other plan, or the migration's
+	Txid batch.Txid // the first batch of the new plan, or the migration's txid
 	What []string   // how the plans differ, or what the migration did, if known
 }
 
@@ -35,18 +36,19 @@ func (c *PlanChange) String() string {
 	return s
 }
 
-// stretch is what of the ledger can be run.
+// stretch is a range of consecutive ledger entries that the run's plan can replay.
 type stretch struct {
-	first, last   batch.Txid // last is first-1 where nothing has been committed since a change
-	held          batch.Txid // the first that the ledger holds
+	first, last   batch.Txid // last is first-1 if nothing has committed since a change
+	held          batch.Txid // the first txid that the ledger holds
 	since, behind *PlanChange
 }
 
-// stretch finds the last stretch of the run's own plan up to txid to. open says that an earlier end will do.
+// stretch finds the last stretch of the run's own plan up to txid to. If open is true, the stretch may end before that
+// txid.
 func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, error) {
 	var s stretch
-	begin := batch.Txid(0)            // behind what is of another plan, or a migration
-	var barrier, since *txstate.Entry // what that is: before the present entry, and before the stretch
+	begin := batch.Txid(0)            // the txid after the latest barrier
+	var barrier, since *txstate.Entry // the last migration or other plan's batch: before e, and before the stretch
 	var behind *txstate.Entry
 	found := false
 	for e, err := range r.o.Store.Store().Entries(ctx, 1, to) {
@@ -58,10 +60,10 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		}
 		follows := found && s.last == e.Txid-1
 		switch mine := r.mine(ctx, e.Plan); {
-		case len(e.Migrated) > 0 && mine: // it continues from there, even if no batch has run yet
+		case len(e.Migrated) > 0 && mine: // a stretch begins after the migration, even if it is empty
 			begin, barrier = e.Txid+1, &e
 			found, s.first, s.last, since, behind = true, begin, e.Txid, &e, nil
-		case e.Reset && len(e.Migrated) == 0: // of no plan in particular
+		case e.Reset && len(e.Migrated) == 0: // a reset belongs to no plan
 			if follows {
 				s.last = e.Txid
 			}
@@ -90,7 +92,7 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		return s, r.foreign(ctx, barrier, "none of the ledger's batches was made by this pipeline as it is now")
 	case s.last < to && behind != nil && !open:
 		return s, r.foreign(ctx, behind, fmt.Sprintf("txid %d was made by another pipeline than this", to))
-	case s.last < to && behind == nil: // resets of no plan in particular
+	case s.last < to && behind == nil: // only resets follow
 		s.last = to
 	}
 	if since != nil {
@@ -105,8 +107,9 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 	return s, nil
 }
 
-// mine tells whether the run's own plan makes of a batch what the plan with the given hash made of it. Every plan is made known to
-// the store before it makes a batch: what names one that isn't known is compared all the same, and will differ.
+// mine reports whether the run's plan computes the same results as the plan with the given hash. It returns true for an
+// unknown hash. Every plan is stored before it runs a batch, so such an entry is suspect, and replaying it reveals the
+// difference.
 func (r *run) mine(ctx context.Context, sum uint64) bool {
 	if sum == r.sum || r.o.AnyPlan {
 		return true
@@ -120,7 +123,7 @@ func (r *run) mine(ctx context.Context, sum uint64) bool {
 	return same
 }
 
-// changed describes a point at which the plan changed from e's, or by e.
+// changed describes a change of the plan. e is either the migration that made the change, or a batch of the other plan.
 func (r *run) changed(ctx context.Context, e *txstate.Entry) *PlanChange {
 	switch {
 	case len(e.Migrated) > 0 && r.plan.IsSQL():
@@ -134,7 +137,7 @@ func (r *run) changed(ctx context.Context, e *txstate.Entry) *PlanChange {
 // shownDifferences limits how many differences between two plans are reported.
 const shownDifferences = 5
 
-// definition is that of the plan that the store knows under a hash.
+// definition returns the definition of the stored plan with the given hash.
 func (r *run) definition(ctx context.Context, sum uint64) (d plan.Definition, ok bool) {
 	p, ok, err := r.o.Store.PlanWith(ctx, sum)
 	if err != nil || !ok {
@@ -144,7 +147,8 @@ func (r *run) definition(ctx context.Context, sum uint64) (d plan.Definition, ok
 	return d, err == nil
 }
 
-// differences tells in what the plan that the store knows under a hash differs from the run's own; nothing if it isn't known.
+// differences lists how the stored plan with the given hash differs from the run's plan. It returns nil if the store
+// does not have that plan.
 func (r *run) differences(ctx context.Context, sum uint64) []string {
 	was, ok := r.definition(ctx, sum)
 	if !ok || sum == r.sum {
@@ -156,7 +160,7 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 		d.Means = ""
 		all = append(all, d.String())
 	}
-	if len(all) == 0 { // else they would mostly say the same again
+	if len(all) == 0 { // otherwise the flows would mostly repeat those differences
 		for _, d := range plandiff.CompareFlows(was, is) {
 			all = append(all, d.Name+": "+d.Aspect)
 		}
@@ -173,7 +177,8 @@ func (r *run) foreign(ctx context.Context, e *txstate.Entry, what string) error 
 	return err
 }
 
-// start settles where the replay begins and ends, and restores the base that it begins at where the first batch won't do.
+// start decides where the replay begins and ends. If it cannot begin at txid 1, start restores a base snapshot or a
+// savepoint. asked means that the caller has requested a specific last txid.
 func (r *run) start(ctx context.Context, asked bool) error {
 	if r.o.To == 0 {
 		return nil
@@ -202,8 +207,9 @@ func (r *run) start(ctx context.Context, asked bool) error {
 	if r.o.From > 1 {
 		upTo = r.o.From - 1
 	}
-	// The oldest that is whole: what is run from there proves most. A base goes before a savepoint of the same txid, as it is at hand.
-	from := max(r.first-1, s.held) // a savepoint's entry tells whose it is
+	// Begin at the oldest intact snapshot, because that verifies the most batches. Prefer a base snapshot to a
+	// savepoint of the same txid, because it is local.
+	from := max(r.first-1, s.held) // a savepoint's ledger entry is needed to check its history
 	var damaged error
 	for _, b := range bases {
 		if b.Txid > upTo {
@@ -229,7 +235,8 @@ func (r *run) start(ctx context.Context, asked bool) error {
 	return r.noBeginning()
 }
 
-// beginAtSavepoint makes the oldest savepoint in a range what the replay begins at; ok is false if there is none.
+// beginAtSavepoint restores the oldest savepoint in a range of txids as the replay's starting point. ok is false if
+// there is none.
 func (r *run) beginAtSavepoint(ctx context.Context, from, to batch.Txid) (ok bool, err error) {
 	if r.o.Savepoint == nil || from > to {
 		return false, nil
@@ -238,13 +245,13 @@ func (r *run) beginAtSavepoint(ctx context.Context, from, to batch.Txid) (ok boo
 	return r.o.Base, err
 }
 
-// bases are those that the replay may begin at, up to a txid, the oldest first.
+// bases returns the base snapshots up to a txid at which the replay can begin, oldest first.
 func (r *run) bases(upTo batch.Txid) ([]pebblestate.Base, error) {
 	all, err := r.o.Store.Bases()
 	return slices.DeleteFunc(all, func(b pebblestate.Base) bool { return b.Txid+1 < r.first || b.Txid > upTo }), err
 }
 
-// beginAt makes a base what the replay begins at.
+// beginAt restores a base snapshot as the replay's starting point.
 func (r *run) beginAt(ctx context.Context, b pebblestate.Base) error {
 	_, err := r.o.Store.RestoreBase(ctx, b.Txid, r.o.Dir)
 	r.o.Base = err == nil
@@ -260,7 +267,8 @@ type corruptFile interface {
 	CorruptPath() string
 }
 
-// inBase makes the error of a table that turns out to be damaged in a copy of a base one of the base.
+// inBase rewrites an error about a corrupt file in the replay's copy of a base snapshot, so that it names the base
+// snapshot. It returns other errors unchanged.
 func (r *run) inBase(err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	file, located := errors.AsType[corruptFile](err)
@@ -271,7 +279,7 @@ func (r *run) inBase(err error) error {
 		"remove "+pebblestate.BasePath(r.begun)+" in the data directory: the store itself is intact, and needs it only for replays")
 }
 
-// beginBefore has the replay begin as late as possible before its last batch, which must be run.
+// beginBefore chooses the latest starting point from which the replay still runs the batch r.o.To.
 func (r *run) beginBefore(ctx context.Context) error {
 	s, err := r.stretch(ctx, r.o.To, false)
 	if err != nil {
@@ -293,7 +301,7 @@ func (r *run) beginBefore(ctx context.Context) error {
 	return nil
 }
 
-// noBeginning says why there is nothing to begin at.
+// noBeginning returns the error that explains why the replay has no starting point.
 func (r *run) noBeginning() error {
 	bases, err := r.bases(r.last)
 	if err != nil {

@@ -34,7 +34,7 @@ const DefaultPending = 4
 // batches change is written once. With more, reads would pass through too many overlays.
 const together = 16
 
-// Options are the settings of a replay. The public type Refilling documents the fields.
+// Options are the settings of a replay. The public type replay.Options documents the fields.
 type Options struct {
 	Store          *pebblestate.DB
 	To             batch.Txid
@@ -63,7 +63,7 @@ func (p Progress) Watch(o *Options) (stop func()) {
 	return p(o)
 }
 
-// Report is the result of a replay. The public type Refilling documents the fields.
+// Report is the result of a replay. The public type replay.Report documents the fields.
 type Report struct {
 	From, To       batch.Txid
 	Batches        int64
@@ -133,38 +133,38 @@ type run struct {
 	o       Options
 	plan    *plan.Plan
 	memory  exec.Budget
-	last    batch.Txid                         // the last committed in the store in question
-	base    batch.Txid                         // what the replay begins behind
-	begun   batch.Txid                         // the base that was restored for that; 0 if none was
-	first   batch.Txid                         // the first that the plan can run; 0 or 1: there is none before it
-	tables  map[string]pebblestate.StaticTable // that no batch has used so far
+	last    batch.Txid                         // the last committed txid of o.Store
+	base    batch.Txid                         // the txid after which the replay begins
+	begun   batch.Txid                         // the txid of the restored base snapshot; 0 if there is none
+	first   batch.Txid                         // the first txid that the plan can replay; 0 or 1 for all
+	tables  map[string]pebblestate.StaticTable // a fill's new static tables and imported rows
 	since   *PlanChange
 	behind  *PlanChange
 	sum     uint64          // the plan's hash
-	same    map[uint64]bool // by hash: plans that make the same of a batch
+	same    map[uint64]bool // caches whether the plan with a hash has the same results
 	outline outline
 	// allCopies makes every operator keep a copy, so that a migration can combine the new states with kept ones.
 	allCopies bool
 	pace      *pace            // of a fill; may be nil
 	clocks    map[string]int64 // of a fill; may be nil
-	input     *input           // nil: the ledger alone says what is read
+	input     *input           // nil unless Filling.FromInput is set
 	// sourceName returns the present name of a source in the entry of a txid. Only a fill has it.
 	sourceName func(txid batch.Txid, source string) string
 	// skippedSources get no records in a fill.
 	skippedSources []string
-	// translate puts an entry into the names of the run's plan; nil: as it was recorded.
+	// translate adapts an entry to the names in the run's plan. If it is nil, entries are run as they were recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
 	wrote    func(batch.Txid, []*state.WriteSet)
-	epoch    batch.Epoch      // of the store in question
-	stands   txstate.Snapshot // of the store in question
-	before   *Different       // the first below o.From
+	epoch    batch.Epoch      // the epoch of o.Store
+	stands   txstate.Snapshot // the committed position of o.Store
+	before   *Different       // the first difference before o.From
 	kept     atomic.Int64     // batches whose kept changes were compared
 	reworded int64            // see Report.Reworded
 	adopted  int64            // see Report.Adopted
 }
 
-// choose settles what is to be run.
+// choose reads the store's committed position, and then fills in and validates the range of txids to replay.
 func (r *run) choose(ctx context.Context) error {
 	snap, err := r.o.Store.Store().Load(ctx)
 	if err != nil {
@@ -184,7 +184,8 @@ func (r *run) choose(ctx context.Context) error {
 	return nil
 }
 
-// begin takes the store that the batches are run into as what they begin at.
+// begin makes the last txid of db the replay's starting point. It checks that the ledger continues from there without a
+// gap, and collects r.outline.
 func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 	snap, err := db.Store().Load(ctx)
 	switch {
@@ -236,7 +237,7 @@ func usage(format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay", fmt.Errorf(format, args...), "choose among the txids that the ledger lists")
 }
 
-// verify runs and compares.
+// verify replays the batches and compares their results with the recording.
 func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	began := time.Now() // clock: for the report only
 	rep = Report{From: r.o.From, To: r.o.To, Since: r.since, Behind: r.behind}
@@ -253,8 +254,8 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	if r.o.To == r.last && !r.o.SkipStates {
 		reading, stop := context.WithCancel(ctx)
 		want = sync.OnceValues(func() (uint64, error) { return r.o.Store.Fingerprint(reading) })
-		go want()    //nolint:errcheck // it is asked again below
-		defer want() //nolint:errcheck // the store isn't read behind the return
+		go want()    //nolint:errcheck // compareStates gets the result
+		defer want() //nolint:errcheck // waits, so that the store is not read after the return
 		defer stop()
 	}
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
@@ -316,8 +317,8 @@ func (r *run) settle(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// failed makes a difference of a batch that committed when it was recorded and can't be processed now. Whatever kept its input
-// from being read stays an error.
+// failed converts the error of a batch that committed originally, but fails now, into a *Different. It returns other
+// errors, such as unreadable input, unchanged.
 func (r *run) failed(ctx context.Context, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || e.Txid <= r.base || e.Txid > r.o.To {
@@ -330,8 +331,9 @@ func (r *run) failed(ctx context.Context, err error) error {
 	return err
 }
 
-// drive runs the batches from first, which follows what db holds, to last, and compares those from a txid on. before is the first
-// below it that differs.
+// drive runs the batches from first to last into db, whose last txid must be the one before first. A batch that differs
+// from its recording is an error if its txid is at least from. The first difference below that txid is returned as
+// before.
 func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *verify.Difference, err error) {
 	cfg := exec.Config{
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
@@ -382,7 +384,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	return x.DriveWith(ctx, entries, o)
 }
 
-// changes returns what had been kept of a batch.
+// changes returns the write sets that the store has kept for a batch, and counts them for the report.
 func (r *run) changes(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error) {
 	sets, ok, err := r.o.Store.Changes(ctx, txid)
 	if ok && txid >= r.o.From {

@@ -26,7 +26,7 @@ import (
 
 // tolerated says which differences between two stores were not counted.
 type tolerated struct {
-	text    bool // of rejected and failing rows
+	text    bool // the messages of rejected and failing rows
 	private bool // rows of operators whose layout has changed
 }
 
@@ -130,7 +130,7 @@ func (r *run) lastWriters(ctx context.Context, keys []Key, raw []rawKey) error {
 	return nil
 }
 
-// isReset tells whether a batch that is run is one that has no changes of its own.
+// isReset reports whether a txid within the replay is a reset entry, which has no kept changes.
 func (r *run) isReset(ctx context.Context, txid batch.Txid) bool {
 	if txid <= r.base || txid > r.o.To {
 		return false
@@ -139,7 +139,7 @@ func (r *run) isReset(ctx context.Context, txid batch.Txid) bool {
 	return e != nil && e.Reset
 }
 
-// writes tells whether the sets write a key.
+// writes reports whether the sets write a key or drop its window.
 func writes(sets []*state.WriteSet, k rawKey) bool {
 	for _, s := range sets {
 		if s.State != k.state {
@@ -173,7 +173,7 @@ func schemasOf(snaps ...*pebblestate.Snapshot) (map[string]state.Schema, error) 
 // pair is one key with its two values; nil where there is none.
 type pair struct{ key, was, is []byte }
 
-// differentRows walks through a state in two snapshots, in key order.
+// differentRows yields the rows of a state that differ between two snapshots, in key order.
 func differentRows(ctx context.Context, was, is *pebblestate.Snapshot, name string) iter.Seq2[pair, error] {
 	return func(yield func(pair, error) bool) {
 		nextA, stopA := iter.Pull2(was.Scan(ctx, name, nil, nil))
@@ -219,7 +219,8 @@ func differentRows(ctx context.Context, was, is *pebblestate.Snapshot, name stri
 	}
 }
 
-// text is the pair as people read it: what can't be decoded, which a changed row may hold, as bytes.
+// text formats the pair for a message. A row that cannot be decoded, for example because it is corrupt, is shown as
+// bytes.
 func (p *pair) text(s state.Schema) Key {
 	k := Key{State: s.Name, Key: fmt.Sprintf("%x", p.key)}
 	cols, n := query.Columns(s), len(s.Key)
@@ -248,7 +249,7 @@ func fields(cols []state.Column, row []value.Value) string {
 	return strings.Join(all, " ")
 }
 
-// writtenKeys puts the writes of a batch into words.
+// writtenKeys formats the differing writes of a batch for a message.
 func (r *run) writtenKeys(ks []verify.KeyDifference) []Key {
 	schemas := map[string]state.Schema{}
 	if snap, err := r.o.Store.Snapshot(); err == nil {
@@ -275,7 +276,7 @@ func (r *run) writtenKeys(ks []verify.KeyDifference) []Key {
 	return keys
 }
 
-// writeText is what a write does; empty for none.
+// writeText describes a write, or returns "" if w is nil.
 func writeText(s state.Schema, window bool, w *state.Write) string {
 	if w == nil {
 		return ""

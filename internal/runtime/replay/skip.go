@@ -29,8 +29,8 @@ func lostInput(err error) *batch.Error {
 	return nil
 }
 
-// verifyPastLostInput is verify, which it repeats from a later starting point while input before Options.From is gone.
-// resumed says that the caller supplied the starting point, which is then kept.
+// verifyPastLostInput calls verify. If input before Options.From is gone, it tries again from a later starting point.
+// It does not do so if resumed is set, which means that the caller has supplied the starting point.
 func (r *run) verifyPastLostInput(ctx context.Context, resumed bool) (Report, error) {
 	var skipped batch.Txid
 	for {

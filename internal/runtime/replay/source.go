@@ -14,10 +14,10 @@ import (
 // source reads recorded ranges of an emitter and plans none.
 type source struct {
 	emitter.Emitter
-	starts []batch.Position // of every partition that joined in a batch to be run
+	starts []batch.Position // the first position of each partition that joins in a replayed batch
 }
 
-// open is exec.Config.Sources.
+// open returns an emitter that rereads the recorded ranges of a source. It implements exec.Overrides.Sources.
 func (r *run) open(id string) (emitter.Emitter, error) {
 	i := slices.IndexFunc(r.plan.Sources, func(s *plan.Source) bool { return s.ID == id })
 	if i < 0 {
@@ -31,7 +31,7 @@ func (r *run) open(id string) (emitter.Emitter, error) {
 	return &source{Emitter: em, starts: slices.Clone(r.outline.starts[id])}, nil
 }
 
-// knows tells whether a batch that is run knows a source: it is the first to read a partition of it.
+// knows reports whether a partition of the source joins in one of the replayed batches.
 func (r *run) knows(source string) bool { return len(r.outline.starts[source]) > 0 }
 
 // Open does not validate the input against the original store's positions. Each range is compared with its recording

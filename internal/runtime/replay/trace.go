@@ -67,8 +67,8 @@ type tracer struct {
 	*run
 	Traced
 	yield func(RowStep)
-	rows  []*tracedRow // that row, followed by the evidence for its state
-	// unchecked has the tables beneath it that await the check of a generated column.
+	rows  []*tracedRow // the traced row, followed by the evidence rows for its state
+	// unchecked has the upstream tables that await the check of a generated column.
 	unchecked []*plan.Received
 
 	known   bool   // a txid has been found at which the state was complete
@@ -159,9 +159,10 @@ func (t *tracer) beginNear(ctx context.Context) error {
 	return t.noBeginning()
 }
 
-// readKept traces the row through the kept changes, and reports whether no batch that it came to lacks them. It first
-// searches backward from Options.From for a write that replaces the value, and then proceeds in txid order, so that
-// what it has yielded is valid if it ends early. Evidence is rarely written, so a row that has some is traced from the base.
+// readKept traces the row through the kept changes, and returns false if it reaches a batch whose changes were not
+// kept. It first searches backward from Options.From for a write that replaces the value, and then proceeds in txid
+// order, so that what it has yielded is valid if it ends early. Evidence is rarely written, so a row with evidence is
+// traced from the base.
 func (t *tracer) readKept(ctx context.Context) (ok bool, err error) {
 	if len(t.rows) == 1 {
 		if ok, err := t.searchBackward(ctx); !ok || err != nil {
@@ -238,7 +239,7 @@ func (t *tracer) find(sets []*state.WriteSet) (writes []rowWrite, _ error) {
 	return writes, nil
 }
 
-// startAfter makes the present values, which are those of a txid, the beginning of the trace.
+// startAfter starts the trace after a txid. The traced rows must have their values as of that txid.
 func (t *tracer) startAfter(ctx context.Context, txid batch.Txid) error {
 	complete, err := t.isComplete(ctx)
 	t.From = txid + 1

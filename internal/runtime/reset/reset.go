@@ -27,8 +27,9 @@ import (
 
 // Move sets the position of one partition.
 type Move struct {
-	batch.Position // where it is set to
-	// From is where a partition that the store doesn't know would have begun; it joins there.
+	batch.Position // the new position
+	// From is used only for a partition that the store does not know yet. It is the offset at which the partition would
+	// have begun, and the ledger records that it joins there.
 	From int64
 }
 

@@ -15,8 +15,9 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// When a column of a database outgrows its declared type, the leader compiles the text that it runs with the database's
-// type, and reloads that. The store records the type with the plan. Every other process takes it from there.
+// When a column in a database outgrows its declared type, the leader recompiles the running pipeline with the
+// database's type, and reloads the result. The store records the adopted type with the plan, and all other processes
+// read it from the store.
 
 // The bounds of the pause after an adoption has failed. Each attempt may fill views.
 const (
@@ -29,11 +30,11 @@ type adoptions struct {
 	due chan struct{}
 
 	mu       sync.Mutex // guards the fields below, and those of the requests; a leaf
-	plan     *plan.Plan // that the requests are for
+	plan     *plan.Plan // the plan that the requests belong to
 	requests map[string]*adoptionRequest
 }
 
-// adoptionRequest is what one source needs.
+// adoptionRequest holds the types that one source needs the pipeline to adopt.
 type adoptionRequest struct {
 	wanted  []receiver.Adoption // never changes
 	refusal error
@@ -113,8 +114,8 @@ func (t *term) serveAdoptions(ctx context.Context) (stop func()) {
 	return cancel
 }
 
-// adoptDue tries all requests together, which fills a view of several tables once. If that fails, it tries each, so that
-// one table cannot hold up the others.
+// adoptDue first tries all due requests in one reload, so that a view of several tables is filled only once. If that
+// fails, it tries them one by one, so that one table cannot hold up the others.
 func (t *term) adoptDue(ctx context.Context) {
 	s := t.s
 	if len(t.adoptions.takeDue(PlanOf(s))) == 0 {

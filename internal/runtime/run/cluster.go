@@ -73,12 +73,13 @@ func checkWritable(dir string) error {
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-// opened notes an attempt to open the master's store. A nil membership stands for a single process.
+// opened records the result of an attempt to open the master's store. It does nothing if m is nil, which is the case
+// outside a cluster.
 func (m *membership) opened(err error) {
 	if m != nil && batch.KindOf(err) != batch.Permanent {
 		m.Attempted("opening the store", err)
 		if err != nil && m.Fault().Err != nil {
-			m.Yield() // no term will; it counts only if no worker of this version can take the lock over
+			m.Yield() // no term exists to yield; this matters only if no worker of this version can take over the lock
 		}
 	}
 }
@@ -167,7 +168,8 @@ func (s *Supervisor) PauseMaster(ctx context.Context, paused bool) error {
 	return s.member.SetPaused(ctx, paused)
 }
 
-// Reporter describes the master's run to other workers. The subjects are its own, and the empty one is a short summary.
+// Reporter returns a report on the master's run for another worker. The Reporter defines the values of about, except
+// that the empty string requests a short summary.
 type Reporter func(ctx context.Context, about string) ([]byte, error)
 
 // ServeReports makes r answer the other workers whenever the run is the master of a cluster.

@@ -55,7 +55,8 @@ func (c *committer) blocked() bool {
 	return c.paused.Load() || c.reloads.blocks(c.Executor) || c.member.leaving() || c.drain != nil
 }
 
-// Due reports no time during a pause. The runner asks again after the planning that Resume causes.
+// Due returns the zero time while batches are blocked, as during a pause. Resume makes the runner plan, after which it
+// calls Due again.
 func (c *committer) Due() time.Time {
 	if c.blocked() {
 		return time.Time{}

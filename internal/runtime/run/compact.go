@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A bounded run has no idle time in which its store could compact for reads, so it does that before it ends. It does
-// not if it has committed nothing. Nor does the first run of a pipeline over plain events, which is often the only one.
+// A bounded run has no idle time in which to compact its store for reads, so it compacts before it ends. It skips this
+// if it has committed nothing, or if it is the first run of a pipeline over plain events, which is often the only run.
 
 // hasChangingTable reports whether a plan follows a table of a database, whose later changes will read the stored rows.
 func hasChangingTable(p *plan.Plan) bool {

@@ -45,7 +45,9 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) erro
 	return migrate.CheckTakeover(ctx, p, db)
 }
 
-// Compare is like examine for the process that holds the store, so that no other is finishing its recorded batches.
+// Compare reports whether a term with the plan p would first migrate the store, or returns the error with which it
+// would refuse the store. Unlike examine, it is for the process that holds the store: no other process will finish a
+// recorded batch, so the error also says what to do about one.
 func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
 	migrates, err = examine(ctx, db, p)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
@@ -61,8 +63,10 @@ func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 	return err == nil && len(head.Recorded) > 0
 }
 
-// checkSuperseded refuses a pipeline if another one has applied a declared migration since this process first saw the
-// store. Their definitions may still fit, as after a rebuild for a changed function, but this one is the earlier version.
+// checkSuperseded returns an error if another version of the pipeline has applied a declared migration since this
+// process first saw the store. The two definitions may still be compatible, as after a rebuild for a changed function,
+// but this process has the older version. With automatic migration, it also returns an error if another version has
+// changed the stored definition.
 func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
 	applied, known, err := definition.Migrations(ctx, db)
 	if err != nil || !known {

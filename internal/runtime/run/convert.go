@@ -48,7 +48,7 @@ func saveBeforeConversion(ctx context.Context, db *pebblestate.DB, cfg *Config) 
 	if err != nil {
 		return savepoint.Info{}, err
 	}
-	savepoint.SweepCopies(dir) // of an attempt that was killed
+	savepoint.SweepCopies(dir) // remove what a killed attempt has left
 	place, err := savepoint.Open(ctx, cmp.Or(cfg.Plan.Savepoints.To, filepath.Join(filepath.Dir(dir), names.Savepoints)), cfg.Plan.Name)
 	if err != nil {
 		return savepoint.Info{}, err

@@ -67,8 +67,9 @@ func (c *storeCopy) link(ctx context.Context, dir string) error {
 	return errors.Join(pebblestate.LinkStore(ctx, db, c.options.Dir), db.Close())
 }
 
-// openLinks opens a read-only copy of a data directory in o.Dir. The copy takes no space, because all its files are hard
-// links. Those that a later writer of the directory changes are read only now, under the directory's lock.
+// openLinks opens a read-only copy of a data directory in o.Dir. The copy takes no space, because all its files are
+// hard links. A later writer of dir may modify some of these files. Those are read only during this call, which holds
+// the directory's lock.
 func openLinks(ctx context.Context, dir string, o pebblestate.Options) (*pebblestate.DB, error) {
 	lock, err := pebblestate.LockDir(ctx, dir)
 	if err != nil {

@@ -30,7 +30,7 @@ type DatabaseStatus struct {
 	Warnings      []string
 }
 
-// addDatabases needs st.Partitions.
+// addDatabases sets st.Databases. st.Partitions must be set already.
 func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 	for _, in := range x.Inboxes() {
 		r := in.Status()
@@ -94,7 +94,7 @@ func (d *DatabaseStatus) addTables(all []lifecycle.TableState) (at [lifecycle.Lo
 	return at, resyncing
 }
 
-// warnOfSlots says what a failure that ends the run does to the databases.
+// warnOfSlots warns that the databases keep their logs for the replication slots after a failure has ended the run.
 func (s *Supervisor) warnOfSlots(x *exec.Executor) {
 	for _, in := range x.Inboxes() {
 		if r := in.Status(); !r.Measured.IsZero() {

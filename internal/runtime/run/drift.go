@@ -49,7 +49,8 @@ func Drift(ctx context.Context, s *Supervisor) staleness.Drift {
 	return c.drift
 }
 
-// readDrifts returns those of the version that answers readers, which during a rollout may not be this process's own.
+// readDrifts returns the drifts of the version that answers readers. During a rollout, that may not be this process's
+// own version.
 func (s *Supervisor) readDrifts(ctx context.Context, own *plan.Plan) ([]receiver.Drift, error) {
 	if len(own.DatabaseTables()) == 0 {
 		return nil, nil

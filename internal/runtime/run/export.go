@@ -58,7 +58,8 @@ func ExportRecord(
 	return m.Name(), at, r.ExportPoint(ctx, id, at)
 }
 
-// exportRefused gives the error of a lock that another process holds the remedy for an export.
+// exportRefused rewrites the error for a lock that another process holds, so that its remedy suits an export. It
+// returns other errors unchanged.
 func exportRefused(pipeline string, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || e.Code != batch.CodeLockHeld {

@@ -29,13 +29,13 @@ type FailedView struct {
 const (
 	// failedViewsTimeout ends the requests to slots that do not answer.
 	failedViewsTimeout = 2 * time.Second
-	// failedViewsDuty is how many times longer than a reading the pause after it is.
+	// failedViewsDuty is the pause after a refresh, as a multiple of the time that the refresh took.
 	failedViewsDuty = 50
 	// failedViewsPause is the shortest pause. Waking up costs more than a quick reading does.
 	failedViewsPause = 100 * time.Millisecond
 )
 
-// failedViews holds the views that the store could not read when it was last asked, because Status does no I/O.
+// failedViews caches the list of views that cannot be read, because Status must do no I/O.
 type failedViews struct {
 	mu     sync.Mutex // held during a reading, so that they are published in order; guards read
 	read   storeVersion
@@ -50,8 +50,8 @@ type storeVersion struct {
 	txid   batch.Txid
 }
 
-// cleanBatches are the latest consecutive batches that have changed no failing row. They spare a reading of all views.
-// It is safe for concurrent use.
+// cleanBatches is the latest range of consecutive batches that have changed no failing row. After such batches, the
+// failed views need not be read again. It is safe for concurrent use.
 type cleanBatches struct {
 	mu             sync.Mutex // guards the fields below; a leaf
 	after, through batch.Txid

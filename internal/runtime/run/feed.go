@@ -55,14 +55,15 @@ type Watcher struct {
 	mayRefuse bool
 	wake      chan struct{}         // receives after each commit, and when the store closes
 	snap      *pebblestate.Snapshot // of the last Update
-	// forReader says that NextReadable is used, and withheld that it has skipped changes during a suspension.
+	// forReader is set once NextReadable has been called. withheld is set while NextReadable has skipped changes
+	// because a table is being resynced.
 	forReader, withheld bool
 
 	// feed.mu guards the remaining fields.
-	at      batch.Txid // of the last Update
-	seen    batch.Txid // the last that was published
-	pending []written  // after at, in txid order
-	bytes   int        // of pending
+	at      batch.Txid // the txid of the last Update
+	seen    batch.Txid // the last published txid
+	pending []written  // the changes after txid at, in txid order
+	bytes   int        // the size of pending
 	lost    bool       // pending is incomplete
 	ended   bool
 }
@@ -218,7 +219,7 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	if err := w.await(ctx, changed); err != nil {
 		return nil, err
 	}
-	// Noting resumes before the snapshot is taken, so that no later batch is missed.
+	// Clear w.lost before taking the snapshot, so that commits record their keys again and no later batch is missed.
 	w.feed.mu.Lock()
 	reset := w.lost
 	w.lost = false
@@ -257,9 +258,11 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	return u, nil
 }
 
-// NextReadable is Next for a reader of results. It returns the error of Answers.Admit instead of an update, and skips
-// the empty updates that Next has for a view that can fail. While a table that the state needs is being resynced, the
-// first update is from before that, and later ones are withheld. A reset then makes up for them.
+// NextReadable is like Next, but returns only updates that a client may read. If Answers.AdmitRows refuses the state,
+// it returns that error. It skips the empty updates that Next returns for a view that can fail.
+//
+// While a table that the state depends on is being resynced, the first update shows the rows from before the resync,
+// and later updates are withheld. A Reset replaces them when the resync has ended.
 func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
 	first := !w.forReader
 	w.forReader = true

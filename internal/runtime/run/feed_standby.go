@@ -11,8 +11,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// collect is called before a standby applies the journal to its store, and publish afterwards, even if that has failed.
-// A worker's journal has no rows, so a cluster uses followed instead.
+// collect starts to collect the keys that are written to the watched states. A standby calls it before it applies the
+// journal to its store, and calls publish afterwards, even after a failure. A worker's journal has no rows, so a
+// cluster uses feed.followed instead.
 func (f *feed) collect(db *pebblestate.DB) (publish func()) {
 	if f.keyless {
 		return func() {}

@@ -20,14 +20,14 @@ type freshness struct {
 	query func(ctx context.Context, limit time.Duration) (map[batch.Partition]int64, error)
 
 	mu     sync.Mutex // guards the fields below; a leaf
-	next   *endsQuery // for those who have arrived since the running query began; nil if nobody has
+	next   *endsQuery // the query for readers that arrived after the running one began; nil if there are none
 	asking bool
 }
 
-// endsQuery is one query of the sources. It serves everyone who has arrived before it began.
+// endsQuery is one query for the end offsets of the sources. All readers that arrived before it began share its result.
 type endsQuery struct {
-	limit   time.Duration      // the longest that one of them allows
-	readers int                // those who still wait; guarded by freshness.mu
+	limit   time.Duration      // the longest time limit of its readers
+	readers int                // how many still wait; guarded by freshness.mu
 	cancel  context.CancelFunc // nil until it begins; guarded by freshness.mu
 	done    chan struct{}
 	ends    map[batch.Partition]int64
@@ -72,7 +72,7 @@ func CatchUp(ctx context.Context, s *Supervisor) error {
 	return s.freshness.catchUp(ctx, s.freshness.AwaitEnds)
 }
 
-// catchUp is CatchUp with a way to query the sources.
+// catchUp implements CatchUp. It calls findEnds to get the end offsets of the sources.
 func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
 	for f.hasMaster() {
 		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
@@ -99,8 +99,9 @@ func (f *freshness) Ends(ctx context.Context) (map[batch.Partition]int64, error)
 	return f.endsWithin(ctx, endsTimeout)
 }
 
-// AwaitEnds is Ends for a caller that has its own time limit, or wants none. A query is repeated, because its answer can get
-// lost. Each may take longer than the last, because a database answers only once its stream has caught up.
+// AwaitEnds is like Ends, but only ctx limits the wait. It repeats a query that times out, because the answer may have
+// been lost. It doubles the timeout each time, because a database answers only once its replication stream has caught
+// up.
 func (f *freshness) AwaitEnds(ctx context.Context) (map[batch.Partition]int64, error) {
 	for limit := endsTimeout; ; limit = min(2*limit, maxEndsTimeout) {
 		ends, err := f.endsWithin(ctx, limit)
@@ -146,7 +147,7 @@ func (f *freshness) leave(q *endsQuery) {
 	}
 }
 
-// ask runs queries for as long as someone waits for one.
+// ask runs one query after another until no reader is waiting.
 func (f *freshness) ask() {
 	for {
 		f.mu.Lock()

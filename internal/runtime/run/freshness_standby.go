@@ -17,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A hot standby has no source open. It queries the sources' servers for their ends, and waits until the journal has
-// brought it there. So a client can read its own writes behind a load balancer.
+// A hot standby has no source open. To catch up, it queries the sources' servers for their end offsets, and waits until
+// it has followed the journal to those offsets. This lets a client read its own writes through a load balancer.
 
 // follows reports whether the process is a standby with a journal.
 func (f *freshness) follows() bool {
@@ -26,7 +26,8 @@ func (f *freshness) follows() bool {
 	return c.role == Standby && !c.ended && f.s.member == nil && f.s.cfg.Plan.Journal != nil
 }
 
-// queryAsStandby returns the ends of the sources that the leader has too. During a rollout, this process may have more.
+// queryAsStandby returns the end offsets of the sources that are in both this process's plan and the stored definition.
+// During a rollout, this process may have sources that the leader lacks.
 func (f *freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int64, error) {
 	ctx = reuse.NewContext(ctx, &f.s.conns)
 	stored, err := read(f.s.store, func(db *pebblestate.DB) (plan.Definition, error) {
@@ -100,7 +101,7 @@ func (f *freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map
 	return ends, nil
 }
 
-// hasFollowed reports whether a standby's store has reached some ends.
+// hasFollowed reports whether the store of a standby or a worker has reached all the given end offsets.
 func (f *freshness) hasFollowed(ctx context.Context, ends map[batch.Partition]int64) (bool, error) {
 	head, err := f.s.store.Positions(ctx)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 // Only the master of a cluster reads the sources, so the other workers ask it for their ends.
 
-// reportEnds names that report.
+// reportEnds names the master's report of the sources' end offsets.
 const reportEnds = "ends"
 
 // partitionEnd is an element of the report.
@@ -53,7 +53,7 @@ func (f *freshness) catchUpWithMaster(ctx context.Context) error {
 	}
 }
 
-// report answers another worker.
+// report returns the sources' end offsets, encoded for another worker.
 func (f *freshness) report(ctx context.Context) ([]byte, error) {
 	ends, err := f.Ends(ctx)
 	if err != nil {

@@ -37,7 +37,8 @@ func (c *healControl) yield() (resume func()) {
 	return func() { c.rivals.Add(-1) }
 }
 
-// RetrySuspended starts to fill the suspended views from the present rows, and says so in a line for each cause.
+// RetrySuspended starts to fill the suspended views from the current rows, in the background. It returns a message for
+// each suspension.
 func RetrySuspended(s *Supervisor) (lines []string) {
 	for _, e := range s.suspendedViews() {
 		lines = append(lines, e.Subject()+": suspended, and being filled again in the background")
@@ -99,7 +100,7 @@ func (t *term) healViews(ctx context.Context) (stop func()) {
 	}
 }
 
-// step makes the try that is due, if there is one and no reload needs the turn.
+// step runs the next try to fill a suspended view, if one is due and no reload is running or waiting.
 func (h *healer) step(ctx context.Context) {
 	s := h.t.s
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -142,7 +143,7 @@ func (h *healer) awaitCorrection(ctx context.Context) {
 	_ = CatchUp(ctx, h.t.s) // the try then takes the rows as they are
 }
 
-// fill carries out a try. The caller holds the turn of reloads.
+// fill tries to fill a suspended view, and logs the outcome. The caller holds s.reloads.turn.
 func (h *healer) fill(ctx context.Context, try lifecycle.Try, subject string) {
 	s := h.t.s
 	s.log.Info("filling a suspended view again", "suspended", subject)

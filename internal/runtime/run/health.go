@@ -21,16 +21,17 @@ type condition struct {
 	role Role
 	lock txstate.Lock     // nil without a lock
 	term *term            // the current term, or the last one until the process steps down; nil otherwise
-	left []MirrorFailures // of the terms that lost the lock; replaced, never modified
+	left []MirrorFailures // the counts of earlier terms and plans; replaced, never modified
 
 	compared  bool   // while the process waits for the lock, its pipeline was found to fit the stored one
 	migrating string // what the migration at the start is doing; empty if none is being applied
-	// tentative says that the previous version runs until that migration is ready, and that the term outlasts its failure.
+	// tentative is set while the previous version runs until that migration is ready. A failure of the previous version
+	// does not end the term.
 	tentative bool
 
-	retrying  failure // of a step that is being retried, such as opening the sources
-	following failure // of a standby to follow the journal
-	closing   failure // that ends the term or the run; closing takes time, and Status shows the cause meanwhile
+	retrying  failure // the failure of a step that is being retried, such as opening the sources
+	following failure // why a standby cannot follow the journal
+	closing   failure // why the term or the run is ending; Status shows it while closing is in progress
 	ended     bool
 	result    failure // valid once ended
 }

@@ -31,10 +31,10 @@ type holdings struct {
 	places   []string
 	log      hclog.Logger
 
-	making []savepoint.Making // at the last call
-	looked time.Time          // of the last listing; zero before the first
+	making []savepoint.Making // the savepoints in progress at the last call of needing
+	looked time.Time          // the time of the last listing; zero before the first
 	upTo   batch.Txid         // the last committed txid at the last listing
-	found  []savepoint.Info   // the store's own, by txid
+	found  []savepoint.Info   // the savepoints of this store, sorted by txid
 }
 
 // holder is a savepoint that needs entries of the ledger.

@@ -14,22 +14,23 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// When a pipeline follows the views of a database, the leader compiles its file with their statements, and reloads that
-// whenever they change. The store records the statements with the plan. Every other process takes them from there.
+// When a pipeline follows the views of a database, the leader compiles its file together with the views' statements,
+// and reloads whenever they change. The store records the statements with the plan, and all other processes read them
+// from the store.
 
 // importTimeout bounds one reading of the definitions, which waits for migrations that hold locks.
 const importTimeout = time.Minute
 
-// imports reads the definitions for the leader and for readers. It is safe for concurrent use.
+// imports reads the definitions of the database's views, for the leader and for readers. It is safe for concurrent use.
 type imports struct {
 	urgent  chan struct{}         // a reader waits for a change
 	trouble atomic.Pointer[error] // why the leader does not follow the views at present; nil if it does
 
 	turn   chan struct{} // its holder owns the fields below
-	file   *plan.Plan    // that source is for
+	file   *plan.Plan    // the plan that source was opened for
 	source plan.ViewSource
 	last   *plan.Import
-	began  time.Time // the reading of last
+	began  time.Time // when the read that returned last began
 }
 
 func newImports() *imports {
@@ -79,8 +80,8 @@ func (m *imports) close() {
 	}
 }
 
-// checkServer refuses definitions from another database than that of the plan's import. A wrong URL must not remove
-// every view.
+// checkServer returns an error if the definitions come from a different server, or an earlier timeline, than the plan's
+// import. Otherwise a wrong URL would remove every view.
 func checkServer(p *plan.Plan, found *plan.Import) error {
 	have := p.Import()
 	if have == nil || p.Following.Views.AnyServer || len(p.Sources) == 0 {
@@ -130,7 +131,7 @@ func (t *term) startingPlan(ctx context.Context, db *pebblestate.DB) (*plan.Plan
 
 const notFollowing = "changes of the database's views are not applied"
 
-// refusalsOf describes the views and sinks that a plan does without.
+// refusalsOf returns a message for each view and sink that an import has left out of a plan.
 func refusalsOf(p *plan.Plan) (all []string) {
 	if p.Import() == nil {
 		return nil
@@ -156,7 +157,7 @@ func (s *Supervisor) logRefusals(was, is *plan.Plan) {
 	}
 }
 
-// importWarnings returns those for the status.
+// importWarnings returns the warnings about imported views that Status shows.
 func (s *Supervisor) importWarnings() []string {
 	all := refusalsOf(PlanOf(s))
 	if p := PlanOf(s); p.Import() != nil && len(p.Sources) == 0 {

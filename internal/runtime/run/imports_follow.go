@@ -25,9 +25,9 @@ type viewFollower struct {
 
 	digest    string    // of the definitions that were seen last
 	seen      time.Time // when those were first seen
-	differing time.Time // since when the plan has had others; zero if it has these
+	differing time.Time // since when the plan has differed from the database; zero if they agree
 	pause     time.Duration
-	retryAt   time.Time // zero unless they have failed
+	retryAt   time.Time // zero unless importing these definitions has failed
 }
 
 // followViews runs until ctx ends, or a reload removes the setting.
@@ -59,8 +59,9 @@ func (t *term) followViews(ctx context.Context) {
 	}
 }
 
-// check compares the database with the plan. Views are withdrawn or marked as replaced at once. The rest waits until
-// nothing has changed for one interval, unless a reader needs it: a deployment often drops a view to create it again.
+// check compares the database's views with the plan. It immediately withdraws views or marks them as replaced. It
+// applies other changes only when the definitions have been stable for one interval, or when a reader is waiting for
+// them, because a deployment often drops a view only to recreate it.
 func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 	s := f.s
 	st, _ := s.freshness.running(ctx) // if the sources or sinks cannot be opened, an import may be the cure
@@ -117,7 +118,8 @@ func readsDropped(p *plan.Plan, interim, found *plan.Import) bool {
 	})
 }
 
-// receivesChanges reports whether the source has accepted the server, because that continues its log or after a resync.
+// receivesChanges reports whether the sources accept the server that they are connected to. They do if it continues the
+// same log, or after a resync.
 func receivesChanges(ctx context.Context, st termState) bool {
 	if st.exec == nil {
 		return false
@@ -126,8 +128,8 @@ func receivesChanges(ctx context.Context, st termState) bool {
 	return err == nil
 }
 
-// apply reloads the pipeline with an import. If that fails, it does without the sinks that may be the cause, or else
-// without the views that differ, until a retry succeeds.
+// apply reloads the pipeline with the import found. If that fails, it tries again without the sinks that may be the
+// cause, and finally without the views that have changed. They stay out until a later retry succeeds.
 func (f *viewFollower) apply(ctx context.Context, p *plan.Plan, have, found *plan.Import) error {
 	s := f.s
 	filling, cancel := context.WithCancelCause(ctx)
@@ -168,7 +170,8 @@ func (f *viewFollower) apply(ctx context.Context, p *plan.Plan, have, found *pla
 	return nil
 }
 
-// suspectedSinks returns the sets of sinks to try an import without: each that it changes, and then all of those.
+// suspectedSinks returns the sets of sinks to leave out when a failed import is retried: first each changed sink alone,
+// and then all changed sinks together.
 func suspectedSinks(was *plan.Plan, found *plan.Import) (sets [][]string) {
 	is, err := was.Importing(found)
 	if err != nil {
@@ -187,7 +190,8 @@ func suspectedSinks(was *plan.Plan, found *plan.Import) (sets [][]string) {
 	return sets
 }
 
-// reload reloads the pipeline with an import, which was made for the file of the plan from.
+// reload reloads the pipeline with the import i. from is the plan that i was read for. If the pipeline's file has been
+// reloaded since then, it returns errChangedAgain.
 func (f *viewFollower) reload(ctx context.Context, from *plan.Plan, i *plan.Import) error {
 	s := f.s
 	defer s.reloads.healing.yield()()

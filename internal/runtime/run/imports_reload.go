@@ -7,8 +7,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// keepingDeclared returns the plan for the reload of an edited file, which has the store's import. It fails if the edit
-// would take away a working view or sink that the file declares, as a misspelled name does.
+// keepingDeclared returns the plan to use for the reload of an edited file. p is that file, compiled with the store's
+// import. It returns an error if the edit would disable a working view or sink that the file declares, as a misspelled
+// name would.
 func keepingDeclared(ctx context.Context, s *Supervisor, p *plan.Plan) (*plan.Plan, error) {
 	was := PlanOf(s)
 	if p.Import() == nil || lostRelation(was, p) == nil {
@@ -31,7 +32,8 @@ func keepingDeclared(ctx context.Context, s *Supervisor, p *plan.Plan) (*plan.Pl
 	return p, nil
 }
 
-// lostRelation returns a relation of the file that only the second plan refuses, or nil.
+// lostRelation returns a relation that the file declares, that works in the old plan and that the new plan refuses. It
+// returns nil if there is none.
 func lostRelation(was, is *plan.Plan) *plan.Relation {
 	for _, r := range is.Outline.Relations {
 		if old := was.Outline.Relation(r.Name); r.Refused && !r.Imported && old != nil && !old.Refused {

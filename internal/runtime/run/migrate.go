@@ -26,8 +26,8 @@ const (
 )
 
 // prepare compares the pipeline with the stored one, assumes the leader's role, and migrates the store if the pipeline
-// asks for that. It returns false and no error if it is interrupted. If mayDefer is set, it may instead leave the
-// migration to a reload, and return the version that is to run until then.
+// asks for that. It returns false and no error if it is interrupted. If mayDefer is set, it may leave the migration to
+// a reload. It then returns the previous version, which runs until that reload.
 func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan, ok bool, err error) {
 	s := t.s
 	t.onlyRecorded = false
@@ -144,7 +144,7 @@ func (t *term) migrateInPlace(ctx context.Context, run migrate.Run) error {
 	return t.s.publishMigration(ctx, run.DB)
 }
 
-// publishMigration makes the txid of a migration in place known to those who wait for one, or who watch a state.
+// publishMigration announces the txid of an in-place migration to watchers and to callers of WaitFor.
 func (s *Supervisor) publishMigration(ctx context.Context, db *pebblestate.DB) error {
 	snap, err := db.Store().Load(context.WithoutCancel(ctx))
 	if err != nil {
@@ -198,7 +198,8 @@ func logMigration(h *health, log hclog.Logger) (stop func()) {
 	return func() { close(stopped) }
 }
 
-// replaceStore makes the staged store that of the term, and closes old. After an error, the term has no database open.
+// replaceStore installs the staged store as the term's store, and closes old. After an error, the term has no database
+// open.
 //
 // Standbys cannot answer while they load the new image, so this process answers from a copy of the old store until it
 // has opened the new one.

@@ -26,14 +26,14 @@ type Operator struct {
 	Stage      string // the name in the plan, which lacks the number that makes Name unique
 	// First and Last are the range of its stages in Profile.Stages. The last is its own, and the others are helpers.
 	First, Last int
-	States      []string // that it writes
+	States      []string // the states that it writes
 	Emits       bool     // steps take its results; otherwise they only go to a state
 
 	RowsIn      int64 // records read, or rows received, before they are combined
 	Retractions int64 // rows received earlier that were taken back
 	RowsOut     int64 // records decoded, or results emitted, before the steps that follow
-	Filtered    int64 // by those steps
-	Rejected    int64 // by it or by those steps
+	Filtered    int64 // rows dropped by the steps that follow
+	Rejected    int64 // rows rejected by the operator or by those steps
 	Reads       int64 // keys looked up and scans begun, by it or by those steps
 	Writes      int64 // keys written to or deleted from States
 	Took        time.Duration
@@ -187,7 +187,7 @@ func (c *stateSizes) refresh(ctx context.Context, store *Store, p *plan.Plan) {
 	}
 }
 
-// estimateSizes returns nil if the store is not open.
+// estimateSizes returns the estimated disk space of each state of p, or nil if the store is not open.
 func estimateSizes(ctx context.Context, store *Store, p *plan.Plan) map[string]int64 {
 	snap, err := store.Snapshot()
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A program that embeds a pipeline is written for its own version, so it can wait until the store has that.
+// A program that embeds a pipeline expects the views of its own version. The functions in this file let it wait until
+// the store has that version.
 
 var errLeaderDiffers = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 	fmt.Errorf("this process is a standby, and %w", query.ErrOtherVersion), "retry when this version has taken over")
@@ -34,8 +35,8 @@ func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
 	}
 }
 
-// AwaitOwnVersion blocks until the store is open, and has what the run's own version computes. It fails if that takes
-// more than time: the start is failing, or the process is a standby whose leader has another version.
+// AwaitOwnVersion blocks until the store is open and has the results of the run's own version. It returns an error if
+// waiting would not help: the start is failing, or the process is a standby whose leader runs another version.
 func AwaitOwnVersion(ctx context.Context, s *Supervisor) error {
 	for {
 		if has, err := s.hasOwnVersion(ctx); has || err != nil {
@@ -64,7 +65,8 @@ func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
 	return false, c.following.err
 }
 
-// hasLeftPrevious reports whether a running plan has replaced the previous version, and fails if none will. r may be nil.
+// hasLeftPrevious reports whether the running plan is no longer the previous version. It returns the reload's error if
+// the reload has failed permanently. r may be nil.
 func (r *startingReload) hasLeftPrevious(running *plan.Plan) (bool, error) {
 	if r == nil || !r.isPrevious(running) {
 		return true, nil
@@ -75,7 +77,7 @@ func (r *startingReload) hasLeftPrevious(running *plan.Plan) (bool, error) {
 	return false, nil
 }
 
-// followsOwnVersion fails unless a process that does not lead has a store with its own version.
+// followsOwnVersion returns nil if the store of a standby or a worker has this process's own version of the pipeline.
 func (s *Supervisor) followsOwnVersion(ctx context.Context) error {
 	migrates, err := read(s.store, func(db *pebblestate.DB) (bool, error) { return definition.Pending(ctx, db, s.cfg.Plan) })
 	if err != nil {

@@ -16,7 +16,7 @@ const imageDelay = 10 * followPoll
 // to reload the whole store. Appends continue during the delay.
 type pacedJournal struct {
 	txstate.Journal
-	appended atomic.Bool // until then images are not delayed, because opening the store waits for the first
+	appended atomic.Bool // no image is delayed before the first Append, because opening the store waits for one
 }
 
 // Append implements txstate.Journal.

@@ -12,10 +12,11 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A term whose file needs a fill begins with the version that the store has, and reloads its own. So the stored views
-// advance during a start or a takeover too. The process is not ready until its own version runs.
+// If the pipeline's file needs a fill, a term first runs the version that the store has, and then reloads its own
+// version. This keeps the stored views advancing during a start or a takeover. The process is not ready until its own
+// version runs.
 
-// startingReload is that reload.
+// startingReload is the reload from the stored version to the process's own version.
 type startingReload struct {
 	own, previous *plan.Plan
 	cancel        context.CancelCauseFunc
@@ -27,8 +28,8 @@ type startingReload struct {
 
 var errReplaced = errors.New("another version of the file has been reloaded")
 
-// giveWayTo interrupts the reload until resume is called, unless p is the same version. It then begins again if p has
-// been refused. r may be nil.
+// giveWayTo interrupts the starting reload in favour of a reload to p, unless p is the same version. After resume is
+// called, the starting reload begins again if p was refused. r may be nil.
 func (r *startingReload) giveWayTo(p *plan.Plan) (resume func()) {
 	if r == nil || p.Following.Views == nil && p.Sum() == r.own.AsWritten().Sum() {
 		return func() {}
@@ -48,7 +49,8 @@ func (r *startingReload) isPrevious(p *plan.Plan) bool {
 	return p.AsWritten() == r.previous.AsWritten()
 }
 
-// previousVersion returns the plan to begin with, or nil if that is the run's own.
+// previousVersion returns the stored version that the term should run first, or nil if the term should begin with its
+// own version.
 func (t *term) previousVersion(ctx context.Context, db *pebblestate.DB) *plan.Plan {
 	s := t.s
 	if s.cfg.UntilCaughtUp {
@@ -61,7 +63,7 @@ func (t *term) previousVersion(ctx context.Context, db *pebblestate.DB) *plan.Pl
 	return previous
 }
 
-// prepareAndRun is the work of a term.
+// prepareAndRun prepares the store, and then runs batches until the term ends.
 func (t *term) prepareAndRun(ctx, leased context.Context) error {
 	s := t.s
 	previous, ok, err := t.prepare(leased, true)
@@ -78,7 +80,7 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 		if switched || t.isEnding(leased) {
 			return err
 		}
-		// The edit may be the cure for that failure.
+		// The previous version has failed. The new version may fix the cause, so migrate without running batches.
 		s.log.Warn("the previous version cannot continue, so no batch runs until the store has been changed", "error", err)
 		t.forgetRunner()
 		if _, ok, err := t.prepare(leased, false); !ok {
@@ -110,8 +112,8 @@ func (t *term) forgetRunner() {
 	t.retrier.reloading = nil
 }
 
-// runFromPrevious is connectAndReload, beginning with the previous version. Unless it has switched to another, the run
-// has its own plan again afterwards.
+// runFromPrevious is like connectAndReload, but begins with the previous version. It reports whether a reload has
+// replaced that version. If none has, it restores the run's own plan before it returns.
 func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan) (switched bool, _ error) {
 	s := t.s
 	filling, cancel := context.WithCancelCause(leased)
@@ -173,8 +175,9 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 	s.log.Info(automaticMigration+" is applied", "txid", uint64(result.Txid))
 }
 
-// failMigration ends the term, unless the process has taken over. Each standby would then fail in turn, and leave no
-// version running. So the previous one continues, and the process stays unready until ctx ends.
+// failMigration handles a permanent failure of the starting reload. Normally it ends the term. If the process was
+// started as a standby, every other standby would fail in turn, and no version would be left running. In that case the
+// previous version continues, and the process stays unready until ctx ends.
 func (t *term) failMigration(ctx context.Context, err error) {
 	s := t.s
 	if !s.cfg.Standby {
@@ -188,7 +191,7 @@ func (t *term) failMigration(ctx context.Context, err error) {
 	<-ctx.Done()
 }
 
-// outlastRivals makes an attempt, and another whenever giveWayTo has interrupted one.
+// outlastRivals attempts the reload, and starts again each time that giveWayTo interrupts it.
 func (r *startingReload) outlastRivals(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
 	for {
 		current, interrupt := context.WithCancel(ctx)

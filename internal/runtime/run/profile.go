@@ -25,7 +25,7 @@ func ProfileOf(s *Supervisor) exec.Profile {
 	return exec.NewProfile(PlanOf(s))
 }
 
-// Plan describes the result of PlanOf.
+// Plan returns the public description of the run's current plan.
 func (s *Supervisor) Plan() *released.Plan { return released.Of(PlanOf(s)) }
 
 // Profile is an exec.Profile whose plan is replaced by its description.

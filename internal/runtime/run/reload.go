@@ -28,7 +28,7 @@ import (
 // Reloaded describes a reload that has taken effect.
 type Reloaded struct {
 	Txid    batch.Txid // of its ledger entry; 0 if the pipeline computes the same as before, or has not committed yet
-	Changes []string   // in a line each
+	Changes []string   // one line for each change
 	// Stalled is why the new plan's sources or sinks could not be opened at the first attempt. The run keeps trying.
 	Stalled error
 }
@@ -107,7 +107,7 @@ func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text
 	resume := s.reloads.starting.Load().giveWayTo(p)
 	defer resume()
 	defer s.reloads.healing.yield()()
-	stopDropping := s.dropSlowBatches(ctx, p) // the holder of the turn may wait for the same batch
+	stopDropping := s.dropSlowBatches(ctx, p) // the reload that holds the lock may wait for the same batch
 	s.reloads.turn.Lock()
 	stopDropping()
 	defer s.reloads.turn.Unlock()
@@ -146,7 +146,7 @@ func newReloadWork(ctx context.Context, s *Supervisor, p *plan.Plan, progress fu
 	return w
 }
 
-// run fills and switches. The caller holds s.reloads.turn.
+// run fills the new states, and then has the term switch to the new plan. The caller holds s.reloads.turn.
 func (w *reloadWork) run(s *Supervisor, over <-chan struct{}) (Reloaded, error) {
 	defer s.store.filling.Store(nil)
 	defer w.stop()
@@ -206,7 +206,8 @@ type reloadRequest struct {
 type reloads struct {
 	turn    sync.Mutex  // held by Reload
 	slowing atomic.Bool // no batch may begin, so that a fill catches up
-	// dropped is the executor whose slow batch a reload has dropped, or nil. It may begin no other.
+	// dropped is the executor whose slow batch a reload has dropped, or nil. That executor must not begin another
+	// batch.
 	dropped atomic.Pointer[exec.Executor]
 	// starting is nil unless the term has begun with the previous version.
 	starting atomic.Pointer[startingReload]
@@ -214,8 +215,8 @@ type reloads struct {
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	waiting *reloadRequest
-	asked   *event         // fires when one is waiting
-	taken   *reloadRequest // the last one, until batches run again
+	asked   *event         // fires when a request is waiting
+	taken   *reloadRequest // the request taken last, until batches run again
 }
 
 func newReloads() *reloads { return &reloads{asked: newEvent()} }
@@ -282,13 +283,14 @@ func (t *term) isEnding(leased context.Context) bool {
 	return leased.Err() != nil || isClosed(t.s.shutdown.draining.c) || isClosed(t.abandoned)
 }
 
-// suspend shows that batches wait for a reload.
+// suspend clears the term's executor and runner, and records that batches are waiting for a reload.
 func (t *term) suspend() {
 	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, true })
 }
 
-// reload migrates the store for a request, and makes its plan the current one if that succeeds. A failure belongs to the
-// request. reload returns false only if it cannot find out what the store holds, which ends the term.
+// reload migrates the store for a request, and makes its plan the current one if that succeeds. If the migration fails,
+// the request gets the error and the term continues. reload returns false only if it cannot find out what the store
+// holds, which ends the term.
 func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error) {
 	s := t.s
 	old := s.version.Load()
@@ -308,7 +310,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 	s.version.Store(&version{plan: old.plan, gate: old.gate, next: next, nextFrom: before + 1})
 	result, failed := t.migrateFor(ctx, db, r)
 	db, ok, err = t.writableStore(ctx)
-	if !ok { // which resolves a write of unknown outcome
+	if !ok { // the call above resolves a write of unknown outcome
 		return false, err
 	}
 	_, after := db.Ledger()

@@ -13,13 +13,13 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
 
-// A reload waits for the batches in flight, and the edit may be the cure for one that would take hours. So it drops an
-// unrecorded batch that spends its time on a step which the edit changes. The running version then begins no further
-// batch, because it would only meet the same rows again. The new version reads them after the switch.
+// A reload waits for the batches in flight, but one of them may take hours for the very reason that the edit fixes. So
+// a reload drops an unrecorded batch that spends its time in a step that the edit changes. The running version then
+// begins no further batch, because it would read the same rows again. The new version reads them after the switch.
 
 const (
-	// dropAfter is for how long a step must have worked for its batch to be dropped at the switch. During a fill the
-	// batch must be reported as slow, because the other views then stand still until the fill ends.
+	// dropAfter is how long a step must have run before its batch is dropped at the switch. During a fill, a batch is
+	// dropped only once it is reported as slow, because dropping it stops all other views until the fill ends.
 	dropAfter = time.Second
 	dropPoll  = 100 * time.Millisecond
 )

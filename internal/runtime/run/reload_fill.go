@@ -17,15 +17,16 @@ import (
 // errStoreClosing is why a fill ends when its store is closed or reopened.
 var errStoreClosing = errors.New("the store is being closed")
 
-// errInterrupted is what the caller of the reload learns of that.
+// errInterrupted is the error that the caller of Reload gets in place of errStoreClosing.
 var errInterrupted = errors.New("the pipeline is stopping, or is reopening its store")
 
-// reloadWork is the migration of one reload. The caller of Reload fills, the term switches, and whoever closes the store
-// stops it first.
+// reloadWork is the migration of one reload. The goroutine that calls Reload runs the fill, and the term's goroutine
+// runs the switch. Any code that closes the store must call stop first.
 type reloadWork struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// copying ends the current attempt to fill. It is nil unless that copies tables, and so needs batches to run.
+	// copying cancels the current attempt to fill. It is set only if that attempt copies tables, which requires batches
+	// to run.
 	copying atomic.Pointer[context.CancelCauseFunc]
 
 	mu     sync.Mutex // held while the migration works
@@ -43,7 +44,8 @@ func (w *reloadWork) stop() {
 	w.reload.Close()
 }
 
-// fill computes the new rows while batches run. If none can run at present, it leaves that to the switch.
+// fill computes the new rows while batches run. If the term has no open executor, it leaves the whole fill to the
+// switch.
 func (w *reloadWork) fill(s *Supervisor) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +71,7 @@ func (w *reloadWork) fill(s *Supervisor) (err error) {
 	}
 }
 
-// stopCopying makes a fill that copies tables begin again without them. It does nothing for nil.
+// stopCopying interrupts a fill that copies tables, which then starts again without copying. w may be nil.
 func (w *reloadWork) stopCopying() {
 	if w == nil {
 		return
@@ -79,7 +81,7 @@ func (w *reloadWork) stopCopying() {
 	}
 }
 
-// switchStore changes the store while the batches wait. It ends with ctx too.
+// switchStore changes the store while the batches wait. Cancelling either ctx or w.ctx interrupts it.
 func (w *reloadWork) switchStore(ctx context.Context, db *pebblestate.DB) (migrate.Result, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
 
-// editReaches reports whether a change of the plan may remove a stage, or change its work. In doubt it does: a needless
-// drop costs only the time of the batch.
+// editReaches reports whether a change of the plan may remove a stage, or change its work. When in doubt it returns
+// true, because dropping a batch needlessly loses only the time spent on it.
 func editReaches(was, is *plan.Plan, stage int) bool {
 	name := monitor.StageName(was, stage)
 	switch {
@@ -43,7 +43,7 @@ func relationsIn(o *plan.Outline, stage string) []string {
 	return names
 }
 
-// changesQueries reports whether any of some relations, or any that they read, is removed or has another query.
+// changesQueries reports whether an edit removes or changes any of the named relations, or any relation that they read.
 func changesQueries(was, is *plan.Outline, names []string) bool {
 	for i := 0; i < len(names); i++ {
 		old, now := was.Relation(names[i]), is.Relation(names[i])

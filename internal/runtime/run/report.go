@@ -94,7 +94,7 @@ func (s *Supervisor) Status() Status {
 	return st
 }
 
-// spell puts the errors of a status in the terms of the pipeline.
+// spell rewrites the errors of a status in the pipeline's language.
 func (st *Status) spell(speller phrase.Speller) {
 	if st.Failure != nil {
 		reason := slices.Index(st.Reasons, st.Failure.Error())
@@ -114,7 +114,7 @@ func (st *Status) spell(speller phrase.Speller) {
 	}
 }
 
-// locate names the file and the line of a record of the batch that has just committed, if it has them.
+// locate returns the file and line of a record in the batch that has just committed, or "" if the record has none.
 func (s *Supervisor) locate(at plan.Origin) string {
 	if x := s.health.get().term.get().exec; x != nil {
 		return x.Locate(context.Background(), at)
@@ -174,7 +174,8 @@ func (st *Status) addBatches(rs runner.Stats) {
 	}
 }
 
-// addDelays adds the reasons that are no failure of a batch. retrying is the failure to find the ends of a bounded run.
+// addDelays adds the reasons for being unready other than a failed batch. retrying is the error, if any, from fetching
+// the end offsets of a bounded run.
 func (st *Status) addDelays(waits []string, retrying error) {
 	for _, why := range waits {
 		if !slices.Contains(st.Reasons, why) {

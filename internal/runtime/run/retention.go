@@ -187,11 +187,11 @@ func (r *retention) logHeld(h *holder) {
 		"savepoint", h.name, "txid", uint64(h.txid))
 }
 
-// Age may exceed its limit by 1/slack, and count and size are trimmed to 1/slack below theirs, so that not every pass
-// trims.
+// slack keeps retention from trimming on every pass. The ledger's age may exceed its limit by 1/slack. Its count and
+// size are trimmed to 1/slack below their limits.
 const slack = 32
 
-// overdue returns the first txid to keep. That is the ledger's first unless a limit is exceeded.
+// overdue returns the first txid to keep. If no limit is exceeded, that is the ledger's first txid.
 func (v *ledgerView) overdue(l plan.Ledger) (batch.Txid, error) {
 	loose := l
 	if l.MaxAge > 0 {
@@ -240,7 +240,8 @@ func (v *ledgerView) within(l plan.Ledger, num, den int64) (batch.Txid, error) {
 	return first, nil
 }
 
-// search returns the first txid at or after from for which in holds, or the last if there is none. in is monotonic.
+// search returns the first txid, starting at from, that satisfies the monotonic predicate in. It returns the ledger's
+// last txid if none does.
 func (v *ledgerView) search(from batch.Txid, in func(batch.Txid) (bool, error)) (batch.Txid, error) {
 	if ok, err := in(from); ok || err != nil { // the common case
 		return from, err
@@ -258,7 +259,7 @@ func (v *ledgerView) search(from batch.Txid, in func(batch.Txid) (bool, error)) 
 }
 
 // hasChangedPlan reports whether the ledger is known to begin and end with different plans. The base snapshot at the
-// change is then needed for replays, but it may have left with an earlier leader, because a journal has no bases.
+// change is then needed for replays, but it may exist only on an earlier leader's disk, because a journal has no bases.
 func (v *ledgerView) hasChangedPlan() bool {
 	first, err := v.entry(v.first)
 	last, lerr := v.entry(v.last)

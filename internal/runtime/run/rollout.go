@@ -13,13 +13,13 @@ import (
 
 const (
 	handOverPoll = 50 * time.Millisecond
-	// handOverLimit bounds the wait for batches that are not recorded, and for the slots' output. The next version may be
-	// what cures them.
+	// handOverLimit bounds how long a master waits for unrecorded batches and for the slots' output before it yields.
+	// They may be stuck for a reason that the next version fixes.
 	handOverLimit = time.Minute
 )
 
 // leaving reports whether a cluster is changing to another version of the pipeline, so that this one must not begin
-// batches. A nil membership stands for a single process.
+// batches. m is nil outside a cluster.
 func (m *membership) leaving() bool { return m != nil && m.Standing() != fabric.Running }
 
 // superseded reports whether a cluster runs another version of the pipeline.
@@ -106,8 +106,9 @@ func (t *term) allowSettling(ctx context.Context, x *exec.Executor) (stop func()
 	}
 }
 
-// gatherForMigration makes the master's store whole if it has to be migrated. That precedes the check of the migration,
-// which reads rows: the slots answer only once a master has started.
+// gatherForMigration copies the rows of all slots into the master's store if the store has to be migrated. This must
+// happen before the migration is checked, because the check reads rows, and slots answer reads only once a master has
+// started.
 func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB) error {
 	if m == nil {
 		return nil

@@ -7,7 +7,7 @@ func ServesWhileMigrating(s *Supervisor) bool {
 	if _, err := s.store.current(); err != nil || s.member != nil {
 		return false
 	}
-	for { // the reason includes the migration's progress, so both must be of the same moment
+	for { // the reason includes the migration's progress, so retry if that changes between the reads
 		migrating := s.health.get().migrating
 		reasons := s.Status().Reasons
 		if migrating == s.health.get().migrating {

@@ -14,8 +14,9 @@ import (
 // settleGrace bounds the time that a stopping master waits for the slots to deliver committed output.
 const settleGrace = 10 * time.Second
 
-// settle ends a master's term: it waits until the slots have delivered all committed output, and notes that in the sinks.
-// A bounded run that has caught up waits until it is asked to stop. Any other leaves what takes long to the next master.
+// settle ends a master's term: it waits until the slots have delivered all committed output, and notes that in the
+// sinks. A bounded run that has caught up waits until it is asked to stop. Any other run waits at most settleGrace, and
+// leaves the rest to the next master.
 func (t *term) settle(leased context.Context, x *exec.Executor, caughtUp bool) error {
 	s := t.s
 	if t.master == nil || s.cfg.Plan.SlotSinks() == nil {

@@ -42,7 +42,7 @@ type slowWork struct {
 	working batch.Txid
 }
 
-// consider takes the progress of a batch if that explains more of the time.
+// consider adopts the progress of a batch if its busiest stage has run longer than the busiest one so far.
 func (w *slowWork) consider(txid batch.Txid, progress monitor.Progress) {
 	if progress.Busiest().Worked > w.progress.Busiest().Worked {
 		w.working, w.progress = txid, progress
@@ -54,7 +54,8 @@ func (w *slowWork) isWaiting() bool {
 	return !w.committing && !slices.ContainsFunc(w.progress, func(u effort.Usage) bool { return u.Active })
 }
 
-// hasCulprit reports whether a stage explains the time. Otherwise the batch waits, for example for a sink.
+// hasCulprit reports whether work in the stages accounts for the elapsed time. If not, the batch is waiting, for
+// example for a sink.
 func (w *slowWork) hasCulprit() bool {
 	var worked time.Duration
 	for _, u := range w.progress {

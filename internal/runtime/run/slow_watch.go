@@ -58,7 +58,8 @@ func (s *Supervisor) slowReports() (all []SlowWork) {
 	return all
 }
 
-// LiveProfileOf is ProfileOf with the time that a slow batch has taken so far. That is taken back if it does not commit.
+// LiveProfileOf is like ProfileOf, but includes the time that a slow batch has taken so far. The totals therefore
+// decrease again if that batch does not commit.
 func LiveProfileOf(s *Supervisor) exec.Profile {
 	p, w := ProfileOf(s), s.slowBatch()
 	if w == nil || w.plan != p.Plan {
@@ -93,7 +94,7 @@ func (s *Supervisor) watchSlowWork() (stop func()) {
 // slowWatch is the state of watchSlowWork.
 type slowWatch struct {
 	s *Supervisor
-	// oldest is the batch that the others wait for, and since is when it was first seen as that.
+	// oldest is the batch that the others wait for. since is when a sample first found it to be the oldest.
 	oldest batchOfExecutor
 	since  time.Time
 

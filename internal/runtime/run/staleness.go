@@ -31,7 +31,7 @@ func NewStaleness(s *Supervisor) *Staleness {
 	return w
 }
 
-// Report returns the latest findings. A snapshot that is taken afterwards has all that they claim.
+// Report returns the latest report. A snapshot taken after this call is at least as fresh as the report says.
 func (w *Staleness) Report() staleness.Report { return *w.report.Load() }
 
 // Watch updates the report in the background until stop is called. It continues after the run has ended, because the
@@ -136,8 +136,8 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 	w.behind = behind
 }
 
-// followPartition adds the end that a partition had at the time seen, unless that is zero, and reports whether all its
-// ends have committed.
+// followPartition records the end offset that a partition had at the time seen, unless seen is zero. It reports whether
+// all the recorded end offsets have been committed.
 func followPartition(marks *staleness.Marks, st emitter.Status, committed int64, seen time.Time) bool {
 	position := uint64(max(committed, 0))
 	marks.Advance(position)

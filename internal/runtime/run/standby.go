@@ -48,8 +48,8 @@ func (s *Supervisor) acquire(ctx context.Context, lock txstate.Lock) (lease txst
 	return lease, ok, err
 }
 
-// StandingBy reports whether the run is a standby that has found the lock held, and whose pipeline could take over. One
-// that has never reached the lock's server is not.
+// StandingBy reports whether the run is a standby that has found the lock held, and whose pipeline could take over. It
+// returns false for a standby that has never reached the lock's server.
 func (s *Supervisor) StandingBy() bool {
 	c := s.health.get()
 	return c.role == Standby && !c.ended && c.compared && c.lock != nil && c.lock.Holder() != ""
@@ -90,7 +90,7 @@ func (s *Supervisor) watchDirectory(ctx context.Context, lock txstate.Lock, refu
 		err := s.checkDirectory(ctx)
 		switch code := batch.CodeOf(err); code {
 		case batch.CodeStoreInUse:
-			return // by the leader, so the directory is shared
+			return // the leader has it open, so the directory is shared
 		case batch.CodeStoreMissing, batch.CodeRecordAhead, batch.CodeRecordForeign:
 			refuse(s.cannotTakeOver(err))
 			return
@@ -126,7 +126,8 @@ func (s *Supervisor) checkDirectory(ctx context.Context) error {
 	return g.check(ctx, db)
 }
 
-// cannotTakeOver replaces the remedy of a refusal by the record, which is meant for a process that is to lead now.
+// cannotTakeOver rewrites the error with which the record in ZooKeeper refuses a data directory. The original remedy is
+// meant for a process that is about to lead, not for a standby.
 func (s *Supervisor) cannotTakeOver(refusal error) error {
 	cause := refusal
 	if e, ok := errors.AsType[*batch.Error](refusal); ok {

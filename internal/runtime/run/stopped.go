@@ -23,7 +23,8 @@ func ServeStopped(ctx context.Context, s *Supervisor) {
 	if code == batch.CodeStoreDamaged || code == batch.CodeStoreMissing {
 		return // what the store holds is not what has committed
 	}
-	// A worker with another plan is usually next to a running cluster, whose rows move on while they are gathered.
+	// Do not gather the slots' rows if the plan was refused. The cluster is then usually still running, and its rows
+	// would change while they are gathered.
 	err := serveCopy(ctx, s, s.cfg.Plan.Cluster != nil && code != batch.CodePlanChanged)
 	if err != nil && ctx.Err() == nil && code == batch.CodeStoreFull && s.cfg.Plan.Cluster == nil {
 		err = serveLinks(ctx, s)
@@ -44,7 +45,8 @@ func serveCopy(ctx context.Context, s *Supervisor, gather bool) error {
 	return h.run(ctx, gather)
 }
 
-// serveLinks is for a disk that has no room for a copy that can be written.
+// serveLinks serves a read-only copy that consists of hard links. It is used when the disk has no room for a writable
+// copy.
 func serveLinks(ctx context.Context, s *Supervisor) error {
 	c, err := s.store.newCopy()
 	if err != nil {

@@ -63,7 +63,7 @@ const (
 func newStore(cfg *Config, log hclog.Logger) *Store {
 	o := pebblestate.Options{
 		Dir: cfg.Dir, Pipeline: cfg.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true, Logger: log,
-		AwaitReaders: !cfg.Standby && cfg.Plan.Journal == nil, // the others wait in takeStore, which watches their lease
+		AwaitReaders: !cfg.Standby && cfg.Plan.Journal == nil, // other runs wait in takeStore, which watches their lease
 	}
 	return &Store{tune: cfg.TuneStore, worker: cfg.Plan.Cluster != nil, options: cfg.Memory.BoundStore(o)}
 }

@@ -187,7 +187,7 @@ func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
 
 // serve runs the pipeline, under its lock if it has one.
 func (s *Supervisor) serve(ctx context.Context) error {
-	defer func() { go s.imports.close() }() // a reader may still have the turn
+	defer func() { go s.imports.close() }() // in the background, because a reader may still hold imports.turn
 	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
 	defer context.AfterFunc(ctx, s.Drain)()
 	work, cancel := context.WithCancel(monitor.With(context.WithoutCancel(ctx), &s.monitor))

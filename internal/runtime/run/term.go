@@ -61,7 +61,7 @@ type termState struct {
 
 	reloading bool                      // batches wait for a reload
 	settle    func() error              // see allowSettling; nil unless the runner of a master is running
-	profile   *exec.Profile             // the last of exec, once that is cleared
+	profile   *exec.Profile             // the executor's final profile, set when the store closes
 	ends      map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
 	fatal     failure                   // passed to abandon
 	decided   bool                      // the outcome is fixed, and abandon has no effect any more
@@ -409,7 +409,7 @@ func (t *term) drainIfCaughtUp() {
 	}
 }
 
-// written is called with the write sets of each batch, before committed.
+// written is called with the write sets of each committed batch, before term.committed is called.
 func (t *term) written(txid batch.Txid, sets []*state.WriteSet) {
 	if m := t.s.metrics; m != nil {
 		m.written(sets)

@@ -24,7 +24,7 @@ type trimmer struct {
 }
 
 // start begins the passes and returns the function that stops them. However short the term, one pass is made. stop
-// waits CloseGrace for it; with finish it first waits without a limit, unless hurry is closed.
+// waits up to CloseGrace for the pass in progress. If finish is set, that time limit begins only when hurry is closed.
 func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(finish bool)) {
 	ctx, cancel := context.WithCancel(ctx)
 	last, ended := make(chan struct{}), make(chan struct{})

@@ -15,13 +15,15 @@ import (
 type version struct {
 	plan *plan.Plan
 	gate *query.Gate
-	// next is set while a reload changes the store. The store belongs to next from the txid nextFrom on, which no batch can
-	// have meanwhile. That spares gate from compiling the new version once more.
+	// next is set while a reload changes the store. Snapshots from txid nextFrom on belong to next, because no batch
+	// can commit with that txid in the meantime. Readers use next directly, so gate need not compile the new version
+	// again.
 	next     *version
 	nextFrom batch.Txid
 }
 
-// newVersion returns the version of a plan. While the run is still on the previous version, its readers have its own.
+// newVersion returns the version for a plan. If p is the previous version that a term runs at its start, the readers'
+// gate is still created for the process's own plan.
 func (s *Supervisor) newVersion(p *plan.Plan) *version {
 	own := p
 	if r := s.reloads.starting.Load(); r != nil && r.isPrevious(p) {
@@ -39,8 +41,8 @@ func (s *Supervisor) use(v *version) {
 	s.version.Store(v)
 }
 
-// takeStoredTypes gives a run the types that its store has adopted. It is for one that has not reloaded its file. It
-// leaves any error to the comparison of the pipeline with the stored one.
+// takeStoredTypes updates the run's plan with the adopted types and imported views that the store records. The run must
+// not have reloaded its file. Errors are ignored here, because comparing the pipeline with the stored one reports them.
 func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
 	if s.cfg.Plan.Following.Retype == nil {
 		return
@@ -72,7 +74,7 @@ func Read(s *Supervisor) (*query.Answers, *pebblestate.Snapshot, error) {
 	return answers, snap, nil
 }
 
-// snapshot returns one as of the last commit, and the version that the run had then.
+// snapshot returns a snapshot as of the last commit, and the version that the run had at that commit.
 func (s *Supervisor) snapshot() (*version, *pebblestate.Snapshot, error) {
 	for {
 		v := s.version.Load()

@@ -15,7 +15,8 @@ import (
 )
 
 // zoneWatch warns when the rules of a time zone are not those with which the stored results were computed. A retraction
-// evaluates join conditions and parses texts again, so it may then take back another row than was inserted.
+// evaluates join conditions and parses texts again, so it may then retract a different row from the one that was
+// inserted.
 //
 // The name of a zone may come from the data, so the store records the zones that the process has loaded.
 type zoneWatch struct {

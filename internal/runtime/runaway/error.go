@@ -28,7 +28,7 @@ func (e *Error) Error() string { return describe(e.outline, e.Operator) + " " + 
 // Relations names the views and sinks that need the operator. The outline must have it.
 func (e *Error) Relations() []string { return e.outline.InternalOf(e.Operator).Serves }
 
-// Subject lists them for a message.
+// Subject lists the affected views and sinks for a message.
 func (e *Error) Subject() string { return e.outline.List(e.Relations()) }
 
 // Sentence says what is suspended, and why.
@@ -48,7 +48,7 @@ type tooLarge struct {
 
 func (e *tooLarge) Unwrap() error { return e.error }
 
-// Locate adds an exchange to its failure, if that has exceeded the memory limit.
+// Locate records in err which exchange has exceeded the memory limit. It returns any other kind of error unchanged.
 func Locate(err error, exchange *plan.Exchange) error {
 	e, ok := err.(*batch.Error) //nolint:errorlint // a wrapper would be lost
 	if !ok || e.Code != batch.CodeBatchTooLarge || e.Kind != batch.Permanent {

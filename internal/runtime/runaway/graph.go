@@ -70,7 +70,7 @@ func canSuspend(p *plan.Plan, x *plan.Internal) bool {
 	return p.FillPlanner.States(slices.DeleteFunc(reachOf(p, x).states, isIndex)) != nil
 }
 
-// Dispensable names the exchanges of the operators that have a timeout, and that none of some states depends on.
+// Dispensable names the exchanges of the operators that have a timeout, and that none of the given states depends on.
 func Dispensable(p *plan.Plan, states []string) (exchanges []string) {
 	if !p.ViewTimeouts.IsSet() {
 		return nil

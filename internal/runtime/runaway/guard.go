@@ -15,7 +15,7 @@ const checkEvery = 100 * time.Millisecond
 
 // Guard finds the operator that runs away. It is safe for concurrent use.
 type Guard struct {
-	// Plan is that of the pipeline, also for a fill. It is in SQL.
+	// Plan is the plan of the whole pipeline, even when the guard watches a fill. The pipeline must be in SQL.
 	Plan *plan.Plan
 	// FreeBytes returns the free space on the store's device, or a negative number if that is unknown.
 	FreeBytes func() int64

@@ -30,7 +30,7 @@ func Schema() state.Schema {
 	}
 }
 
-// Key returns that of a state's row.
+// Key returns the key of the named state's row in State.
 func Key(name string) []byte { return value.AppendKeyString(nil, name) }
 
 // Record has the rows of State, by the name of the suspended state.
@@ -55,8 +55,8 @@ func (r Record) Rows() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// In returns the set that a plan must skip. It goes by the states, so it is also right after an edit that has renamed or
-// filled the operator which was the cause.
+// In returns the operators that a plan must skip. It finds them by their states, so the result is still correct after
+// an edit has renamed or filled the operator that caused the suspension.
 func (r Record) In(p *plan.Plan) *Set {
 	if len(r) == 0 || p.Outline == nil {
 		return nil
@@ -101,8 +101,8 @@ func Read(ctx context.Context, db Store) (Record, error) {
 	return r, nil
 }
 
-// Admit fails with batch.CodeSuspended if one of some states is suspended in a snapshot. The error wraps an *Error. o may
-// be nil.
+// Admit fails with batch.CodeSuspended if any of the given states is suspended in a snapshot. The error wraps an
+// *Error. o may be nil.
 func Admit(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outline, states []string) error {
 	if _, exists := snap.Schema(State); !exists {
 		return nil

@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// maxExamined is the most rows for each row of input that a view may examine beyond its timeout.
+	// maxExamined is how many rows a step may examine for each row of input. A view that exceeds its timeout counts as
+	// a runaway only above this ratio.
 	maxExamined = 100
-	// maxEmitted is the most results for each row of input that do not count as multiplied: an update has two.
+	// maxEmitted is how many results a step may emit for each row of input before it counts as multiplying rows. An
+	// update alone produces two.
 	maxEmitted = 2
 	// maxKeyText limits the characters of a key in a cause, which each ledger entry repeats.
 	maxKeyText = 100
@@ -40,7 +42,7 @@ func (g *Guard) Judge(w *monitor.Work, usage []effort.Usage) *Error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t, free := g.sum(w, usage), g.FreeBytes()
-	moved := map[string]int64{} // by the clock, in the steps of each view so far
+	moved := map[string]int64{} // by view: the rows that timers have fed into its steps so far
 	for _, s := range t.steps {
 		limit := g.timeLimit(s.operator)
 		for _, view := range s.operator.Serves {

@@ -89,7 +89,7 @@ func (s *Set) Of(relation string) *Error {
 	return &Error{Suspension: cause, outline: s.plan.Outline}
 }
 
-// Errors returns one for each cause.
+// Errors returns an error for each suspension in Causes.
 func (s *Set) Errors() (all []*Error) {
 	for _, cause := range s.Causes() {
 		all = append(all, &Error{Suspension: cause, outline: s.plan.Outline})

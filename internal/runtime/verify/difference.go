@@ -19,9 +19,10 @@ type Difference struct {
 	State string
 	Want  string
 	Got   string
-	// Keys are the first writes that differ, by state and key, where the recorded ones had been kept.
+	// Keys are the first writes that differ, ordered by state and key. They are known only if the store has kept the
+	// batch's changes.
 	Keys []KeyDifference
-	// Kept says that the batch came out as its entry says: only the changes kept beside it differ.
+	// Kept is true if the batch matches its ledger entry, and only the changes that the store has kept for it differ.
 	Kept bool
 }
 
@@ -37,7 +38,8 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 	diff := func(what string, was, now any) *Difference {
 		return &Difference{Txid: got.Txid, What: what, Want: fmt.Sprint(was), Got: fmt.Sprint(now)}
 	}
-	// An entry of a build that didn't list them has them in the digest of the state _sinks alone.
+	// Entries of older builds do not list the sinks' digests. They cover the sinks only through the digest of the state
+	// _sinks.
 	if len(want.Sinks) > 0 || !slices.ContainsFunc(want.States, func(s txstate.StateDigest) bool { return s.State == compute.SinksState }) {
 		if name, w, g, ok := differentSink(want.Sinks, got.Sinks); ok {
 			return diff("sink "+name, w, g)
@@ -92,8 +94,9 @@ func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText stri
 	return "", "", "", false
 }
 
-// Rejected replaces the comparison of an adopted digest: each rejected row must be in the recorded store, apart
-// from its text. After an offset reset, a later batch may have overwritten it.
+// Rejected checks that each row that a batch rejects is in the original store, ignoring its message. It is used when
+// the recorded digest is adopted and so cannot be compared. It accepts a row that a later batch has overwritten, which
+// can happen after an offset reset.
 func Rejected(ctx context.Context, r *compute.Result, stored state.Reader) (*Difference, error) {
 	set := r.SetOf(compute.RejectedState)
 	if set == nil {

@@ -17,7 +17,7 @@ import (
 // comparison locates the first difference between two results of a batch.
 type comparison struct {
 	plan          *plan.Plan
-	stages        *compute.Stages // that computed the second
+	stages        *compute.Stages // the stages that computed the second result
 	before        *watermark.Times
 	first, second *compute.Result
 }
@@ -31,9 +31,9 @@ type finding struct {
 	offset        int64
 	step          string
 	detail        string         // of the step
-	ranged        int            // index in the batch's ranges of the part in which it arose, -1 if none
-	exchange      *plan.Exchange // in what the part hands to it the difference shows; nil: in something else
-	fed           int            // its index
+	ranged        int            // the index of the batch's range in which it arose; -1 if none
+	exchange      *plan.Exchange // the exchange whose input differs; nil if something else differs
+	fed           int            // the index of exchange in the plan
 }
 
 func (c *comparison) explain(ctx context.Context) error {
@@ -135,7 +135,7 @@ func (c *comparison) laterRejected() *finding {
 	return nil
 }
 
-// rejectedDiffer compares the rows that one part rejected.
+// rejectedDiffer compares the rows that one task rejected.
 func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 	for i := range max(len(a), len(b)) {
 		var first, second *plan.Rejected

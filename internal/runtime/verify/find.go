@@ -21,7 +21,7 @@ import (
 // feed is the deltas that one task has for an exchange.
 type feed struct {
 	part   batch.Partition
-	ranged int // index in the batch's ranges, -1 for a part of a later stage
+	ranged int // the index of the task's range in the batch; -1 for a task of a later stage
 	deltas *plan.Deltas
 }
 
@@ -79,7 +79,7 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 			continue
 		}
 		sum := append(slices.Clone(old), d.Value(&x)...)
-		if merge := e.Merger(); merge != nil { // an operator takes them one by one
+		if merge := e.Merger(); merge != nil { // without a merger, the deltas stay concatenated
 			// It did merge when the batch ran, or the batch would have failed.
 			if m, err := merge(nil, old, d.Value(&x)); err == nil {
 				sum = m
@@ -107,7 +107,7 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 		d.what = c.nameState(e.OwnState().Schema.Name)
 		d.key = keyText(&e.OwnState().Schema, []byte(k))
 		d.first, d.second = cellsText(&e.OwnState().Schema, first, inA), cellsText(&e.OwnState().Schema, second, inB)
-		// What the row becomes says more than what one partition adds to it.
+		// The resulting row is more informative than one partition's delta, so show that if it differs.
 		u, v := c.written(e.OwnState().Schema.Name, []byte(k))
 		if u != nil && v != nil && u.Op == state.Set && v.Op == state.Set && !bytes.Equal(u.Value, v.Value) {
 			d.first, d.second = writeText(&e.OwnState().Schema, u), writeText(&e.OwnState().Schema, v)
@@ -221,7 +221,7 @@ func rowText(s *state.Schema, key, val []byte) string {
 	return strings.Join(text, " ")
 }
 
-// cellsText shows what one part adds to a key.
+// cellsText formats one task's delta for a key.
 func cellsText(s *state.Schema, cells []byte, ok bool) string {
 	if !ok {
 		return ""

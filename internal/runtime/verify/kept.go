@@ -17,9 +17,9 @@ import (
 type KeyDifference struct {
 	State     string
 	Key       []byte
-	Want, Got *state.Write // recorded, and now; nil: none
-	// Window says that Key is the start of a window whose rows only one of the two drops: the one that has a write, which then
-	// is a deletion.
+	Want, Got *state.Write // the recorded and the recomputed write; nil if there is none
+	// Window is true if Key is the start of a window that only one of the two runs drops. That run's write is a
+	// deletion, and the other's is nil.
 	Window bool
 	// From lists the partitions whose records now reach the key; empty if that cannot be determined.
 	From []batch.Partition
@@ -28,7 +28,8 @@ type KeyDifference struct {
 // keyDifferences bounds Difference.Keys.
 const keyDifferences = 5
 
-// Kept compares what a processed batch writes with what had been kept of its writes, except for private states.
+// Kept compares the writes of a recomputed batch with the changes that the store has kept for it. It ignores private
+// states.
 func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(context.Context, batch.Txid) ([]*state.WriteSet, bool, error)) (*Difference, error) {
 	if p.Ledger.Changes { // before the kept changes, which are read whole
 		var err error
@@ -73,10 +74,10 @@ func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(cont
 	return d, nil
 }
 
-// alignForms replaces each recorded write that only has another form than the one that the batch now writes for its
-// key. Version 1 wrote whole values of some states that now get merge operands, and a row with lists can be whole, an
-// operand or a reference. Before version 3, a total could get merge operands. The digests are the same for all forms, and a
-// replay compares the final values.
+// alignForms replaces a recorded write with the recomputed one if the two can differ in form alone. Version 1 wrote
+// whole values of some states that now get merge operands, and a row with lists can be whole, an operand or a
+// reference. Before version 3, a total could get merge operands. The digests are the same for all forms, and a replay
+// compares the final values.
 func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
 	wholeValues := res.Job.Legacy().OneRowPerKey
 	for _, set := range recorded {
@@ -148,7 +149,7 @@ func shardOf(s *state.WriteSet, i int) []state.Write {
 	return nil
 }
 
-// dropsOf are the dropped windows as deletions.
+// dropsOf returns the dropped windows of a write set as deletions.
 func dropsOf(s *state.WriteSet) []state.Write {
 	var all []state.Write
 	for _, start := range s.DropWindows {

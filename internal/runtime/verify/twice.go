@@ -17,7 +17,7 @@ import (
 )
 
 // Twice computes a batch again under a different schedule, and compares input, event times, rejected rows and every
-// write with the first result. Nothing of either has been written. j is a copy of the first result's job.
+// write with the first result. Neither result has been written yet. j is a copy of the first result's job.
 func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job, prior compute.Past, first *compute.Result) error {
 	s = s.Shuffled(j.Batch)
 	second, err := s.Compute(ctx, j, prior)
@@ -85,7 +85,8 @@ func equalResults(a, b *compute.Result) bool {
 		slices.EqualFunc(a.Outputs, b.Outputs, sameOutput)
 }
 
-// sameWrites compares the writes of two sets. A read error counts as a difference, and the batch's space has it.
+// sameWrites compares the writes of two sets. A read error counts as a difference, and the caller gets it from
+// Job.Space.Err.
 func sameWrites(s, t *state.WriteSet) bool {
 	if s.Spilled == nil && t.Spilled == nil {
 		return slices.EqualFunc(s.Shards, t.Shards, func(v, w []state.Write) bool { return slices.EqualFunc(v, w, sameWrite) })
@@ -119,8 +120,9 @@ func equalWrites(a, b state.Write) bool {
 	return a.Op == b.Op && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 }
 
-// sameWrite is equalWrites for two computations of one batch. A later batch may have found a row to be long since the
-// first, which then wrote it whole.
+// sameWrite is like equalWrites, but treats a merge operand and another kind of write to the same key as equal. Between
+// two computations of one batch, a later batch may find that a row is long. The first computation has then written the
+// whole row, and the second writes an operand.
 func sameWrite(a, b state.Write) bool {
 	return equalWrites(a, b) || (a.Op == state.Merge) != (b.Op == state.Merge) && bytes.Equal(a.Key, b.Key)
 }

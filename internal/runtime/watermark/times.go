@@ -21,8 +21,8 @@ type Times struct {
 	Parts map[batch.Partition]int64
 	// Marks holds the watermark of each source, by index in Plan.Sources; txstate.NoTime where there is none.
 	Marks []int64
-	// absent holds the watermarks of sources that the plan doesn't have, or not with event time, for the day when they are
-	// back. Each entry of the ledger carries them on, since a restart looks at the last one only.
+	// absent holds the watermarks of sources that the plan lacks or that no longer have event time, in case they
+	// return. Every ledger entry repeats them, because a restart reads only the last entry.
 	absent []txstate.Watermark
 	timed  map[string]int // the result of timedSources, or nil
 }
@@ -97,8 +97,8 @@ func (t *Times) timedSources(p *plan.Plan) map[string]int {
 	return timed
 }
 
-// raise lifts the watermark of each source to what its own partitions allow. It returns, as Plan.Sources, whether a
-// source has partitions and all of them are idle.
+// raise lifts the watermark of each source to what its own partitions allow. It returns, indexed like Plan.Sources,
+// whether a source has partitions and all of them are idle.
 func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent []bool) {
 	// bound is the least time of the partitions that are not idle, or the largest of all while there is no such
 	// partition.
@@ -159,7 +159,7 @@ func (t *Times) PartTime(p batch.Partition) int64 {
 	return txstate.NoTime
 }
 
-// Take sets the watermarks that a batch left.
+// Take restores the watermarks from a batch's ledger entry.
 func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
 	for _, w := range left {
 		i := slices.IndexFunc(p.Sources, func(s *plan.Source) bool { return s.ID == w.Source && s.Time != nil })
