@@ -207,7 +207,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	for _, s := range c.Wording().Steps(r.Steps) {
-		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", said(&s), "means", s.Means, "from_txid", uint64(txid)+1)
+		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", describeStep(&s), "means", s.Means, "from_txid", uint64(txid)+1)
 	}
 	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {
 		return schemas, err
@@ -221,8 +221,8 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	return schemas, nil
 }
 
-// said describes a step of a resolution in one line.
-func said(s *plandiff.Step) string {
+// describeStep describes a step of a resolution in one line.
+func describeStep(s *plandiff.Step) string {
 	if s.Difference == nil {
 		return s.What()
 	}

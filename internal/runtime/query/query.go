@@ -56,7 +56,7 @@ func DecodeUsed(row []value.Value, s state.Schema, key, val []byte, used []bool)
 	if value.IsUnfit(err) {
 		return row, Unfit(s, len(row)-start, err)
 	}
-	if err == nil && slices.ContainsFunc(row, garbledJSON) {
+	if err == nil && slices.ContainsFunc(row, isInvalidJSON) {
 		err = errors.New("it holds invalid JSON")
 	}
 	if err != nil {
@@ -90,10 +90,10 @@ func Key(s state.Schema, key []byte) ([]value.Value, error) {
 	return row, nil
 }
 
-// garbledJSON reports whether a value is marked as JSON but is not valid JSON. The decoders do not check that.
-func garbledJSON(v value.Value) bool {
+// isInvalidJSON reports whether a value is marked as JSON but is not valid JSON. The decoders do not check that.
+func isInvalidJSON(v value.Value) bool {
 	if v.Kind() == value.List {
-		return slices.ContainsFunc(v.List(), garbledJSON)
+		return slices.ContainsFunc(v.List(), isInvalidJSON)
 	}
 	return v.IsJSON() && !json.Valid([]byte(v.Str()))
 }

@@ -76,8 +76,8 @@ func (d *Different) Error() string {
 	return b.String()
 }
 
-// told converts a verify.Difference into a Different, with its likely causes.
-func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
+// describe converts a verify.Difference into a Different, with its likely causes.
+func (r *run) describe(ctx context.Context, d *verify.Difference) *Different {
 	t := &Different{Txid: d.Txid, What: d.What, Want: d.Want, Got: d.Got, Causes: r.causes(ctx, d)}
 	t.state = d.State
 	t.speller = r.plan.Speller()
@@ -90,7 +90,7 @@ func (r *run) told(ctx context.Context, d *verify.Difference) *Different {
 
 // explain returns the error for the first batch that differs, with the differing keys if it can find them.
 func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *verify.Difference) error {
-	found := r.told(ctx, d)
+	found := r.describe(ctx, d)
 	if r.o.To != r.last || found.Writes || d.Kept || r.o.SkipStates {
 		return found
 	}
@@ -144,7 +144,7 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 	if err != nil {
 		return err
 	}
-	want := &r.stands
+	want := &r.storeHead
 	different := func(what, want, got string) error {
 		d := &Different{Txid: r.last, What: what, Want: want, Got: got, Causes: []string{
 			"all batches match, so the committed position was changed outside a batch (disk corruption or a manual edit)",

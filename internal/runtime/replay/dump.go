@@ -96,7 +96,7 @@ func oneBatch(ctx context.Context, p *plan.Plan, o Options) (*run, *txstate.Entr
 	if err := r.followStore(ctx); err != nil {
 		return nil, nil, err
 	}
-	if err := r.choose(ctx); err != nil {
+	if err := r.chooseRange(ctx); err != nil {
 		return nil, nil, err
 	}
 	for e, err := range o.Store.Store().Entries(ctx, r.o.To, r.o.To) {
@@ -184,7 +184,7 @@ func Writes(ctx context.Context, p *plan.Plan, o Options, yield func(Write) erro
 			return nil, err
 		}
 		if d != nil && from.Different == nil {
-			from.Different = r.told(ctx, d)
+			from.Different = r.describe(ctx, d)
 		}
 		return db.Snapshot()
 	}

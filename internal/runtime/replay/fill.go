@@ -56,7 +56,7 @@ type Filler struct {
 func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, how Filling) (_ *Filler, err error) {
 	r := newRun(p, o)
 	r.skippedSources = skipped
-	if err := r.choose(ctx); err != nil {
+	if err := r.chooseRange(ctx); err != nil {
 		return nil, err
 	}
 	r.plan.Ledger.Changes, r.allCopies = false, true
@@ -137,13 +137,13 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 	var eras []era // the last one first
 	var migrations []txstate.Entry
 	var first batch.Txid
-	var brought imports
+	var allImports imports
 	used := map[string]batch.Txid{} // static tables, by name: the first batch that used it
 	for e, err := range r.entries(ctx, r.first, r.last) {
 		if err != nil {
 			return err
 		}
-		if err := r.followImports(ctx, &brought, &e); err != nil {
+		if err := r.followImports(ctx, &allImports, &e); err != nil {
 			return err
 		}
 		if first == 0 && !e.Reset {
@@ -179,8 +179,8 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 		eras[i].end = migrations[i].Txid
 	}
 	r.tables = map[string]pebblestate.StaticTable{}
-	brought.follow(how)
-	imported, err := r.loadImports(ctx, brought)
+	allImports.follow(how)
+	imported, err := r.loadImports(ctx, allImports)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 		if r.input, err = r.survey(ctx, how, fresh); err != nil {
 			return err
 		}
-		entries = r.input.around(entries)
+		entries = r.input.withSynthetic(entries)
 	}
 	for e, err := range entries {
 		if err != nil {

@@ -37,13 +37,13 @@ type phase struct {
 	batches int64
 }
 
-// madeUpRecords is the number of offsets that a synthetic batch reads from a partition, unless the pipeline sets a
+// syntheticRecords is the number of offsets that a synthetic batch reads from a partition, unless the pipeline sets a
 // limit.
-const madeUpRecords = 20_000
+const syntheticRecords = 20_000
 
 // survey queries the sources for the offsets that they still hold, and plans the synthetic batches.
 func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion) (*input, error) {
-	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.stands.Time}
+	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.storeHead.Time}
 	if e := r.entry(ctx, r.first); e != nil {
 		in.clock = e.Time
 	}
@@ -84,7 +84,7 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 				in.starts[p] = start
 				if !b.joins {
 					in.add(s, batch.Range{Partition: p, Start: start, End: max(start, b.next), Identity: all[i].Identity, LeaderEpoch: batch.NoEpoch},
-						cmp.Or(r.plan.Batch.MaxRecords, madeUpRecords))
+						cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
 				}
 			}
 		}
@@ -118,7 +118,7 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 			note(g.Partition, beginning{next: g.Start})
 		}
 	}
-	for _, p := range r.stands.Positions {
+	for _, p := range r.storeHead.Positions {
 		p.Source = cmp.Or(sources[p.Source], p.Source)
 		if p.Joined != 0 {
 			note(p.Partition, beginning{next: p.Next})
@@ -145,8 +145,8 @@ func (in *input) add(s *plan.Source, g batch.Range, most int64) {
 // batches returns the number of synthetic batches.
 func (in *input) batches() int64 { return in.phases[0].batches + in.phases[1].batches }
 
-// share returns the ranges that the i-th batch of the phase reads.
-func (ph *phase) share(i int64) (ranges []txstate.RangeEntry) {
+// rangesOf returns the ranges that the i-th batch of the phase reads.
+func (ph *phase) rangesOf(i int64) (ranges []txstate.RangeEntry) {
 	for _, g := range ph.ranges {
 		each, rest := (g.End-g.Start)/ph.batches, (g.End-g.Start)%ph.batches
 		g.Start, g.End = g.Start+each*i+rest*i/ph.batches, g.Start+each*(i+1)+rest*(i+1)/ph.batches
@@ -157,16 +157,16 @@ func (ph *phase) share(i int64) (ranges []txstate.RangeEntry) {
 	return ranges
 }
 
-// around yields the synthetic batches, and then the recorded batches without the records that the sources have deleted.
-// It renumbers all of them from txid 1.
-func (in *input) around(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
+// withSynthetic yields the synthetic batches, and then the recorded batches without the records that the sources have
+// deleted. It renumbers all of them from txid 1.
+func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		var txid batch.Txid
 		for _, ph := range in.phases {
 			for i := range ph.batches {
 				txid++
 				e := txstate.Entry{
-					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.share(i), Idle: in.idle,
+					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.rangesOf(i), Idle: in.idle,
 				}
 				if txid == 1 {
 					e.Joined, e.Statics = in.joined, in.tables

@@ -31,7 +31,7 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 	p := &pace{ends: map[string]int64{}}
 	// A batch uses the watermarks of the entry before it. Resets and migrations pass watermarks on but close no
 	// windows, so search backwards for the last batch, and then take the entry before that.
-	for txid, behindBatch := r.last, false; txid >= r.first; txid-- {
+	for txid, passedLastBatch := r.last, false; txid >= r.first; txid-- {
 		left, reset := map[string]int64{}, false
 		for e, err := range r.o.Store.Store().Entries(ctx, txid, txid) {
 			if err != nil {
@@ -49,13 +49,13 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 				}
 			}
 		}
-		if behindBatch {
+		if passedLastBatch {
 			p.lower(left)
 			p.setBy = txid
 			break
 		}
-		behindBatch = !reset
-		if behindBatch && txid == 1 {
+		passedLastBatch = !reset
+		if passedLastBatch && txid == 1 {
 			p.lower(nil)
 		}
 	}
@@ -87,8 +87,9 @@ func (p *pace) watermark(txid batch.Txid, source string, own int64) int64 {
 	return end
 }
 
-// behind yields the entries, followed by the pace's empty batches, which have the timestamp of the last batch.
-func (p *pace) behind(entries iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
+// withEmptyBatches yields the entries, followed by the pace's empty batches, which have the timestamp of the last
+// batch.
+func (p *pace) withEmptyBatches(entries iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		var next txstate.Entry
 		for e, err := range entries {

@@ -38,9 +38,9 @@ func (c *PlanChange) String() string {
 
 // stretch is a range of consecutive ledger entries that the run's plan can replay.
 type stretch struct {
-	first, last   batch.Txid // last is first-1 if nothing has committed since a change
-	held          batch.Txid // the first txid that the ledger holds
-	since, behind *PlanChange
+	first, last  batch.Txid // last is first-1 if nothing has committed since a change
+	held         batch.Txid // the first txid that the ledger holds
+	since, until *PlanChange
 }
 
 // stretch finds the last stretch of the run's own plan up to txid to. If open is true, the stretch may end before that
@@ -49,7 +49,7 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 	var s stretch
 	begin := batch.Txid(0)            // the txid after the latest barrier
 	var barrier, since *txstate.Entry // the last migration or other plan's batch: before e, and before the stretch
-	var behind *txstate.Entry
+	var until *txstate.Entry
 	found := false
 	for e, err := range r.o.Store.Store().Entries(ctx, 1, to) {
 		if err != nil {
@@ -59,22 +59,22 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 			s.held, begin = e.Txid, e.Txid
 		}
 		follows := found && s.last == e.Txid-1
-		switch mine := r.mine(ctx, e.Plan); {
-		case len(e.Migrated) > 0 && mine: // a stretch begins after the migration, even if it is empty
+		switch reproduces := r.reproduces(ctx, e.Plan); {
+		case len(e.Migrated) > 0 && reproduces:
 			begin, barrier = e.Txid+1, &e
-			found, s.first, s.last, since, behind = true, begin, e.Txid, &e, nil
+			found, s.first, s.last, since, until = true, begin, e.Txid, &e, nil
 		case e.Reset && len(e.Migrated) == 0: // a reset belongs to no plan
 			if follows {
 				s.last = e.Txid
 			}
-		case mine && follows:
+		case reproduces && follows:
 			s.last = e.Txid
-		case mine:
-			found, s.first, s.last, since, behind = true, begin, e.Txid, barrier, nil
+		case reproduces:
+			found, s.first, s.last, since, until = true, begin, e.Txid, barrier, nil
 		default:
 			begin, barrier = e.Txid+1, &e
-			if behind == nil {
-				behind = &e
+			if until == nil {
+				until = &e
 			}
 		}
 	}
@@ -89,28 +89,28 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		s.first, s.last = to+1, to
 		since = barrier
 	case !found:
-		return s, r.foreign(ctx, barrier, "none of the ledger's batches was made by this pipeline as it is now")
-	case s.last < to && behind != nil && !open:
-		return s, r.foreign(ctx, behind, fmt.Sprintf("txid %d was made by another pipeline than this", to))
-	case s.last < to && behind == nil: // only resets follow
+		return s, r.otherPlanError(ctx, barrier, "none of the ledger's batches was made by this pipeline as it is now")
+	case s.last < to && until != nil && !open:
+		return s, r.otherPlanError(ctx, until, fmt.Sprintf("txid %d was made by another pipeline than this", to))
+	case s.last < to && until == nil: // only resets follow
 		s.last = to
 	}
 	if since != nil {
-		s.since = r.changed(ctx, since)
+		s.since = r.planChange(ctx, since)
 		if len(since.Migrated) == 0 {
 			s.since.Txid = s.first
 		}
 	}
-	if behind != nil && s.last < to {
-		s.behind = r.changed(ctx, behind)
+	if until != nil && s.last < to {
+		s.until = r.planChange(ctx, until)
 	}
 	return s, nil
 }
 
-// mine reports whether the run's plan computes the same results as the plan with the given hash. It returns true for an
-// unknown hash. Every plan is stored before it runs a batch, so such an entry is suspect, and replaying it reveals the
-// difference.
-func (r *run) mine(ctx context.Context, sum uint64) bool {
+// reproduces reports whether the run's plan computes the same results as the plan with the given hash. It returns true
+// for an unknown hash. Every plan is stored before it runs a batch, so such an entry is suspect, and replaying it
+// reveals the difference.
+func (r *run) reproduces(ctx context.Context, sum uint64) bool {
 	if sum == r.sum || r.o.AnyPlan {
 		return true
 	}
@@ -123,8 +123,9 @@ func (r *run) mine(ctx context.Context, sum uint64) bool {
 	return same
 }
 
-// changed describes a change of the plan. e is either the migration that made the change, or a batch of the other plan.
-func (r *run) changed(ctx context.Context, e *txstate.Entry) *PlanChange {
+// planChange describes a change of the plan. e is either the migration that made the change, or a batch of the other
+// plan.
+func (r *run) planChange(ctx context.Context, e *txstate.Entry) *PlanChange {
 	switch {
 	case len(e.Migrated) > 0 && r.plan.IsSQL():
 		return &PlanChange{Txid: e.Txid, What: plandiff.WithoutInternals(e.Migrated)}
@@ -168,7 +169,7 @@ func (r *run) differences(ctx context.Context, sum uint64) []string {
 	return all[:min(len(all), shownDifferences)]
 }
 
-func (r *run) foreign(ctx context.Context, e *txstate.Entry, what string) error {
+func (r *run) otherPlanError(ctx context.Context, e *txstate.Entry, what string) error {
 	if all := r.differences(ctx, e.Plan); len(all) > 0 {
 		what += ": " + strings.Join(all, "; ")
 	}
@@ -191,7 +192,7 @@ func (r *run) start(ctx context.Context, asked bool) error {
 		r.first, _ = r.o.Store.Ledger()
 		return r.noBeginning()
 	}
-	r.o.To, r.since, r.behind = s.last, s.since, s.behind
+	r.o.To, r.since, r.until = s.last, s.since, s.until
 	if r.o.From > r.o.To && s.first <= s.last {
 		return usage("txid %d was made by another pipeline than this, whose last is %d", r.o.From, r.o.To)
 	}

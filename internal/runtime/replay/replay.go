@@ -30,9 +30,9 @@ import (
 // DefaultPending is the default number of batches in flight.
 const DefaultPending = 4
 
-// together is the number of batches that share a write. Nothing waits for a replay's commits, and a key that several
-// batches change is written once. With more, reads would pass through too many overlays.
-const together = 16
+// batchesPerWrite is the number of batches that share a write. Nothing waits for a replay's commits, and a key that
+// several batches change is written once. With more, reads would pass through too many overlays.
+const batchesPerWrite = 16
 
 // Options are the settings of a replay. The public type replay.Options documents the fields.
 type Options struct {
@@ -87,7 +87,7 @@ func Verify(ctx context.Context, p *plan.Plan, o Options) (Report, error) {
 	if err := r.followStore(ctx); err != nil {
 		return Report{}, err
 	}
-	if err := r.choose(ctx); err != nil {
+	if err := r.chooseRange(ctx); err != nil {
 		return Report{}, err
 	}
 	if r.o.Dir == "" || r.o.Scratch {
@@ -139,7 +139,7 @@ type run struct {
 	first   batch.Txid                         // the first txid that the plan can replay; 0 or 1 for all
 	tables  map[string]pebblestate.StaticTable // a fill's new static tables and imported rows
 	since   *PlanChange
-	behind  *PlanChange
+	until   *PlanChange
 	sum     uint64          // the plan's hash
 	same    map[uint64]bool // caches whether the plan with a hash has the same results
 	outline outline
@@ -155,22 +155,22 @@ type run struct {
 	// translate adapts an entry to the names in the run's plan. If it is nil, entries are run as they were recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
-	wrote    func(batch.Txid, []*state.WriteSet)
-	epoch    batch.Epoch      // the epoch of o.Store
-	stands   txstate.Snapshot // the committed position of o.Store
-	before   *Different       // the first difference before o.From
-	kept     atomic.Int64     // batches whose kept changes were compared
-	reworded int64            // see Report.Reworded
-	adopted  int64            // see Report.Adopted
+	wrote     func(batch.Txid, []*state.WriteSet)
+	epoch     batch.Epoch      // the epoch of o.Store
+	storeHead txstate.Snapshot // the committed position of o.Store
+	before    *Different       // the first difference before o.From
+	kept      atomic.Int64     // batches whose kept changes were compared
+	reworded  int64            // see Report.Reworded
+	adopted   int64            // see Report.Adopted
 }
 
-// choose reads the store's committed position, and then fills in and validates the range of txids to replay.
-func (r *run) choose(ctx context.Context) error {
+// chooseRange reads the store's committed position, and then fills in and validates the range of txids to replay.
+func (r *run) chooseRange(ctx context.Context) error {
 	snap, err := r.o.Store.Store().Load(ctx)
 	if err != nil {
 		return err
 	}
-	r.last, r.epoch, r.stands = snap.Txid, snap.Epoch, snap
+	r.last, r.epoch, r.storeHead = snap.Txid, snap.Epoch, snap
 	if r.o.To == 0 {
 		r.o.To = snap.Txid
 	}
@@ -240,7 +240,7 @@ func usage(format string, args ...any) error {
 // verify replays the batches and compares their results with the recording.
 func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	began := time.Now() // clock: for the report only
-	rep = Report{From: r.o.From, To: r.o.To, Since: r.since, Behind: r.behind}
+	rep = Report{From: r.o.From, To: r.o.To, Since: r.since, Behind: r.until}
 	db, err := r.openStore(ctx)
 	if err != nil {
 		return rep, err
@@ -262,7 +262,7 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	rep.Took = time.Since(began) // clock: for the report only
 	rep.Kept, rep.Reworded, rep.Adopted = r.kept.Load(), r.reworded, r.adopted
 	if before != nil {
-		r.before = r.told(ctx, before)
+		r.before = r.describe(ctx, before)
 		rep.Before = r.before
 	}
 	if d, ok := errors.AsType[*verify.Difference](err); ok {
@@ -299,8 +299,8 @@ func (r *run) settle(ctx context.Context, db *pebblestate.DB) error {
 	}
 	if r.o.To == r.last {
 		var missing []batch.Position
-		for i := range r.stands.Positions {
-			p := r.stands.Positions[i].Position
+		for i := range r.storeHead.Positions {
+			p := r.storeHead.Positions[i].Position
 			if !slices.ContainsFunc(snap.Positions, func(q txstate.SavedPosition) bool { return q.Partition == p.Partition }) {
 				missing = append(missing, p)
 			}
@@ -339,7 +339,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
 		Build: exec.Build(), PlanSum: r.sum, Now: time.Now, // clock: no result depends on it
 		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
-		Overrides: exec.Overrides{Sources: r.open, Mark: r.knows, Tables: r.table, Clocks: r.clocks},
+		Overrides: exec.Overrides{Sources: r.open, Mark: r.hasJoined, Tables: r.table, Clocks: r.clocks},
 	}
 	if r.pace != nil {
 		cfg.Overrides.Watermark = r.pace.watermark
@@ -355,7 +355,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		return nil, err
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
-	o := exec.DriveOptions{Pending: r.o.Pending, Together: together, From: from, Kept: r.changes}
+	o := exec.DriveOptions{Pending: r.o.Pending, Together: batchesPerWrite, From: from, Kept: r.changes}
 	if o.Rejected, err = r.o.Store.State(compute.RejectedState); err != nil {
 		return nil, err
 	}
@@ -370,13 +370,13 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		}
 	}
 	if r.input != nil {
-		entries, n = r.input.around(entries), n+r.input.batches()
+		entries, n = r.input.withSynthetic(entries), n+r.input.batches()
 		o.AnyInput, o.Kept = true, nil
 	}
 	if r.pace != nil && r.pace.finishes {
 		_, done := db.Ledger()
 		r.pace.last = done + batch.Txid(n)
-		entries, n = r.pace.behind(entries), n+paceBatches
+		entries, n = r.pace.withEmptyBatches(entries), n+paceBatches
 	}
 	if r.o.Begins != nil {
 		r.o.Begins(n)

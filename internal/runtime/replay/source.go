@@ -31,8 +31,8 @@ func (r *run) open(id string) (emitter.Emitter, error) {
 	return &source{Emitter: em, starts: slices.Clone(r.outline.starts[id])}, nil
 }
 
-// knows reports whether a partition of the source joins in one of the replayed batches.
-func (r *run) knows(source string) bool { return len(r.outline.starts[source]) > 0 }
+// hasJoined reports whether a partition of the source joins in one of the replayed batches.
+func (r *run) hasJoined(source string) bool { return len(r.outline.starts[source]) > 0 }
 
 // Open does not validate the input against the original store's positions. Each range is compared with its recording
 // instead, so that the changed range is named and earlier ones can be replayed. The ledger supplies the start offsets.

@@ -44,7 +44,7 @@ func Trace(
 	r := newRun(p, o)
 	err = r.followStore(ctx)
 	if err == nil {
-		err = r.choose(ctx)
+		err = r.chooseRange(ctx)
 	}
 	if err != nil || r.o.To == 0 {
 		return Traced{From: 1}, err
@@ -120,7 +120,7 @@ func (t *tracer) trace(ctx context.Context, gate *query.Gate) (err error) {
 	}
 	different, err := t.drive(ctx, db, t.base+1, t.o.To, t.o.To+1)
 	if different != nil {
-		return t.told(ctx, different)
+		return t.describe(ctx, different)
 	}
 	return errors.Join(failed, err)
 }

@@ -31,10 +31,10 @@ type holdings struct {
 	places   []string
 	log      hclog.Logger
 
-	making []savepoint.Making // the savepoints in progress at the last call of needing
-	looked time.Time          // the time of the last listing; zero before the first
-	upTo   batch.Txid         // the last committed txid at the last listing
-	found  []savepoint.Info   // the savepoints of this store, sorted by txid
+	making   []savepoint.Making // the savepoints in progress at the last call of needing
+	listedAt time.Time          // the time of the last listing; zero before the first
+	upTo     batch.Txid         // the last committed txid at the last listing
+	found    []savepoint.Info   // the savepoints of this store, sorted by txid
 }
 
 // holder is a savepoint that needs entries of the ledger.
@@ -45,8 +45,8 @@ type holder struct {
 	making bool // it is still in progress
 }
 
-// lookAgain is how long a listing stays valid.
-const lookAgain = 10 * time.Minute
+// listingMaxAge is how long a listing stays valid.
+const listingMaxAge = 10 * time.Minute
 
 // newHoldings watches the default location of savepoints, next to the data directory, and that of scheduled ones.
 func newHoldings(p *plan.Plan, dir string, log hclog.Logger) *holdings {
@@ -66,12 +66,12 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	}
 	for _, was := range s.making {
 		if !slices.ContainsFunc(making, was.Same) {
-			s.looked = time.Time{}
+			s.listedAt = time.Time{}
 		}
 	}
 	s.making = making
-	if age := v.now.Sub(s.looked); s.looked.IsZero() || keep > s.upTo || age < 0 || age >= lookAgain {
-		if err := s.look(v); err != nil {
+	if age := v.now.Sub(s.listedAt); s.listedAt.IsZero() || keep > s.upTo || age < 0 || age >= listingMaxAge {
+		if err := s.listAll(v); err != nil {
 			return nil, fmt.Errorf("the savepoints, which may depend on the ledger, can't be listed: %w", err)
 		}
 	}
@@ -93,7 +93,7 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 		if h.txid >= keep {
 			break
 		}
-		ok, err := leadsOn(v, &h)
+		ok, err := ledgerContinues(v, &h)
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +104,8 @@ func (s *holdings) needing(v *ledgerView, keep batch.Txid) ([]holder, error) {
 	return needing, nil
 }
 
-// leadsOn reports whether the ledger continues a savepoint: it holds every later entry, in the same history.
-func leadsOn(v *ledgerView, h *holder) (bool, error) {
+// ledgerContinues reports whether the ledger continues a savepoint: it holds every later entry, in the same history.
+func ledgerContinues(v *ledgerView, h *holder) (bool, error) {
 	switch {
 	case h.txid+1 < v.first || h.txid > v.last:
 		return false, nil
@@ -119,7 +119,7 @@ func leadsOn(v *ledgerView, h *holder) (bool, error) {
 // holds reports whether a savepoint made for this reason keeps ledger entries.
 func holds(r savepoint.Reason) bool { return r == savepoint.ByHand || r == savepoint.BySchedule }
 
-func (s *holdings) look(v *ledgerView) error {
+func (s *holdings) listAll(v *ledgerView) error {
 	var found []savepoint.Info
 	for _, where := range s.places {
 		all, err := s.list(v.ctx, where)
@@ -138,7 +138,7 @@ func (s *holdings) look(v *ledgerView) error {
 		})
 	}
 	sorting.Stable(found, func(a, b savepoint.Info) int { return cmp.Compare(a.Txid, b.Txid) })
-	s.found, s.looked, s.upTo = found, v.now, v.last
+	s.found, s.listedAt, s.upTo = found, v.now, v.last
 	return nil
 }
 

@@ -88,13 +88,13 @@ func TestLedgerHeld(t *testing.T) {
 	}
 	w.remove("hand")
 	w.begins(40, "hand") // the places aren't looked at all the time
-	w.now = w.now.Add(lookAgain)
+	w.now = w.now.Add(listingMaxAge)
 	w.pass()
 	if first, _, _ := w.check(); first != 100 || !strings.HasPrefix(w.r.seen.HeldFor, "schedule-") {
 		t.Errorf("the ledger begins at txid %d, for %q", first, w.r.seen.HeldFor)
 	}
 	w.remove(w.r.seen.HeldFor)
-	w.now = w.now.Add(lookAgain)
+	w.now = w.now.Add(listingMaxAge)
 	w.trimmed()
 	// One that has been made since the last look.
 	w.create("late")
@@ -303,7 +303,7 @@ func TestLedgerHeldWhileASavepointIsMade(t *testing.T) {
 			// The places were looked at a moment ago, when it wasn't there.
 			w.begins(40, "slow")
 			w.remove("slow")
-			w.now = w.now.Add(lookAgain)
+			w.now = w.now.Add(listingMaxAge)
 			w.trimmed()
 		})
 	}

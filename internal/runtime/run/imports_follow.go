@@ -157,7 +157,8 @@ func (f *viewFollower) apply(ctx context.Context, p *plan.Plan, have, found *pla
 	s.log.Warn("the database's views cannot be imported", "error", err, "retry_in", f.pause)
 	for _, sinks := range suspectedSinks(PlanOf(s), found) {
 		holding := found.Holding(sinks, err.Error())
-		if have.Digest == found.Digest && maps.Equal(have.Held, holding.Held) || f.reload(filling, p, holding) == nil {
+		alreadyHeld := have.Digest == found.Digest && maps.Equal(have.Held, holding.Held)
+		if alreadyHeld || f.reload(filling, p, holding) == nil {
 			return nil
 		}
 	}

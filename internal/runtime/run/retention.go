@@ -87,7 +87,9 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	if err != nil {
 		return err
 	}
-	if (lost || newest+1 < half) && v.last > newest && (lost || r.made.IsZero() || v.now.Sub(r.made) >= r.every) {
+	intervalPassed := r.made.IsZero() || v.now.Sub(r.made) >= r.every
+	baseDue := newest+1 < half && intervalPassed
+	if (lost || baseDue) && v.last > newest {
 		began := time.Now()
 		b, err := db.MakeBase(ctx, v.now)
 		if err != nil {

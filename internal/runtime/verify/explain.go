@@ -31,14 +31,14 @@ type finding struct {
 	offset        int64
 	step          string
 	detail        string         // of the step
-	ranged        int            // the index of the batch's range in which it arose; -1 if none
+	rangeIndex    int            // the index of the batch's range in which it arose; -1 if none
 	exchange      *plan.Exchange // the exchange whose input differs; nil if something else differs
-	fed           int            // the index of exchange in the plan
+	exchangeIndex int            // the index of exchange in the plan
 }
 
 func (c *comparison) explain(ctx context.Context) error {
 	d := c.find()
-	if d.ranged >= 0 && d.step == "" {
+	if d.rangeIndex >= 0 && d.step == "" {
 		c.trace(ctx, d)
 	}
 	var b strings.Builder
@@ -65,13 +65,13 @@ func orNothing(s string) string {
 func (c *comparison) find() *finding {
 	for i, t := range c.first.SourceTasks() {
 		if d := rejectedDiffer(t.Rejected, c.second.Tasks[i].Rejected, t.Partition); d != nil {
-			d.ranged = i
+			d.rangeIndex = i
 			return d
 		}
 	}
 	for i, e := range c.plan.Exchanges {
-		if d := c.fed(i, e); d != nil {
-			d.exchange, d.fed = e, i
+		if d := c.inputDiffers(i, e); d != nil {
+			d.exchange, d.exchangeIndex = e, i
 			return d
 		}
 		for _, st := range compute.StatesOf(e) {
@@ -94,7 +94,7 @@ func (c *comparison) find() *finding {
 		if a, b := t.EventTime, c.second.Tasks[i].EventTime; a != b {
 			return &finding{
 				what: "the largest event time", first: fmt.Sprint(a), second: fmt.Sprint(b),
-				part: t.Partition, offset: batch.NoOffset, ranged: i,
+				part: t.Partition, offset: batch.NoOffset, rangeIndex: i,
 			}
 		}
 	}
@@ -106,13 +106,13 @@ func (c *comparison) find() *finding {
 	for i, a := range c.first.Outputs {
 		if b := c.second.Outputs[i]; a != nil && b != nil && compute.OutputDigest(0, a) != compute.OutputDigest(0, b) {
 			return &finding{
-				what: "sink " + c.plan.Sinks[i].Name, offset: batch.NoOffset, ranged: -1,
+				what: "sink " + c.plan.Sinks[i].Name, offset: batch.NoOffset, rangeIndex: -1,
 				first: fmt.Sprintf("digest %016x", compute.OutputDigest(0, a)), second: fmt.Sprintf("digest %016x", compute.OutputDigest(0, b)),
 			}
 		}
 	}
 	return &finding{
-		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, ranged: -1,
+		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, rangeIndex: -1,
 	}
 }
 
@@ -155,7 +155,7 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 		case first != nil && second != nil && second.Offset < first.Offset:
 			first = nil
 		}
-		d := &finding{what: "rejected rows", part: p, ranged: -1}
+		d := &finding{what: "rejected rows", part: p, rangeIndex: -1}
 		for _, side := range []struct {
 			row  *plan.Rejected
 			text *string
@@ -173,13 +173,13 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 // trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
 // not reported.
 func (c *comparison) trace(ctx context.Context, d *finding) {
-	first, firstSent := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+	first, firstSent := c.stages.Traced(ctx, c.second.Job, d.rangeIndex, c.before)
 	if first == nil {
 		return
 	}
 	const runs = 5
 	for range runs {
-		again, againSent := c.stages.Traced(ctx, c.second.Job, d.ranged, c.before)
+		again, againSent := c.stages.Traced(ctx, c.second.Job, d.rangeIndex, c.before)
 		if again == nil {
 			return
 		}
@@ -188,7 +188,7 @@ func (c *comparison) trace(ctx context.Context, d *finding) {
 			d.detail = fmt.Sprintf(", which emitted %s, then %s", orNothing(t.First), orNothing(t.Second))
 			return
 		}
-		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, firstSent.For(d.fed)), merged(e, againSent.For(d.fed))) != nil {
+		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, firstSent.For(d.exchangeIndex)), merged(e, againSent.For(d.exchangeIndex))) != nil {
 			d.step, d.detail = "group by or aggregate "+e.Name, ": its input was the same"
 			return
 		}

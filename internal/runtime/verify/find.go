@@ -20,9 +20,9 @@ import (
 
 // feed is the deltas that one task has for an exchange.
 type feed struct {
-	part   batch.Partition
-	ranged int // the index of the task's range in the batch; -1 for a task of a later stage
-	deltas *plan.Deltas
+	part       batch.Partition
+	rangeIndex int // the index of the task's range in the batch; -1 for a task of a later stage
+	deltas     *plan.Deltas
 }
 
 // feeds lists the tasks that feed an exchange: those of the ranges, then those of earlier stages. It leaves out
@@ -40,9 +40,9 @@ func (c *comparison) feeds(res *compute.Result, exchange int) (all []feed) {
 	return all
 }
 
-// fed compares the input of an exchange, task by task. It merges the deltas of each key first, because their number may
-// vary.
-func (c *comparison) fed(i int, e *plan.Exchange) *finding {
+// inputDiffers compares the input of an exchange, task by task. It merges the deltas of each key first, because their
+// number may vary.
+func (c *comparison) inputDiffers(i int, e *plan.Exchange) *finding {
 	second := map[batch.Partition]map[string][]byte{}
 	left := map[batch.Partition]feed{}
 	for _, fd := range c.feeds(c.second, i) {
@@ -99,7 +99,7 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 		if inA == inB && bytes.Equal(first, second) {
 			continue
 		}
-		d := &finding{what: "batch aggregate " + e.Name, key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset, ranged: fd.ranged}
+		d := &finding{what: "batch aggregate " + e.Name, key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset, rangeIndex: fd.rangeIndex}
 		if e.OwnState() == nil {
 			d.first, d.second = cellsText(nil, first, inA), cellsText(nil, second, inB)
 			return d
@@ -152,7 +152,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 		u, v := c.written(s.Name, k)
 		if u == nil || v == nil || !sameWrite(*u, *v) {
 			return &finding{
-				what: c.nameState(s.Name), key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, ranged: -1,
+				what: c.nameState(s.Name), key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, rangeIndex: -1,
 			}
 		}
 	}
@@ -165,7 +165,7 @@ func (c *comparison) state(s *state.Schema) *finding {
 	}
 	if !slices.EqualFunc(dropA, dropB, bytes.Equal) {
 		return &finding{
-			what: "windows dropped of " + c.nameState(s.Name), first: fmt.Sprintf("%x", dropA), second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset, ranged: -1,
+			what: "windows dropped of " + c.nameState(s.Name), first: fmt.Sprintf("%x", dropA), second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset, rangeIndex: -1,
 		}
 	}
 	return nil
@@ -178,7 +178,7 @@ func (c *comparison) persisted(i int, d *finding) {
 		if k >= len(c.second.Tasks) || !reflect.DeepEqual(t.RowsFor(i), c.second.Tasks[k].RowsFor(i)) {
 			d.part, d.step = t.Partition, ""
 			if k < len(c.first.Job.Ranges) {
-				d.ranged = k
+				d.rangeIndex = k
 			}
 			return
 		}
