@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/stageport"
@@ -17,6 +18,9 @@ const (
 	pageBytes = 512 << 10
 	// pageWork is the size of the rows after which a page ends even if it has skipped most of them.
 	pageWork = 16 << 20
+	// seedPageTime ends a page of a seed. The master scans for all slots at once, and a slot whose question is not
+	// answered in time starts over.
+	seedPageTime = time.Second
 )
 
 // Serve answers a request of a Remote, as of exactly the txid that it names. It waits until that txid is applied. If
@@ -142,6 +146,8 @@ type dump struct {
 	shards int
 	// wanted selects states and their rows. If it is nil, all are read.
 	wanted map[string]func(key []byte) bool
+	// late, if not nil, ends the page once it is set and a row has been read.
+	late *atomic.Bool
 }
 
 // page returns the rows from a cursor on, up to the end of a state. The zero cursor is the first.
@@ -169,7 +175,8 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 				if err != nil {
 					return page{}, err
 				}
-				if size >= pageBytes || work >= pageWork {
+				late := work > 0 && d.late != nil && d.late.Load()
+				if size >= pageBytes || work >= pageWork || late {
 					p.more, p.next = true, cursor{name, from.shard, row.Key}
 					return p, nil
 				}
@@ -210,6 +217,9 @@ func ServeSeed(
 		}
 		d.wanted[name] = func(key []byte) bool { return home(key)%placed.Slots == q.slot }
 	}
+	d.late = new(atomic.Bool)
+	timer := time.AfterFunc(seedPageTime, func() { d.late.Store(true) })
+	defer timer.Stop()
 	p, err := d.page(ctx, q.cursor)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -98,6 +99,28 @@ func TestLargeStatesArePaged(t *testing.T) {
 	}
 	c.restart(0, vfs.NewCrashableMem())
 	c.check(c.snapshot(c.master), c.want)
+}
+
+func TestLatePagesEndAfterOneRow(t *testing.T) {
+	c := newCluster(t, 1)
+	c.commit(c.draw(20, 4))
+	d := dump{snap: c.snapshot(c.master), shards: testShards, late: new(atomic.Bool)}
+	defer d.snap.Close()
+	d.late.Store(true)
+	for p := (page{more: true}); p.more; {
+		var err error
+		p, err = d.page(t.Context(), p.next)
+		c.must(err)
+		if len(p.rows) != 1 {
+			t.Fatalf("a page has %d rows", len(p.rows))
+		}
+		delete(c.want[p.state], string(p.rows[0].Key))
+	}
+	for name, missing := range c.want {
+		if len(missing) > 0 {
+			t.Errorf("the pages lack %d rows of %s", len(missing), name)
+		}
+	}
 }
 
 func TestCheckpointIsWhole(t *testing.T) {
