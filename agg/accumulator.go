@@ -26,21 +26,22 @@ type Ordered interface {
 
 // accumulator is implemented by pointers to the accumulators. The zero accumulator is one without values.
 type accumulator interface {
-	// describe returns the aggregate's name and the type of its column, or what is wrong with the type parameter.
+	// describe returns the aggregate's name and the type of its column. It fails if the type parameter is not
+	// supported.
 	describe() (fn, typ string, err error)
 	// append appends the cell.
 	append(dst []byte) []byte
-	// load sets a zero accumulator to what a cell holds and returns the cells behind it.
+	// load decodes the first cell into a zero accumulator, and returns the remaining cells.
 	load(cells []byte) (rest []byte, err error)
-	// status returns the status, which lies within the accumulator itself.
+	// status returns a pointer to the status, which must be a field of the accumulator itself.
 	status() *status
-	// failure says what happened to an accumulator whose status isn't ok.
+	// failure returns the error of an accumulator whose status is not 0.
 	failure() error
-	// detach makes a copy of an accumulator independent of what it was copied from.
+	// detach turns a shallow copy of an accumulator into one that changes to the original do not affect.
 	detach()
 }
 
-// status is 0 as long as all is well. It stays what it became first.
+// status says why an accumulator has failed, or is 0 if it has not. A failure is never cleared.
 type status uint8
 
 const (
@@ -63,7 +64,7 @@ func (s status) err() error {
 
 func kindOf[N any]() mem.Kind { return mem.KindOf(reflect.TypeFor[N]()) }
 
-// valueOf reads a number or an ordered value. Only a time can be out of range.
+// valueOf converts a Number or an Ordered to a value. It fails only for a time that is out of range.
 func valueOf(x mem.Scalar) (value.Value, error) {
 	switch k := x.Kind(); {
 	case k.Signed():
@@ -159,14 +160,15 @@ type numbers[N Number] struct {
 	bad status
 }
 
-// add adds a number of any kind. An int64 is most common by far, so Sum and Mean add that themselves and spare the call.
+// add adds a number of any kind. Sum and Mean add an int64 themselves to avoid this call, because that is by far the
+// most common kind.
 func (s *numbers[N]) add(n N) {
 	if s.typ.Kind() == mem.None {
 		s.typ = mem.TypeFor[N]()
 	}
 	switch x := s.typ.Scalar(&n); {
 	case x.Kind().Signed():
-		s.num.Add(x.Int()) // there aren't enough records in a batch to leave 128 bits
+		s.num.Add(x.Int()) // a batch has too few records to overflow 128 bits
 	case x.Kind().Float():
 		sum := x.Float()
 		if s.n > 0 {
@@ -186,7 +188,7 @@ func (s *numbers[N]) add(n N) {
 	s.n++
 }
 
-// tags of the cell, by kind.
+// tag returns the tag of the cell for a sum or a mean of numbers of kind k.
 func (s *numbers[N]) tag(k mem.Kind, mean bool) tag {
 	t := tagSumInt
 	switch {
@@ -233,7 +235,7 @@ func (s *numbers[N]) load(cells []byte, k mem.Kind, mean bool) (rest []byte, err
 	return rest, err
 }
 
-// result is what queries show.
+// result returns the sum or the mean as queries show it.
 func (s *numbers[N]) result(mean bool) value.Value {
 	switch {
 	case s.n == 0:
@@ -242,7 +244,7 @@ func (s *numbers[N]) result(mean bool) value.Value {
 		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.result(mean)
 	case s.typ.Kind() == mem.Decimal:
 		v, err := decimalSum{n: s.n, sum: s.dec}.result(mean)
-		if err != nil { // the mean of a number isn't longer than the number
+		if err != nil { // cannot happen: the mean is no larger than the sum
 			panic("agg: mean of decimals: " + err.Error())
 		}
 		return v
@@ -453,7 +455,7 @@ func (m *Max[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells,
 // codecs holds a *value.Row[V] per type V.
 var codecs sync.Map
 
-// codecOf returns the codec that makes one cell of a V.
+// codecOf returns the codec that encodes a V as a single value.
 func codecOf[V any]() (*value.Row[V], error) {
 	t := reflect.TypeFor[V]()
 	if c, ok := codecs.Load(t); ok {
@@ -467,7 +469,7 @@ func codecOf[V any]() (*value.Row[V], error) {
 	return c.(*value.Row[V]), nil
 }
 
-// convert brings a value into a Go type; ok = false if it is null or doesn't fit.
+// convert converts v to the Go type V. ok is false if v is null or does not fit.
 func convert[V any](v value.Value) (x V, ok bool) {
 	if v.IsNull() {
 		return x, false

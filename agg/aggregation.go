@@ -59,13 +59,13 @@ func Fields[T, A any](add func(a *A, v T)) Aggregation[T] {
 	return f
 }
 
-// single is Fields with one accumulator that is A itself.
+// single is like Fields, but A is one accumulator instead of a struct of them.
 func single[T, A any](name string, add func(a *A, v T)) Aggregation[T] {
-	return with(name, "", add)
+	return singleWithParam(name, "", add)
 }
 
-// with is single for an accumulator that must know param.
-func with[T, A any](name, param string, add func(a *A, v T)) Aggregation[T] {
+// singleWithParam is like single, for an accumulator that takes a parameter.
+func singleWithParam[T, A any](name, param string, add func(a *A, v T)) Aggregation[T] {
 	f := &fields[T, A]{add: add}
 	acc, ok := any(new(A)).(accumulator)
 	if !ok {
@@ -131,22 +131,22 @@ func CollectOf[T, V any](name string, f func(T) V) Aggregation[T] {
 
 // FirstNOf keeps the first n non-null results of f.
 func FirstNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
-	return with(name, strconv.Itoa(n), func(a *FirstN[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(n), func(a *FirstN[V], v T) { a.Add(f(v)) })
 }
 
 // LastNOf keeps the last n non-null results of f.
 func LastNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
-	return with(name, strconv.Itoa(n), func(a *LastN[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(n), func(a *LastN[V], v T) { a.Add(f(v)) })
 }
 
 // TopOf keeps the k largest distinct results of f.
 func TopOf[T any, V Ordered](name string, k int, f func(T) V) Aggregation[T] {
-	return with(name, strconv.Itoa(k), func(a *Top[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(k), func(a *Top[V], v T) { a.Add(f(v)) })
 }
 
 // TopByOf keeps the k distinct results of f with the largest weights. Smaller values win ties.
 func TopByOf[T any, V, W Ordered](name string, k int, f func(T) V, weight func(T) W) Aggregation[T] {
-	return with(name, strconv.Itoa(k), func(a *TopBy[V, W], v T) { a.Add(f(v), weight(v)) })
+	return singleWithParam(name, strconv.Itoa(k), func(a *TopBy[V, W], v T) { a.Add(f(v), weight(v)) })
 }
 
 // MinByOf keeps the result of f for the value with the smallest by. The first value wins ties.
@@ -166,7 +166,7 @@ func DistinctOf[T, V any](name string, f func(T) V) Aggregation[T] {
 
 // QuantileOf estimates a quantile of the results of f; p = 0.5 is the median. See Quantile for the accuracy.
 func QuantileOf[T any, N Number](name string, p float64, f func(T) N) Aggregation[T] {
-	return with(name, strconv.FormatFloat(p, 'g', -1, 64), func(a *Quantile[N], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.FormatFloat(p, 'g', -1, 64), func(a *Quantile[N], v T) { a.Add(f(v)) })
 }
 
 // VarianceOf computes the variance of the results of f.
@@ -179,22 +179,22 @@ func StdDevOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
 	return single(name, func(a *StdDev[N], v T) { a.Add(f(v)) })
 }
 
-// configured is an accumulator that must know something before its first value.
+// configured is an accumulator with a parameter, such as the n of FirstN, that must be set before a value is added.
 type configured interface {
-	// parameter is the name of it, as a field's tag gives it.
+	// parameter returns the parameter's name in a struct tag.
 	parameter() string
 	configure(param string) error
 }
 
-// cellAt is an accumulator within a struct.
+// cellAt describes one accumulator of a struct: its column, and the field that holds it.
 type cellAt struct {
 	column state.Column
-	param  string // what the accumulator must know; empty for most
-	index  []int  // the path through embedded structs; empty if the accumulator is the whole
+	param  string // the value of the accumulator's parameter, if it has one
+	index  []int  // the field's index path; empty for an accumulator that is not in a struct
 	exact  bool
 }
 
-// partsOf returns what reaches each of the accumulators of an A.
+// partsOf returns an accessor for each accumulator of an A.
 func partsOf[A any](cells []cellAt) []mem.Part[A, accumulator] {
 	parts := make([]mem.Part[A, accumulator], len(cells))
 	for i := range cells {
@@ -262,7 +262,7 @@ func addAccumulators(cells []cellAt, top, t reflect.Type, base []int) ([]cellAt,
 	return cells, nil
 }
 
-// configure gives an accumulator what the options of a field's tag say.
+// configure sets an accumulator's parameter from the options of its struct tag, and returns the parameter's value.
 func configure(acc accumulator, options string) (param string, err error) {
 	c, ok := acc.(configured)
 	if !ok {
@@ -297,11 +297,11 @@ type fields[T, A any] struct {
 	add    func(*A, T)
 	cells  []cellAt
 	parts  []mem.Part[A, accumulator] // by cell
-	status mem.Flags[A, status]       // of all cells: looked at for each value, so without a call
+	status mem.Flags[A, status]       // checks the status of all cells after each value, without interface calls
 	names  []string
 	exact  bool
 	err    error
-	empty  A // without values, but knowing what it must
+	empty  A // the initial value of a slot, with its parameters set
 }
 
 func (f *fields[T, A]) prepare() {
@@ -311,7 +311,7 @@ func (f *fields[T, A]) prepare() {
 		c, part := &f.cells[i], f.parts[i].In(&f.empty)
 		if acc, ok := part.(configured); ok && f.err == nil {
 			if err := acc.configure(c.param); err != nil {
-				panic("agg: " + err.Error()) // it was tried before
+				panic("agg: " + err.Error()) // the constructor has validated the parameter
 			}
 		}
 		f.status = f.status.With(&f.empty, part.status())

@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// The functions of this file append one cell each. They are for combiners that keep their sums in columns of their
-// own: n is always the number of values that weren't null, and 0 where there was none; sums are 0 then.
+// Each function in this file appends one cell. They are for combiners that keep their sums in their own columns instead
+// of accumulators. n is always the number of non-null values. If n is 0, the sum must be 0 too.
 
 // AppendCount appends a count of records.
 func AppendCount(dst []byte, n int64) []byte {
@@ -30,8 +30,8 @@ func AppendSumDecimal(dst []byte, sum decimal.Decimal, n int64) []byte {
 	return decimalSum{n: n, sum: sum}.append(append(dst, byte(tagSumDecimal)))
 }
 
-// AppendDecimalsWithNaNs is AppendSumDecimal, or with mean AppendAvgDecimal, for n decimals of which nans are NaN and are
-// not part of sum. It is for this module's own use.
+// AppendDecimalsWithNaNs appends the sum of n decimals, or their mean if mean is true. nans is the number of NaNs among
+// them, which sum leaves out. It is for this module's own use.
 func AppendDecimalsWithNaNs(dst []byte, mean bool, sum decimal.Decimal, n, nans int64) []byte {
 	t := tagSumDecimal
 	if mean {

@@ -7,14 +7,16 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// by keeps the value that came with the least or the greatest of another, the earliest of several.
+// by implements min_by and max_by. Each input is a pair of a result and a ranking value, and by keeps the pair with the
+// smallest or largest ranking value. The earliest pair wins ties.
 //
-// The payload of tagMinBy and tagMaxBy is two binary values: that other value, null if there was none, and the value.
+// The payload of tagMinBy and tagMaxBy is two binary values: the ranking value and the result. Both are null if there
+// was no input.
 type by struct {
 	fault
 	max  bool
 	best value.Value
-	cell []byte // the value, encoded
+	cell []byte // the result that belongs to best, encoded
 }
 
 func (y *by) tag() tag {
@@ -24,7 +26,7 @@ func (y *by) tag() tag {
 	return tagMinBy
 }
 
-// Add takes x into account, which came with v; not if v is null.
+// Add adds the result x with the ranking value v. It does nothing if v is null.
 func (y *by) Add(x, v value.Value) error {
 	if y.takes(v) {
 		y.best = plainFloat(v).Clone()
@@ -52,7 +54,7 @@ func (y *by) Append(dst []byte) []byte {
 	return append(dst, y.cell...)
 }
 
-// readBy splits a payload into the value that decides, the encoded value and the rest.
+// readBy splits a payload into the ranking value, the encoded result and the remaining bytes.
 func readBy(b []byte) (best value.Value, cell, rest []byte, err error) {
 	best, b, err = value.ViewBinary(b)
 	if err != nil {
@@ -80,7 +82,7 @@ func mergeBy(dst []byte, max bool, a, b []byte) (merged, restA, restB []byte, er
 	return append(dst, a[:len(a)-len(restA)]...), restA, restB, nil
 }
 
-// byOf is by with values of one type.
+// byOf adapts by to results of type V and ranking values of type W.
 type byOf[V any, W Ordered] struct {
 	y   by
 	row *value.Row[V]
@@ -157,7 +159,7 @@ func describeBy[V any, W Ordered](fn string) (string, string, error) {
 // MinBy keeps the value with the smallest W. The first value wins ties.
 type MinBy[V any, W Ordered] struct{ o byOf[V, W] }
 
-// Add adds v, ranked by by.
+// Add adds v. The second argument is the value that ranks it.
 func (m *MinBy[V, W]) Add(v V, by W) { m.o.add(v, by) }
 
 // Value returns the value; ok = false if there was none, or it is null.
@@ -176,7 +178,7 @@ func (m *MinBy[V, W]) load(cells []byte) ([]byte, error)     { return m.o.load(c
 // MaxBy keeps the value with the largest W. The first value wins ties.
 type MaxBy[V any, W Ordered] struct{ o byOf[V, W] }
 
-// Add adds v, ranked by by.
+// Add adds v. The second argument is the value that ranks it.
 func (m *MaxBy[V, W]) Add(v V, by W) {
 	m.o.y.max = true
 	m.o.add(v, by)

@@ -35,7 +35,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// tag begins a cell.
+// tag is the first byte of a cell, and identifies its aggregate. The comment on each tag describes the payload that
+// follows it.
 type tag byte
 
 const (
@@ -43,7 +44,7 @@ const (
 	tagSumInt                    // uvarint: number of values; varint of up to 128 bits: their sum
 	tagSumFloat                  // uvarint; 8 bytes, little endian
 	tagSumDecimal                // uvarint; decimal as a binary value
-	tagSumNumber                 // as numberSum.append
+	tagSumNumber                 // see NumberSum.append
 	tagMin                       // binary value, null if there was none
 	tagMax                       // likewise
 	tagAvgInt                    // as tagSumInt
@@ -55,23 +56,23 @@ const (
 	tagCollect                   // uvarint: number of values; binary values
 	tagCustom                    // uvarint: length; a row of binary values
 	tagList                      // uvarint: number of items; each a uvarint length and a row of binary values
-	tagFirstN                    // as few says
+	tagFirstN                    // see type few
 	tagLastN                     // likewise
-	tagTop                       // as top says
+	tagTop                       // see type top
 	tagTopBy                     // likewise
-	tagMinBy                     // as by says
+	tagMinBy                     // see type by
 	tagMaxBy                     // likewise
-	tagDistinct                  // as hyperLogLog says
-	tagQuantile                  // as histogram says
-	tagVarInt                    // as moments says, for numbers of each kind
+	tagDistinct                  // see type hyperLogLog
+	tagQuantile                  // see type histogram
+	tagVarInt                    // see type moments, also for the next three tags
 	tagVarFloat
 	tagVarDecimal
 	tagVarNumber
-	tagStdInt // likewise; in the order of the variances
+	tagStdInt // likewise; these four must be in the same order as the variances
 	tagStdFloat
 	tagStdDecimal
 	tagStdNumber
-	tagEnd // no tag
+	tagEnd // one more than the last valid tag
 )
 
 var tagNames = [...]string{
@@ -93,7 +94,7 @@ func (t tag) String() string {
 	return tagNames[t]
 }
 
-// exact tells whether Merge of cells with this tag is exactly associative.
+// exact reports whether Merge of cells with this tag is exactly associative.
 func (t tag) exact() bool {
 	switch t {
 	case tagCount, tagSumInt, tagSumDecimal, tagMin, tagMax, tagAvgInt, tagAvgDecimal, tagTop, tagTopBy, tagDistinct, tagQuantile,
@@ -117,7 +118,7 @@ var (
 // after an error.
 func Merge(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, nil) }
 
-// Merger returns Merge with errors that name the columns.
+// Merger returns a function like Merge whose errors name the columns.
 func Merger(cols []state.Column) func(dst, a, b []byte) ([]byte, error) {
 	names := make([]string, len(cols))
 	for i, c := range cols {
@@ -126,7 +127,7 @@ func Merger(cols []state.Column) func(dst, a, b []byte) ([]byte, error) {
 	return func(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, names) }
 }
 
-// mergeNamed is Merge that knows the cells' names for its errors.
+// mergeNamed implements Merge. names holds the cells' names for error messages, and may be nil.
 func mergeNamed(dst, a, b []byte, names []string) ([]byte, error) {
 	if isSequence(a) || isSequence(b) {
 		return mergeSequences(dst, a, b, names)
@@ -153,7 +154,8 @@ func mergeNamed(dst, a, b []byte, names []string) ([]byte, error) {
 	return dst, nil
 }
 
-// mergeCell appends the payload of the combination and returns what follows the cells.
+// mergeCell merges the payloads at the start of a and b, and appends the result to dst. It also returns the remaining
+// bytes of a and b.
 func mergeCell(dst []byte, t tag, a, b []byte) (merged, restA, restB []byte, err error) {
 	switch t {
 	case tagCount:
@@ -252,7 +254,7 @@ func mergeCell(dst []byte, t tag, a, b []byte) (merged, restA, restB []byte, err
 	}
 }
 
-// takesLater tells whether the combination of x and a later y is y.
+// takesLater reports whether the later value y replaces x in a cell of min, max, first or last.
 func takesLater(t tag, x, y value.Value) bool {
 	switch {
 	case y.IsNull():
@@ -304,7 +306,7 @@ func readList(t tag, b []byte) (n int, items, rest []byte, err error) {
 	return int(count), items[:len(items)-len(rest)], rest, nil
 }
 
-// readSized reads bytes led by their length.
+// readSized reads a byte string that is prefixed with its length.
 func readSized(b []byte) (s, rest []byte, err error) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
@@ -337,8 +339,8 @@ func Exact(cells []byte) bool {
 	return true
 }
 
-// Appendable reports whether the cells have a list of collect, and apart from such lists only first, last and exact cells.
-// Merge is exactly associative for these too, provided that it keeps their order. It is for this module's own use.
+// Appendable reports whether at least one cell is a collect, and every other cell is a first, a last or exact. Merge is
+// exactly associative for such rows too, provided that the caller keeps their order. It is for this module's own use.
 func Appendable(cells []byte) bool {
 	lists := false
 	for len(cells) > 0 {
@@ -373,7 +375,7 @@ func Reorder(dst, cells []byte, order []int) ([]byte, error) {
 	return dst, nil
 }
 
-// skip returns what follows a payload.
+// skip returns the bytes after the payload at the start of b.
 func skip(t tag, b []byte) (rest []byte, err error) {
 	switch t {
 	case tagCount:
@@ -546,7 +548,7 @@ func result(dst []value.Value, t tag, b []byte) ([]value.Value, []byte, error) {
 	}
 }
 
-// cellError makes a *batch.Error of what went wrong with the cell at index i.
+// cellError classifies an error in the cell at index i, and wraps it in a *batch.Error.
 func cellError(names []string, i int, t tag, err error) error {
 	switch {
 	case errors.Is(err, errWide), errors.Is(err, errCount), errors.Is(err, errTooMany), errors.Is(err, errSumDigits), errors.Is(err, decimal.ErrRange):
@@ -575,7 +577,7 @@ func cellName(names []string, i int) string {
 	return fmt.Sprintf("aggregate %d", i+1)
 }
 
-// canonical is the one NaN and the one zero that cells hold.
+// canonical maps -0 to 0 and all NaNs to one NaN, so that equal floats have the same encoding.
 func canonical(f float64) float64 {
 	switch {
 	case f != f:

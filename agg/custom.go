@@ -20,7 +20,8 @@ func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggreg
 	return c
 }
 
-// scalarName returns name for types that are one column, and nothing for structs, which name their own.
+// scalarName returns name as the column name if A is a scalar. It returns nil for a struct, whose fields name the
+// columns.
 func scalarName[A any](name string) []string {
 	row, err := value.RowOf[A]()
 	if err != nil || len(row.Columns()) != 1 || row.Columns()[0].Name != "value" {
@@ -75,7 +76,7 @@ func (c *combiner[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 	return c.Merge(dst, old, delta)
 }
 
-// guard calls a user's function and makes an error of its panic.
+// guard calls a user's function and converts a panic to an error.
 func guard(name string, f func()) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -116,9 +117,9 @@ func appendCustom[A any](dst []byte, name string, row *value.Row[A], a A) ([]byt
 	return dst, nil
 }
 
-// appendSizedRow appends a row led by its length.
+// appendSizedRow appends a row, prefixed with its length.
 func appendSizedRow[A any](dst []byte, row *value.Row[A], a A) ([]byte, error) {
-	// Room for the length of short rows is left in front; longer ones are moved.
+	// Reserve one byte for the length. If the length needs more, move the row afterwards.
 	start := len(dst)
 	dst, err := row.Encode(append(dst, 0), a)
 	if err != nil {
@@ -217,7 +218,7 @@ type folder[T, A any] struct {
 	row      *value.Row[A]
 	items    *value.Row[T]
 	err      error
-	step     func(acc *A, has bool, v T) // has: acc holds the outcome of earlier values
+	step     func(acc *A, has bool, v T) // has is false for the first value of a key
 }
 
 func (f *folder[T, A]) Columns() []state.Column { return columnsOf(f.row, f.fn) }
@@ -225,12 +226,13 @@ func (f *folder[T, A]) Err() error              { return f.err }
 func (f *folder[T, A]) Exact() bool             { return false }
 func (f *folder[T, A]) NewTable() Table[T]      { return &foldTable[T, A]{f: f} }
 
-// Merge puts the values of two deltas one after the other.
+// Merge concatenates the values of two deltas.
 func (f *folder[T, A]) Merge(dst, a, b []byte) ([]byte, error) {
 	return mergeNamed(dst, a, b, []string{f.name})
 }
 
-// Update takes the values of a delta one by one. The outcome is the value of a state; delta is not.
+// Update folds the values of delta into old, one by one. Unlike in other aggregations, the two have different formats:
+// a delta is a list of input values, and a state's value is the accumulator.
 func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 	var acc A
 	var err error
@@ -299,7 +301,7 @@ func (t *foldTable[T, A]) Add(slot int, v T) (err error) {
 	return nil
 }
 
-// Save and Restore keep the length only: items grow behind it.
+// Save needs only a shallow copy, because Add only appends to items.
 func (t *foldTable[T, A]) Save(slot int)    { t.saved = t.slots[slot] }
 func (t *foldTable[T, A]) Restore(slot int) { t.slots[slot] = t.saved }
 

@@ -45,7 +45,7 @@ func accumulatorDecoder[V any](found []cellAt, cols []state.Column) (func([]byte
 			want.Agg = f.ReadAs
 		}
 		if base, _, ok := strings.Cut(want.Agg, "("); ok && c.param == "" && c.column.Agg == base {
-			want.Agg = base // a plain accumulator reads what any parameter made
+			want.Agg = base // an accumulator without a parameter can read cells with any parameter
 		}
 		if c.column != want {
 			return nil, fmt.Errorf("%s has %s where column %d is %s", reflect.TypeFor[V](), describeColumn(c.column), i+1, describeColumn(cols[i]))

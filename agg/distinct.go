@@ -18,32 +18,36 @@ const (
 	hllRegisters = 1 << hllBits
 	hllMaxRank   = 64 - hllBits + 1
 	hllRankBits  = 6
-	// hllDense is the size of all registers, packed.
+	// hllDense is the size in bytes of all registers, at hllRankBits each.
 	hllDense = hllRegisters * hllRankBits / 8
-	// hllExact is up to how many values are counted exactly.
+	// hllExact is the largest number of distinct values that is counted exactly.
 	hllExact = 128
-	// hllFew is up to how many registers are kept in a sorted list while values are added.
+	// hllFew is the largest number of nonzero registers that are kept in a sorted list instead of a dense array.
 	hllFew = 1024
 )
 
-// hyperLogLog counts distinct values by their hashes: exactly up to hllExact, beyond that it estimates. Each hash then
-// chooses a register, which keeps the greatest number of leading zeros seen behind the choosing bits. So what is kept
-// depends on the set of the values only, and so do the bytes, as the form of the payload depends on what is kept only.
+// hyperLogLog counts distinct values by their hashes. It stores up to hllExact hashes, and switches to an estimate
+// beyond that. The first hllBits of a hash then select a register. The register keeps the highest rank that it has
+// seen, which is the number of leading zeros in the remaining bits, plus one. Both the content and its encoding depend
+// only on the set of values, not on their order. The hash is the xxHash64 of a value's key encoding.
 //
-// The payload of tagDistinct begins with a byte. 0: uvarint: the number of hashes; the hashes, sorted, 8 bytes each, BE. 1: uvarint:
-// the number of registers that aren't 0; uvarints: of each, the distance from the one before (of the first, its number) << 6 |
-// its value. 2: all registers, 6 bits each, the lower bits of a byte first. 0 is taken for up to hllExact values, then
-// the shorter of the others, 2 if they are of one length. The hash is xxHash64 of the value as a key.
+// The first byte of the payload of tagDistinct selects one of three forms:
+//   - 0 (exact): the number of hashes as a uvarint, then the sorted hashes, 8 bytes each, big endian.
+//   - 1 (sparse): the number of nonzero registers as a uvarint, then the uvarint gap<<6 | rank for each. The gap is the
+//     register's number minus that of the previous one, or minus 0 for the first.
+//   - 2 (dense): all registers, 6 bits each, starting with the low bits of a byte.
+//
+// Form 0 is used for up to hllExact values. Beyond that, form 1 is used if it is shorter than form 2.
 type hyperLogLog struct {
 	fault
-	hashes  []uint64 // sorted; as long as there are no more than hllExact
-	many    bool     // there were more, and the registers are in use
-	list    []uint32 // number << 6 | value, sorted; while dense is nil
-	dense   []uint8  // by number
+	hashes  []uint64 // sorted; used until there are more than hllExact
+	many    bool     // the registers are in use instead of hashes
+	list    []uint32 // the nonzero registers as number<<6 | rank, sorted; used while dense is nil
+	dense   []uint8  // the rank of each register, by its number
 	scratch []byte
 }
 
-// Add takes x into account, unless it is null.
+// Add adds x, unless it is null.
 func (h *hyperLogLog) Add(x, _ value.Value) error {
 	if x.IsNull() {
 		return nil
@@ -63,13 +67,13 @@ func (h *hyperLogLog) add(hash uint64) {
 			h.hashes = slices.Insert(h.hashes, i, hash)
 			return
 		}
-		h.spill()
+		h.useRegisters()
 	}
 	h.raise(uint32(hash>>(64-hllBits)), uint8(bits.LeadingZeros64(hash<<hllBits|1<<(hllBits-1))+1))
 }
 
-// spill goes over to registers.
-func (h *hyperLogLog) spill() {
+// useRegisters switches from exact hashes to registers.
+func (h *hyperLogLog) useRegisters() {
 	if h.many {
 		return
 	}
@@ -80,7 +84,7 @@ func (h *hyperLogLog) spill() {
 	}
 }
 
-// raise raises a register to a rank.
+// raise sets a register to rank, unless it is already higher.
 func (h *hyperLogLog) raise(number uint32, rank uint8) {
 	if h.dense != nil {
 		h.dense[number] = max(h.dense[number], rank)
@@ -93,13 +97,13 @@ func (h *hyperLogLog) raise(number uint32, rank uint8) {
 	case len(h.list) < hllFew:
 		h.list = slices.Insert(h.list, i, e)
 	default:
-		h.spread()
+		h.makeDense()
 		h.raise(number, rank)
 	}
 }
 
-// spread goes over to all registers.
-func (h *hyperLogLog) spread() {
+// makeDense switches from the sorted list of registers to the dense array.
+func (h *hyperLogLog) makeDense() {
 	if h.dense == nil {
 		h.dense = make([]uint8, hllRegisters)
 		for _, e := range h.list {
@@ -160,7 +164,7 @@ func (h *hyperLogLog) append(dst []byte) []byte {
 	return dst
 }
 
-// read takes what a payload holds, besides what h holds already.
+// read merges the payload at the start of b into h.
 func (h *hyperLogLog) read(b []byte) (rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, errCut
@@ -179,14 +183,14 @@ func (h *hyperLogLog) read(b []byte) (rest []byte, err error) {
 		}
 		return b, nil
 	case 1:
-		h.spill()
+		h.useRegisters()
 		n, w := binary.Uvarint(b)
 		if w <= 0 || n > hllRegisters {
 			return nil, errCut
 		}
 		b = b[w:]
 		if n > hllFew {
-			h.spread()
+			h.makeDense()
 		}
 		number := uint64(0)
 		for i := range n {
@@ -207,8 +211,8 @@ func (h *hyperLogLog) read(b []byte) (rest []byte, err error) {
 		if len(b) < hllDense {
 			return nil, errCut
 		}
-		h.spill()
-		h.spread()
+		h.useRegisters()
+		h.makeDense()
 		for i := range h.dense {
 			bit := i * hllRankBits
 			r := b[bit/8] >> (bit % 8)
@@ -239,8 +243,9 @@ func mergeDistinct(dst, a, b []byte) (merged, restA, restB []byte, err error) {
 	return h.append(dst), restA, restB, nil
 }
 
-// estimate returns the number of distinct values, of many by Ertl's improved estimator, which needs no tables of
-// corrections and holds up to 2^64. Each operation is rounded by itself, so that all processors give the same.
+// estimate returns the number of distinct values. With registers it uses Ertl's improved estimator, which needs no bias
+// correction tables and works up to 2^64. The float64 conversions prevent fused multiply-add, so that all processors
+// give the same result.
 func (h *hyperLogLog) estimate() int64 {
 	if !h.many {
 		return int64(len(h.hashes))

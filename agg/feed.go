@@ -22,17 +22,17 @@ type Feed interface {
 func NewFeed(fn, typ, param string, weighted bool) (Feed, error) {
 	switch fn {
 	case "first_n", "last_n":
-		n, err := keptOf(param)
+		n, err := parseLimit(param)
 		return &few{limit: n, last: fn == "last_n"}, err
 	case "top":
-		k, err := keptOf(param)
+		k, err := parseLimit(param)
 		return &top{limit: k, weighted: weighted}, err
 	case "min_by", "max_by":
 		return &by{max: fn == "max_by"}, nil
 	case "distinct":
 		return &hyperLogLog{}, nil
 	case "quantile":
-		p, err := shareOf(param)
+		p, err := parseQuantile(param)
 		return &histogram{p: p}, err
 	case "variance", "stddev":
 		return &moments{t: momentsTag(typ, fn == "stddev")}, nil

@@ -13,7 +13,7 @@ import (
 // MaxKept is the maximum number of values that first_n, last_n and top keep per key.
 const MaxKept = 1000
 
-// fault is what first went wrong with an accumulator.
+// fault records the first error of an accumulator.
 type fault struct {
 	err error
 	bad status
@@ -26,28 +26,31 @@ func (f *fault) failure() error {
 	return f.err
 }
 
-// fail notes a value that can't be stored, and keep an error that says which bound was left.
+// fail records that a value cannot be stored, unless an error is already recorded.
 func (f *fault) fail(err error) {
 	if f.bad == 0 {
 		f.err, f.bad = err, cannotHold
 	}
 }
 
+// keep records an overflow, unless err is nil or an error is already recorded.
 func (f *fault) keep(err error) {
 	if f.bad == 0 && err != nil {
 		f.err, f.bad = err, sumOverflow
 	}
 }
 
-// few keeps the first or the last values that aren't null, encoded one behind the other.
+// few implements first_n and last_n. It keeps the first or last non-null values, encoded consecutively in cells.
 //
-// The payload of tagFirstN and tagLastN is uvarint: how many are kept; uvarint: how many there are; binary values.
+// The payload of tagFirstN and tagLastN is the limit and the number of values, both as uvarints, followed by the binary
+// values.
 type few struct {
 	fault
 	limit int
 	last  bool
 	cells []byte
-	// starts are where the values begin. Of last values there may be more than limit until they are written.
+	// starts holds the offset of each value in cells. For last_n there may be more than limit values, because old ones
+	// are dropped in bulk.
 	starts []int
 }
 
@@ -58,10 +61,10 @@ func (f *few) tag() tag {
 	return tagFirstN
 }
 
-// full tells that no further value has a place.
+// full reports whether a first_n has reached its limit, so that further values are ignored.
 func (f *few) full() bool { return !f.last && len(f.starts) >= f.limit }
 
-// Add takes x into account, unless it is null.
+// Add adds x, unless it is null.
 func (f *few) Add(x, _ value.Value) error {
 	if !x.IsNull() && !f.full() {
 		f.grown(value.AppendBinary(f.cells, x))
@@ -69,7 +72,7 @@ func (f *few) Add(x, _ value.Value) error {
 	return nil
 }
 
-// grown takes cells with one value more at the end.
+// grown records a new value. cells must be f.cells with that value appended.
 func (f *few) grown(cells []byte) {
 	f.starts = append(f.starts, len(f.cells))
 	f.cells = cells
@@ -78,7 +81,7 @@ func (f *few) grown(cells []byte) {
 	}
 }
 
-// compact drops the last values that others have followed.
+// compact drops the oldest values, so that at most limit remain.
 func (f *few) compact() {
 	drop := len(f.starts) - f.limit
 	if drop <= 0 {
@@ -102,7 +105,7 @@ func (f *few) Append(dst []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(n)), f.cells[at:]...)
 }
 
-// read takes what a payload holds, as a view of it.
+// read decodes the payload at the start of b into f, which then shares memory with b.
 func (f *few) read(b []byte) (rest []byte, err error) {
 	limit, w := binary.Uvarint(b)
 	if w <= 0 || limit == 0 || limit > MaxKept {
@@ -136,9 +139,9 @@ func mergeFew(dst []byte, last bool, a, b []byte) (merged, restA, restB []byte, 
 		return dst, nil, nil, err
 	}
 	if x.limit != y.limit {
-		return dst, nil, nil, parameters(x.limit, y.limit)
+		return dst, nil, nil, parameterMismatch(x.limit, y.limit)
 	}
-	fromA, fromB := 0, 0 // where what is kept begins
+	fromA, fromB := 0, 0 // the offsets of the first values to keep
 	endA, endB := len(x.cells), len(y.cells)
 	n := len(x.starts) + len(y.starts)
 	if over := n - x.limit; over > 0 {
@@ -150,7 +153,7 @@ func mergeFew(dst []byte, last bool, a, b []byte) (merged, restA, restB []byte, 
 			fromA = x.starts[over]
 		case over == len(x.starts):
 			fromA = endA
-		default: // never, as y alone has no more than limit
+		default: // cannot happen, because y has at most limit values
 			panic("agg: more last values than are kept")
 		}
 	}
@@ -158,8 +161,10 @@ func mergeFew(dst []byte, last bool, a, b []byte) (merged, restA, restB []byte, 
 	return append(append(dst, x.cells[fromA:endA]...), y.cells[fromB:endB]...), restA, restB, nil
 }
 
-// parameters tells that two cells of one aggregate were made with different ones.
-func parameters(a, b any) error { return fmt.Errorf("one was made for %v, the other for %v", a, b) }
+// parameterMismatch returns the error for two cells of one aggregate that were written with different parameters.
+func parameterMismatch(a, b any) error {
+	return fmt.Errorf("one was made for %v, the other for %v", a, b)
+}
 
 func (f *few) result() value.Value {
 	vs := make([]value.Value, 0, len(f.starts))
@@ -179,7 +184,7 @@ func (f *few) detach() {
 	f.starts = append([]int(nil), f.starts...)
 }
 
-// fewOf is few with values of one type.
+// fewOf adapts few to values of type V.
 type fewOf[V any] struct {
 	f   few
 	row *value.Row[V]
@@ -229,7 +234,7 @@ func (f *fewOf[V]) text() string {
 }
 
 func (f *fewOf[V]) configure(p string) (err error) {
-	f.f.limit, err = keptOf(p)
+	f.f.limit, err = parseLimit(p)
 	return err
 }
 
@@ -263,7 +268,7 @@ func describeList[V any](fn string, limit int) (string, string, error) {
 	return withParam(fn, limit), "list", err
 }
 
-// withParam is a function's name in a column, with what it was made for.
+// withParam returns a function's name with its parameter, such as "top(10)", for state.Column.Agg.
 func withParam(fn string, limit int) string {
 	if limit == 0 {
 		return fn
@@ -299,7 +304,7 @@ func (f *FirstN[V]) parameter() string                 { return "n" }
 // `trident:",n=10"`.
 type LastN[V any] struct{ f fewOf[V] }
 
-// Add takes v.
+// Add adds v, unless it is null.
 func (l *LastN[V]) Add(v V) {
 	l.f.f.last = true
 	l.f.add(v)
@@ -335,8 +340,8 @@ func (l *LastN[V]) parameter() string                 { return "n" }
 
 var errKept = fmt.Errorf("expected a number from 1 to %d", MaxKept)
 
-// keptOf reads how many values are kept.
-func keptOf(p string) (int, error) {
+// parseLimit parses the number of values that first_n, last_n or top keeps.
+func parseLimit(p string) (int, error) {
 	n := 0
 	for _, c := range []byte(p) {
 		if c < '0' || c > '9' || n > MaxKept {

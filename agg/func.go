@@ -69,8 +69,8 @@ func (f Func) Exact(arg string) bool {
 	return kind != vec.Null && f.needs(kind) == "" && f.entry.Exact(kind)
 }
 
-// needs describes the first argument if it cannot have the given kind. Cells can order booleans and bytes, although
-// expressions cannot.
+// needs returns "" if the function accepts a first argument of the given kind, and otherwise describes what it accepts.
+// Cells can order booleans and bytes, although expressions cannot.
 func (f Func) needs(kind vec.Kind) string {
 	switch takes := f.entry.Takes; {
 	case len(takes) == 0 || takes[0].Has(kind):

@@ -24,7 +24,7 @@ func (s *Int128) AddUint(u uint64) bool { return s.AddWide(Int128{Lo: u}) }
 func (s *Int128) AddWide(o Int128) bool {
 	lo, carry := bits.Add64(s.Lo, o.Lo, 0)
 	hi := int64(uint64(s.Hi) + uint64(o.Hi) + carry)
-	// Only two numbers of one sign can overflow, and then the sum has the other.
+	// The sum has overflowed if both operands have the same sign and the result has the opposite sign.
 	if (s.Hi < 0) == (o.Hi < 0) && (hi < 0) != (s.Hi < 0) {
 		return false
 	}
@@ -62,7 +62,8 @@ func (s Int128) divide(n int64) float64 {
 	return f
 }
 
-// appendInt128 appends s as a zigzag varint of up to 19 bytes: the bytes of binary.AppendVarint where an int64 does.
+// appendInt128 appends s as a zigzag varint of up to 19 bytes. If s fits an int64, the encoding is that of
+// binary.AppendVarint.
 func appendInt128(dst []byte, s Int128) []byte {
 	if i, ok := s.Int64(); ok {
 		return binary.AppendVarint(dst, i)
@@ -77,11 +78,12 @@ func appendInt128(dst []byte, s Int128) []byte {
 	return append(dst, byte(lo))
 }
 
-// readInt128 reads what appendInt128 wrote; n <= 0 if b doesn't hold it.
+// readInt128 decodes the encoding of appendInt128. n is the number of bytes read, and is 0 or less if b is truncated or
+// malformed.
 func readInt128(b []byte) (s Int128, n int) {
 	var hi, lo uint64
 	for shift, c := range b {
-		if shift == 18 && c > 3 { // 128 bits are 18 groups of seven and two
+		if shift == 18 && c > 3 { // 128 = 18*7 + 2, so the last byte has only two bits
 			return Int128{}, -1
 		}
 		group := uint64(c & 0x7f)
@@ -110,7 +112,7 @@ func addCount(a, b int64) (int64, bool) {
 	return a + b, true
 }
 
-// int128Of converts an integer that fits.
+// int128Of converts b, which must fit 128 bits.
 func int128Of(b *big.Int) Int128 {
 	if b.IsInt64() {
 		return Int128{Hi: b.Int64() >> 63, Lo: uint64(b.Int64())}

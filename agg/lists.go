@@ -8,8 +8,8 @@ import (
 // This file lets the engine add to a long list of collect without copying it. Its functions are for this module's own
 // use.
 
-// HasLists reports whether the cells have a list of collect, and Merge can combine all of them. It is for this module's
-// own use.
+// HasLists reports whether at least one cell is a collect and none is a custom aggregate, which Merge cannot combine.
+// It is for this module's own use.
 func HasLists(cells []byte) bool {
 	lists := false
 	err := eachCell(cells, func(t tag, _ []byte) error {
@@ -38,7 +38,8 @@ func eachCell(cells []byte, f func(t tag, payload []byte) error) error {
 	return nil
 }
 
-// CutLists returns the cells of collect alone, and all cells with those lists emptied. It is for this module's own use.
+// CutLists splits a row of cells. lists holds only the collect cells, and rest is the whole row with each collect cell
+// emptied. It is for this module's own use.
 func CutLists(cells []byte) (lists, rest []byte, err error) {
 	err = eachCell(cells, func(t tag, payload []byte) error {
 		if t == tagCollect {
@@ -54,8 +55,8 @@ func CutLists(cells []byte) (lists, rest []byte, err error) {
 
 var errOtherLists = errors.New("its earlier values belong to other aggregates")
 
-// PrependLists undoes CutLists. It returns the cells with the values of all earlier lists, in order, before their own.
-// It is for this module's own use.
+// PrependLists undoes CutLists. Each element of earlier holds the lists from one call of CutLists, oldest first. It
+// returns cells with those values inserted at the start of each collect cell. It is for this module's own use.
 func PrependLists(earlier [][]byte, cells []byte) (whole []byte, err error) {
 	parts, size := make([][]byte, len(earlier)+1), len(cells)
 	for i, lists := range earlier {
@@ -86,7 +87,7 @@ func PrependLists(earlier [][]byte, cells []byte) (whole []byte, err error) {
 	return whole, err
 }
 
-// sequenceMark leads a sequence. It is not a tag.
+// sequenceMark is the first byte of a sequence (see AppendSequence). It differs from every tag.
 const sequenceMark = 0xfe
 
 // AppendSequence appends a merge operand that keeps its deltas apart. Merge concatenates two sequences, and applies the
@@ -106,8 +107,8 @@ func appendSized(dst, b []byte) []byte {
 
 func isSequence(b []byte) bool { return len(b) > 0 && b[0] == sequenceMark }
 
-// Folded returns the value that a merge operand gives a key without one. That is the operand itself, unless it is a
-// sequence. It is for this module's own use.
+// Folded returns the result of applying a merge operand to a key that has no value. That is the operand itself, unless
+// it is a sequence. It is for this module's own use.
 func Folded(operand []byte) ([]byte, error) {
 	if !isSequence(operand) {
 		return operand, nil

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// mergeRows appends what Merge makes of the rows from first to last. It copies the values of collect once, not once for
-// each row. ok is false if the rows have no such cell or if Merge would fail; dst is worth nothing then.
+// mergeRows merges the rows from first to last and appends the result to dst. Unlike repeated calls of Merge, it copies
+// the values of a collect cell only once. ok is false if the rows have no collect cell or if Merge would fail. The
+// result is then invalid.
 func mergeRows(dst []byte, rows [][]byte) (_ []byte, ok bool) {
 	if len(rows) == 0 || !hasCollect(rows[0]) {
 		return dst, false
@@ -44,7 +45,8 @@ func hasCollect(cells []byte) bool {
 	return len(cells) > 0
 }
 
-// concatenate appends the combination of the lists that lead the rows, and removes these from the rows.
+// concatenate joins the collect payloads at the start of all rows, and appends the result to dst. It advances each row
+// past its payload.
 func concatenate(dst []byte, rows [][]byte) ([]byte, error) {
 	var count uint64
 	lists := make([][]byte, len(rows))
@@ -62,7 +64,7 @@ func concatenate(dst []byte, rows [][]byte) ([]byte, error) {
 	return dst, nil
 }
 
-// foldCell is concatenate for any other kind of cell.
+// foldCell is like concatenate, but merges the payloads of any other kind of cell.
 func foldCell(dst []byte, t tag, rows [][]byte) ([]byte, error) {
 	rest, err := skip(t, rows[0])
 	if err != nil {
@@ -79,8 +81,8 @@ func foldCell(dst []byte, t tag, rows [][]byte) ([]byte, error) {
 	return append(dst, acc...), nil
 }
 
-// MergeAll returns the combination of one or more rows of cells, from first to last, by merge, which is Merge or the
-// Merge of the rows' Aggregation. Its cost follows the size of the rows, even with collect. It may return rows[0].
+// MergeAll merges one or more rows of cells, from first to last. merge must be Merge, or the Merge method of the rows'
+// Aggregation. The cost is linear in the size of the rows, even with collect. The result may be rows[0] itself.
 func MergeAll(merge func(dst, a, b []byte) ([]byte, error), rows [][]byte) (_ []byte, err error) {
 	if len(rows) > 2 {
 		if all, ok := mergeRows(nil, rows); ok {

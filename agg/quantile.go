@@ -12,21 +12,25 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// Buckets of a histogram: each power of two is cut into bucketParts of equal width, so that a number is less than
-// 1/bucketParts of itself from the border of its bucket. Integers of up to bucketBits+1 bits are borders themselves.
+// A histogram divides the range between consecutive powers of two into bucketParts buckets of equal width. Replacing a
+// number with the boundary of its bucket therefore has a relative error below 1/bucketParts. Integers of up to
+// bucketBits+1 bits are boundaries, so they are exact.
 const (
 	bucketBits  = 7
 	bucketParts = 1 << bucketBits
 	bucketShift = 52 - bucketBits
 )
 
-// histogram counts numbers by buckets whose borders are bits of the numbers, as DDSketch does by a logarithm: no
-// bucket depends on a processor's last digit. The counts are integers and the buckets are fixed, so the bytes depend
-// on the numbers only, not on their order.
+// histogram counts numbers in buckets of bounded relative width, like DDSketch. It takes the bucket from the high bits
+// of the float instead of a logarithm, whose last digit can differ between processors. The counts are integers and the
+// buckets are fixed, so the encoding does not depend on the order of the numbers.
 //
-// The payload of tagQuantile is 8 bytes, LE: which quantile; uvarint: how many NaNs; uvarint: the number of buckets. If
-// there are any, the least and the greatest number follow, 8 bytes each, LE, and for each bucket a varint, how far its number
-// lies above that of the one before (of the first, its number), and a uvarint, its count.
+// The payload of tagQuantile has these parts, in which a float is 8 bytes, little endian:
+//   - p, as a float.
+//   - The number of NaNs and the number of buckets, as uvarints.
+//   - The smallest and the largest number, as floats, unless there are no buckets.
+//   - For each bucket, its number minus that of the previous bucket (or minus 0) as a varint, and its count as a
+//     uvarint.
 type histogram struct {
 	fault
 	p      float64
@@ -37,8 +41,8 @@ type histogram struct {
 	n      []int64
 }
 
-// bucketOf numbers the bucket of a number that isn't NaN, in the order of the numbers. What is too small for a normal
-// float counts as 0.
+// bucketOf returns the number of the bucket for f, which must not be NaN. Bucket numbers are ordered like the floats.
+// Subnormal floats count as 0.
 func bucketOf(f float64) int32 {
 	b := int32(math.Float64bits(math.Abs(f)) >> bucketShift)
 	switch {
@@ -50,7 +54,7 @@ func bucketOf(f float64) int32 {
 	return b
 }
 
-// border is the number that a bucket stands for: the one in it that is nearest to 0.
+// border returns the number that represents a bucket, which is its boundary nearest to 0.
 func border(bucket int32) float64 {
 	f := math.Float64frombits(uint64(max(bucket, -bucket)) << bucketShift)
 	if bucket < 0 {
@@ -59,7 +63,7 @@ func border(bucket int32) float64 {
 	return f
 }
 
-// Add takes a number into account, unless it is null.
+// Add adds the number x, unless it is null.
 func (h *histogram) Add(x, _ value.Value) error {
 	switch x.Kind() {
 	case value.Null:
@@ -185,7 +189,7 @@ func mergeQuantile(dst, a, b []byte) (merged, restA, restB []byte, err error) {
 		return dst, nil, nil, err
 	}
 	if x.p != y.p {
-		return dst, nil, nil, parameters(x.p, y.p)
+		return dst, nil, nil, parameterMismatch(x.p, y.p)
 	}
 	if err := x.merge(&y); err != nil {
 		return dst, nil, nil, err
@@ -231,8 +235,8 @@ func (h *histogram) merge(o *histogram) error {
 	return nil
 }
 
-// result is the least number, as near as its bucket tells, for which the numbers up to it are at least the share p of
-// all. NaNs are above all numbers.
+// result estimates the p-quantile as the boundary of the bucket that contains it, clamped to the smallest and largest
+// number seen. NaNs sort above all numbers.
 func (h *histogram) result() (value.Value, error) {
 	total := h.nans
 	for _, n := range h.n {
@@ -259,8 +263,8 @@ func (h *histogram) detach() { h.bucket, h.n = slices.Clone(h.bucket), slices.Cl
 
 var errShare = errors.New("expected a number above 0 and up to 1")
 
-// shareOf reads which quantile is wanted.
-func shareOf(p string) (float64, error) {
+// parseQuantile parses the parameter p of a quantile.
+func parseQuantile(p string) (float64, error) {
 	d, err := decimal.Parse(p)
 	if err != nil || d.Sign() <= 0 || d.Cmp(decimal.FromInt(1)) > 0 {
 		return 0, errShare
@@ -328,7 +332,7 @@ func (q *Quantile[N]) load(cells []byte) ([]byte, error) {
 }
 
 func (q *Quantile[N]) configure(p string) (err error) {
-	q.h.p, err = shareOf(p)
+	q.h.p, err = parseQuantile(p)
 	return err
 }
 func (q *Quantile[N]) parameter() string { return "p" }

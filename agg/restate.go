@@ -70,7 +70,7 @@ func Restate(dst, zero []byte, cols []state.Column, shown []Shown) ([]byte, erro
 	return dst, nil
 }
 
-// restate appends the cell that shows s; zero is the cell without values.
+// restate appends a cell whose result is s. zero is the empty cell of the same aggregate.
 func restate(dst, zero []byte, s Shown) ([]byte, error) {
 	t := tag(zero[0])
 	switch t {
@@ -188,7 +188,7 @@ func restateSum(dst []byte, t tag, v value.Value, n int64) ([]byte, error) {
 	var f floatSum
 	var d decimalSum
 	wrong := func(what string) ([]byte, error) { return dst, fmt.Errorf("%s is not a valid sum of %s", v, what) }
-	// What a kind of sum may hold: integers fit into all.
+	// Read v by its own kind first, then convert it to the kind of the cell. Every kind of sum accepts an integer.
 	switch k := v.Kind(); {
 	case n == 0:
 	case k == value.Int:
@@ -241,7 +241,8 @@ func restateSum(dst []byte, t tag, v value.Value, n int64) ([]byte, error) {
 	return s.append(dst), nil
 }
 
-// wideInt is an integer beyond int64, of up to 128 bits.
+// wideInt converts an integer that is too large for an int64, and is therefore held as a decimal. It returns false for
+// any other value, or if the integer does not fit an Int128.
 func wideInt(v value.Value) (Int128, bool) {
 	if v.Kind() != value.Decimal || !v.IsInteger() {
 		return Int128{}, false

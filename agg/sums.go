@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// meanPlaces is the least number of digits behind the point of a mean of decimals.
+// meanPlaces is the minimum number of decimal places to which a mean of decimals is computed.
 const meanPlaces = 16
 
 // intSum is the payload of sums and means of integers. n counts the values; with none the sum is 0.
@@ -77,7 +77,7 @@ func (s *floatSum) merge(o floatSum) error {
 		return errTooMany
 	}
 	switch {
-	case s.n == 0: // nothing plus -0 is -0
+	case s.n == 0: // assign instead of adding, because 0 + -0 would lose the sign
 		s.sum = o.sum
 	case o.n != 0:
 		s.sum += o.sum
@@ -118,8 +118,8 @@ func readFloatSum(b []byte) (s floatSum, rest []byte, err error) {
 	return s, b[8:], nil
 }
 
-// maxSumDigits bounds the digits before the decimal point of what a partition's values of one batch add up to. Fewer
-// than 10^20 such sums stay within decimal.MaxDigits, so that a store that merges them later can't fail.
+// maxSumDigits limits the digits before the decimal point in the sum of one partition in one batch. The total of fewer
+// than 10^20 such sums stays within decimal.MaxDigits, so merging them later in the store cannot fail.
 const maxSumDigits = decimal.MaxDigits - 20
 
 var errSumDigits = pgerror.Errorf(pgerror.NumericValueOutOfRange,
@@ -254,7 +254,7 @@ func (s *NumberSum) Add(v value.Value) error {
 	return fmt.Errorf("a %s can't be added up", v.Kind())
 }
 
-// Merge adds what o has summed after s.
+// Merge adds the numbers of o, which come after those of s.
 func (s *NumberSum) Merge(o *NumberSum) error {
 	if err := s.ints.merge(o.ints); err != nil {
 		return err
@@ -265,7 +265,7 @@ func (s *NumberSum) Merge(o *NumberSum) error {
 	return s.decimals.merge(o.decimals)
 }
 
-// Which parts of a NumberSum follow in its payload; parts without values are left out.
+// These flags in the first byte of a NumberSum's payload say which parts follow. Parts without values are left out.
 const (
 	hasInts byte = 1 << iota
 	hasFloats
@@ -313,8 +313,8 @@ func readNumberSum(b []byte) (s NumberSum, rest []byte, err error) {
 	return s, b, nil
 }
 
-// result is of the widest kind that was added: an integer, a decimal or, as soon as one float is among the numbers,
-// a float. Whatever the order of the numbers was, integers, decimals and floats are added up apart first.
+// result returns the sum or the mean. The sum is a float if any number was a float, or else a decimal if any was a
+// decimal, or else an integer. Each kind is summed separately, and the three sums are combined only here.
 func (s *NumberSum) result(mean bool) (value.Value, error) {
 	switch {
 	case s.floats.n != 0:

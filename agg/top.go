@@ -12,12 +12,13 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// top keeps the greatest distinct values, or those with the greatest weights: of equal weights the lesser values. Of
-// values that are equal, the one with the greatest weight stays, and of these the earliest; so that what is kept depends
-// neither on how the values are grouped nor, but for numbers of different kinds that are equal, on their order.
+// top keeps the largest distinct values, or the values with the largest weights. Among equal weights, smaller values
+// win. If a value is added more than once, the earliest entry with the largest weight stays. The result therefore does
+// not depend on how the input is grouped. It depends on the order only if equal numbers have different kinds, such as 1
+// and 1.0.
 //
-// The payload of tagTop is uvarint: how many are kept; uvarint: how many there are; binary values, the greatest first.
-// In that of tagTopBy each value is followed by its weight.
+// The payload of tagTop is the limit and the number of values, both as uvarints, followed by the binary values in
+// descending order. With tagTopBy, each value is followed by its weight, and the order is by weight.
 type top struct {
 	fault
 	limit    int
@@ -34,7 +35,7 @@ func (t *top) tag() tag {
 	return tagTop
 }
 
-// compare orders entries: the first comes first in the list.
+// compare orders entries by descending weight, then by ascending value.
 func (r ranked) compare(o ranked) int {
 	if c := value.Compare(o.weight, r.weight); c != 0 {
 		return c
@@ -42,7 +43,7 @@ func (r ranked) compare(o ranked) int {
 	return value.Compare(r.x, o.x)
 }
 
-// Add takes x with its weight into account, unless one of them is null. Without weights a value is its own.
+// Add adds x with its weight, unless either is null. If t is not weighted, x serves as its own weight.
 func (t *top) Add(x, weight value.Value) error {
 	if !t.weighted {
 		weight = x
@@ -76,7 +77,7 @@ func (t *top) Add(x, weight value.Value) error {
 	return nil
 }
 
-// plainFloat returns the one zero and the one NaN for a float.
+// plainFloat applies canonical to a float, and returns any other value unchanged.
 func plainFloat(v value.Value) value.Value {
 	if v.Kind() == value.Float {
 		return value.FloatOf(canonical(v.Float()))
@@ -98,7 +99,7 @@ func (t *top) append(dst []byte) []byte {
 	return dst
 }
 
-// read takes what a payload holds; decode is value.ViewBinary or value.DecodeBinary.
+// read decodes the payload at the start of b into t. decode is value.ViewBinary or value.DecodeBinary.
 func (t *top) read(b []byte, decode func([]byte) (value.Value, []byte, error)) (rest []byte, err error) {
 	limit, w := binary.Uvarint(b)
 	if w <= 0 || limit == 0 || limit > MaxKept {
@@ -135,7 +136,7 @@ func mergeTop(dst []byte, weighted bool, a, b []byte) (merged, restA, restB []by
 		return dst, nil, nil, err
 	}
 	if x.limit != y.limit {
-		return dst, nil, nil, parameters(x.limit, y.limit)
+		return dst, nil, nil, parameterMismatch(x.limit, y.limit)
 	}
 	for _, e := range y.entries {
 		if err := x.Add(e.x, e.weight); err != nil {
@@ -145,7 +146,7 @@ func mergeTop(dst []byte, weighted bool, a, b []byte) (merged, restA, restB []by
 	return x.append(dst), restA, restB, nil
 }
 
-// result is the list of the values, or of lists of a value and its weight.
+// result returns the list of values, or of [value, weight] pairs if t is weighted.
 func (t *top) result() value.Value {
 	vs := make([]value.Value, len(t.entries))
 	for i, e := range t.entries {
@@ -168,7 +169,7 @@ func (t *top) load(cells []byte) (rest []byte, err error) {
 }
 
 func (t *top) configure(p string) (err error) {
-	t.limit, err = keptOf(p)
+	t.limit, err = parseLimit(p)
 	return err
 }
 
@@ -301,7 +302,7 @@ func fits[V any](v value.Value) error {
 	return nil
 }
 
-// mustConvert converts a value that was a V.
+// mustConvert converts a value that is known to fit a V.
 func mustConvert[V any](v value.Value) V {
 	x, ok := convert[V](v)
 	if !ok {

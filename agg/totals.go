@@ -17,7 +17,7 @@ type Totals struct {
 	squared bool // the function needs the sum of the squares
 
 	ints     exactSums // count, sum and sum of squares
-	floats   exactSums // of the finite ones
+	floats   exactSums // the same for the finite floats
 	decimals decimalMoments
 	special  [3]int64 // how many NaNs, +Infs and -Infs there are
 	nans     int64    // how many of the decimals are NaN; their sums leave those out
@@ -55,8 +55,8 @@ func (t *Totals) Add(x value.Value, retract bool) error {
 	return nil
 }
 
-// AddCell is Add for the numbers of the first of some cells, which must be a sum or a mean of integers or of decimals.
-// It returns the other cells. It is for this module's own use.
+// AddCell adds or retracts all numbers that are summed in the first cell, and returns the remaining cells. That cell
+// must be a sum or a mean of integers or decimals. It is for this module's own use.
 func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 	if len(cells) == 0 {
 		return nil, errCut
@@ -82,7 +82,7 @@ func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 		}
 		t.nans += s.nans
 		t.decimals.n += s.n
-		t.decimals.sum, err = t.decimals.sum.Add(s.sum) // a bound would depend on the order of the cells
+		t.decimals.sum, err = t.decimals.sum.Add(s.sum) // AddDecimal's limit would depend on the cells' order
 		return rest, err
 	default:
 		return nil, errNoNumber
@@ -123,7 +123,7 @@ func (t *Totals) addDecimal(d decimal.Decimal, sign int64) (err error) {
 	return err
 }
 
-// AppendCell appends the cell that the function has for the numbers.
+// AppendCell appends the aggregate's cell for the numbers that t currently holds.
 func (t *Totals) AppendCell(dst []byte) []byte {
 	ints := intSum{t.ints.n, int128Of(t.ints.sum.integer())}
 	floats := t.floats.n + t.special[0] + t.special[1] + t.special[2]
@@ -238,7 +238,7 @@ func (s *exactSums) add(mantissa int64, exp int, sign int64, squared bool) {
 	s.sum.add(&signed, exp)
 }
 
-// moments rounds the mean and the sum of the squared deviations.
+// moments computes the mean and the sum of squared deviations exactly, and rounds each to a float.
 func (s *exactSums) moments() floatMoments {
 	m := floatMoments{n: s.n}
 	if s.n > 0 {
@@ -261,7 +261,7 @@ func (s *exactSums) read(r *enc.Reader) {
 	s.squares.read(r)
 }
 
-// dyadic is the number mantissa * 2^exp. The mantissa is odd or, with an exponent of 0, zero.
+// dyadic is the number mantissa * 2^exp. The mantissa is odd, except that zero has mantissa 0 and exponent 0.
 type dyadic struct {
 	mantissa big.Int
 	exp      int
@@ -282,7 +282,7 @@ func (d *dyadic) add(m *big.Int, exp int) {
 	d.exp += int(zeros)
 }
 
-// integer returns a sum of integers, whose exponent is never negative.
+// integer returns d as an integer. d must be a sum of integers, so that its exponent is not negative.
 func (d *dyadic) integer() *big.Int { return new(big.Int).Lsh(&d.mantissa, uint(d.exp)) }
 
 // float returns the number without rounding it.

@@ -35,7 +35,7 @@ func (h *held[V]) set(v V) {
 	}
 }
 
-// null tells whether an encoded value is null.
+// null reports whether an encoded value is null.
 func null(cell []byte) bool {
 	v, _, err := value.ViewBinary(cell)
 	return err == nil && v.IsNull()
@@ -94,7 +94,7 @@ func (h *held[V]) text() string {
 // First keeps the first value that isn't null, in the order of batches, source partitions and offsets.
 type First[V any] struct{ h held[V] }
 
-// Add takes v if there is no value yet.
+// Add keeps v if there is no value yet and v is not null.
 func (f *First[V]) Add(v V) {
 	if len(f.h.cell) == 0 {
 		f.h.set(v)
@@ -117,7 +117,7 @@ func (f *First[V]) load(cells []byte) ([]byte, error)     { return f.h.load(cell
 // Last keeps the last value that isn't null, in the order of batches, source partitions and offsets.
 type Last[V any] struct{ h held[V] }
 
-// Add takes v.
+// Add replaces the value with v, unless v is null.
 func (l *Last[V]) Add(v V) { l.h.set(v) }
 
 // Value returns the last value; ok = false if there was none.
@@ -133,10 +133,13 @@ func (l *Last[V]) failure() error                        { return l.h.err }
 func (l *Last[V]) detach()                               { l.h.cell = bytes.Clone(l.h.cell) }
 func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, tagLast) }
 
-// Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, so use it
-// for short-lived keys, such as in windows. A batch that adds to a key pays for all of that key's values in sessions and
-// count windows, with a TTL, if updates are emitted or the state is read, and next to an aggregate that is neither
-// [Exact] nor First or Last, such as a float sum or MaxBy.
+// Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, so use it for
+// short-lived keys, such as in windows.
+//
+// In these cases, a batch that adds to a key takes time in proportion to all of that key's values:
+//   - The state has session windows, count windows or a TTL.
+//   - Its updates are emitted, or the state is read.
+//   - It has another aggregate that is neither [Exact] nor First or Last, such as a float sum or MaxBy.
 type Collect[V any] struct {
 	row   *value.Row[V]
 	n     int
@@ -209,7 +212,7 @@ func (c *Collect[V]) append(dst []byte) []byte {
 func (c *Collect[V]) status() *status { return &c.bad }
 func (c *Collect[V]) failure() error  { return c.err }
 
-// detach has nothing to do: cells only grow, behind the length that the copy has.
+// detach has nothing to do, because Add only appends to cells and never changes the bytes that a copy sees.
 func (c *Collect[V]) detach() {}
 
 func (c *Collect[V]) load(cells []byte) (rest []byte, err error) {

@@ -12,7 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// square192 is an unsigned integer of 192 bits, the lowest first: room for 2^63 squares of 64-bit integers.
+// square192 is an unsigned 192-bit integer, least significant word first. It can hold the sum of 2^63 squares of 64-bit
+// integers.
 type square192 [3]uint64
 
 // add adds hi<<64 | lo.
@@ -51,7 +52,7 @@ func (s square192) append(dst []byte) []byte {
 func readSquare(b []byte) (s square192, rest []byte, err error) {
 	for i, c := range b {
 		at, group := 7*i, uint64(c&0x7f)
-		if i > 27 || i == 27 && c > 7 { // 192 bits are 27 groups of seven and three
+		if i > 27 || i == 27 && c > 7 { // 192 = 27*7 + 3, so the last byte has only three bits
 			break
 		}
 		s[at/64] |= group << (at % 64)
@@ -65,7 +66,7 @@ func readSquare(b []byte) (s square192, rest []byte, err error) {
 	return s, nil, errCut
 }
 
-// intMoments are what the variance of integers is made of, exactly.
+// intMoments holds the exact count, sum and sum of squares of integers, from which their variance is computed.
 type intMoments struct {
 	n       int64
 	sum     Int128
@@ -100,9 +101,9 @@ func (m *intMoments) merge(o *intMoments) error {
 	return nil
 }
 
-// floatMoments are those of floats: the mean and the sum of the squared distances from it, brought together as Chan,
-// Golub and LeVeque do, which doesn't cancel as sums of squares would. Each operation is rounded by itself, so that all
-// processors give the same.
+// floatMoments holds the count, the mean and the sum of squared deviations (m2) of floats. They are merged by the
+// method of Chan, Golub and LeVeque, which avoids the cancellation that a sum of squares suffers. The float64
+// conversions prevent fused multiply-add, so that all processors give the same result.
 type floatMoments struct {
 	n        int64
 	mean, m2 float64
@@ -134,7 +135,7 @@ func (m *floatMoments) merge(o floatMoments) error {
 	return nil
 }
 
-// decimalMoments are those of decimals, exactly.
+// decimalMoments holds the exact count, sum and sum of squares of decimals.
 type decimalMoments struct {
 	n            int64
 	sum, squares decimal.Decimal
@@ -173,11 +174,13 @@ func (m *decimalMoments) merge(o *decimalMoments) error {
 	return nil
 }
 
-// moments are what variances and standard deviations are made of, of numbers of any kinds.
+// moments is the state of a variance or a standard deviation. It keeps integers, floats and decimals separately.
 //
-// The payload is a byte of bits, which parts follow: 1 integers (n, int128, uvarint of up to 192 bits: the sum of the
-// squares), 2 floats (n, mean and sum of the squared distances, 8 bytes each, LE), 4 decimals (n, and two values: the sum, the
-// sum of the squares).
+// The payload begins with a byte of flags that say which parts follow. Each part begins with its count, as a uvarint,
+// and continues as follows:
+//   - hasInts: the sum as a varint of up to 128 bits, and the sum of squares as a uvarint of up to 192 bits.
+//   - hasFloats: the mean and the sum of squared deviations, 8 bytes each, little endian.
+//   - hasDecimals: the sum and the sum of squares, as binary values.
 type moments struct {
 	fault
 	t        tag
@@ -186,7 +189,7 @@ type moments struct {
 	decimals decimalMoments
 }
 
-// momentsTag is the tag for numbers of a type of column.
+// momentsTag returns the tag for the variance of a column of type typ, or for its standard deviation if root is true.
 func momentsTag(typ string, root bool) tag {
 	t := tagVarNumber
 	switch typ {
@@ -205,7 +208,7 @@ func momentsTag(typ string, root bool) tag {
 
 func (m *moments) root() bool { return m.t >= tagStdInt }
 
-// Add takes a number into account, unless it is null.
+// Add adds the number x, unless it is null.
 func (m *moments) Add(x, _ value.Value) error {
 	switch x.Kind() {
 	case value.Null:
@@ -301,7 +304,7 @@ func mergeMoments(dst []byte, a, b []byte) (merged, restA, restB []byte, err err
 	return x.append(dst), restA, restB, nil
 }
 
-// exact returns the integers' and the decimals' number, sum and sum of squares.
+// exact returns the count, the sum and the sum of squares of the integers and decimals together.
 func (m *moments) exact() (n int64, sum, squares *big.Rat, err error) {
 	n, ok := addCount(m.ints.n, m.decimals.n)
 	if !ok {
@@ -312,15 +315,17 @@ func (m *moments) exact() (n int64, sum, squares *big.Rat, err error) {
 		sum.Add(sum, m.decimals.sum.Rat())
 		squares.Add(squares, m.decimals.squares.Rat())
 	}
-	// result finds out about two numbers and more; what fewer can't have come to would show only once they are merged.
+	// result detects impossible sums by their negative variance, but only for two or more numbers. Check smaller counts
+	// here, or a corrupt cell would go unnoticed until it is merged.
 	if n == 0 && (sum.Sign() != 0 || squares.Sign() != 0) || n == 1 && squares.Cmp(new(big.Rat).Mul(sum, sum)) < 0 {
 		return 0, nil, nil, errors.New("it is negative")
 	}
 	return n, sum, squares, nil
 }
 
-// result is the variance of a sample, or its root: null of less than two numbers. Without floats the variance is exact
-// and rounded once: to the nearest float, of which the root is taken, or, if decimals are among the numbers, to meanPlaces.
+// result returns the sample variance or standard deviation, or null if there are fewer than two numbers. If no number
+// is a float, the variance is computed exactly. With decimals, the result is then rounded to meanPlaces. With integers
+// only, the variance is rounded to the nearest float before any square root is taken.
 func (m *moments) result() (value.Value, error) {
 	n, sum, squares, err := m.exact()
 	if err != nil {
@@ -348,7 +353,8 @@ func (m *moments) result() (value.Value, error) {
 	return value.FloatOf(f), nil
 }
 
-// floatResult brings the exact part to the floats.
+// floatResult returns the result if some numbers are floats. It converts the exact sums of the other numbers to
+// floatMoments, and merges the two.
 func (m *moments) floatResult(n int64, sum, squares *big.Rat) (value.Value, error) {
 	all := m.floats
 	if n > 0 {
@@ -393,7 +399,7 @@ func decimalResult(v *big.Rat, root bool) (value.Value, error) {
 	return value.DecimalOf(d), err
 }
 
-// momentsOf is moments of numbers of one type.
+// momentsOf adapts moments to numbers of type N.
 type momentsOf[N Number] struct{ m moments }
 
 func (o *momentsOf[N]) add(x N) {

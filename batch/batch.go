@@ -103,13 +103,14 @@ type Batch struct {
 	// txid to the next.
 	Time time.Time
 	Seed uint64
-	// Ranges hold one entry per partition that moves, ordered by Partition.Compare, each starting where the
-	// batch before ended.
+	// Ranges holds one entry for each partition that advances, ordered by Partition.Compare. Each range starts where
+	// the previous batch ended.
 	Ranges []Range
 	// Idle lists the partitions that were idle when the batch was planned, ordered by Partition.Compare; they
 	// do not hold event time back.
 	Idle []Partition
-	// Joined are the partitions admitted since the batch before, with their starts, ordered by Partition.Compare.
+	// Joined lists the start positions of the partitions that were added since the previous batch, ordered by
+	// Partition.Compare.
 	Joined []Position
 	// Drain lists the watermarks that the batch raises to close open windows, ordered by source. It is empty except at
 	// the end of a bounded run that drains.

@@ -94,8 +94,8 @@ const (
 	CodeZKNoRights   Code = "zk_no_permission"   // a znode's ACL denies access
 	CodeZKExpired    Code = "zk_session_expired" // the session has expired, and its ephemeral state is gone
 	CodeZKTooLarge   Code = "zk_too_large"       // more than the server takes in one request (jute.maxbuffer)
-	CodeZKVersion    Code = "zk_version"         // the server is too old, or known for a fault
-	CodeZKEnsemble   Code = "zk_ensemble"        // a single server, or an even number: a warning about what it survives
+	CodeZKVersion    Code = "zk_version"         // the server's version is too old or has a known bug
+	CodeZKEnsemble   Code = "zk_ensemble"        // a warning: there is one server, or an even number
 
 	CodeZKQuota          Code = "zk_quota"           // a write would exceed a hard quota
 	CodeZKRolledBack     Code = "zk_rolled_back"     // the ensemble has lost transactions that the session has seen
@@ -183,7 +183,7 @@ type inTable interface {
 	DatabaseTable() string
 }
 
-// inFile spells the location of an error in a file: "in/a.csv line 4 (source orders, offset 2): ".
+// inFile formats the location of an error in a file: "in/a.csv line 4 (source orders, offset 2): ".
 func (e *Error) inFile() string {
 	at := e.File
 	if quoted := strconv.Quote(at); len(quoted) > len(at)+2 {

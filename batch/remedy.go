@@ -2,8 +2,8 @@ package batch
 
 import "errors"
 
-// WithRemedy adds to the error of a decoder or function the action that fixes it, as an imperative phrase such as
-// "set tombstones: skip on the source". The record stays a bad record, and the error's text does not change. When the
+// WithRemedy attaches a remedy to the error of a decoder or function. The remedy is an imperative phrase such as "set
+// tombstones: skip on the source". The record stays a bad record, and the error's text does not change. When the
 // pipeline stops at the record, or reports that it skipped it, the remedy replaces the general advice.
 //
 // WithRemedy returns nil if err is nil.

@@ -99,7 +99,7 @@ func (n Null[T]) Or(def T) T {
 	return def
 }
 
-// plain is a decoder that needs no plan.
+// plain is a stateless decoder that consists of one function.
 type plain[T any] struct {
 	name string
 	f    func(r *batch.Record, into *T) error

@@ -67,7 +67,7 @@ func cellKind(t reflect.Type) csvscan.Kind {
 }
 
 type csvDecoder[T any] struct {
-	kinds []csvscan.Kind // as str.fields
+	kinds []csvscan.Kind // parallel to str.fields
 	str   *structure
 	nulls []string
 	text  []string
@@ -95,7 +95,7 @@ type csvDecode[T any] struct {
 	kinds   []csvscan.Kind
 	str     *structure
 	nulls   []string
-	columns int   // of the header line
+	columns int   // the number of columns in the header line
 	at      []int // the column of each field, or csvscan.Missing if it is one of inPath
 	inPath  hive.Columns
 	fields  [][]byte

@@ -178,7 +178,7 @@ func (e *encoder) ofKind(a *appender, t reflect.Type, path string) error {
 		return e.ofMap(a, t, path)
 	case reflect.Interface:
 		a.f = func(dst []byte, v reflect.Value) ([]byte, error) {
-			b, err := json.Marshal(v.Interface()) // of maps it sorts the keys
+			b, err := json.Marshal(v.Interface()) // json.Marshal sorts the keys of maps
 			return append(dst, b...), err
 		}
 	default:
@@ -252,7 +252,7 @@ func (e *encoder) ofMap(a *appender, t reflect.Type, path string) error {
 		keys := v.MapKeys() // order: sorted next
 		slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
 		dst = append(dst, '{')
-		elem := reflect.New(t.Elem()).Elem() // one that has an address
+		elem := reflect.New(t.Elem()).Elem() // appenders need an addressable value, and map elements are not
 		for i, k := range keys {
 			if i > 0 {
 				dst = append(dst, ',')

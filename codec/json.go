@@ -56,7 +56,7 @@ func (d *jsonDecoder[T]) New() Decode[T] {
 
 type jsonDecode[T any] struct {
 	node   *node
-	check  *jsonscan.Scanner // for a T without fields
+	check  *jsonscan.Scanner // validates the syntax if T is not a struct
 	state  jsonState
 	inPath hive.Columns
 }
@@ -81,12 +81,13 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 // jsonState is the scratch space of one decoder.
 type jsonState struct {
 	scanners []*jsonscan.Scanner // by structure.id
-	fields   []jsonscan.Field    // a stack: structs within structs, of the same type too
+	fields   []jsonscan.Field    // a stack, because structs can be nested and recursive
 	text     []byte
 	texts    texts
 }
 
-// object fills a struct from an object's text, and the fields that it lacks from inPath.
+// object fills the struct v from the JSON object doc. Fields that doc lacks are taken from the partition columns
+// inPath.
 func (d *jsonState) object(s *structure, v reflect.Value, doc []byte, inPath hive.Columns) error {
 	base := len(d.fields)
 	for range s.fields {

@@ -10,7 +10,7 @@ import (
 // ReadsPartitionColumns tells package engine that the results of New implement hive.Decoder.
 func (d *jsonDecoder[T]) ReadsPartitionColumns() bool { return d.err == nil && d.node.str != nil }
 
-// ReadsPartitionColumns is as for JSON.
+// ReadsPartitionColumns tells package engine that the results of New implement hive.Decoder.
 func (*csvDecoder[T]) ReadsPartitionColumns() bool { return true }
 
 // SetPartitionColumns implements hive.Decoder.

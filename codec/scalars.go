@@ -15,10 +15,10 @@ import (
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
-// setter sets v to what a text stands for.
+// setter parses text and stores the result in v.
 type setter = func(t *texts, v reflect.Value, text []byte) error
 
-// fromText makes n a type that JSON writes as a string.
+// fromText makes n decode its type with set, from a JSON string or a CSV cell.
 func (n *node) fromText(set setter) {
 	n.text = set
 	n.json = func(d *jsonState, v reflect.Value, f jsonscan.Field) error {
@@ -29,7 +29,8 @@ func (n *node) fromText(set setter) {
 	}
 }
 
-// fromNumber makes n a type that JSON writes as a number.
+// fromNumber makes n decode its type with set, from a JSON number or a CSV cell. Unless fractions is true, a JSON
+// number must be an integer.
 func (n *node) fromNumber(set setter, fractions bool) {
 	n.text = set
 	n.json = func(d *jsonState, v reflect.Value, f jsonscan.Field) error {
@@ -45,7 +46,7 @@ func (n *node) fromNumber(set setter, fractions bool) {
 	}
 }
 
-// unexpected is the error for a value of another kind than want.
+// unexpected returns the error for a JSON value of the wrong kind. want describes the expected kind.
 func unexpected(f jsonscan.Field, want string) error {
 	switch f.Kind {
 	case jsonscan.Missing:
@@ -121,7 +122,7 @@ func badInteger(v reflect.Value, text []byte) error {
 	return fmt.Errorf("%s is not an integer", clip(text))
 }
 
-// setFloat takes finite numbers.
+// setFloat parses a number, and rejects one that overflows the type of v.
 func setFloat(_ *texts, v reflect.Value, text []byte) error {
 	f, err := strconv.ParseFloat(string(text), v.Type().Bits())
 	if errors.Is(err, strconv.ErrRange) {
@@ -134,7 +135,7 @@ func setFloat(_ *texts, v reflect.Value, text []byte) error {
 	return nil
 }
 
-// setFloatText takes what JSON has no form for as well. Every NaN becomes the same one.
+// setFloatText is like setFloat, but also accepts NaN and the infinities, which JSON cannot express.
 func setFloatText(t *texts, v reflect.Value, text []byte) error {
 	switch string(text) {
 	case "NaN":
@@ -189,7 +190,7 @@ func jsonBase64(d *jsonState, v reflect.Value, f jsonscan.Field) error {
 	})
 }
 
-// jsonAny keeps a number's digits: a json.Number, no float64.
+// jsonAny decodes a value into an interface. Numbers become json.Number instead of float64, so they lose no digits.
 func jsonAny(d *jsonState, v reflect.Value, f jsonscan.Field) error {
 	switch f.Kind {
 	case jsonscan.Null, jsonscan.Missing:
@@ -213,7 +214,7 @@ func jsonAny(d *jsonState, v reflect.Value, f jsonscan.Field) error {
 	return nil
 }
 
-// document is the field's text as it stands in the document.
+// document returns the JSON text of a field, including the quotes of a string. A missing field is null.
 func document(f jsonscan.Field) []byte {
 	switch f.Kind {
 	case jsonscan.Missing:

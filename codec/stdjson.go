@@ -113,7 +113,8 @@ func (d *stdDecoder[T]) Content() (json bool, columns, numbers []string) {
 	return t.Kind() == reflect.Struct || t.Kind() == reflect.Map || t.Kind() == reflect.Interface, nil, nil
 }
 
-// ExpectedFields lists the fields that records should have, in any case. A run warns of one that no record has.
+// ExpectedFields lists the fields that records should have. Names match case-insensitively. A run warns of a field that
+// no record has.
 func (d *stdDecoder[T]) ExpectedFields() (names []string) {
 	if d.err != nil {
 		return nil

@@ -19,7 +19,7 @@ const (
 	zoneTag   = "trident_zone"
 )
 
-// fromTime makes n a time.Time of the given format, which may be nil.
+// fromTime makes n decode a time.Time in the given format. A nil format accepts the default formats.
 func (n *node) fromTime(format *timefmt.Format) {
 	set := func(_ *texts, v reflect.Value, text []byte) error {
 		t, err := readTime(format, text)

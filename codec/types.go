@@ -20,8 +20,8 @@ type node struct {
 	// null is set if the type accepts null and a missing field; json then gets Kind Null or Missing too.
 	null bool
 	json func(d *jsonState, v reflect.Value, f jsonscan.Field) error
-	text setter     // nil: no form in CSV
-	str  *structure // of a struct
+	text setter     // nil if the type cannot be read from CSV
+	str  *structure // nil unless the type is a struct
 }
 
 // structure is a struct's fields.
@@ -52,7 +52,7 @@ var (
 	jsonUnmarshalerType = reflect.TypeFor[json.Unmarshaler]()
 )
 
-// compiler compiles the types that are reachable from one.
+// compiler builds the nodes for a type and for all types that it contains.
 type compiler struct {
 	nodes      map[reflect.Type]*node // types may contain themselves
 	structures []*structure

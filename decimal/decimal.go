@@ -1,9 +1,9 @@
 // Package decimal is exact decimal arithmetic: sums, differences and products lose no digit, and equal numbers
 // have one representation, so that 1.50 and 1.5 are the same key and the same bytes.
 //
-// A Decimal holds at most MaxDigits digits before the decimal point and MaxDigits after it. What would need more
-// is an error that wraps ErrRange: no input, 1e1000000000 included, costs more than a bounded amount of work.
-// Only Quo and Round round, half to even, at a scale that the caller names.
+// A Decimal holds at most MaxDigits digits before the decimal point and MaxDigits after it. An operation whose result
+// needs more returns an error that wraps ErrRange, so even an input such as 1e1000000000 takes a bounded amount of
+// work. Quo and Round round half to even, at a scale that the caller chooses.
 package decimal
 
 import (
@@ -20,7 +20,7 @@ import (
 // MaxDigits bounds the digits on each side of the decimal point.
 const MaxDigits = 1000
 
-// Errors that results wrap.
+// The errors of this package wrap these values. Test for them with errors.Is.
 var (
 	ErrSyntax = pgerror.New(pgerror.InvalidTextRepresentation, "not a decimal number")
 	ErrRange  = pgerror.Errorf(pgerror.NumericValueOutOfRange,
@@ -31,12 +31,12 @@ var (
 // Decimal is an exact decimal number. The zero value is 0. A Decimal is immutable; copies may be used by many
 // goroutines at once. Compare with Cmp or Equal: numbers of more than 18 digits live behind a pointer.
 //
-// Invariants (one representation per number): the value is coefficient * 10^exp; the coefficient is no multiple
-// of ten; zero has exp 0; wide is nil exactly if the coefficient fits an int64, and coef is 0 if it isn't nil.
-// NaN is the one exception.
+// These invariants give each number one representation. The value is coefficient * 10^exp, and the coefficient is not a
+// multiple of ten. Zero has exp 0. If the coefficient fits an int64, it is in coef and wide is nil. Otherwise it is in
+// wide and coef is 0. NaN is the one exception.
 type Decimal struct {
 	coef int64
-	wide *big.Int // never written to once it is here
+	wide *big.Int // never modified, because copies share it
 	exp  int32
 }
 
@@ -96,8 +96,8 @@ func fromBig(c *big.Int, exp int64) (Decimal, error) {
 	if c.IsInt64() {
 		return small(c.Int64(), exp)
 	}
-	// Factors of ten are taken off in halving steps, as divisions of long numbers are dear. 10^n has n factors of
-	// two, so that trailing zero bits bound what is worth trying.
+	// Dividing long numbers is expensive, so remove many factors of ten at once, and halve the step when the division
+	// leaves a remainder. 10^n has n factors of two, so the number of trailing zero bits limits the first step.
 	if max := int64(c.TrailingZeroBits()); max > 0 {
 		var q, r big.Int
 		for step := int32(min(max, 1<<11)); step > 0; {
@@ -174,7 +174,7 @@ func (d Decimal) IsZero() bool { return d.coef == 0 && d.wide == nil }
 // IsInt reports whether d has no digits after the decimal point.
 func (d Decimal) IsInt() bool { return d.exp >= 0 && !d.IsNaN() }
 
-// IntDigits returns the number of digits before the decimal point, 0 if there are none but zeros.
+// IntDigits returns the number of digits before the decimal point, not counting leading zeros. It is 0 for 0.5.
 func (d Decimal) IntDigits() int {
 	n := int(d.exp)
 	switch {
@@ -191,7 +191,7 @@ func (d Decimal) IntDigits() int {
 // Small returns the coefficient and exponent of a number whose coefficient fits an int64; ok = false for others.
 func (d Decimal) Small() (coef int64, exp int32, ok bool) { return d.coef, d.exp, d.wide == nil }
 
-// Coefficient returns the coefficient, which is no multiple of ten, as a new number.
+// Coefficient returns a copy of the coefficient, which has no trailing zeros.
 func (d Decimal) Coefficient() *big.Int {
 	if d.wide != nil {
 		return new(big.Int).Set(d.wide)
@@ -202,7 +202,7 @@ func (d Decimal) Coefficient() *big.Int {
 // Exponent returns the power of ten that the coefficient is multiplied by.
 func (d Decimal) Exponent() int32 { return d.exp }
 
-// coefficient is Coefficient for readers only.
+// coefficient is like Coefficient, but avoids the copy. The caller must not modify the result.
 func (d Decimal) coefficient() *big.Int {
 	if d.wide != nil {
 		return d.wide
@@ -251,7 +251,7 @@ func scaleTo(coef int64, n int32) (int64, bool) {
 	return int64(lo), true
 }
 
-// align returns the coefficients of a and b at their common exponent, if all is small.
+// align returns the coefficients of a and b at their common exponent. ok is false unless both fit an int64.
 func align(a, b Decimal) (x, y int64, exp int32, ok bool) {
 	if a.wide != nil || b.wide != nil {
 		return 0, 0, 0, false
@@ -272,7 +272,7 @@ func align(a, b Decimal) (x, y int64, exp int32, ok bool) {
 	}
 }
 
-// alignBig returns the coefficients of a and b at their common exponent. They are for reading only.
+// alignBig returns the coefficients of a and b at their common exponent. The caller must not modify them.
 func alignBig(a, b Decimal) (x, y *big.Int, exp int32) {
 	x, y, exp = a.coefficient(), b.coefficient(), min(a.exp, b.exp)
 	if a.exp > exp {
@@ -444,7 +444,7 @@ func (d Decimal) Rat() *big.Rat {
 	return new(big.Rat).SetFrac(d.Coefficient(), bigPow10(max(-d.exp, 0)))
 }
 
-// Float64 returns the float nearest to d, half to even; an infinity if d is beyond all of them.
+// Float64 returns the float nearest to d, rounding half to even. It returns an infinity if d overflows a float64.
 func (d Decimal) Float64() float64 {
 	if d.IsNaN() {
 		return math.NaN()

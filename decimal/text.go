@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// maxText bounds the length of what Parse looks at: every digit of the largest number, with sign, point and some
-// zeros too many.
+// maxText is the length of the longest text that Parse accepts. It leaves room for all digits of the longest number, a
+// sign, a decimal point and redundant zeros.
 const maxText = 4 * MaxDigits
 
 // Parse reads [+-]digits[.digits][e[+-]digits], with at least one digit before or after the point. Nothing else
@@ -97,7 +97,8 @@ func parse[S string | []byte](s S) (Decimal, error) {
 	return d, nil
 }
 
-// parseExponent reads a signed integer. Values beyond any use are cut to ±1e9, which is out of range as well.
+// parseExponent reads a signed integer. To avoid overflow it clamps the result to ±1e9, which is still out of range for
+// a Decimal.
 func parseExponent[S string | []byte](s S) (exp int64, ok bool) {
 	i, neg := 0, false
 	if i < len(s) && (s[i] == '+' || s[i] == '-') {
@@ -186,7 +187,7 @@ func (d Decimal) appendScientific(dst []byte) []byte {
 // MarshalText returns the plain notation.
 func (d Decimal) MarshalText() ([]byte, error) { return d.append(nil), nil }
 
-// UnmarshalText is Parse.
+// UnmarshalText sets d to the number in text, which has the syntax that Parse accepts.
 func (d *Decimal) UnmarshalText(text []byte) error {
 	p, err := ParseBytes(text)
 	if err != nil {

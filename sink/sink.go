@@ -81,7 +81,7 @@ type Transactions interface {
 type Transaction struct {
 	ID, Sink string
 	State    string // as the servers report it
-	Open     bool   // readers wait for its end
+	Open     bool   // read_committed consumers wait for it to end
 	Since    time.Time
 	Timeout  time.Duration // after which the servers abort it
 	Producer int64

@@ -13,8 +13,8 @@ import (
 // Any other sink always gets Parts. If a batch's output is too large for that, the pipeline stops with
 // batch.CodeBatchTooLarge.
 type Streamer interface {
-	// Streamer returns its receiver, or nil if its settings rule streams out. A type that embeds a streamer may read
-	// Parts in its own methods, so it counts as one only if it declares this method itself.
+	// Streamer returns its receiver, or nil if its settings do not allow streams. A type that embeds a streamer might
+	// read Parts in its own methods, so it gets streams only if it declares this method itself.
 	Streamer() Streamer
 }
 
@@ -36,8 +36,8 @@ type Stream struct {
 	err  atomic.Pointer[error]
 }
 
-// NewStream returns a stream whose pieces read yields. Each call of read must yield the same records, in memory that it
-// does not reuse, and return once yield returns false.
+// NewStream returns a stream that calls read to produce its pieces. Each call of read must yield the same records, must
+// not reuse their memory, and must return once yield returns false.
 func NewStream(read func(yield func(Part) bool) error) *Stream { return &Stream{read: read} }
 
 // Pieces iterates over the output in order. The records of a task may come as several consecutive parts with the same

@@ -17,7 +17,8 @@ type Spilled interface {
 	Size() (writes, bytes int64)
 }
 
-// Pieces yields the writes of a shard in key order, wherever they are. No piece is empty. An error ends the iteration.
+// Pieces yields the writes of a shard in key order, whether they are in memory or spilled. No piece is empty. An error
+// ends the iteration.
 func (s *WriteSet) Pieces(shard int) iter.Seq2[[]Write, error] {
 	return func(yield func([]Write, error) bool) {
 		if s.Spilled != nil {
@@ -28,7 +29,7 @@ func (s *WriteSet) Pieces(shard int) iter.Seq2[[]Write, error] {
 	}
 }
 
-// Find returns the write of a key, wherever it is.
+// Find returns the write of a key, whether it is in memory or spilled.
 func (s *WriteSet) Find(key []byte) (w Write, found bool, err error) {
 	if len(s.Shards) == 0 {
 		return w, false, nil

@@ -16,12 +16,13 @@ type Layout struct {
 	Size, Slide, Offset int64
 	Zone                *time.Location // nil: UTC
 
-	// The starts found last, and the times that have the same ones: looking up a zone's rules takes long.
+	// last caches the latest result of zoned, because looking up a zone's rules is slow. It is valid for the times in
+	// [from, to).
 	last     []int64
 	from, to int64
 }
 
-// every is the distance of two starts.
+// every returns the interval between the starts of consecutive windows.
 func (l *Layout) every() int64 {
 	if l.Slide > 0 {
 		return l.Slide
@@ -63,7 +64,7 @@ func (l *Layout) Starts(dst []int64, nanos int64) []int64 {
 	return dst
 }
 
-// zoned is Starts in a time zone.
+// zoned implements Starts for a layout with a time zone. The result is valid until the next call.
 func (l *Layout) zoned(nanos int64) []int64 {
 	if len(l.last) > 0 && nanos >= l.from && nanos < l.to {
 		return l.last
@@ -79,7 +80,7 @@ func (l *Layout) zoned(nanos int64) []int64 {
 			break
 		}
 		l.to = min(l.to, end)
-		// Two windows begin at once where clocks skip the first one's start.
+		// If a clock change skips the start of a window, that window can begin at the same instant as the next one.
 		if start := l.reached(wall); len(l.last) == 0 || start != l.last[len(l.last)-1] {
 			l.last = append(l.last, start)
 		}
@@ -92,22 +93,23 @@ func (l *Layout) zoned(nanos int64) []int64 {
 	return l.last
 }
 
-// wallStart returns, as the zone's clocks show it, the start of the last window that has begun by the time nanos.
+// wallStart returns the start of the last window that has begun by the time nanos, in the zone's wall-clock time.
 func (l *Layout) wallStart(nanos int64) int64 {
 	_, off := time.Unix(0, nanos).In(l.Zone).Zone()
 	every := l.every()
 	wall := Start(add(nanos, int64(off)*int64(time.Second)), every, l.Offset)
-	// Clocks that were put back show less than they did before.
+	// After the clocks were set back, a window with a later wall-clock start may have begun already.
 	for n := add(wall, every); n > wall && l.reached(n) <= nanos; n = add(n, every) {
 		wall = n
 	}
 	return wall
 }
 
-// furthest is more than any clock is ahead of UTC.
+// furthest is an upper bound on the UTC offset of any time zone.
 const furthest = 24 * int64(time.Hour)
 
-// reached returns the first time at which the zone's clocks show wall, or more if they skip it.
+// reached returns the first instant at which the zone's wall-clock time is wall or later. If a clock change skips wall,
+// that is the instant of the change.
 func (l *Layout) reached(wall int64) int64 {
 	if wall <= math.MinInt64+furthest || wall >= math.MaxInt64-furthest {
 		return wall
@@ -117,7 +119,8 @@ func (l *Layout) reached(wall int64) int64 {
 		_, off := at.Zone()
 		_, end := at.ZoneBounds()
 		if !end.IsZero() && !end.After(at) {
-			// Where a zone goes by a rule, package time ends each year after 365 days, also when asked on the 366th.
+			// In years that a recurring rule covers, ZoneBounds ends the year after 365 days. On the last day of a leap
+			// year that end has already passed, so use the real end of the year.
 			end = time.Date(at.UTC().Year()+1, time.January, 1, 0, 0, 0, 0, time.UTC).In(l.Zone)
 		}
 		hit := time.Unix(0, wall-int64(off)*int64(time.Second))
@@ -128,7 +131,7 @@ func (l *Layout) reached(wall int64) int64 {
 	}
 }
 
-// add is a + b for b >= -24h, at most the greatest int64.
+// add returns a + b, clamped to the range of int64.
 func add(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b {
 		return math.MaxInt64
@@ -143,7 +146,8 @@ func add(a, b int64) int64 {
 // that is not above it. All values are in nanoseconds, with size > 0 and 0 <= offset < size. If the start underflows
 // int64 (in the year 1677), Start returns the minimum int64.
 func Start(nanos, size, offset int64) int64 {
-	// % rounds towards zero: both corrections bring the time within its window to 0 or more, less than size.
+	// into is how far nanos is into its window. The two corrections keep it in [0, size), since both the remainder and
+	// the difference can be negative.
 	into := nanos % size
 	if into < 0 {
 		into += size

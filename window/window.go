@@ -22,7 +22,7 @@ const (
 // Windows is a window definition. Create one with Tumbling, Sliding, Session, Count or SlidingCount.
 type Windows struct {
 	kind                Kind
-	size, slide, offset time.Duration // of sessions size is the gap
+	size, slide, offset time.Duration // for sessions, size is the gap
 	n, step             int64
 	zone                string
 	byBatch             bool
@@ -153,7 +153,8 @@ func (w Windows) BatchTime() bool { return w.byBatch }
 // Values returns the size and slide of a count window.
 func (w Windows) Values() (n, every int64) { return w.n, w.step }
 
-// Start returns the start of the last window that holds a time; both in nanoseconds since 1970. It is for windows of time.
+// Start returns the start of the last window that contains the time nanos. Both are in nanoseconds since 1970. It
+// applies only to tumbling and sliding windows.
 func (w Windows) Start(nanos int64) int64 {
 	l := w.layout()
 	return l.Start(nanos)
@@ -165,7 +166,7 @@ func (w Windows) Starts(nanos int64) []int64 {
 	return l.Starts(nil, nanos)
 }
 
-// End returns where the window with a start ends, in nanoseconds since 1970.
+// End returns the end of the window with the given start. Both are in nanoseconds since 1970.
 func (w Windows) End(start int64) int64 {
 	l := w.layout()
 	return l.End(start)

@@ -67,7 +67,8 @@ func ShortCause(s string) string {
 	return s[:n]
 }
 
-// The headers that a record of Kafka has besides its own, behind them and in this order.
+// prefix begins the names of the headers that are added to a dead letter's Kafka record. They follow the record's own
+// headers, in the order of added.
 const prefix = "tridentd."
 
 var added = [...]string{
@@ -75,7 +76,7 @@ var added = [...]string{
 	prefix + "timestamp", prefix + "step", prefix + "cause",
 }
 
-// stageHeader follows them in letters that have a Stage.
+// stageHeader is one more header at the end, for dead letters that have a Stage.
 const stageHeader = prefix + "stage"
 
 // Record sets r to the dead letter's Kafka record: the original key, value and headers, plus the added headers as text.
@@ -147,7 +148,7 @@ func Read(key, value []byte, headers []batch.Header) (*Letter, error) {
 	l, err := Parse(key, value, headers)
 	if errors.Is(err, ErrNoLetter) && len(headers) == 0 {
 		var row TableRow
-		if json.Unmarshal(value, &row) == nil && row.Headers != "" { // a line's headers are no string
+		if json.Unmarshal(value, &row) == nil && row.Headers != "" { // in a JSON line, headers is an array
 			return row.Letter()
 		}
 		return ParseJSON(value)

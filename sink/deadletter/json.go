@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// line is the letter as an object of JSON.
+// line is the JSON form of a Letter.
 type line struct {
 	Pipeline  string   `json:"pipeline"`
 	Txid      uint64   `json:"txid"`
@@ -34,7 +34,8 @@ type header struct {
 	Value raw    `json:"value"`
 }
 
-// raw is bytes in JSON: a string if they are UTF-8, else {"base64": …}; nil is null.
+// raw is a byte slice that is encoded as a JSON string if it is valid UTF-8, and otherwise as {"base64": …}. A nil
+// slice is null.
 type raw []byte
 
 func (r raw) MarshalJSON() ([]byte, error) {
@@ -94,7 +95,7 @@ func (l *Letter) AppendJSON(dst []byte) []byte {
 	return append(dst, plain(&v)...)
 }
 
-// plain is the JSON of what holds only numbers, strings and bytes, and so can't fail.
+// plain encodes v as JSON. v must hold only numbers, strings and bytes, so that encoding cannot fail.
 func plain(v any) []byte {
 	b, err := marshal(v)
 	if err != nil {

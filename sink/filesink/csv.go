@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// csvRows writes rows as CSV by RFC 4180, lines ended by LF, behind a line of the columns' names. Null has no characters, an empty
-// string is "".
+// csvRows writes a header line and then rows as CSV (RFC 4180, but with LF line endings). A null is an empty field, and
+// an empty string is "".
 type csvRows struct {
 	*lines
 	format *Format
@@ -35,7 +35,7 @@ func (c *csvRows) add(r *sink.Record) error {
 		c.separate(i)
 		switch {
 		case isNull(f) && len(c.doc.fields) == 1:
-			c.field(nil) // readers pass over empty lines
+			c.field(nil) // write "", because readers skip empty lines
 		case isNull(f):
 		case f.Kind == jsonscan.String:
 			text, err := c.doc.str(f)

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// feed passes on the rows of one file, as often as it is called.
+// feed calls add for each row of one file. It can be called again, and then yields the same rows.
 type feed func(add func(*sink.Record) error) error
 
 // byFolder groups a batch's records by the directory that their topic names. A stream is read again for each directory.
@@ -30,7 +30,7 @@ func byFolder(out *sink.Output) (map[string]feed, error) {
 		all[first.Topic] = parts
 	}
 	feeds := make(map[string]feed, len(all))
-	for folder, parts := range all { // order: each by itself
+	for folder, parts := range all { // order: the directories are independent
 		pieces := slices.Values(parts)
 		if out.Stream != nil {
 			pieces = sameFolder(out)
@@ -45,7 +45,7 @@ func byFolder(out *sink.Output) (map[string]feed, error) {
 	return feeds, out.Err()
 }
 
-// sameFolder cuts the output into pieces whose records all have one topic.
+// sameFolder splits the output into runs of consecutive records that have the same Topic, and so the same directory.
 func sameFolder(out *sink.Output) iter.Seq[sink.Part] {
 	return func(yield func(sink.Part) bool) {
 		for p := range out.Pieces() {
@@ -63,7 +63,7 @@ func sameFolder(out *sink.Output) iter.Seq[sink.Part] {
 	}
 }
 
-// addFolder passes on the records of the pieces that belong to a directory. It adds the record's location to an error.
+// addFolder calls add for each record that belongs to the given directory. It adds the record's location to an error.
 func addFolder(pieces iter.Seq[sink.Part], folder string, add func(*sink.Record) error) error {
 	for p := range pieces {
 		if p.Records[0].Topic != folder {

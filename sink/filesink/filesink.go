@@ -42,18 +42,18 @@ type Config struct {
 type Sink struct {
 	cfg Config
 	log hclog.Logger
-	run string // tells this process from others
+	run string // a random ID that distinguishes this process from others
 
-	formula sync.Once // of warnOfFormula
+	formula sync.Once // limits warnOfFormula to one warning
 
 	mu       sync.Mutex
 	place    place // nil until it is needed
 	journal  journal
 	manifest manifest
 	claimed  bool
-	at       step        // our latest; valid if claimed
-	part     *step       // of what is prepared
-	timer    *time.Timer // of the next roll; nil until rows wait
+	at       step        // the last step that this sink has written; valid if claimed
+	part     *step       // the step that Commit will write; nil if nothing is prepared
+	timer    *time.Timer // triggers the next roll; nil until rows are pending
 }
 
 var _ sink.Sink = (*Sink)(nil)
@@ -84,10 +84,10 @@ func New(cfg Config) (*Sink, error) {
 	return &Sink{cfg: cfg, log: cfg.Logger, run: rand.Text()}, nil
 }
 
-// hiddenDir holds what no reader looks at.
+// hiddenDir holds the journal and the staged files. Readers skip it, because its name begins with a dot.
 const hiddenDir = ".tridentd"
 
-// open finds the place that the sink writes to.
+// open opens the sink's directory or bucket, unless it is already open.
 func (s *Sink) open(ctx context.Context) error {
 	if s.place != nil {
 		return nil
@@ -106,7 +106,7 @@ func (s *Sink) in(p place) {
 	s.manifest = manifest{place: p, dir: path.Join(ManifestDir, s.cfg.Name)}
 }
 
-// failure names what the file system says as what it is.
+// failure wraps an I/O error in a transient *batch.Error with a remedy. It returns nil and a *batch.Error unchanged.
 func (s *Sink) failure(op string, err error) error {
 	if _, ok := errors.AsType[*batch.Error](err); ok || err == nil {
 		return err
@@ -168,7 +168,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		if last.Epoch > epoch {
 			return sink.Progress{}, sink.Deposed(s.place.String(), last.Epoch, epoch)
 		}
-		// What the last step decided is finished before anything else may be.
+		// A crash may have left the files of the last step unpublished. Publish them before writing another step.
 		if err := s.publish(ctx, &last, epoch, false); err != nil {
 			return sink.Progress{}, err
 		}
@@ -178,7 +178,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 			next.Chain = hex(0)
 		}
 		if last.Entry == 0 {
-			if next.Entry, err = s.manifest.last(ctx); err != nil { // the journal of who wrote it may be gone
+			if next.Entry, err = s.manifest.last(ctx); err != nil { // a manifest can outlive its journal
 				return sink.Progress{}, err
 			}
 		}
@@ -199,7 +199,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 }
 
-// partName is where file i of a batch lies until it counts.
+// partName returns the name under which file i of a step is staged until it is published.
 func (s *Sink) partName(st *step, i int) string {
 	name := fmt.Sprintf("%020d.%d", st.Txid, st.PartEpoch)
 	if st.PartRun != "" {
@@ -213,8 +213,8 @@ func (s *Sink) partName(st *step, i int) string {
 
 const partExt = ".part"
 
-// isOver reports whether a staged file is abandoned: it was written under a lower epoch, or by this process.
-func (s *Sink) isOver(name string, epoch batch.Epoch) bool {
+// isAbandoned reports whether a staged file is abandoned: it was written under a lower epoch, or by this process.
+func (s *Sink) isAbandoned(name string, epoch batch.Epoch) bool {
 	fields := strings.Split(name, ".") // number, epoch, run …
 	if len(fields) < 3 {
 		return true
@@ -244,9 +244,10 @@ func (s *Sink) files(st *step) []string {
 	return []string{fmt.Sprintf("%s-%020d.jsonl", s.cfg.Name, st.Txid)} // of a step from before files had subdirectories and formats
 }
 
-// publish gives the files of a decided batch their names, if they haven't them yet, then lists them in the manifest. After a claim nothing is
-// missing of what isn't there any more: readers may take files away. must: this process has just written them.
-func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, must bool) error {
+// publish moves the staged files of a committed step to their final names, and lists them in the manifest. It can be
+// repeated. If mustExist is set, this process has just staged the files, and it is an error if one has disappeared. A
+// claim does not set it, because readers may have removed files that were published long ago.
+func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, mustExist bool) error {
 	var moves []move
 	for i, name := range s.files(st) {
 		moves = append(moves, move{s.partName(st, i), name})
@@ -255,8 +256,8 @@ func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, must bo
 	if err != nil {
 		return err
 	}
-	if must {
-		for _, m := range gone { // the process that has claimed the sink since has published them
+	if mustExist {
+		for _, m := range gone { // a process that has since claimed the sink may have published them
 			if there, err := s.place.has(ctx, m.to); err != nil || !there {
 				return errors.Join(fmt.Errorf("the staged file of txid %d is missing", st.Txid), err)
 			}
@@ -265,7 +266,8 @@ func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, must bo
 	return s.manifest.add(ctx, st, s.journal.asideName(st.Number, epoch))
 }
 
-// sweep removes what was written and never counted, and pieces that are joined, but for what a process writes that has taken over from us meanwhile.
+// sweep removes staged files that were never committed, and pieces that a roll has already joined. It keeps the files
+// of any process that has claimed the sink in the meantime.
 func (s *Sink) sweep(ctx context.Context, epoch batch.Epoch) error {
 	names, err := s.place.names(ctx, s.journal.dir)
 	if err != nil {
@@ -276,7 +278,7 @@ func (s *Sink) sweep(ctx context.Context, epoch batch.Epoch) error {
 		if ext := path.Ext(name); ext != partExt && ext != stepExt && ext != pieceExt {
 			continue
 		}
-		if !s.isOver(name, epoch) || slices.Contains(waits, name) {
+		if !s.isAbandoned(name, epoch) || slices.Contains(waits, name) {
 			continue
 		}
 		if err := s.place.remove(ctx, path.Join(s.journal.dir, name)); err != nil {
@@ -318,7 +320,7 @@ func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
 	return nil
 }
 
-// next begins the step behind our latest.
+// next returns a new step, without files, to follow s.at.
 func (s *Sink) next(epoch batch.Epoch, txid batch.Txid, chain string) *step {
 	return &step{
 		Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: epoch, Txid: txid, Chain: chain,
@@ -356,7 +358,8 @@ func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[
 	return nil
 }
 
-// unlessOvertaken returns what seems wrong with the place, unless it is the work of a process that has taken over.
+// unlessOvertaken returns the error wrong, which reports an unexpected or missing file. If another process has claimed
+// the sink, that explains the file, so it reports the lost claim instead.
 func (s *Sink) unlessOvertaken(ctx context.Context, wrong error) error {
 	switch last, err := s.journal.last(ctx); {
 	case err != nil:
@@ -371,7 +374,7 @@ func (s *Sink) overtaken() error {
 	return fmt.Errorf("another process has claimed the %s: %w", s.place, errTaken)
 }
 
-// measured counts and digests what is written.
+// measured is a writer that counts and hashes the bytes that pass through it.
 type measured struct {
 	w     io.Writer
 	sum   hash.Hash
@@ -410,7 +413,7 @@ func (s *Sink) Commit(ctx context.Context) error {
 	if !s.claimed || st == nil {
 		return s.failure("commit", errUnclaimed)
 	}
-	s.part, s.claimed = nil, false // unless it succeeds
+	s.part, s.claimed = nil, false // a failed commit requires a new claim
 	if err := s.decide(ctx, st); err != nil {
 		return err
 	}
@@ -421,7 +424,7 @@ func (s *Sink) Commit(ctx context.Context) error {
 	return nil
 }
 
-// decide takes a step and gives its files their names.
+// decide commits a step by writing it to the journal, and then publishes its files.
 func (s *Sink) decide(ctx context.Context, st *step) error {
 	if err := s.journal.take(ctx, s.at.Number, st); err != nil {
 		if errors.Is(err, errTaken) {
@@ -454,7 +457,7 @@ func (s *Sink) Forget(ctx context.Context) error {
 	if !s.claimed {
 		return s.failure("forget", errUnclaimed)
 	}
-	s.claimed = false // unless it succeeds
+	s.claimed = false // a failure requires a new claim
 	if err := s.roll(ctx); err != nil {
 		return s.failure("rolling", err)
 	}
@@ -475,7 +478,7 @@ func (s *Sink) Close(ctx context.Context) error {
 		return nil
 	}
 	s.part = nil
-	err := s.unasked(context.WithoutCancel(ctx), s.roll)
+	err := s.rollOutsideBatch(context.WithoutCancel(ctx), s.roll)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", sink.ErrUnfinished, err)
 	}

@@ -74,9 +74,9 @@ const (
 	TypeString         //
 	TypeBytes          // base64
 	TypeTimestamp      // RFC 3339
-	TypeJSON           // any value: its text
+	TypeJSON           // any value, stored as its JSON text
 	TypeList           // an array of Elem, which must not be a list
-	// TypeTimestampMicros is TypeTimestamp in microseconds, which reach all years from 1 to 9999.
+	// TypeTimestampMicros is like TypeTimestamp, but is stored in microseconds, which cover the years 1 to 9999.
 	TypeTimestampMicros
 	// TypeJSONText is TypeJSON, but a string holds the text of the document. JSON's null can then differ from a null.
 	TypeJSONText
@@ -97,17 +97,17 @@ const (
 
 // Check validates the format.
 func (f *Format) Check() error {
-	packs := []string{"", "none", "gzip", "zstd"}
+	codecs := []string{"", "none", "gzip", "zstd"}
 	switch f.Form {
 	case "", FormJSON:
 	case FormCSV:
 	case FormParquet:
-		packs = append(packs, "snappy")
+		codecs = append(codecs, "snappy")
 	default:
 		return fmt.Errorf("encode: %q is not one of json, csv, parquet", f.Form)
 	}
-	if !slices.Contains(packs, f.Compression) {
-		return fmt.Errorf("compression: %q is not one of %s", f.Compression, strings.Join(packs[1:], ", "))
+	if !slices.Contains(codecs, f.Compression) {
+		return fmt.Errorf("compression: %q is not one of %s", f.Compression, strings.Join(codecs[1:], ", "))
 	}
 	if f.EscapeFormulas && f.Form != FormCSV {
 		return errors.New("escape_formulas: only CSV has formulas")
@@ -135,18 +135,18 @@ func (f *Format) Text() string {
 	if text == "" {
 		text = string(FormJSON)
 	}
-	if f.packed() {
+	if f.compressed() {
 		text += " " + f.Compression
 	}
 	return text
 }
 
-func (f *Format) packed() bool { return f.Compression != "" && f.Compression != "none" }
+func (f *Format) compressed() bool { return f.Compression != "" && f.Compression != "none" }
 
-// extension of the files' names.
+// extension returns the file name extension for the format.
 func (f *Format) extension() string {
 	if f.Form == FormParquet {
-		return ".parquet" // its pages are packed, the file isn't
+		return ".parquet" // Parquet compresses its pages, not the whole file
 	}
 	ext := ".jsonl"
 	if f.Form == FormCSV {
@@ -161,13 +161,13 @@ func (f *Format) extension() string {
 	return ext
 }
 
-// rows writes the rows of one file. The same rows make the same bytes.
+// rows writes the rows of one file. The same rows always produce the same bytes.
 type rows interface {
 	add(r *sink.Record) error // batch.CodeBadRecord: the row can't be written
 	end() error
 }
 
-// begin begins a file.
+// begin returns a writer for the rows of a new file.
 func (f *Format) begin(w io.Writer) (rows, error) {
 	if f.Form == FormParquet {
 		return newParquetRows(w, f)
@@ -175,14 +175,14 @@ func (f *Format) begin(w io.Writer) (rows, error) {
 	out := &lines{w: bufio.NewWriterSize(w, 64<<10)}
 	switch f.Compression {
 	case "gzip":
-		out.pack = gzip.NewWriter(out.w)
+		out.compressor = gzip.NewWriter(out.w)
 	case "zstd":
-		// One goroutine: where blocks are cut mustn't depend on how many there are.
+		// Use one goroutine, so that block boundaries do not depend on the number of cores.
 		z, err := zstd.NewWriter(out.w, zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return nil, err
 		}
-		out.pack = z
+		out.compressor = z
 	}
 	if f.Form == FormCSV {
 		return newCSVRows(out, f)
@@ -190,29 +190,29 @@ func (f *Format) begin(w io.Writer) (rows, error) {
 	return &jsonRows{lines: out}, nil
 }
 
-// lines is a text, packed or not.
+// lines is a buffered writer for a text file, with optional compression.
 type lines struct {
-	w    *bufio.Writer
-	pack io.WriteCloser // nil: none
+	w          *bufio.Writer
+	compressor io.WriteCloser // nil without compression
 }
 
 func (l *lines) Write(b []byte) (int, error) {
-	if l.pack != nil {
-		return l.pack.Write(b)
+	if l.compressor != nil {
+		return l.compressor.Write(b)
 	}
 	return l.w.Write(b)
 }
 
 func (l *lines) end() error {
-	if l.pack != nil {
-		if err := l.pack.Close(); err != nil {
+	if l.compressor != nil {
+		if err := l.compressor.Close(); err != nil {
 			return err
 		}
 	}
 	return l.w.Flush()
 }
 
-// jsonRows writes values as lines, as they are.
+// jsonRows writes each record's value unchanged, as one line.
 type jsonRows struct{ *lines }
 
 var lineFeed = []byte{'\n'}
@@ -228,10 +228,10 @@ func (j *jsonRows) add(r *sink.Record) error {
 	if _, err := j.Write(line); err != nil {
 		return err
 	}
-	if j.pack == nil {
+	if j.compressor == nil {
 		return j.w.WriteByte('\n')
 	}
-	_, err := j.pack.Write(lineFeed)
+	_, err := j.compressor.Write(lineFeed)
 	return err
 }
 

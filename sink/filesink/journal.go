@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// step is one step of a journal: what the target holds since then.
+// step is one entry of the journal. It describes the sink's state after a claim, a batch, a roll or a call of Forget.
 type step struct {
 	Version  int         `json:"tridentd"`
 	Pipeline string      `json:"pipeline"`
@@ -36,26 +36,26 @@ type step struct {
 	Round int `json:"round,omitempty"`
 	// Files are the relative, slash-separated names of Txid's files. File i was staged as part i.
 	Files []string `json:"files,omitempty"`
-	// Entry is the number of the manifest's last entry, which is that of Files if there are Contents.
+	// Entry is the number of the manifest's last entry. If the step has Contents, that entry lists Files.
 	Entry uint64 `json:"entry,omitempty"`
-	// Contents are those of Files; none if the step is of a version without a manifest.
+	// Contents describes each of Files. It is empty in steps that were written before manifests existed.
 	Contents []content `json:"contents,omitempty"`
-	// First is the first batch that Files have rows of, if the step is a roll.
+	// First is set if the step is a roll. It is the first batch whose rows are in Files.
 	First batch.Txid `json:"first_txid,omitempty"`
-	// Waiting are the rows up to Txid that are in no file yet; nil: none.
+	// Waiting describes the committed rows that have not been rolled into a file yet. It is nil if there are none.
 	Waiting *waiting `json:"waiting,omitempty"`
 	// Bare is set if the step only changes the progress.
 	Bare bool `json:"bare,omitempty"`
 }
 
-// content is what is known of a file's.
+// content holds a file's row count, size and checksum.
 type content struct {
 	Records int64  `json:"records"`
 	Bytes   int64  `json:"bytes"`
 	SHA256  string `json:"sha256"` // 64 hexadecimal digits
 }
 
-// stepVersion is the version of the form. Readers accept later ones, which only add fields.
+// stepVersion is the format version of a step. Readers accept later versions, which only add fields.
 const stepVersion = 1
 
 func hex(chain uint64) string { return fmt.Sprintf("%016x", chain) }
@@ -76,7 +76,7 @@ func damaged(number uint64, err error) error {
 		phrase.Of("restore the directory, or start over with an empty one and %s", cmdline.Fresh))
 }
 
-// parseStep reads step n. What it names lies within the place.
+// parseStep decodes and validates step n. It rejects file names that lead out of the sink's directory.
 func parseStep(n uint64, b []byte) (step, error) {
 	var st step
 	if err := json.Unmarshal(b, &st); err != nil {
@@ -105,17 +105,17 @@ func parseStep(n uint64, b []byte) (step, error) {
 type journal struct {
 	place place
 	dir   string
-	run   string // that of our own steps
+	run   string // the ID of this process; see Sink.run
 }
 
-// kept is how many steps stay.
+// kept is the number of recent steps that the journal retains.
 const kept = 16
 
 var errTaken = errors.New("the next step of its journal already exists")
 
 func (j *journal) name(number uint64) string { return path.Join(j.dir, numbered(number)) }
 
-// numbered is the name of a numbered file, so that names have the order of numbers.
+// numbered returns the name of file n. The number is padded with zeros, so that names sort in numeric order.
 func numbered(n uint64) string { return fmt.Sprintf("%020d.json", n) }
 
 // numbers lists the numbered files of a directory, in order.
@@ -148,7 +148,7 @@ func (j *journal) last(ctx context.Context) (step, error) {
 		n := all[len(all)-1]
 		b, err := readAll(ctx, j.place, j.name(n))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // many have come since
+			continue // another process has added steps and trimmed this one since the listing
 		}
 		if err != nil {
 			return step{}, err
@@ -167,7 +167,8 @@ func readAll(ctx context.Context, p place, name string) ([]byte, error) {
 	return b, errors.Join(err, r.Close())
 }
 
-// createSame creates a file, or finds the very same there: the answer to the attempt that made it may have been lost.
+// createSame creates a file exclusively. It also succeeds if the file exists with the same content, because an earlier
+// attempt may have created it and lost the response.
 func createSame(ctx context.Context, p place, name, aside string, b []byte) error {
 	err := p.create(ctx, name, aside, b)
 	if !errors.Is(err, fs.ErrExist) {
@@ -201,14 +202,14 @@ func (j *journal) take(ctx context.Context, after uint64, st *step) error {
 	if len(all) == 0 || all[len(all)-1] != st.Number {
 		return errors.Join(errTaken, j.place.remove(ctx, j.name(st.Number)))
 	}
-	// A process that far behind finds later steps.
+	// Trimming old steps is safe, because a process that recreates one fails the check above.
 	for _, n := range all[:max(0, len(all)-kept)] {
-		j.place.remove(ctx, j.name(n)) //nolint:errcheck // the next one tries again
+		j.place.remove(ctx, j.name(n)) //nolint:errcheck // the next step retries
 	}
 	return nil
 }
 
-// asideName is where a small file is written before it has its name.
+// asideName returns the name of the temporary file that is used to create a step or a manifest entry.
 func (j *journal) asideName(number uint64, epoch batch.Epoch) string {
 	return path.Join(j.dir, fmt.Sprintf("%020d.%d.%s%s", number, epoch, j.run, stepExt))
 }

@@ -47,7 +47,7 @@ func ReadLetters(ctx context.Context, dir, pipeline string, yield func(*deadlett
 	if err != nil {
 		return failed(err)
 	}
-	for _, name := range names { // txids have leading zeros
+	for _, name := range names { // in batch order, because txids have leading zeros
 		if !strings.HasPrefix(name, sharedName(pipeline, deadletter.Sink)+"-") || path.Ext(name) != ".jsonl" {
 			continue
 		}
@@ -70,7 +70,7 @@ func readLetters(f io.Reader, name string, yield func(*deadletter.Letter) error)
 	for n := 1; ; n++ {
 		line, err := r.ReadBytes('\n')
 		if len(line) == 0 && errors.Is(err, io.EOF) {
-			return nil // files end behind a line
+			return nil // the previous line was the last
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			return batch.NewError(batch.Transient, batch.CodeUnavailable, "reading dead letters", err, "")

@@ -24,7 +24,7 @@ func (l local) ready(_ context.Context, hidden string) error { return l.makeDirs
 
 // makeDirs durably creates the sink's directory and a subdirectory of it.
 func (l local) makeDirs(inner string) error {
-	if err := os.MkdirAll(inner, 0o777); err != nil { //nolint:gosec // readers are others; umask says who
+	if err := os.MkdirAll(inner, 0o777); err != nil { //nolint:gosec // the umask decides who may read
 		return err
 	}
 	top := filepath.Dir(filepath.Clean(string(l)))
@@ -55,7 +55,7 @@ func (l local) names(_ context.Context, folder string) ([]string, error) {
 func (l local) open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(l.path(name))
 	if err != nil {
-		return nil, err // and no *os.File that is nil
+		return nil, err // avoid returning a nil *os.File in a non-nil interface
 	}
 	return f, nil
 }
@@ -72,7 +72,7 @@ func (l local) create(ctx context.Context, name, aside string, b []byte) error {
 	if err := l.write(ctx, aside, func(w io.Writer) error { _, err := w.Write(b); return err }); err != nil {
 		return err
 	}
-	err := os.Link(l.path(aside), l.path(name)) // fails if it is there
+	err := os.Link(l.path(aside), l.path(name)) // fails if the name exists
 	if errors.Is(err, fs.ErrNotExist) {         // its directory is missing
 		if err = l.makeDirs(filepath.Dir(l.path(name))); err == nil {
 			err = os.Link(l.path(aside), l.path(name))
@@ -89,7 +89,7 @@ func (l local) create(ctx context.Context, name, aside string, b []byte) error {
 }
 
 func (l local) write(_ context.Context, name string, content func(io.Writer) error) (err error) {
-	f, err := os.OpenFile(l.path(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o666) //nolint:gosec // readers are others; umask says who
+	f, err := os.OpenFile(l.path(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o666) //nolint:gosec // the umask decides who may read
 	if err != nil {
 		return err
 	}

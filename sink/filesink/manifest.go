@@ -13,12 +13,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// manifest lists the files of a sink in the order in which they came, for readers: an entry for each batch that was written, numbered from 1,
-// and a page for each PageEntries of them, which holds the same lines. Nothing of it is ever changed. An entry comes once its files are there.
+// manifest lists a sink's files for readers, in the order of publication. Each step that publishes files adds one entry
+// after those files exist. Entries are numbered from 1. After every PageEntries entries, their lines are also copied to
+// one page. Neither entries nor pages are ever modified.
 type manifest struct {
 	place place
 	dir   string
-	// recent are entries behind the last page that this process has written or read, by number, so that a page mostly takes no reading.
+	// recent caches the entries since the last page, by number, so that writing a page rarely needs to read them.
 	recent map[uint64][]byte
 }
 
@@ -29,7 +30,7 @@ const ManifestDir = "_manifest"
 // PageEntries is how many entries of a manifest a page holds.
 const PageEntries = 100
 
-// manifestVersion is the version of the lines. Later ones only add fields.
+// manifestVersion is the format version of a manifest's lines. Later versions only add fields.
 const manifestVersion = 1
 
 // File is one line of a manifest.
@@ -43,7 +44,7 @@ type File struct {
 	content
 }
 
-// lines is the entry of a step.
+// lines returns the manifest entry of a step, which has one JSON line for each file.
 func (st *step) lines() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -60,7 +61,7 @@ func (m *manifest) entry(n uint64) string { return path.Join(m.dir, numbered(n))
 
 func (m *manifest) page(last uint64) string { return path.Join(m.dir, "pages", numbered(last)) }
 
-// last is the number of the last entry that is there, by itself or in a page.
+// last returns the number of the last entry, whether it exists as its own file or only in a page.
 func (m *manifest) last(ctx context.Context) (uint64, error) {
 	all, err := numbers(ctx, m.place, m.dir)
 	if err != nil {
@@ -70,7 +71,8 @@ func (m *manifest) last(ctx context.Context) (uint64, error) {
 	return slices.Max(slices.Concat(all, pages, []uint64{0})), err
 }
 
-// add writes the entry of a step, and the page that ends with it, unless they are there. aside is where they may lie meanwhile.
+// add writes the entry of a step and, if that entry completes a page, the page. Either may already exist. aside names
+// the temporary file.
 func (m *manifest) add(ctx context.Context, st *step, aside string) error {
 	if len(st.Contents) == 0 {
 		return nil
@@ -94,7 +96,7 @@ func (m *manifest) add(ctx context.Context, st *step, aside string) error {
 	if st.Entry%PageEntries != 0 {
 		return nil
 	}
-	if len(m.recent) < PageEntries { // it may have been written before the process began
+	if len(m.recent) < PageEntries { // an earlier process may have written the page
 		if there, err := m.place.has(ctx, m.page(st.Entry)); there || err != nil {
 			return err
 		}
@@ -103,7 +105,7 @@ func (m *manifest) add(ctx context.Context, st *step, aside string) error {
 	for n := st.Entry - PageEntries + 1; n <= st.Entry; n++ {
 		b, ok := m.recent[n]
 		if !ok {
-			if b, err = readAll(ctx, m.place, m.entry(n)); err != nil && !errors.Is(err, fs.ErrNotExist) { // it has been cleaned up
+			if b, err = readAll(ctx, m.place, m.entry(n)); err != nil && !errors.Is(err, fs.ErrNotExist) { // skip if deleted
 				return err
 			}
 			m.recent[n] = b

@@ -16,12 +16,12 @@ import (
 	"github.com/tridentd/tridentd/bucket"
 )
 
-// objects is a prefix of a bucket. An object is there whole or not at all, but none can be renamed: it is copied by the bucket, then
-// removed.
+// objects is a place under a prefix of a bucket. Objects are written atomically, but cannot be renamed, so publish
+// copies each within the bucket and deletes the original.
 type objects struct {
 	bucket bucket.Copier
-	prefix string // empty, or with a slash in the end
-	// refuses is set once the bucket has refused to overwrite an object that mustn't be there.
+	prefix string // empty, or ends with a slash
+	// refuses is set once create has verified that the bucket refuses to overwrite an existing object.
 	refuses bool
 }
 
@@ -67,7 +67,7 @@ func (o *objects) create(ctx context.Context, name, _ string, b []byte) error {
 	if err := o.bucket.Create(ctx, key, bytes.NewReader(b)); err != nil || o.refuses {
 		return err
 	}
-	// The first one shows whether the bucket keeps two processes apart: the second time it must refuse.
+	// Fencing depends on conditional writes. Test them once, by creating the same object again, which must fail.
 	switch err := o.bucket.Create(ctx, key, bytes.NewReader(b)); {
 	case errors.Is(err, fs.ErrExist):
 		o.refuses = true
@@ -85,7 +85,7 @@ func (o *objects) write(ctx context.Context, name string, content func(io.Writer
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	// Left by an attempt of which no answer came.
+	// An earlier attempt has left the object, perhaps because its response was lost.
 	if err := o.remove(ctx, name); err != nil {
 		return err
 	}

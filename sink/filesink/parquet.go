@@ -12,11 +12,10 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Parquet's columns are all optional. By type: BOOLEAN, INT64, INT64 (INTEGER 64 unsigned), DOUBLE, FIXED_LEN_BYTE_ARRAY(16)
-// (DECIMAL(Precision, scale)), BYTE_ARRAY (STRING), BYTE_ARRAY, INT64 (TIMESTAMP of nanoseconds, adjusted to UTC), BYTE_ARRAY (JSON), and the
-// three levels of LIST.
+// All Parquet columns are optional. The function node maps each Type to its Parquet type. Timestamps are adjusted to
+// UTC, and lists use the standard three-level structure.
 
-// message is a group whose fields keep their order, which parquet.Group sorts.
+// message is a group that keeps its fields in the given order. A plain parquet.Group sorts them by name.
 type message struct {
 	parquet.Group
 	fields []parquet.Field
@@ -31,7 +30,7 @@ type messageField struct {
 
 func (f messageField) Name() string { return f.name }
 
-// Value is for rows that are Go structs, which ours aren't.
+// Value implements parquet.Field. The library calls it only for rows that are Go structs, which this sink never writes.
 func (f messageField) Value(reflect.Value) reflect.Value {
 	panic("filesink: a row of Parquet is written by its values")
 }
@@ -65,22 +64,23 @@ func node(c *Column, t Type) parquet.Node {
 }
 
 const (
-	decimalBytes = 16 // what Precision digits take
+	decimalBytes = 16 // enough for Precision digits
 	// dictionaryBytes is how large the dictionary of a column's strings may grow before they are written in full.
 	dictionaryBytes = 1 << 20
-	// rowGroupRows bounds the rows that readers must take at once, and those that wait in memory for the end of a group.
+	// rowGroupRows is the maximum number of rows in a row group. It limits memory use, because the writer buffers a
+	// whole group, and readers often load one at a time.
 	rowGroupRows = 1 << 20
 	// rowGroupBytes does the same for wide rows, by the size of their JSON.
 	rowGroupBytes = 64 << 20
-	// handedOn is how many rows are given to the writer at once.
-	handedOn = 256
+	// rowsPerWrite is how many rows are passed to the writer at once.
+	rowsPerWrite = 256
 )
 
 type parquetRows struct {
 	w    *parquet.GenericWriter[any]
 	doc  *document
 	rows []parquet.Row
-	size int // of the JSON of the rows since rowGroupBytes last ended a group
+	size int // bytes of JSON added since a row group last reached rowGroupBytes
 }
 
 func newParquetRows(w io.Writer, f *Format) (*parquetRows, error) {
@@ -101,7 +101,7 @@ func newParquetRows(w io.Writer, f *Format) (*parquetRows, error) {
 		codec = &parquet.Zstd
 	}
 	return &parquetRows{doc: newDocument(f.Columns), w: parquet.NewGenericWriter[any](w, parquet.NewSchema("row", m), parquet.Compression(codec),
-		parquet.CreatedBy("tridentd", "", ""), // no version: the same rows make the same bytes
+		parquet.CreatedBy("tridentd", "", ""), // no version, so that the same rows produce the same bytes
 		parquet.DictionaryMaxBytes(dictionaryBytes), parquet.MaxRowsPerRowGroup(rowGroupRows))}, nil
 }
 
@@ -123,14 +123,15 @@ func (p *parquetRows) add(r *sink.Record) error {
 	case p.size >= rowGroupBytes:
 		p.size = 0
 		return cmp.Or(p.flush(), p.w.Flush())
-	case len(p.rows) >= handedOn:
+	case len(p.rows) >= rowsPerWrite:
 		return p.flush()
 	}
 	return nil
 }
 
-// appendColumn appends a column's values with their levels: of one value 0 and, unless it is null, 1; of a list also whether it has
-// elements (2), and whether the element isn't null (3).
+// appendColumn appends the Parquet values of column number at to row. A scalar has definition level 0 if it is null,
+// and 1 otherwise. For a list, the level is 0 for a null list, 1 for an empty list, 2 for a null element and 3 for any
+// other element.
 func appendColumn(row parquet.Row, v value.Value, c *Column, at int) parquet.Row {
 	if c.Type != TypeList {
 		return append(row, leaf(v, c.Type, 0, at))
@@ -152,7 +153,7 @@ func appendColumn(row parquet.Row, v value.Value, c *Column, at int) parquet.Row
 	return row
 }
 
-// leaf is a value at a definition level, one more if it isn't null.
+// leaf converts a scalar to a Parquet value. Its definition level is level if it is null, and level+1 otherwise.
 func leaf(v value.Value, t Type, level, at int) parquet.Value {
 	if v.IsNull() {
 		return parquet.NullValue().Level(0, level, at)

@@ -23,8 +23,8 @@ type place interface {
 	create(ctx context.Context, name, aside string, b []byte) error
 	// write durably writes an unpublished file, replacing any existing one.
 	write(ctx context.Context, name string, content func(io.Writer) error) error
-	// publish gives files that were written aside their names, and takes them away from where they were. What isn't there any more has
-	// its name already, or had it until a reader took the file away: it is returned.
+	// publish moves staged files to their final names. It returns the moves whose staged file no longer exists, which
+	// normally means that the file was published earlier.
 	publish(ctx context.Context, moves []move) (gone []move, err error)
 	remove(ctx context.Context, name string) error
 	close() error
@@ -32,10 +32,10 @@ type place interface {
 	String() string
 }
 
-// move is a file that was written aside, and its name.
+// move holds the staged name and the final name of a file.
 type move struct{ from, to string }
 
-// placeOf finds the place that a path or a bucket's URL names. A bucket is asked whether it is there.
+// placeOf returns the place for a path or a bucket URL. It checks that a bucket exists.
 func placeOf(ctx context.Context, where string) (place, error) {
 	if !bucket.IsURL(where) {
 		return local(where), nil
@@ -51,7 +51,7 @@ func placeOf(ctx context.Context, where string) (place, error) {
 	return newObjects(copier, prefix), nil
 }
 
-// within is a path as it is seen from base; a URL stays what it is.
+// within resolves a relative directory against base. It returns a URL or an absolute path unchanged.
 func within(base, dir string) string {
 	if dir == "" || filepath.IsAbs(dir) || bucket.IsURL(dir) {
 		return dir

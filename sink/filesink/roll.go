@@ -37,8 +37,8 @@ const (
 )
 
 const (
-	rollTimeout = 5 * time.Minute // of a roll that no batch asks for
-	rollAgain   = 5 * time.Second // after such a one has failed
+	rollTimeout = 5 * time.Minute // limits a roll that the timer or Close starts
+	rollAgain   = 5 * time.Second // the delay before the timer retries a roll
 	pieceExt    = ".piece"
 )
 
@@ -53,14 +53,16 @@ func (r *Roll) complete() error {
 	return nil
 }
 
-// waiting are the rows that have committed and are in no file yet. Once in a step, it is never changed.
+// waiting describes the committed rows that have not been rolled into a file yet. It must not be modified once it is
+// part of a step.
 type waiting struct {
 	First batch.Txid `json:"first_txid"`
 	Since time.Time  `json:"since"` // the batch timestamp of First
 	Bytes int64      `json:"bytes"`
-	// Format is the one that the rows are known to fit; the pipeline may have another by the time they are joined.
+	// Format is the format that the rows were validated for. The roll uses it even if the sink's format has changed
+	// since.
 	Format Format   `json:"format"`
-	Series []series `json:"series"` // those of one directory are in batch order
+	Series []series `json:"series"` // the series of each directory are in batch order
 }
 
 // series are the pieces that one process has written for one directory. They are counted, not listed, to keep steps
@@ -69,7 +71,7 @@ type series struct {
 	Folder string      `json:"folder,omitempty"`
 	Epoch  batch.Epoch `json:"epoch"`
 	Run    string      `json:"run"`
-	Step   uint64      `json:"step"` // that of its first piece
+	Step   uint64      `json:"step"` // the step that committed the first piece
 	Pieces int         `json:"pieces"`
 }
 
@@ -79,7 +81,7 @@ func (w *waiting) piece(i, n int) string {
 	return fmt.Sprintf("%020d.%d.%s.%d.%d%s", r.Step, r.Epoch, r.Run, i, n, pieceExt)
 }
 
-// pieces names all of them. w may be nil.
+// pieces returns the names of all pieces. w may be nil.
 func (w *waiting) pieces() (all []string) {
 	if w == nil {
 		return nil
@@ -92,7 +94,7 @@ func (w *waiting) pieces() (all []string) {
 	return all
 }
 
-// check says what is wrong with what was read from a journal.
+// check validates w after it was read from a journal.
 func (w *waiting) check() error {
 	for i, r := range w.Series {
 		if name := w.piece(i, 0); r.Pieces < 1 || r.Pieces > MaxPieces || path.Base(name) != name || r.Folder != "" && !isFolder(r.Folder) {
@@ -107,7 +109,7 @@ func (w *waiting) check() error {
 	return w.Format.Check()
 }
 
-// writePieces writes a batch aside, and returns what waits once it has committed.
+// writePieces stages a batch's rows as pieces. It returns the step's Waiting: the earlier pending rows plus these.
 func (s *Sink) writePieces(ctx context.Context, out *sink.Output, folders map[string]feed) (*waiting, error) {
 	w := waiting{First: out.Txid, Since: out.Time, Format: s.cfg.Format}
 	if s.at.Waiting != nil {
@@ -175,7 +177,7 @@ func (s *Sink) addPieces(ctx context.Context, w *waiting, i int, rows feed) erro
 	return flush()
 }
 
-// readPiece passes on the rows of a piece.
+// readPiece calls add for each row of a piece.
 func (s *Sink) readPiece(ctx context.Context, name string, add func(*sink.Record) error) error {
 	b, err := readAll(ctx, s.place, path.Join(s.journal.dir, name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -229,7 +231,8 @@ func (s *Sink) roll(ctx context.Context) error {
 	})
 }
 
-// rollIfDue rolls if no further batch may join those that wait, and otherwise sets the timer. To a sink that doesn't roll all is due.
+// rollIfDue rolls the pending rows if they have reached a limit or the format has changed. Otherwise it sets the timer.
+// If rolling has been turned off, the limits are zero, so the rows of an earlier run are rolled at once.
 func (s *Sink) rollIfDue(ctx context.Context) error {
 	w, f := s.at.Waiting, &s.cfg.Format
 	if w == nil {
@@ -257,23 +260,23 @@ func (s *Sink) wakeIn(d time.Duration) {
 	s.timer.Reset(d)
 }
 
-// wake rolls when no batch comes that would.
+// wake runs when the timer fires, so that pending rows are rolled even if no further batch arrives.
 func (s *Sink) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.part != nil { // it builds on what waits
+	if s.part != nil { // the prepared step refers to the pending pieces, so they must stay
 		s.wakeIn(rollAgain)
 		return
 	}
-	if err := s.unasked(context.Background(), s.rollIfDue); err != nil {
+	if err := s.rollOutsideBatch(context.Background(), s.rollIfDue); err != nil {
 		s.log.Warn("committed rows are not in a file yet; retrying", "error", err)
 		s.wakeIn(rollAgain)
 	}
 }
 
-// unasked rolls when the engine will not claim again after a failure. It does nothing if another process has claimed
-// the sink.
-func (s *Sink) unasked(ctx context.Context, roll func(context.Context) error) error {
+// rollOutsideBatch calls roll for the timer or for Close. The engine does not claim the sink again when such a roll
+// fails, so this function does that if needed. It does nothing if another process has claimed the sink.
+func (s *Sink) rollOutsideBatch(ctx context.Context, roll func(context.Context) error) error {
 	if s.place == nil || s.at.Number == 0 || s.cfg.Roll == (Roll{}) {
 		return nil
 	}

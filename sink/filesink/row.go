@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
-// document takes the columns of a row out of its JSON. It belongs to one goroutine.
+// document extracts the columns of a row from its JSON object. It is not safe for concurrent use.
 type document struct {
 	columns []Column
 	scan    *jsonscan.Scanner
@@ -31,7 +31,7 @@ func newDocument(columns []Column) *document {
 	return &document{columns: columns, scan: jsonscan.New(names), fields: make([]jsonscan.Field, len(names))}
 }
 
-// read makes d.fields those of the row; they point into doc.
+// read scans a row into d.fields, which then share memory with doc.
 func (d *document) read(doc []byte) error {
 	if doc == nil {
 		return errors.New("the value is null, and not an object")
@@ -39,7 +39,7 @@ func (d *document) read(doc []byte) error {
 	return d.scan.Scan(doc, d.fields)
 }
 
-// str is what a string stands for; it is valid until the next call.
+// str returns the unescaped content of a JSON string. The result is valid until the next call.
 func (d *document) str(f jsonscan.Field) ([]byte, error) {
 	if !f.Escaped {
 		return f.Raw, nil
@@ -51,7 +51,8 @@ func (d *document) str(f jsonscan.Field) ([]byte, error) {
 
 func isNull(f jsonscan.Field) bool { return f.Kind == jsonscan.Null || f.Kind == jsonscan.Missing }
 
-// value returns a column of the row that was read: a decimal as what unscaled makes of it. What it refers to is valid until the next call.
+// value returns column i of the row that was read last, in the form that Parquet stores. A decimal becomes the bytes of
+// its unscaled integer (see unscaled), and a timestamp becomes an integer. The result is valid until the next call.
 func (d *document) value(i int) (value.Value, error) {
 	c := &d.columns[i]
 	v, err := d.valueOf(d.fields[i], c, c.Type)
@@ -96,7 +97,7 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 			if err != nil {
 				return value.Value{}, fmt.Errorf("%s is beyond 64 bits without a sign", f.Raw)
 			}
-			return value.IntOf(int64(n)), nil // its bits
+			return value.IntOf(int64(n)), nil // Parquet stores the same bits in an INT64
 		}
 	case TypeFloat:
 		if isNumber {
@@ -125,7 +126,7 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 					failed = fmt.Errorf("element %d: %w", len(all), err)
 					return false
 				}
-				all = append(all, v.Clone()) // the text of the next takes its place
+				all = append(all, v.Clone()) // the next element may reuse the buffer
 				return true
 			})
 			return value.ListOf(all), failed
@@ -195,7 +196,8 @@ var (
 	modulus = new(big.Int).Lsh(big.NewInt(1), 8*decimalBytes)
 )
 
-// unscaled returns d * 10^scale in two's complement, the most significant byte first, if that is a whole number of at most Precision digits.
+// unscaled returns d * 10^scale as a big-endian two's complement integer. It fails unless that is a whole number of at
+// most Precision digits.
 func unscaled(d decimal.Decimal, scale int) ([]byte, error) {
 	up := int(d.Exponent()) + scale
 	if up < 0 {

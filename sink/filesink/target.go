@@ -17,14 +17,14 @@ import (
 // batch and subdirectory with By. Its methods return modified copies.
 type Target[T any] struct {
 	dir    string
-	shared bool   // files' names begin with the pipeline's
-	form   string // what the lines are; empty: the format's form
+	shared bool   // file names begin with the pipeline's name
+	form   string // names the encoding in Describe; empty means format.Form
 	format Format
 	roll   Roll
 	encode codec.Encode[T]
 	by     func(T) time.Time
 	unit   Unit
-	fits   func(row []byte) error // nil: all do
+	fits   func(row []byte) error // the result of Format.Fits; nil if every row fits
 	err    error
 }
 
@@ -69,7 +69,7 @@ func columns[T any](dir string, form Form) Target[T] {
 	return t
 }
 
-// typeOf is the type of what codec.EncodeRow writes of values of t.
+// typeOf returns the column type for the JSON that codec.EncodeRow writes for the Go type t.
 func typeOf(t reflect.Type) Type {
 	p := reflect.PointerTo(t)
 	switch {

@@ -23,7 +23,7 @@ const DefaultTimeout = 30 * time.Second
 
 // Headers that the sink sets.
 const (
-	KeyHeader  = "Idempotency-Key" // <pipeline>.<sink>.<txid>.<digest>, and .<number> of the record in the batch where each has a request
+	KeyHeader  = "Idempotency-Key" // <pipeline>.<sink>.<txid>.<digest>; PerRecord appends .<record number>
 	TxidHeader = "Tridentd-Txid"
 )
 
@@ -142,13 +142,13 @@ func (c Config) In(dir string) Config {
 	}
 	c.TokenFile, c.CAFile = at(c.TokenFile), at(c.CAFile)
 	c.HeaderFiles = maps.Clone(c.HeaderFiles)
-	for name, path := range c.HeaderFiles { // order: each by itself
+	for name, path := range c.HeaderFiles { // order: the headers are independent
 		c.HeaderFiles[name] = at(path)
 	}
 	return c
 }
 
-// place is the service's address, without the path and what follows: many services have secrets there.
+// place returns the service's scheme and host, for messages. It omits the path and the query, which often hold secrets.
 func (c *Config) place() string {
 	u, err := url.Parse(c.URL)
 	if err != nil {
@@ -157,7 +157,7 @@ func (c *Config) place() string {
 	return u.Scheme + "://" + u.Host
 }
 
-// client is what sends the requests.
+// client returns the HTTP client that sends the requests.
 func (c *Config) client() (*http.Client, error) {
 	own := http.Client{}
 	if c.Client != nil {
@@ -177,18 +177,18 @@ func (c *Config) client() (*http.Client, error) {
 		}
 		own.Transport = t
 	}
-	// A redirect makes a GET of most requests, which would be answered well although nothing was taken.
+	// Most redirects turn the request into a GET without a body, which could succeed without delivering any record.
 	own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &own, nil
 }
 
-// header returns what all requests have, with the secrets as their files hold them now.
+// header returns the headers that all requests share. It rereads the files with secrets.
 func (c *Config) header() (http.Header, error) {
 	h := http.Header{"User-Agent": {"tridentd"}, "Content-Type": {"application/json"}}
 	if c.Body == Lines && !c.PerRecord {
 		h.Set("Content-Type", "application/x-ndjson")
 	}
-	for name, v := range c.Headers { // order: each by itself
+	for name, v := range c.Headers { // order: the headers are independent
 		h.Set(name, v)
 	}
 	secret := func(path string) (string, error) {
@@ -198,7 +198,7 @@ func (c *Config) header() (http.Header, error) {
 			err = fmt.Errorf("%s must contain exactly one line", path)
 		}
 		if err != nil {
-			// It may be about to be replaced.
+			// The error is transient, because the secret may be in the middle of a rotation.
 			return "", batch.NewError(batch.Transient, batch.CodeUnauthorized, "http sink", err, "put the secret in the file, and give this user read access")
 		}
 		return v, nil

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Shorter parts of a path, a query or a header are ordinary words more often than secrets.
+// These are the minimum lengths at which a path segment, or a value in a query or a header, is treated as a secret.
+// Shorter ones are usually ordinary words.
 const (
 	minSecretSegment = 8
 	minSecretValue   = 4

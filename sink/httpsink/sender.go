@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// longestWait bounds what an answer's Retry-After may ask for: the longest time that the engine itself waits between two attempts.
+	// longestWait caps the delay that a Retry-After header can request. It equals the engine's own maximum backoff.
 	longestWait = 30 * time.Second
-	// shownBytes is how much of an answer an error shows.
+	// shownBytes is how much of a response an error shows.
 	shownBytes = 512
-	// readBytes is how much of an answer is read, so that its connection can be used again.
+	// readBytes is how much of a response is read, so that its connection can be reused.
 	readBytes = 64 << 10
 )
 
@@ -32,9 +32,9 @@ type sender struct {
 	cfg    Config
 	client *http.Client
 
-	chain     uint64    // of the output that was sent last, or in part
-	confirmed int       // how many of its requests were answered well
-	notBefore time.Time // what the last answer asked for
+	chain     uint64    // identifies the output of the last call of Send
+	confirmed int       // how many of that output's requests have succeeded
+	notBefore time.Time // from the Retry-After header of the last failed request
 }
 
 // New returns a sink. It does not connect.
@@ -98,7 +98,7 @@ func (s *sender) Close(context.Context) error {
 	return nil
 }
 
-// await waits for as long as the last answer asked for.
+// await waits until s.notBefore.
 func (s *sender) await(ctx context.Context) error {
 	wait := time.Until(s.notBefore)
 	if wait <= 0 {
@@ -121,7 +121,8 @@ func value(r *sink.Record) []byte {
 	return r.Value
 }
 
-// body is that of a batch's request. Each has its own: the transport may still read one whose answer has come.
+// body returns the request body for a batch. It never reuses a buffer, because the transport may still be reading a
+// body after the response has arrived.
 func (s *sender) body(out *sink.Output) []byte {
 	var b bytes.Buffer
 	lines := s.cfg.Body == Lines
@@ -145,7 +146,7 @@ func (s *sender) body(out *sink.Output) []byte {
 	return b.Bytes()
 }
 
-// request sends one request, and returns nil if it was answered well.
+// request sends one request, and returns nil if the response has a 2xx status.
 func (s *sender) request(ctx context.Context, header http.Header, body []byte) *batch.Error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -161,7 +162,7 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) *
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, readBytes))
 	if resp.StatusCode >= 200 && resp.StatusCode < 300 {
-		return nil // it has taken the request, whatever became of the rest of its answer
+		return nil // the service has accepted the request, even if its response body was cut off
 	}
 	if err != nil && len(text) == 0 {
 		text = []byte("(its answer was cut off)")
@@ -175,7 +176,7 @@ func retryAfter(v string, now time.Time) time.Time {
 	if v == "" {
 		return time.Time{}
 	}
-	wait := longestWait // of a number that is out of all range, too
+	wait := longestWait // also applies to a number that is too large to parse
 	if n, err := strconv.ParseUint(v, 10, 31); err == nil {
 		wait = min(wait, time.Duration(n)*time.Second)
 	} else if at, err := http.ParseTime(v); err == nil {
@@ -186,10 +187,10 @@ func retryAfter(v string, now time.Time) time.Time {
 	return now.Add(wait)
 }
 
-// unanswered names a request that got no answer.
+// unanswered returns the error for a request that got no response.
 func (c *Config) unanswered(method string, err error) *batch.Error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
-		err = e.Err // the rest is the address
+		err = e.Err // drop the URL, which may hold secrets
 	}
 	code, what := batch.CodeUnavailable, "can't be reached"
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -210,7 +211,7 @@ func (c *Config) refused(resp *http.Response, body string, secrets []string) *ba
 	switch s := resp.StatusCode; {
 	case s >= 500, s == http.StatusTooManyRequests, s == http.StatusRequestTimeout, s == http.StatusTooEarly:
 		return fail(batch.Transient, batch.CodeUnavailable, "check the service")
-	case s == http.StatusConflict: // what services say of a key whose first request they are still at
+	case s == http.StatusConflict: // the service may still be processing an earlier request with this idempotency key
 		return fail(batch.Transient, batch.CodeUnavailable, "if this persists, find out why the service refuses the request")
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
 		return fail(batch.Transient, batch.CodeUnauthorized, "configure credentials that the service accepts")

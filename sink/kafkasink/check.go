@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// checkTimeout bounds all of a check.
+// checkTimeout limits the total duration of Check.
 const checkTimeout = 8 * time.Second
 
 // Check verifies that a sink's topic exists and is compatible with the settings, and reads the progress. It changes
@@ -31,7 +31,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	if err != nil {
 		return []doctor.Finding{doctor.Of(progress, err)}
 	}
-	defer s.Close(ctx) //nolint:errcheck // it holds nothing
+	defer s.Close(ctx) //nolint:errcheck // nothing was written
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	client, err := kgo.NewClient(append(slices.Clone(cfg.Client), kgo.MaxVersions(versions()))...)
@@ -62,7 +62,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	return append(all, doctor.Finding{Subject: progress, Text: p.Text()})
 }
 
-// number returns a configuration's value; ok is false if it can't be seen.
+// number returns the integer value of a configuration setting. ok is false if it is missing or not an integer.
 func number(rs kadm.ResourceConfigs, name string) (n int64, ok bool) {
 	for _, r := range rs {
 		for _, c := range r.Configs {

@@ -21,7 +21,8 @@ const (
 	DefaultMaxRecordBytes     = 1_000_012 // the brokers' default message.max.bytes, less a batch's header
 )
 
-// refreshEvery is the time between two writes of an unchanged progress: offsets of groups without members expire.
+// refreshEvery is the interval at which an unchanged progress is rewritten, because Kafka expires the offsets of a
+// group without members.
 const refreshEvery = time.Hour
 
 // Config says where to write. Zero fields keep their defaults; Pipeline, Sink and Topic have none.

@@ -17,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// orAbandon returns a remedy with two alternatives. The second changes the output of a batch, which is recorded by the
-// time it is sent.
+// orAbandon returns a remedy with two alternatives, first and change. The second alters the batch's output. A batch is
+// recorded before it is sent, so the remedy says to discard the recorded batch in that case.
 func orAbandon(first, change string) phrase.Phrase {
 	return phrase.Of("%s, or discard the recorded batch %s and %s", first, cmdline.Abandon.By(), change)
 }
@@ -46,8 +46,9 @@ func refused(code batch.Code, text string, remedy phrase.Phrase) diagnosis {
 	return diagnosis{batch.Permanent, code, text, remedy}
 }
 
-// denied is a refusal of access. It is a mistake in the settings, and permanent, unless the same access has worked
-// in this run: credentials and ACLs that are being replaced come back.
+// denied returns the diagnosis for a failed authentication or a missing permission. That is a permanent mistake in the
+// settings, unless the same access has worked earlier in this run. Then it is transient, because credentials or ACLs
+// are probably being replaced.
 func denied(worked bool, text, remedy string) diagnosis {
 	if worked {
 		return transient(batch.CodeUnauthorized, text, remedy)

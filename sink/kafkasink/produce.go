@@ -22,7 +22,7 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
 	defer cancel(nil)
 	s.txid = out.Txid
 	var mu sync.Mutex
-	var failed error // of the first record that failed
+	var failed error // the error of the first record that failed
 	var headed arena
 	var unflushed piece
 	var buffered int // bytes of a stream that the client may still hold
@@ -39,7 +39,7 @@ parts:
 				if failed == nil {
 					failed = s.topicFailure("sending to topic "+rec.Topic, rec.Topic, err).
 						At(part.Partition, records[indexIn(slab, rec)].Offset)
-					cancel(failed) // the others fail with it
+					cancel(failed) // fail the remaining records too
 				}
 			}
 			for i := range records {
@@ -79,7 +79,8 @@ func maxStreamed(stream *sink.Stream) int {
 	return int(min(max(stream.Room/share, least), most))
 }
 
-// throttle adds records to the bytes that may be buffered, and returns the sum. Beyond the limit it waits for them.
+// throttle adds the size of records to buffered, and returns the sum. If the sum reaches limit, it flushes the client
+// and returns 0.
 func (s *Sink) throttle(ctx context.Context, buffered, limit int, records []sink.Record) int {
 	for i := range records {
 		buffered += records[i].Size()
@@ -114,8 +115,8 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 	}
 }
 
-// timestamp returns the timestamp to send for a record's own. An event time that is too far ahead for the topic, such
-// as the end of a window that is still open, is replaced by the batch timestamp.
+// timestamp returns the timestamp to send for a record whose Timestamp is own. An event time that is too far ahead for
+// the topic, such as the end of a window that is still open, is replaced by the batch timestamp.
 func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime time.Time) time.Time {
 	now := batchTime.UnixMilli()
 	if own == sink.NoTimestamp || own > now && !s.cfg.ExactTimestamps && s.rulesOf(ctx, topic).tooFarAhead(own, now) {
@@ -124,10 +125,10 @@ func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime
 	return time.UnixMilli(own)
 }
 
-// arena is memory for values with a head.
+// arena allocates, in chunks, the values that are prefixed with Config.Head.
 type arena []byte
 
-// arenaSize is the least size of a piece of an arena, in bytes.
+// arenaSize is the minimum size of an arena's chunk, in bytes.
 const arenaSize = 64 << 10
 
 // join returns a followed by b.

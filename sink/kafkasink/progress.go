@@ -19,8 +19,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// The last versions of the requests in which topics have names, a group is added to a transaction by a request of its own, and a
-// producer keeps its epoch from one transaction to the next.
+// The sink builds these requests itself, so it caps their versions. Later versions identify topics by ID instead of by
+// name, add a group to a transaction without AddOffsetsToTxn, and bump the producer epoch after each transaction.
 const (
 	maxOffsetFetch     = 9
 	maxTxnOffsetCommit = 4
@@ -44,7 +44,7 @@ type stamp struct {
 	Chain    string      `json:"chain"` // 16 hexadecimal digits
 }
 
-// stampVersion is the version of the metadata's form. Readers accept later ones, which only add fields.
+// stampVersion is the format version of the metadata. Readers accept later versions, which only add fields.
 const stampVersion = 1
 
 func (c *Config) stamp(p sink.Progress) string {
@@ -82,17 +82,18 @@ func (c *Config) parse(offset int64, metadata *string) (sink.Progress, error) {
 	return sink.Progress{Txid: batch.Txid(offset), Epoch: s.Epoch, Chain: chain}, nil
 }
 
-// settling is the longest pause between two requests about something that the brokers have not finished.
-const settling = 20 * time.Millisecond
+// maxSettleBackoff is the longest pause between two attempts in retryUntilSettled.
+const maxSettleBackoff = 20 * time.Millisecond
 
-// unsettled are answers that mean: ask again in a moment.
+// unsettled lists the errors that mean that the request should be retried shortly.
 var unsettled = []error{
 	kerr.ConcurrentTransactions, kerr.UnstableOffsetCommit, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator,
 }
 
-// settled calls send until the brokers have settled what came before, and have a coordinator.
-func settled(ctx context.Context, send func() error) error {
-	for pause := transactionBackoff; ; pause = min(2*pause, settling) {
+// retryUntilSettled retries send while the brokers are completing an earlier transaction or have no coordinator. If ctx
+// ends first, it returns the last error.
+func retryUntilSettled(ctx context.Context, send func() error) error {
+	for pause := transactionBackoff; ; pause = min(2*pause, maxSettleBackoff) {
 		err := send()
 		if !slices.ContainsFunc(unsettled, func(u error) bool { return errors.Is(err, u) }) {
 			return err
@@ -107,17 +108,17 @@ func settled(ctx context.Context, send func() error) error {
 	}
 }
 
-// fetch reads the progress. With stable it waits for a transaction that has it in hand.
+// fetch reads the progress. If stable is set, it first waits for any pending transaction that changes the progress.
 func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p sink.Progress, err error) {
 	group := Group(s.cfg.Pipeline, s.cfg.Sink)
-	err = settled(ctx, func() error {
+	err = retryUntilSettled(ctx, func() error {
 		topic := kmsg.NewOffsetFetchRequestGroupTopic()
 		topic.Topic, topic.Partitions = s.cfg.Topic, []int32{0}
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group, g.Topics = group, []kmsg.OffsetFetchRequestGroupTopic{topic}
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.RequireStable, req.Groups = stable, []kmsg.OffsetFetchRequestGroup{g}
-		// Brokers before 3.0 know one group to a request.
+		// Brokers before 3.0 accept only one group per request, in other fields.
 		old := kmsg.NewOffsetFetchRequestTopic()
 		old.Topic, old.Partitions = s.cfg.Topic, []int32{0}
 		req.Group, req.Topics = group, []kmsg.OffsetFetchRequestTopic{old}
@@ -153,14 +154,14 @@ func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p si
 	return p, err
 }
 
-// write puts a progress into the transaction that is open, or begins one with it.
+// write adds the progress to the open transaction. If none is open, this begins one.
 func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	id, epoch, err := s.client.ProducerID(ctx)
 	if err != nil {
 		return err
 	}
 	group, txn := Group(s.cfg.Pipeline, s.cfg.Sink), TransactionalID(s.cfg.Pipeline, s.cfg.Sink)
-	err = settled(ctx, func() error {
+	err = retryUntilSettled(ctx, func() error {
 		add := kmsg.NewPtrAddOffsetsToTxnRequest()
 		add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = txn, id, epoch, group
 		resp, err := add.RequestWith(ctx, s.client)
@@ -199,8 +200,8 @@ func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	return nil
 }
 
-// alone writes a progress in a transaction without output.
-func (s *Sink) alone(ctx context.Context, p sink.Progress) error {
+// commitProgress writes the progress in a transaction without output, and commits it.
+func (s *Sink) commitProgress(ctx context.Context, p sink.Progress) error {
 	if err := s.write(ctx, p); err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (s *Sink) endBare(ctx context.Context, how kgo.TransactionEndTry) error {
 	if err != nil {
 		return err
 	}
-	return settled(ctx, func() error {
+	return retryUntilSettled(ctx, func() error {
 		end := kmsg.NewPtrEndTxnRequest()
 		end.TransactionalID, end.ProducerID, end.ProducerEpoch, end.Commit = TransactionalID(s.cfg.Pipeline, s.cfg.Sink), id, epoch, bool(how)
 		resp, err := end.RequestWith(ctx, s.client)

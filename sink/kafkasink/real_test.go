@@ -62,7 +62,7 @@ func (p *topic) Records(ctx context.Context) ([]sink.Record, error) {
 		if !strings.HasPrefix(txns[id].State, "Prepare") {
 			break
 		}
-		time.Sleep(settling)
+		time.Sleep(maxSettleBackoff)
 	}
 	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, p.name)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 type refusal struct {
 	index int
 	err   *batch.Error // with the record's location
-	// stops is set if the fault is not the record's own, so that skipping it would skip all records.
+	// stops is set if the cause applies to every record. The pipeline must then stop instead of skipping them all.
 	stops bool
 }
 
@@ -56,7 +56,7 @@ func (s *Sink) checkRecords(ctx context.Context, out *sink.Output, limit int) (f
 	for p, r := range out.All() {
 		index++
 		err := s.checkRecord(ctx, r, out.Time, now)
-		if err != nil && !fresh { // no record is refused for a setting that the topic no longer has
+		if err != nil && !fresh { // reread the topic's settings first, because the cached ones may be outdated
 			clear(s.rules)
 			fresh, err = true, s.checkRecord(ctx, r, out.Time, now)
 		}
@@ -75,7 +75,8 @@ func (s *Sink) checkRecords(ctx context.Context, out *sink.Output, limit int) (f
 // clockSkew is how far the brokers' clocks are assumed to be from ours at most.
 const clockSkew = time.Minute
 
-// checkRecord leaves the topic's limits for sizes and timestamps to the brokers if the sink has transactions.
+// checkRecord returns an error if a record cannot be written. It checks the topic's limits for sizes and timestamps
+// only for a sink without transactions. With transactions, search lets the brokers decide.
 func (s *Sink) checkRecord(ctx context.Context, r *sink.Record, batchTime, now time.Time) *batch.Error {
 	topic, size := s.topicOf(r), s.size(r)
 	refuse := func(as *kerr.Error, format string, args ...any) *batch.Error {

@@ -21,7 +21,7 @@ import (
 type trial struct {
 	*Sink
 	out     *sink.Output
-	held    sink.Progress // which no claim may find changed
+	held    sink.Progress // the progress before the search; each new claim must find it unchanged
 	begun   bool          // a transaction is open
 	refused refusals
 }
@@ -34,7 +34,7 @@ type suspect struct {
 }
 
 // search returns the refused records after a failed prepare, and leaves the sink claimed. It may stop after limit of
-// them. If the brokers refuse records only together, for their size, it lowers pieceBytes.
+// them. If the records are acceptable individually but too large together, it lowers pieceBytes.
 func (s *Sink) search(ctx context.Context, out *sink.Output, limit int) (refusals, error) {
 	t := &trial{Sink: s, out: out, held: s.progress}
 	if err := t.abort(ctx); err != nil {
@@ -66,7 +66,8 @@ func (s *Sink) search(ctx context.Context, out *sink.Output, limit int) (refusal
 	return t.refused, t.abort(ctx)
 }
 
-// judge adds the refused ones among some records to t.refused, until that has limit of them.
+// judge finds out which of the records in rest the brokers refuse, and adds those to t.refused. It stops once that has
+// limit entries.
 func (t *trial) judge(ctx context.Context, rest []suspect, limit int) error {
 	for count := len(rest); len(rest) > 0 && len(t.refused) < limit; {
 		n, bytes := t.nextPiece(rest[:min(count, len(rest))])
@@ -105,7 +106,8 @@ func (t *trial) nextPiece(records []suspect) (n, bytes int) {
 	return n, int(p)
 }
 
-// send returns the brokers' answer if they refuse the records.
+// send sends records in the trial's transaction. If the brokers refuse them, it aborts the transaction and returns
+// their error as answer. Any other failure is returned as err.
 func (t *trial) send(ctx context.Context, records []suspect) (answer *kerr.Error, err error) {
 	if !t.begun {
 		if err := t.client.BeginTransaction(); err != nil {
@@ -143,7 +145,8 @@ func (t *trial) refuse(ctx context.Context, r suspect, answer *kerr.Error) {
 	t.refused = append(t.refused, refusal{
 		index: r.index,
 		err:   t.topicFailure("sending to topic "+topic, topic, answer).At(r.from, r.Offset),
-		// The batch timestamp is not the record's own, and neither is the lack of a key if no record has one.
+		// The record is not at fault if the brokers refuse the batch timestamp, or require a key from a sink that never
+		// sets one.
 		stops: errors.Is(answer, kerr.InvalidTimestamp) && t.sentTime(ctx, r) != r.Timestamp ||
 			errors.Is(answer, kerr.InvalidRecord) && t.cfg.Keyless && (rules.compacted || !rules.known),
 	})
@@ -156,7 +159,7 @@ func (t *trial) sentTime(ctx context.Context, r suspect) int64 {
 // refuseAlike refuses the records that exceed the same limit of a topic as first does, and returns the others. It finds
 // the limit by binary search, so a backlog of old records needs few transactions.
 func (t *trial) refuseAlike(ctx context.Context, first suspect, answer *kerr.Error, rest []suspect) (_ []suspect, err error) {
-	var excess func(suspect) int64 // grows towards the limit and beyond; negative on the side of another limit
+	var excess func(suspect) int64 // the record's size, or its distance from now in the same direction as first
 	// The brokers judge a timestamp by their clock, which after an outage is far ahead of the batch timestamp.
 	now := time.Now().UnixMilli()
 	switch ahead := t.sentTime(ctx, first) - now; {

@@ -24,20 +24,20 @@ type Sink struct {
 	log hclog.Logger
 
 	mu       sync.Mutex
-	client   *kgo.Client   // of the claim; nil before the first, and after a failure
+	client   *kgo.Client   // created by a claim; nil before the first claim and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
 	epoch    batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
 	open     *sink.Progress
 	bare     bool       // the open transaction has no records, so the client does not know of it
-	txid     batch.Txid // that records without a key are placed by
-	head     []byte     // in front of each value
+	txid     batch.Txid // selects the partition for records without a key
+	head     []byte     // the result of Config.Head
 	closing  chan struct{}
 	refresh  sync.WaitGroup
 	rules    map[string]topicRules // by topic; valid if there is a client
 	// pieceBytes, if not 0, limits what is sent at once, because a topic has refused the client's full record batches.
 	pieceBytes int
 
-	// What has worked in this run: a claim or a batch, and a batch. See denied.
+	// connected is set once a claim or a batch has succeeded in this run, and sent once a batch has. See denied.
 	connected, sent atomic.Bool
 }
 
@@ -90,7 +90,7 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	s.drop()
 	s.epoch = epoch
-	// A predecessor's transaction is settled before the brokers hand the id over.
+	// The timeout includes the time that the brokers take to resolve the previous producer's transaction.
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	fail := func(op string, err error) (sink.Progress, error) {
@@ -104,7 +104,8 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		return fail("the records' schema", err)
 	}
 	client := s.client
-	// Taking the id would abort a successor's transaction. Only what is read behind that decides anything else.
+	// Look for a higher epoch first, because taking the transactional ID would abort that run's transaction. This read
+	// may be stale, so the progress is read again once the ID is ours.
 	if p, err := s.fetch(ctx, client, false); err == nil && p.Epoch > epoch {
 		return fail("claim", sink.Deposed("topic "+s.cfg.Topic, p.Epoch, epoch))
 	}
@@ -123,7 +124,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 	if p.Epoch < epoch {
 		p.Epoch = epoch
-		if err := s.alone(ctx, p); err != nil {
+		if err := s.commitProgress(ctx, p); err != nil {
 			return fail("claiming the progress", err)
 		}
 	}
@@ -159,16 +160,17 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	return err
 }
 
-// asking bounds a question whose answer makes an error clearer.
-const asking = 5 * time.Second
+// describeTimeout limits a request for the configuration of a topic or a broker. The sink can work without the answer.
+const describeTimeout = 5 * time.Second
 
 // maxTransaction is the brokers' setting for the longest transaction_timeout.
 const maxTransaction = "transaction.max.timeout.ms"
 
-// tooLong says which limit of the brokers the transaction's time limit is above.
+// tooLong returns the error for a transaction timeout above the brokers' limit. It includes the limit if it can read
+// it.
 func (s *Sink) tooLong(ctx context.Context, client *kgo.Client, err error) error {
 	limit := "the brokers' " + maxTransaction
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), asking)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), describeTimeout)
 	defer cancel()
 	adm := kadm.NewClient(client)
 	if brokers, berr := adm.ListBrokers(ctx); berr == nil {
@@ -181,7 +183,7 @@ func (s *Sink) tooLong(ctx context.Context, client *kgo.Client, err error) error
 		"lower the sink's transaction_timeout, or raise the brokers' limit")
 }
 
-// drop gives up the client, and with it what it has in hand.
+// drop closes the client. Any open transaction is left for the next claim or the brokers to resolve.
 func (s *Sink) drop() {
 	if s.client != nil {
 		s.client.Close()
@@ -210,7 +212,7 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	}
 	refused, err := s.screen(ctx, out, max(limit, 1))
 	if err != nil {
-		// The transaction stays behind; the next claim settles it.
+		// The transaction stays open until the next claim resolves it.
 		s.drop()
 		return nil, s.failure("sending the batch", err)
 	}
@@ -240,7 +242,7 @@ func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusal
 }
 
 func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
-	// What takes longer the brokers have given up.
+	// The brokers abort a transaction after this timeout, so there is no point in waiting longer.
 	ctx, stop := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
 	defer stop()
 	s.bare = out.Count == 0 && len(out.Parts) == 0 && out.Stream == nil
@@ -303,7 +305,7 @@ func (s *Sink) Forget(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	p := sink.Progress{Epoch: s.progress.Epoch}
-	if err := s.alone(ctx, p); err != nil {
+	if err := s.commitProgress(ctx, p); err != nil {
 		s.drop()
 		return s.failure("resetting the progress", err)
 	}
@@ -335,8 +337,8 @@ func (s *Sink) keepAlive() {
 	}
 }
 
-// refreshProgress writes the progress as it is. After any failure it claims the sink first, because the next batch with
-// output, which would do that, may come later than the group expires.
+// refreshProgress rewrites the unchanged progress. If an earlier failure has ended the claim, it claims the sink first.
+// It cannot leave that to the next batch with output, because the group may expire before one arrives.
 func (s *Sink) refreshProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -352,19 +354,19 @@ func (s *Sink) refreshProgress() {
 			return
 		}
 	}
-	if err := s.alone(ctx, s.progress); err != nil {
+	if err := s.commitProgress(ctx, s.progress); err != nil {
 		s.log.Warn("cannot refresh the sink's progress, which expires unless it is rewritten periodically; retrying later",
 			"error", s.failure("refresh", err))
 		s.drop()
 	}
-	if s.progress != known { // the engine has not seen it, so the next batch must claim the sink
+	if s.progress != known { // the claim found a progress that the engine does not know, so make it claim again
 		s.drop()
 		s.progress = known
 	}
 }
 
-// partitioner places records with a key by its hash, and those without one by the batch: all of a batch in one partition, so
-// that another attempt puts them where the first did.
+// partitioner assigns a record with a key to a partition by the key's hash. All records of a batch that have no key go
+// to one partition, chosen by the txid, so that a retry uses the same partition.
 func (s *Sink) partitioner() kgo.Partitioner {
 	keyed := kgo.StickyKeyPartitioner(s.cfg.Partitioner)
 	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {

@@ -25,7 +25,7 @@ var defaultRules = topicRules{maxAhead: time.Hour.Milliseconds(), maxBehind: mat
 
 // describeTopic reads the rules of a topic. It falls back on defaultRules, since the broker enforces the real ones.
 func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicRules {
-	ctx, cancel := context.WithTimeout(ctx, asking)
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	rs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, topic)
 	if err != nil || len(rs) != 1 || rs[0].Err != nil {
@@ -64,8 +64,8 @@ func (s *Sink) rulesOf(ctx context.Context, topic string) topicRules {
 	return rules
 }
 
-// tooFarAhead reports whether the topic may refuse a timestamp in a batch with the given one. A tenth of the limit
-// allows for a broker whose clock is behind ours.
+// tooFarAhead reports whether timestamp is so far after batchTime that the topic may refuse it. It leaves a margin of a
+// tenth of the limit, in case the broker's clock is behind ours.
 func (r topicRules) tooFarAhead(timestamp, batchTime int64) bool {
 	return timestamp > batchTime && timestamp-batchTime > r.maxAhead-r.maxAhead/10
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// transactions are those of a pipeline's sinks in one cluster.
+// transactions implements sink.Transactions for the sinks of one pipeline in one Kafka cluster.
 type transactions struct {
 	s      *Sink
 	client *kgo.Client
@@ -40,7 +40,7 @@ func (t *transactions) Close() { t.client.Close() }
 // The brokers' names for transaction states that block consumers.
 const (
 	ongoing = "Ongoing"
-	prepare = "Prepare" // how the names of states begin in which markers are being written
+	prepare = "Prepare" // the prefix of the states in which markers are being written
 )
 
 // List implements sink.Transactions.
@@ -54,7 +54,7 @@ func (t *transactions) List(ctx context.Context) ([]sink.Transaction, error) {
 	prefix := TransactionalID(t.s.cfg.Pipeline, "")
 	ids := slices.DeleteFunc(listed.TransactionalIDs(), func(id string) bool { return !strings.HasPrefix(id, prefix) })
 	if len(ids) == 0 {
-		return nil, nil // and not all that there are
+		return nil, nil // without IDs, DescribeTransactions would return all transactions
 	}
 	described, err := t.adm.DescribeTransactions(ctx, ids...)
 	if err != nil {

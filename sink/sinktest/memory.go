@@ -47,7 +47,7 @@ type memorySink struct {
 	next    *sink.Progress
 }
 
-// call runs one step on the target, between its faults.
+// call runs f under the lock, and calls Fault before and after it. If owned is set, s must hold the latest claim.
 func (s *memorySink) call(op string, owned bool, f func() error) error {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()

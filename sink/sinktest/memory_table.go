@@ -59,13 +59,13 @@ func (m *MemoryTable) Rows(context.Context) ([]Row, error) {
 	return all, nil
 }
 
-// memoryTable is one process' hold of a MemoryTable.
+// memoryTable is the sink.Table through which one simulated process writes to a MemoryTable.
 type memoryTable struct {
 	m       *MemoryTable
 	pending *sink.Output
 }
 
-// call runs one step on the place, between its faults.
+// call runs f under the lock, and calls Fault before and after it. If owned is set, t must hold the latest claim.
 func (t *memoryTable) call(op string, owned bool, f func() error) error {
 	t.m.mu.Lock()
 	defer t.m.mu.Unlock()
@@ -157,7 +157,7 @@ func (t *memoryTable) Refill(_ context.Context, r sink.Refill) error {
 			}
 			put(rows, rec)
 		}
-		for k, v := range t.m.rows { // order: each row by itself
+		for k, v := range t.m.rows { // order: the rows are independent
 			var key struct {
 				Start *time.Time `json:"window_start"`
 			}

@@ -65,7 +65,7 @@ type suite struct {
 	target Target
 
 	valuesOnly bool
-	store      sink.Progress // what a pipeline's store would say that the sink was given
+	store      sink.Progress // the sink's progress as a pipeline's store would record it
 }
 
 func (s *suite) open() sink.Sink {
@@ -80,7 +80,7 @@ func (s *suite) open() sink.Sink {
 	return k
 }
 
-// commit commits a batch, in the store too.
+// commit commits a prepared batch and records it in s.store.
 func (s *suite) commit(k sink.Sink, out *sink.Output) {
 	s.Helper()
 	s.ok(k.Commit(s.ctx))
@@ -94,7 +94,7 @@ func (s *suite) ok(err error) {
 	}
 }
 
-// claim claims the target and checks what it says of itself.
+// claim claims the target and checks the progress that it returns.
 func (s *suite) claim(k sink.Sink, epoch batch.Epoch, txid batch.Txid, chain uint64) {
 	s.Helper()
 	p, err := k.Claim(s.ctx, epoch)
@@ -123,7 +123,7 @@ func (s *suite) deliver(k sink.Sink, out *sink.Output) {
 	s.commit(k, out)
 }
 
-// sees compares the values that readers find.
+// sees checks that readers of the target see exactly these values.
 func (s *suite) sees(values ...string) {
 	s.Helper()
 	recs, err := s.target.Records(s.ctx)
@@ -187,7 +187,7 @@ func aborted(s *suite) {
 	s.ok(k.Close(s.ctx))
 }
 
-// crashes drops the sink, and with it the process, after each call.
+// crashes simulates a crash after each call of the protocol, by abandoning the sink and opening a new one.
 func crashes(s *suite) {
 	var want []string
 	txid, epoch := batch.Txid(0), batch.Epoch(0)
@@ -266,7 +266,8 @@ func inPieces(out *sink.Output, broken bool) *sink.Output {
 	return &c
 }
 
-// streamed gives a sink.Streamer a stream, and then one that fails, which must not pass for a shorter one.
+// streamed gives a sink.Streamer a valid stream, and then one that fails partway. The sink must report that failure
+// instead of committing the records before it.
 func streamed(s *suite) {
 	k := s.open()
 	s.claim(k, 1, 0, 0)
@@ -289,7 +290,7 @@ func streamed(s *suite) {
 	s.ok(k.Close(s.ctx))
 }
 
-// exact compares all of the records.
+// exact checks that the target preserves timestamps, keys, values and headers, including null and empty ones.
 func exact(s *suite) {
 	k := s.open()
 	s.claim(k, 1, 0, 0)
@@ -367,7 +368,7 @@ func deposed(s *suite) {
 	if batch.CodeOf(err) != batch.CodeDeposed || batch.KindOf(err) != batch.Permanent {
 		s.Fatalf("claimed again under a lower epoch: %v, want a permanent error with code deposed", err)
 	}
-	// It may have taken something from the other, which then claims it back.
+	// The old sink's failed claim may have fenced the new sink, which is then allowed to claim again.
 	if err := now.Prepare(s.ctx, output(1, 2, "a")); err != nil {
 		s.claim(now, 2, 0, 0)
 		s.ok(now.Prepare(s.ctx, output(1, 2, "a")))
@@ -390,7 +391,7 @@ func forget(s *suite) {
 	s.sees("a")
 }
 
-// repeated has the process die when the target has taken a batch and the store hasn't.
+// repeated simulates a crash after the target has committed a batch and before the store has.
 func repeated(s *suite) {
 	for txid := range batch.Txid(3) {
 		out := output(txid+1, 1, fmt.Sprintf("%da", txid+1), fmt.Sprintf("%db", txid+1))

@@ -71,7 +71,7 @@ type rowKey struct {
 	name  string
 }
 
-// tables is the suite with what readers must find.
+// tables is the state of one test of RunTables. want holds the rows that readers must see.
 type tables struct {
 	*testing.T
 	ctx   context.Context
@@ -107,7 +107,7 @@ func (k rowKey) record(n *int64) sink.Record {
 	return r
 }
 
-// changes is the output of a batch that gives rows these values; a negative one removes.
+// changes returns the output of a batch that sets rows to the given values. A negative value deletes its row.
 func changes(txid batch.Txid, epoch batch.Epoch, rows map[rowKey]int64) *sink.Output {
 	out := &sink.Output{Txid: txid, Epoch: epoch, Chain: chainOf(txid), Time: time.Unix(1_700_000_000, 0).UTC(), Count: int64(len(rows))}
 	part := sink.Part{Partition: batch.Partition{Source: "suite"}}
@@ -130,7 +130,7 @@ func sortedKeys(rows map[rowKey]int64) []rowKey {
 }
 
 func (s *tables) apply(rows map[rowKey]int64) {
-	for k, n := range rows { // order: each key by itself
+	for k, n := range rows { // order: the keys are independent
 		if n < 0 {
 			delete(s.want, k)
 		} else {
@@ -150,7 +150,7 @@ func (s *tables) deliver(k sink.Table, txid batch.Txid, epoch batch.Epoch, rows 
 	s.apply(rows)
 }
 
-// sees compares what readers find.
+// sees checks that readers of the table see exactly s.want.
 func (s *tables) sees() {
 	s.Helper()
 	rows, err := s.place.Rows(s.ctx)
@@ -194,8 +194,8 @@ func replaced(s *tables) {
 	s.ok(k.Close(s.ctx))
 }
 
-// drawn are changes of some rows of a small state, removals among them.
-func drawn(r *rand.Rand) map[rowKey]int64 {
+// randomChanges returns random updates and deletes for a small set of keys.
+func randomChanges(r *rand.Rand) map[rowKey]int64 {
 	rows := map[rowKey]int64{}
 	for range 1 + r.IntN(40) {
 		n := int64(r.IntN(1000))
@@ -207,13 +207,13 @@ func drawn(r *rand.Rand) map[rowKey]int64 {
 	return rows
 }
 
-// tableCrashes drops the table, and with it the process, after each call, and gives it the batch again if it hasn't got it.
+// tableCrashes simulates a crash after each call of the protocol, and delivers the batch again if it had not committed.
 func tableCrashes(s *tables) {
-	r := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // the changes are to be the same again
+	r := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // the test must be repeatable
 	txid, epoch := batch.Txid(0), batch.Epoch(0)
 	for range 3 {
 		for after := range 3 {
-			rows := drawn(r)
+			rows := randomChanges(r)
 			epoch++
 			k := s.open(epoch, txid)
 			if after > 0 {
@@ -237,7 +237,7 @@ func tableCrashes(s *tables) {
 	}
 }
 
-// whole is a state with the progress of a txid.
+// whole returns a refill with the given rows and progress. If cut is not nil, the rows end halfway with that error.
 func whole(txid batch.Txid, epoch batch.Epoch, keep int64, rows map[rowKey]int64, cut error) sink.Refill {
 	return sink.Refill{
 		Progress: sink.Progress{Txid: txid, Epoch: epoch, Chain: ifAny(txid)}, Keep: keep,
@@ -286,7 +286,8 @@ func refillKeeps(s *tables) {
 	s.open(2, 5)
 }
 
-// refillCut has a refill fail in its middle: what the table then says of itself leads to another one, or to what it was.
+// refillCut makes a refill fail halfway. The table must then be either unchanged, or empty and without progress, so
+// that the engine refills it again.
 func refillCut(s *tables) {
 	k := s.open(1, 0)
 	s.deliver(k, 1, 1, map[rowKey]int64{{0, "old"}: 1})

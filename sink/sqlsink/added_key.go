@@ -14,7 +14,7 @@ const addedKey = "tridentd_key"
 
 func (c *Config) hasAddedKey() bool { return slices.Equal(c.Key, []string{addedKey}) }
 
-// checkOwnTable refuses a sink with that key if another has already claimed its table with the same key.
+// checkOwnTable fails if the sink's key is addedKey and another sink has already claimed the same table with that key.
 func (s *Sink) checkOwnTable(relation string) error {
 	if !s.cfg.hasAddedKey() {
 		return nil
@@ -29,8 +29,8 @@ func (s *Sink) checkOwnTable(relation string) error {
 	return nil
 }
 
-// reservation names the row of the progress table that says which pipeline writes the sink's table with that key. It
-// omits the sink's name, so that a sink can be renamed.
+// reservation returns the name of the row in the progress table that records which pipeline writes the sink's table
+// with addedKey. It omits the sink's name, so that a sink can be renamed.
 func (s *Sink) reservation() string {
 	table := s.cfg.bareTable()
 	if !s.isPostgres() {

@@ -11,19 +11,19 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// checkTimeout bounds all of a check.
+// checkTimeout limits the total duration of Check.
 const checkTimeout = 8 * time.Second
 
 // Check verifies that a sink's database is reachable, that the table matches the settings and that the user may write
 // to it, and reads the progress. It changes nothing.
 func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	progress := "sink " + cfg.Sink
-	cfg.Timeout, cfg.asks = checkTimeout, true
+	cfg.Timeout, cfg.readOnly = checkTimeout, true
 	s, err := New(cfg)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(progress, err)}
 	}
-	defer s.db.Close() //nolint:errcheck // it has been asked only
+	defer s.db.Close() //nolint:errcheck // nothing was written
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
 	server, table := cfg.dialect().Name()+" "+s.db.Place, cfg.dialect().Name()+" table "+cfg.Table
@@ -55,7 +55,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	return append(all, doctor.Of(progress, failure))
 }
 
-// checkSetup returns what a run will set up, or the error of one that cannot.
+// checkSetup returns the setup that a run will perform, or the error that would stop the run.
 func (s *Sink) checkSetup(ctx context.Context) (*setup, error) {
 	if g, ok := s.dialect.(guarded); ok {
 		if err := g.refusal(ctx, &s.cfg, s.db); err != nil {
@@ -86,7 +86,7 @@ func (p *setup) announcement(subject string) doctor.Finding {
 	return doctor.Finding{Subject: subject, Text: strings.Join(p.problems, "; ") + ": the run alters it"}
 }
 
-// checkTable makes the checks of a claim.
+// checkTable validates the table as a claim would, without changing anything.
 func (s *Sink) checkTable(ctx context.Context, subject string) ([]doctor.Finding, error) {
 	p, err := s.checkSetup(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *Sink) checkTable(ctx context.Context, subject string) ([]doctor.Finding
 	return append([]doctor.Finding{fits}, s.checkKeyLog(ctx, subject, columns)...), nil
 }
 
-// written says what goes to a table.
+// written describes the columns and the key that the sink writes, for a finding.
 func written(cfg *Config, columns []sqldb.Column) string {
 	var all []string
 	for _, c := range columns {

@@ -50,8 +50,9 @@ type Config struct {
 	// Deletes declares that records can delete rows, so that Check requires the permission. Upsert implies it.
 	Deletes bool
 	// Upsert declares that the table mirrors an updating stream: a batch has at most one record for each key, in no
-	// particular order. Deletions are then applied first. Where the table takes "A" and "a" for one key, they are still
-	// two rows of the stream: deleting "a" leaves "A" alone, and "a" waits in the table tridentd_keys while "A" exists.
+	// particular order. Deletions are then applied first. If the table treats "A" and "a" as the same key, they are
+	// still two rows of the stream: deleting "a" leaves "A" alone, and "a" waits in the table tridentd_keys while "A"
+	// exists.
 	Upsert bool
 	// Divided declares that the slots of a cluster write to the table concurrently. A claim then fails if the table has a
 	// constraint across rows other than Key, a trigger or a rule.
@@ -60,15 +61,15 @@ type Config struct {
 	Timeout time.Duration
 	Logger  hclog.Logger
 
-	asks bool // the database is asked only, and isn't changed
+	readOnly bool // the sink is opened only to read from the database
 	// resets lists columns outside Columns that an update sets to their defaults.
 	resets []string
 	fromGo bool // remedies name methods instead of options
 }
 
-// FieldType is the type of the values that are written to a column. Its Kind is named as in state.Column. Postgres,
-// if set, is the type of the column in PostgreSQL. If that is one that a database may lack, Named is its name, and the
-// column is then text.
+// FieldType is the type of the values that are written to a column. Its Kind is named as in state.Column. Postgres, if
+// set, is the type of the column in PostgreSQL. Named is the name of that type if it is not built in, such as an enum.
+// If the database has no such type, the column is created as text.
 type FieldType = sqldb.FieldType
 
 func configError(remedy, format string, args ...any) *batch.Error {
@@ -153,7 +154,7 @@ func (c *Config) holdsState() bool { return c.Make != nil && len(c.Key) > 0 }
 // deletes reports whether the sink is known to delete rows.
 func (c *Config) deletes() bool { return c.Deletes || c.Upsert || c.holdsState() }
 
-// progressName is the quoted name of the table of progresses.
+// progressName returns the quoted name of the progress table.
 func (c *Config) progressName() string { return sqldb.Quote(c.inSchema(progressTable)) }
 
 // inSchema returns the name of a table in the schema of c.Table.

@@ -76,10 +76,10 @@ type Queryer = sqldb.Queryer
 // collation of the key's index, and Folds is set if different texts can be equal there.
 type Column = sqldb.Column
 
-// Statements write records. They take two parameters: a JSON array with an object per record, and a number n. Only the
-// last record of each key in the array counts. Those that count and are among the first n are applied in order, which
-// lets the sink find a record that the database refuses. A missing field is null, times are RFC 3339 text, and bytes
-// are base64.
+// Statements write records. They take two parameters: a JSON array with an object per record, and a number n. They must
+// ignore a record if a later one in the array has the same key. Of the other records, they apply in order those that
+// are among the first n of the array. The sink uses n to find a record that the database refuses. A missing field is
+// null, times are RFC 3339 text, and bytes are base64.
 type Statements struct {
 	// Write adds a row for each record that isn't Deleted, or sets the columns of the row with its key.
 	Write string
@@ -93,13 +93,13 @@ const Deleted = "tridentd deleted"
 // Quote double-quotes a name of the form table or schema.table, whose parts may already be quoted.
 func Quote(table string) string { return sqldb.Quote(table) }
 
-// guarded is a Dialect that can tell without writing whether the database takes writes.
+// guarded is a Dialect that can check whether the database is writable without writing to it.
 type guarded interface {
-	// refusal returns an error that says why it does not.
+	// refusal returns an error if the database is not writable.
 	refusal(ctx context.Context, cfg *Config, q Queryer) error
 }
 
-// opened is what Dialect.Open returns of a database.
+// opened converts the results of opening a sqldb.DB to those of Dialect.Open.
 func opened(db *sqldb.DB, err error) (*sql.DB, string, error) {
 	if err != nil {
 		return nil, "", err

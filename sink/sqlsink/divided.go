@@ -20,8 +20,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// The slots of a cluster keep their transactions open until all of them have prepared a batch. None may therefore need
-// a row, or a lock, of another one.
+// The slots of a cluster keep their transactions open until all of them have prepared a batch. No slot may therefore
+// depend on a row or a lock of another slot.
 
 // Router implements sink.Divisible for a target with these settings. The database must be PostgreSQL.
 func (c *Config) Router() (sink.Router, error) {
@@ -39,7 +39,8 @@ func (c *Config) Router() (sink.Router, error) {
 // Router implements sink.Divisible. The database must be PostgreSQL.
 func (t Target[T]) Router() (sink.Router, error) { return t.cfg.Router() }
 
-// router hashes keys. It does not know the columns' types, so it gives the same hash to all that any type takes for equal.
+// router hashes keys. It does not know the columns' types, so two keys get the same hash if any of routableTypes could
+// treat them as equal.
 type router struct {
 	scan  *jsonscan.Scanner
 	found []jsonscan.Field
@@ -88,7 +89,7 @@ func appendCanonical(dst, text []byte) []byte {
 	return dst
 }
 
-// routableTypes matches the types whose equal values appendCanonical knows.
+// routableTypes matches the types for which appendCanonical maps equal values to the same text.
 var routableTypes = regexp.MustCompile(`^(text|character( varying)?(\(\d+\))?|bpchar|bytea|uuid|boolean|smallint|integer|bigint|` +
 	`numeric(\(.*\))?|double precision|date|timestamp(\(6\))? with(out)? time zone)$`)
 
@@ -158,8 +159,8 @@ func (s *Sink) requireExactKeys(ctx context.Context, q Queryer, t *shape) error 
 	return nil
 }
 
-// takeOver empties the part of keysTable that the sink has kept while it was delivered the other way: by slots, or not.
-// It fails if rows wait there, because they would never be written.
+// takeOver handles a change of delivered_by. It deletes the entries of keysTable that the slots wrote if the master now
+// delivers the sink, and the reverse. It fails if any of them is a waiting row, which would never be written.
 func (l *keyLog) takeOver(ctx context.Context) error {
 	s := l.sink
 	if _, ok := s.dialect.(postgres); !ok || !l.usable || strings.Contains(s.cfg.Sink, ".slot-") {

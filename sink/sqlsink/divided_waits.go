@@ -11,9 +11,10 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// A slot that has prepared a batch holds its connection and its locks until all slots have. One that waits for a
-// connection of a pooler, or behind an ALTER TABLE, therefore waits for itself, and the database cannot see that
-// deadlock. This file ends such waits. The attempt then fails, and all slots roll back.
+// A slot that has prepared a batch holds its connection and its locks until all slots have prepared it. Another slot
+// may meanwhile wait for a pooler to free a connection, or queue behind an ALTER TABLE that waits for those locks. That
+// is a deadlock, and the database cannot detect it. This file puts timeouts on such waits. The attempt then fails, and
+// all slots roll back.
 
 // slotLockWait is how long a slot waits for a lock. It is PostgreSQL's default deadlock_timeout.
 const slotLockWait = time.Second
@@ -68,7 +69,8 @@ func (s *Sink) loadCheckedShape(ctx context.Context) (t shape, err error) {
 	return t, err
 }
 
-// explainWait returns the error of a divided sink that has waited in vain, and nil for any other failure.
+// explainWait returns a specific error if a divided sink has timed out waiting for a lock or a connection. It returns
+// nil for any other failure.
 func (s *Sink) explainWait(op string, err error) *batch.Error {
 	_, classified := errors.AsType[*batch.Error](err)
 	_, unreachable := errors.AsType[*sqldb.PostgresConnectError](err)

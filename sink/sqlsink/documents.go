@@ -9,11 +9,12 @@ import (
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 )
 
-// Document names a column whose field holds a JSON document, as a string with its text. Unlike the document itself,
-// such a string keeps JSON's null apart from SQL's. An object may also be given as it is, and so may an array that is
-// not an element of another.
+// Document names a column whose field is a string that holds the text of a JSON document. This distinguishes the JSON
+// document null from SQL's NULL. An object may also be given directly instead of as a string, and so may an array that
+// is not an element of another array.
 //
-// A column of json, jsonb or a type of text gets the document. A column of another type takes it as it takes any field.
+// A column of type json, jsonb or any text type stores the document. For a column of another type, the document is
+// parsed and then converted like an ordinary field.
 type Document struct {
 	Column string
 	Array  bool // the field is an array of such documents
@@ -46,7 +47,7 @@ func (c *Config) parsesDocument(column Column) bool {
 	return ok && d.fits(column, jsonTypes)
 }
 
-// takesText reports whether a column stores the text of a document. One of a Dialect of the user's always does.
+// takesText reports whether a column stores the text of a document. With a custom Dialect, every column does.
 func (c *Config) takesText(column Column, d Document) bool {
 	switch {
 	case c.URL != "":

@@ -30,7 +30,7 @@ type exchanging interface {
 type replacing interface {
 	// replace returns that statement. It takes a JSON array of records.
 	replace(cfg *Config, columns []Column) string
-	// waitingForEachOther returns those of the conflicting rows that may need a value which another of them holds. It
+	// waitingForEachOther returns the rows that may need a unique value that another of the given rows still holds. It
 	// only reads the table.
 	waitingForEachOther(ctx context.Context, s *search, rows []*row) ([]*row, error)
 }
@@ -62,7 +62,7 @@ func (postgres) exchangeRemedy() string {
 	return "replace the index or constraint with a constraint that is DEFERRABLE INITIALLY DEFERRED, and start again"
 }
 
-// replace counts the deleted rows before it inserts any, which forces that order.
+// replace makes the INSERT depend on the count of the deleted rows, which forces PostgreSQL to delete first.
 func (postgres) replace(cfg *Config, columns []Column) string {
 	table, names := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn)
 	rows := postgresRows(cfg, columns, postgresRecords(cfg, columns))
@@ -102,13 +102,13 @@ func (sqlite) conflicts(err error) bool {
 	return strings.Contains(err.Error(), "UNIQUE constraint failed")
 }
 
-// deleteTriggers has only the text of a trigger to go by.
+// deleteTriggers searches the SQL text of each trigger, because SQLite's catalog does not list a trigger's event.
 func (sqlite) deleteTriggers(ctx context.Context, q Queryer, table string) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
 AND upper(sql) GLOB '*[^A-Z_]DELETE[^A-Z_]*ON[^A-Z_]*BEGIN*' ORDER BY 1`, sqldb.BareName(table)))
 }
 
-// followers takes a foreign key that names no columns to refer to the primary key.
+// followers treats a foreign key that names no columns as a reference to the primary key.
 func (sqlite) followers(ctx context.Context, q Queryer, cfg *Config) ([]string, error) {
 	return sqldb.Texts(q.QueryContext(ctx, `SELECT DISTINCT t.name FROM sqlite_master t, pragma_foreign_key_list(t.name) k
 WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND k.on_update <> 'NO ACTION'
@@ -123,15 +123,16 @@ func (sqlite) exchangeRemedy() string {
 // beforeExchange is the savepoint before the deletions of an exchange.
 const beforeExchange = "tridentd_exchange"
 
-// exchange takes rows that each fail alone. It writes those that conflict only with the old values of each other, and
-// returns the rest. It fails if writing them would lose data that is not the sink's.
+// exchange is called with rows that have each failed individually. It writes those that conflict only with each other's
+// old values, and returns the rest. It fails if that would lose data that the sink does not write.
 func (s *search) exchange(ctx context.Context, failed []*row) (rest []*row, err error) {
 	d, ok := s.dialect.(exchanging)
 	if !ok || !s.shape.competing || s.full() {
 		return failed, nil
 	}
 	rows := slices.DeleteFunc(slices.Clone(failed), func(r *row) bool { return r.deletes || !d.conflicts(r.err) })
-	// A row that fails even so keeps its old values, which can make others fail.
+	// A row that still fails keeps its old values, which can make other rows fail. So repeat without it, until all
+	// remaining rows succeed.
 	for len(rows) > 1 {
 		switch written, err := s.updateAtOnce(ctx, rows); {
 		case err != nil:
@@ -187,7 +188,7 @@ func (s *search) updateAtOnce(ctx context.Context, rows []*row) (written bool, _
 	return true, s.keep(ctx)
 }
 
-// chunkOf returns a chunk of any size with rows that delete nothing.
+// chunkOf returns one chunk with all the rows, ignoring chunkBytes. It does not mark any of them as a deletion.
 func chunkOf(rows []*row) *chunk {
 	var all chunk
 	for _, r := range rows {
@@ -196,8 +197,8 @@ func chunkOf(rows []*row) *chunk {
 	return &all
 }
 
-// withoutDeleting stands in for reinsert if the user may not delete. It returns the rows that can be part of an exchange,
-// and fails if all of them can.
+// withoutDeleting replaces reinsert if the user lacks the permission to delete. It returns the rows that may be part of
+// an exchange. If that is all of them, the permission is really needed, and it returns an error that says so.
 func (s *search) withoutDeleting(ctx context.Context, rows []*row, denial error) ([]*row, error) {
 	d, ok := s.dialect.(replacing)
 	if !ok {
@@ -296,7 +297,8 @@ func (s *search) checkExchange(ctx context.Context, d exchanging, rows []*row) e
 	return err
 }
 
-// cannotExchange does not wrap the conflict, so that nothing takes its error for a refusal.
+// cannotExchange returns the error that stops the sink when an exchange is not possible. It does not wrap the conflict,
+// so that callers do not mistake it for the refusal of a row.
 func (s *search) cannotExchange(remedy string, rows []*row, why string) error {
 	return configError(remedy,
 		"%d rows of table %s, among them %s, exchange unique values (%s); they would have to be deleted and inserted again, and %s",

@@ -24,7 +24,8 @@ const (
 	stackDepthExceeded  = "54001"
 )
 
-// tableFault returns the error that stops the sink. It does not wrap its cause, so that nothing takes it for a refusal.
+// tableFault returns the error that stops the sink. It does not wrap its cause, so that callers do not mistake it for
+// the refusal of a row.
 func (s *Sink) tableFault(remedy, message string) error {
 	return configError(remedy, "table %s refuses a row for a reason that is not in the row: %s", s.cfg.Table, message)
 }
@@ -32,8 +33,8 @@ func (s *Sink) tableFault(remedy, message string) error {
 const remedyUnwritten = "correct the default or the constraint of the column that the sink does not write; " +
 	"for a sequence, set it above the column's highest value with setval, or widen the column"
 
-// faultOfTable returns an error if a row has violated a constraint that involves nothing which the sink writes. A
-// generated column, or one that a trigger can set and no sequence fills, may derive from the row.
+// faultOfTable returns an error if a row has violated a constraint on columns that do not depend on what the sink
+// writes. A generated column may depend on it. So may a column that a trigger can set, unless a sequence fills it.
 func faultOfTable(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) error {
 	if e.Code == triggeredDataChange && e.Routine != "exec_stmt_raise" {
 		return s.tableFault("let an AFTER trigger change the rows, instead of a BEFORE trigger", postgresMessage(e))
@@ -72,9 +73,9 @@ WHERE n.nspname = $1 AND t.relname = $2 AND `+tableIdentity("t.oid")+` = $5 AND 
 	return err
 }
 
-// laggingSequence returns an error if a trigger has violated a unique index with the values of a sequence, which a default
-// or the trigger itself has drawn. It may instead have taken them from the row, in which case a second attempt fails on
-// the same values.
+// laggingSequence returns an error if a trigger has violated a unique index because a sequence is behind the values in
+// its column. The sequence may be used by a default or by the trigger itself. To rule out that the duplicate value came
+// from the row, it writes the row again: a sequence then yields a new value, and the row yields the same one.
 func laggingSequence(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) error {
 	if e.Code != uniqueViolation {
 		return nil
@@ -107,8 +108,9 @@ WHERE n.nspname = $1 AND i.relname = $2`, e.SchemaName, e.ConstraintName).Scan(&
 	return s.tableFault("set the sequence of table "+e.TableName+" above its column's highest value with setval", postgresMessage(e))
 }
 
-// overflowingSequence returns an error if a trigger has failed to narrow a bigint in a statement that names a table whose
-// sequence has outgrown its column. If the user may not read the sequence, it is enough that it can outgrow the column.
+// overflowingSequence returns an error if a trigger has failed because a sequence has outgrown its column. It applies
+// when a bigint did not fit a smaller integer type, and checks the sequences of the tables that the failed statement
+// names. If the user may not read a sequence's current value, it checks the sequence's maximum instead.
 func overflowingSequence(ctx context.Context, s *search, e *sqldb.PostgresError) error {
 	bits, ok := map[string]int{"int82": 16, "int84": 32}[e.Routine]
 	if !ok || e.Where == "" {
@@ -156,8 +158,9 @@ SELECT EXISTS (SELECT FROM drawing d WHERE d.name = ANY (regexp_split_to_array(l
 // measurable matches the types whose values can be too large or too long.
 var measurable = regexp.MustCompile(`^(smallint|integer|bigint|numeric|real|double precision|money|text|character)`)
 
-// overflowingNextval returns an error if a value has exceeded a limit where a trigger draws from a sequence, unless the
-// table accepts the row with 1 in place of one of its values, or of all. The key stays, because another key could turn
+// overflowingNextval decides whether a value that exceeded a limit came from the row or from a trigger's call of
+// nextval. It retries the row with 1 in place of each value, and then of all values. If the table refuses every
+// variant, the sequence is at fault, and it returns an error. The key is never replaced, because another key could turn
 // an insert into an update, which fires other triggers.
 func overflowingNextval(ctx context.Context, s *search, r *row, e *sqldb.PostgresError) error {
 	if calls, err := s.callsNextval(ctx, e); err != nil || !calls {

@@ -12,8 +12,8 @@ import (
 // The sinks of one connection write a batch in one transaction. They then see each other's rows, and never wait for
 // each other's locks. joint_order.go has the order in which they write.
 
-// address is equal for the sinks that connect to a database in the same way. It is empty if the sink cannot share a
-// transaction.
+// address returns a string that is equal for sinks that connect to a database in the same way. It is empty if the sink
+// cannot share a transaction.
 func (s *Sink) address() string {
 	if s.cfg.Divided || s.cfg.Dialect != nil {
 		return ""
@@ -58,19 +58,19 @@ func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 
 // joint is the transaction of several sinks.
 type joint struct {
-	members   []*member // those that write, in the order of the pipeline
-	delivered []*member // those whose tables have their output already
+	members   []*member // the members that write, in the order of the pipeline
+	delivered []*member // the members whose tables already have their output
 	// enter is called for each member when a transaction has begun.
 	enter func(s *Sink, ctx context.Context, tx *transaction) error
 
 	tx        *transaction // nil while none is open
-	current   *member      // the one that a refusal or an error is about
-	remaining []step       // after the one that is being written
+	current   *member      // the member that a refusal or an error is about
+	remaining []step       // the steps after the current one
 	order     order
-	reuser    *member // the one whose refused rows have led to the order deletesFirst
+	reuser    *member // the member whose refused rows have led to the order deletesFirst
 	movesLast bool    // the rows in member.taken follow the other rows of their table
-	// violation is the error of a deferred constraint at the end of the batch. Once it is set, each step checks those
-	// constraints, which finds the rows.
+	// violation is the error of a deferred constraint at the end of the batch. Once it is set, the batch is written
+	// again with those constraints checked in each step, to find the rows that violate them.
 	violation error
 }
 
@@ -206,7 +206,7 @@ func (j *joint) setTransaction(tx *transaction) {
 	}
 }
 
-// survey finds out what the order of the steps depends on.
+// survey collects what the order of the steps depends on: renamed labels, changed keys, cascades and moved rows.
 func (j *joint) survey(ctx context.Context) (err error) {
 	for _, m := range slices.Concat(j.members, j.delivered) {
 		m.moved = map[string]bool{}
@@ -281,7 +281,7 @@ func (j *joint) rollback() error {
 	}
 	j.setTransaction(nil)
 	for _, m := range slices.Concat(j.members, j.delivered) {
-		m.keys.idle = false // a second step takes the forms that the first has written for committed
+		m.keys.idle = false // a later step may have read the uncommitted forms of an earlier one and set idle
 	}
 	return tx.rollback()
 }

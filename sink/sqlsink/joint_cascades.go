@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// A deletion must not take a row that another sink writes in the same batch. Inserting that row again would restore
-// neither its other columns nor the rows that referred to it. Even a deferred foreign key cascades at once. So where a
-// deletion can reach such rows, they are looked up before and after it.
+// A deletion must not cascade to a row that another sink writes in the same batch. Inserting that row again would
+// restore neither its other columns nor the rows that referred to it. Even a deferred foreign key cascades at once. So
+// if a deletion can reach such rows, the sink looks them up before and after it.
 
 // errChildrenFirst says that the transaction must start over in the order childrenFirst.
 var errChildrenFirst = errors.New("a deletion cascades to a row that the batch writes")
@@ -127,8 +127,8 @@ func (m *member) presentRows(ctx context.Context, tx *transaction) (present []bo
 	return present, tx.exec(ctx, "RELEASE SAVEPOINT "+lookup)
 }
 
-// checkReusedValues is called when deleting first has let a member write the rows that its table refused before. They have
-// taken over unique values. It fails if the deletion has cascaded to the rows that refer to such values.
+// checkReusedValues is called if a member's rows were accepted only in the order deletesFirst, which means that they
+// reuse unique values of deleted rows. It fails if those deletions can cascade to rows that refer to such values.
 func (j *joint) checkReusedValues(ctx context.Context, m *member) error {
 	d, ok := m.dialect.(cascading)
 	if !ok {

@@ -50,7 +50,8 @@ func (j *joint) findMoves(giver *member) error {
 	return nil
 }
 
-// give records a move. The first taker resets the columns that none of them writes.
+// give records that the row with a key moves from m to takers. The first taker resets the columns that m writes and no
+// taker does.
 func (m *member) give(key string, takers []*member) {
 	m.moved[key] = true
 	for _, taker := range takers {
@@ -67,8 +68,8 @@ func (m *member) give(key string, takers []*member) {
 	}
 }
 
-// giveUp handles the rows of a delivered member that the table refuses. If bad records may be skipped, they have usually been
-// refused before, so the other sink's deletion applies.
+// giveUp handles refused rows of a delivered member. It fails unless bad records may be skipped. If they may, the table
+// has usually refused the same rows before, so it records them in m.lacks, and the other sink's deletion applies.
 func (m *member) giveUp(refused []sink.Refusal, skips bool) error {
 	if !skips {
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write",
@@ -100,7 +101,7 @@ func (m *member) moveSteps() (steps []step) {
 	return steps
 }
 
-// setResets makes the sink's updates also give some columns that it does not write their defaults.
+// setResets makes the sink's updates also set the given columns, which it does not write, to their defaults.
 func (s *Sink) setResets(columns []string) {
 	s.cfg.resets = columns
 	s.setStatements(&s.shape)

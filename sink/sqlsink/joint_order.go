@@ -23,7 +23,7 @@ const (
 type step struct {
 	*member
 	deletes, writes bool
-	resets          []string // it has only the rows that reset these columns; see member.taken
+	resets          []string // selects the moved rows that reset exactly these columns; see member.taken
 }
 
 func (st step) selects(r *sink.Record) bool {
@@ -160,7 +160,7 @@ func (s *Sink) refersTo(other *Sink) bool {
 // cascadesToItself reports whether the sink must delete its rows last, because that changes other rows of its table.
 func (s *Sink) cascadesToItself() bool { return s.shape.selfCascading && s.hasEachKeyOnce() }
 
-// hasEachKeyOnce reports whether the order of a batch's records has no meaning.
+// hasEachKeyOnce reports whether a batch has at most one record for each key, so that its records can be reordered.
 func (s *Sink) hasEachKeyOnce() bool { return s.cfg.Upsert || s.cfg.holdsState() }
 
 func hasDeletions(out *sink.Output) bool {

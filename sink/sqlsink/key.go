@@ -18,8 +18,8 @@ import (
 type keyed interface {
 	// collate sets Collation and Folds in the columns of the key.
 	collate(ctx context.Context, q Queryer, cfg *Config, columns []Column) error
-	// firstEqual returns a query that takes a JSON array of keys. For each, in order, it returns the index of the first
-	// one that the table takes for the same key.
+	// firstEqual returns a query that takes a JSON array of keys. For each key, in order, the query returns the index
+	// of the first key that the table treats as equal to it.
 	firstEqual(cfg *Config, columns []Column) string
 	// storedKeys returns a query that takes a JSON array of records. For each, in order, it returns a JSON array with the
 	// key as the named table stores it. A mark precedes that: "!" if the table has no such row, "~" if a column that Folds
@@ -89,8 +89,9 @@ func (sqlite) storedKeys(cfg *Config, columns []Column, table string) string {
 		position + " FROM json_each(?1)) AS r ORDER BY " + position
 }
 
-// storedKey is the result of keyed.storedKeys for the record r. exact is the suffix that makes a text compare byte by byte.
-// stored and own are the arrays for the table's row t, and for r.
+// storedKey returns the SQL expression that keyed.storedKeys selects for the record r. exact is the suffix that makes a
+// text compare byte by byte. stored and own are the expressions for the key, as a JSON array, of the table's row t and
+// of r.
 func storedKey(cfg *Config, columns []Column, table, exact, stored, own string) string {
 	alike := []string{"true"}
 	for _, c := range columns {
@@ -109,7 +110,8 @@ func (postgres) texts(n int) string {
 
 func (sqlite) texts(n int) string { return fmt.Sprintf("SELECT value FROM json_each(?%d)", n) }
 
-// collate finds no index for an INTEGER PRIMARY KEY, which holds no text.
+// collate takes the collations from the key's unique index. An INTEGER PRIMARY KEY has no index, but holds no text
+// either.
 func (sqlite) collate(ctx context.Context, q Queryer, cfg *Config, columns []Column) error {
 	indexes, err := sqldb.Texts(q.QueryContext(ctx,
 		`SELECT name FROM pragma_index_list(?1) WHERE "unique" = 1 AND partial = 0 ORDER BY seq`, cfg.bareTable()))
@@ -150,7 +152,7 @@ func collated(expression string, c Column) string {
 	return expression + " COLLATE " + c.Collation
 }
 
-// same compares the keys of the tables t and r.
+// same returns the SQL condition that the rows t and r have the same key.
 func same(cfg *Config, columns []Column) string {
 	conditions := make([]string, len(cfg.Key))
 	for i, name := range cfg.Key {
@@ -171,7 +173,7 @@ func updated(cfg *Config, columns []Column) (names []string) {
 	return names
 }
 
-// conflict is the end of an INSERT that replaces the row with the same key.
+// conflict returns the ON CONFLICT clause that makes an INSERT replace the row with the same key.
 func conflict(cfg *Config, columns []Column) string {
 	set := append(updated(cfg, columns), cfg.resets...)
 	end := " ON CONFLICT (" + list(cfg.Key, sqldb.QuoteColumn) + ") DO "
@@ -193,7 +195,7 @@ func (c *Config) checkStateKey(columns []Column) error {
 	return nil
 }
 
-// unifyKeys gives rows the same key if the table takes their keys for equal. The rows have been parsed.
+// unifyKeys gives rows the same key if the table treats their keys as equal. It must be called after parse.
 func (s *search) unifyKeys(ctx context.Context, rows []*row) error {
 	d, ok := s.dialect.(keyed)
 	if !ok || len(s.cfg.Key) == 0 {

@@ -21,8 +21,9 @@ const keysTable = "tridentd_keys"
 
 var keysColumns = []string{"pipeline", "sink", "stored_key", "spelling", "record"}
 
-// keyEntry is a row of keysTable: a spelling of a key that the sink's table has a row for. Record is empty if that row is
-// this spelling's, and otherwise the record that waits. The entry without a key has the sink's keyForms as its Record.
+// keyEntry is a row of keysTable. It records one spelling of a key that exists in the sink's table. Record is empty if
+// the table's row belongs to this spelling. Otherwise it is the record that waits for the key to become free. One
+// special entry has no key, and holds the sink's keyForms in Record.
 type keyEntry struct {
 	Pipeline  string `json:"pipeline"`
 	Sink      string `json:"sink"`
@@ -32,11 +33,11 @@ type keyEntry struct {
 	Deleted   bool   `json:"tridentd deleted,omitempty"`
 }
 
-// keyForms say which spelling a row has that no entry lists.
+// keyForms holds the usual form of each column of the key. A row without a keyEntry is spelled in these forms.
 type keyForms struct {
 	Key string `json:"key"` // see describeKey
 	Of  []form `json:"forms"`
-	// Incomplete is set if the table had rows before, whose spellings are unknown.
+	// Incomplete is set if the table already had rows when the log was started. Their spellings are unknown.
 	Incomplete bool `json:"incomplete"`
 }
 
@@ -45,12 +46,12 @@ type keyLog struct {
 	sink    *Sink
 	table   Config // of keysTable
 	usable  bool   // the sink tracks spellings, and may write keysTable
-	holders string // the table whose rows hold their keys
+	holders string // the table in which existing keys are looked up; a temporary one during a refill
 
 	forms       keyForms
-	hasEntries  bool // other than the forms
+	hasEntries  bool // the log has entries other than the forms
 	idle        bool // the forms have been committed and there is no other entry, so neither needs to be read again
-	wasComplete bool // before clearForRekey
+	wasComplete bool // forms.Incomplete was false before clearForRekey
 	warned      map[string]bool
 }
 
@@ -127,7 +128,7 @@ func (l *keyLog) statements() Statements {
 	return l.sink.dialect.Statements(&l.table, columns)
 }
 
-// own returns the end of a statement about the sink's entries, and its first two parameters.
+// own returns the FROM and WHERE clauses that select the sink's entries, and the two parameters that they use.
 func (l *keyLog) own() (from string, args []any) {
 	s := l.sink
 	return " FROM " + l.name() + " WHERE pipeline = " + s.db.Param(1) + " AND sink = " + s.db.Param(2), []any{s.cfg.Pipeline, s.cfg.Sink}
@@ -148,7 +149,8 @@ func (l *keyLog) clear(ctx context.Context, tx *transaction) error {
 	return tx.exec(ctx, "DELETE"+from, args...)
 }
 
-// clearForRekey starts the log over for an output that has all rows of the sink. It is as complete afterwards as before.
+// clearForRekey clears the log before an output that rewrites all rows of the sink. It remembers whether the log was
+// complete, so that loadForms can carry that over.
 func (l *keyLog) clearForRekey(ctx context.Context, tx *transaction) error {
 	tx.rekeyed = append(tx.rekeyed, l.sink)
 	if l.usable {
@@ -193,7 +195,8 @@ func (l *keyLog) warnOfWaiting(args ...any) {
 		" until the other is deleted", append(args, "remedy", "unless a key is only changing its spelling, "+oneSpelling)...)
 }
 
-// describeKey returns the part of a table's definition that the entries depend on. It is empty if there are none.
+// describeKey returns the part of a table's definition that the entries depend on. It is empty if the sink does not
+// track spellings.
 func (s *Sink) describeKey(t *shape) string {
 	if len(t.styles) == 0 {
 		return ""

@@ -64,12 +64,12 @@ func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline st
 // ReadLetters reads a pipeline's dead letters from a table, batch by batch. A missing table has none.
 func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*deadletter.Letter) error) error {
 	const op = "reading dead letters"
-	cfg.asks = true
+	cfg.readOnly = true
 	s, err := New(cfg.ForLetters())
 	if err != nil {
 		return err
 	}
-	defer s.db.Close() //nolint:errcheck // it has been asked only
+	defer s.db.Close() //nolint:errcheck // nothing was written
 	short, cancel := s.limit(ctx)
 	defer cancel()
 	if there, err := s.exists(short); err != nil || !there {
@@ -92,7 +92,7 @@ func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*d
 	if err != nil {
 		return s.failure(op, err)
 	}
-	defer rows.Close() //nolint:errcheck // Err tells
+	defer rows.Close() //nolint:errcheck // rows.Err reports any failure
 	for rows.Next() {
 		var r deadletter.TableRow
 		var l *deadletter.Letter
@@ -112,7 +112,8 @@ func ReadLetters(ctx context.Context, cfg Config, pipeline string, yield func(*d
 	return s.failure(op, rows.Err())
 }
 
-// stored reads a column of bytes, which is base64 where it is a text. Only null is nil.
+// stored scans a column of bytes, and decodes it from base64 if the database stores it as text. It is nil only for
+// NULL.
 type stored []byte
 
 // Scan implements sql.Scanner.

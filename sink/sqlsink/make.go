@@ -16,7 +16,7 @@ type tuned interface {
 	storage() string
 }
 
-// exists tells whether the table is there. It makes nothing.
+// exists reports whether the table exists. It does not create a missing SQLite file.
 func (s *Sink) exists(ctx context.Context) (bool, error) {
 	if s.cfg.noFile() {
 		return false, nil
@@ -105,7 +105,8 @@ func (s *Sink) create(ctx context.Context, op, definition string) error {
 	return nil
 }
 
-// raced returns the failure of a statement that violates a constraint only if another process runs it concurrently.
+// raced classifies the error of a statement that can violate a constraint only if another process runs it concurrently.
+// Such a violation is transient.
 func (s *Sink) raced(op string, err error) *batch.Error {
 	e := s.db.Failure(op, err)
 	if e.Code == batch.CodeBadRecord {

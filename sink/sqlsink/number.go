@@ -35,7 +35,8 @@ func survivesFloat(text []byte, bits int) bool {
 	return d == digits && e == exponent
 }
 
-// wholeFloat reports whether an integer is the text of a float64, with the fewest digits or with all of them.
+// wholeFloat reports whether the digits of an integer could have come from formatting a float64, either in its shortest
+// form or exactly.
 func wholeFloat(integer []byte) bool {
 	f, err := strconv.ParseFloat(string(integer), 64)
 	return err == nil && (survivesFloat(integer, 64) || strconv.FormatFloat(f, 'f', 0, 64) == string(integer))
@@ -59,7 +60,7 @@ func significant(number string) (digits string, exponent int, ok bool) {
 	mantissa, power, scientific := strings.Cut(strings.ToLower(strings.TrimLeft(number, "+-")), "e")
 	if scientific {
 		n, err := strconv.ParseInt(power, 10, 32)
-		if err != nil && n == 0 { // one that is out of range is clamped
+		if err != nil && n == 0 { // ParseInt clamps an exponent that is out of range, which is good enough
 			return "", 0, false
 		}
 		exponent = int(n)

@@ -46,13 +46,14 @@ func (postgres) Mend(c state.Column, _ bool, have Column) (wrong, alter []string
 	return wrong, alter
 }
 
-// postgresType is the type for a column, and the others that hold every value as it is, or refuse it.
+// postgresType returns the type with which a column is created. takes lists the other types that an existing column may
+// have, because they either store a value unchanged or refuse it.
 func postgresType(c state.Column) (typ string, takes []string) {
 	switch c.Type {
 	case "string":
 		return "text", []string{"character varying"}
 	case "int":
-		if c.Agg == "sum" { // of integers of 64 bits: it may have more
+		if c.Agg == "sum" { // a sum of 64-bit integers can exceed 64 bits
 			return "numeric", []string{"bigint", "integer", "smallint"}
 		}
 		return "bigint", []string{"numeric", "integer", "smallint"}
@@ -67,7 +68,7 @@ func postgresType(c state.Column) (typ string, takes []string) {
 	case "bytes":
 		return "bytea", nil
 	}
-	return "jsonb", nil // a list, or what only each value tells
+	return "jsonb", nil // a list, or a value of any type
 }
 
 // position is the name of a record's number in the array, from 1. No column can have it.
@@ -122,7 +123,7 @@ func (postgres) Keys(cfg *Config, name string) (create []string, drop string) {
 
 func (postgres) Instant(n int) string { return fmt.Sprintf("($%d::text || 'Z')::timestamptz", n) }
 
-// lockKeys are the two keys of 32 bits of the lock of a name.
+// lockKeys returns the SQL expressions for the two 32-bit keys of a named advisory lock.
 func lockKeys(name string) string {
 	return "hashtext(" + sqldb.Literal("tridentd") + "), hashtext(" + sqldb.Literal(name) + ")"
 }
@@ -135,8 +136,8 @@ func (postgres) Lock(ctx context.Context, tx sqldb.Queryer, name string, limit t
 	return err
 }
 
-// EndOthers first acts as the user who has logged in, and so owns the other connections. The setting role may have made
-// the session act as another, which tries next.
+// EndOthers first tries to terminate the backends as the login user, who owns them. If that is denied, it tries again
+// as the session's current role, which differs if the setting role is in use.
 func (postgres) EndOthers(ctx context.Context, q sqldb.Queryer, name string) error {
 	terminate := `SELECT pg_terminate_backend(l.pid) FROM pg_locks l, (SELECT ` + lockKeys(name) + `) AS k (a, b)
 WHERE l.locktype = 'advisory' AND l.objsubid = 2 AND l.granted AND l.pid <> pg_backend_pid()

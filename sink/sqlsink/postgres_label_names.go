@@ -11,16 +11,18 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// streamNames says how the stream names the labels of the table's enums, by OID. It is stored in a row of keysTable.
+// streamNames maps the OID of each enum label in the table to the name that the stream uses for it. It is stored in a
+// row of keysTable.
 type streamNames map[string]streamName
 
 type streamName struct {
 	Name string `json:"name"`
-	// Former is the name before that. Rows that come from several tables can change it in several batches.
+	// Former is the stream's previous name for the label. It is kept because rows from several source tables can switch
+	// to the new name in different batches.
 	Former string `json:"former,omitempty"`
 }
 
-// labelsEntry takes the place of the sink's name in that row.
+// labelsEntry returns the value of the column sink in the row of keysTable that holds the streamNames.
 func (s *Sink) labelsEntry() string { return "labels:" + s.cfg.Sink }
 
 // loadLabels updates s.shape.labels, and returns the stream's names.
@@ -74,8 +76,9 @@ func (s *Sink) noteFirstNames(ctx context.Context, tx *transaction, enums enumLa
 	return s.saveStreamNames(ctx, tx, names)
 }
 
-// checkReusedNames fails if rows have a label whose name in the stream now belongs to another. A record with that name could
-// mean either. The remedy gives the rows the names that the stream has for them, so that nothing needs to be translated.
+// checkReusedNames fails if the table has rows with a renamed label whose old name, which the stream still uses, now
+// belongs to another label. A record with that name could mean either label. The remedy sets those rows back to the
+// stream's names, so that nothing needs to be translated.
 func (s *Sink) checkReusedNames(ctx context.Context, tx *transaction, known streamNames) error {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
@@ -117,7 +120,7 @@ func (s *Sink) checkReusedNames(ctx context.Context, tx *transaction, known stre
 			script(append(statements, forget)))
 }
 
-// reusedNames returns the labels of an enum that the stream knows by the name of another, sorted.
+// reusedNames returns, sorted, the labels of an enum whose name in the stream now belongs to another label.
 func reusedNames(labels map[string]string, known streamNames) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		if was, isKnown := known[labels[name]]; isKnown && was.Name != name && labels[was.Name] != "" {

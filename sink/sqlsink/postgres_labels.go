@@ -19,7 +19,7 @@ import (
 // the new one. So the sink records the name by which the stream knows each label, and translates it up to that batch.
 // The table refuses any other unknown name, also in a deletion, whose row may exist under a new name.
 
-// enumLabels has the OIDs of labels, by the enum's name and their own.
+// enumLabels maps the name of an enum, and then the name of a label, to the label's OID.
 type enumLabels map[string]map[string]string
 
 func (l enumLabels) equal(other enumLabels) bool { return maps.EqualFunc(l, other, maps.Equal) }
@@ -46,7 +46,7 @@ WHERE labels IS NOT NULL`, types).Scan(&text)
 // label is a name in an enum.
 type label struct{ enum, name string }
 
-// keyDigest stands for a key in a set, and takes less memory.
+// keyDigest is a hash of a key. Sets hold it instead of the key, to save memory.
 type keyDigest [16]byte
 
 func digestOf(key []byte) keyDigest {
@@ -145,7 +145,7 @@ func (s *Sink) followLabels(ctx context.Context, tx *transaction, out *sink.Outp
 	return s.saveStreamNames(ctx, tx, next)
 }
 
-// noteUsedLabels sets relabeling.used. No name is being translated yet.
+// noteUsedLabels sets relabeling.used. It must be called before relabeling.renamed is set.
 func (s *Sink) noteUsedLabels(out *sink.Output) {
 	for _, r := range out.All() {
 		if _, err := s.object(r); err != nil {
@@ -159,8 +159,8 @@ func (s *Sink) noteUsedLabels(out *sink.Output) {
 	}
 }
 
-// outdatedDeletions returns Record.Key of the deletions with an outdated name, by their translated keys. No name is being
-// translated yet.
+// outdatedDeletions finds the deletions whose key has an outdated label. It maps the digest of each translated key to
+// the digest of its Record.Key. It must be called before relabeling.renamed is set.
 func (s *Sink) outdatedDeletions(out *sink.Output, outdated map[label]string) (map[keyDigest]keyDigest, error) {
 	const bytesPerKey = 96 // here and in relabeling.skipped
 	deleted := map[keyDigest]keyDigest{}

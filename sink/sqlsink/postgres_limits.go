@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// The timeouts of a role or a database are meant for the application, and a batch that exceeds one would exceed it in each
-// attempt. So each transaction sets its own. They end with it, which suits a pooler, and they are finite, so that the
-// server releases the locks of a process that is frozen or cut off.
+// The timeouts of a role or a database are meant for the application, and a batch that exceeds one would exceed it in
+// each attempt. So each transaction sets its own timeouts. They are local to the transaction, so they work through a
+// pooler. They are finite, so that the server releases the locks of a process that is frozen or cut off.
 
-// longestTransaction limits a transaction, and the statements that take as long as their table is large.
+// longestTransaction limits a whole transaction, and also the statements whose duration grows with the size of the
+// table.
 const longestTransaction = 24 * time.Hour
 
 func (s *Sink) isPostgres() bool {
@@ -28,7 +29,7 @@ WHERE current_setting('transaction_timeout', true) IS NOT NULL`,
 		asTimeout(t.limit), asTimeout(t.limit*2/3), asTimeout(t.limit*2), asTimeout(longestTransaction)))
 }
 
-// asTimeout returns the value of a setting, in milliseconds. Zero would turn it off.
+// asTimeout converts d to the milliseconds of a timeout setting. It returns at least 1, because 0 turns a timeout off.
 func asTimeout(d time.Duration) int64 { return max(1, min(d, longestTransaction).Milliseconds()) }
 
 // keepAlive keeps the transaction from counting as idle until ctx ends. A prepared batch waits for the other sinks, however
@@ -58,7 +59,8 @@ func (s *Sink) allowLongStatements(ctx context.Context, tx *transaction) error {
 	return tx.exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d", asTimeout(longestTransaction)))
 }
 
-// withOwnLimits runs statements that would need no transaction, but that may take longer than the role allows.
+// withOwnLimits runs f under the sink's timeouts instead of the role's. On PostgreSQL it opens a transaction for that
+// purpose.
 func (s *Sink) withOwnLimits(ctx context.Context, f func(Queryer) error) error {
 	if !s.isPostgres() {
 		return f(s.db)

@@ -21,8 +21,9 @@ func tableIdentity(oid string) string {
 	return "current_database() || '/' || coalesce(pg_partition_root(" + oid + ")::oid, " + oid + "::oid)"
 }
 
-// preparedTables returns a WITH clause and its three parameters. It defines prepared (relation), the tables that other
-// sinks of the pipeline have uncommitted rows for. The progress also names the sinks that the application has wrapped.
+// preparedTables returns a WITH clause and its three parameters. The clause defines prepared (relation), which lists
+// the tables in which other sinks of the pipeline have uncommitted rows. It also takes sink names from the progress
+// table, because s.earlier lacks the sinks that the application has wrapped in its own types.
 func preparedTables(s *Sink) (with string, args []any) {
 	locks := make([]string, len(s.earlier))
 	for i, other := range s.earlier {
@@ -48,9 +49,10 @@ FROM (SELECT relation FROM prepared UNION SELECT indexrelid FROM pg_index JOIN p
 	return n, err
 }
 
-// keyBetweenSinks returns a configuration error if a violated foreign key leads to another sink's table, whose rows of
-// the same batch it cannot see. The violation then says nothing about the row. Only a deferred key to a sink that
-// commits earlier sees them, or a key to one that has already written them in the same transaction.
+// keyBetweenSinks returns a configuration error if a violated foreign key involves another sink's table, and the check
+// could not see that sink's rows of the same batch. The row may then be valid, and must not be refused. The check sees
+// those rows only if the key is deferred and the other sink commits earlier, or if that sink has already written them
+// in the same transaction.
 func keyBetweenSinks(ctx context.Context, s *search, e *sqldb.PostgresError) error {
 	if len(s.earlier)+len(s.later) == 0 {
 		return nil
@@ -94,7 +96,7 @@ WHERE contype = 'f' AND n.nspname = $1 AND t.relname = $2 AND conname = $3`, e.S
 					remedy, cmdline.Abandon.By(), other.cfg.Sink, s.cfg.Sink, deferral)
 			}
 		}
-		// The cause is not wrapped, so that nothing takes this error for a refusal.
+		// The cause is not wrapped, so that callers do not mistake this error for the refusal of a row.
 		conflict := configError("", "a foreign key connects table %s with table %s, and cannot see the rows that %s writes "+
 			"there in the same batch: %s", s.cfg.Table, other.cfg.Table, other.cfg.Sink, postgresMessage(e))
 		return phrase.Advise(conflict, remedy)

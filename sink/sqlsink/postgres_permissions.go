@@ -20,7 +20,8 @@ func (postgres) refusal(ctx context.Context, _ *Config, q sqldb.Queryer) error {
 		"connect to the primary server")
 }
 
-// grantPermissions adds what an administrator must do so that the user can write to the table, once that fits.
+// grantPermissions adds the statements that an administrator must run so that the user can write to the table after it
+// is set up.
 func (p *setupPlanner) grantPermissions(ctx context.Context) error {
 	site := p.postgres
 	if !site.usesSchema {
@@ -50,7 +51,7 @@ func (p *setupPlanner) grantPermissions(ctx context.Context) error {
 	if p.cfg.holdsState() && !site.createsTemp { // for the keys of a refill
 		p.grant([]string{"TEMPORARY"}, "DATABASE "+p.quote(site.database), true)
 	}
-	// The sink can work without keysTable, so that alone is no reason to send for an administrator.
+	// The sink can work without keysTable, so ask for these grants only if an administrator is needed anyway.
 	tracksKeys := p.cfg.Upsert || p.cfg.holdsState()
 	if tracksKeys && (len(p.grants) > 0 || p.locked) {
 		return p.grantOnOwnTable(ctx, site.keys, p.sink.keysDefinition(), false, "SELECT", "INSERT", "UPDATE", "DELETE")
@@ -58,7 +59,7 @@ func (p *setupPlanner) grantPermissions(ctx context.Context) error {
 	return nil
 }
 
-// grant adds a GRANT, if there are actions. denied says to report them as something that the user may not do now.
+// grant adds a GRANT of actions, unless there are none. If denied is set, it also lists them in p.denials.
 func (p *setupPlanner) grant(actions []string, object string, denied bool) {
 	if len(actions) == 0 {
 		return
@@ -74,7 +75,7 @@ func (p *setupPlanner) grant(actions []string, object string, denied bool) {
 func (p *setupPlanner) grantOnTable(ctx context.Context) error {
 	actions := []string{"INSERT"}
 	if len(p.cfg.Key) > 0 {
-		actions = []string{"SELECT", "INSERT", "UPDATE"} // an upsert reads its own values as those of the table
+		actions = []string{"SELECT", "INSERT", "UPDATE"} // reading excluded.* in an upsert needs SELECT
 	}
 	if p.cfg.deletes() {
 		actions = append(actions, "DELETE")
@@ -137,8 +138,9 @@ func (p *setupPlanner) may(ctx context.Context, t postgresTable, action string) 
 	return allowed, err
 }
 
-// grantOnOwnTable grants actions on a table in which sinks keep their own data. If that is missing and the user may not
-// create it, the administrator does. needed says that the sink cannot work without it.
+// grantOnOwnTable grants actions on the progress table or keysTable. If the table is missing and the user may not
+// create it, it adds the CREATE TABLE to the administrator's statements. needed is true if the sink cannot work without
+// the table.
 func (p *setupPlanner) grantOnOwnTable(
 	ctx context.Context, t postgresTable, definition tableDefinition, needed bool, actions ...string,
 ) error {

@@ -15,12 +15,12 @@ import (
 // Row-level security makes an INSERT or an upsert fail, but a DELETE only skips the rows that no policy allows. So where it
 // applies to the sink's user, the sink checks that it sees the rows, and afterwards that no policy has kept one.
 
-// policies describes what decides the deletions of the user in a table with row-level security.
+// policies describes the row-level security policies that decide which rows of a table the user can delete.
 type policies struct {
 	user   string // as SQL
 	active bool   // row-level security applies to the user
-	// selects and deletes are the conditions for the rows that the command reaches, as SQL. One is empty if no permissive
-	// policy applies.
+	// selects and deletes are the SQL conditions for the rows that the user may select and delete. Each is empty if no
+	// permissive policy applies to its command.
 	selects, deletes string
 }
 
@@ -87,8 +87,9 @@ func (s *Sink) policyError(p policies, cause, remedy string) error {
 	return batch.NewError(batch.Transient, batch.CodeUnauthorized, "write", errors.New(cause), remedy)
 }
 
-// checkDeleted fails if row-level security has kept a DELETE from some of its rows. rows is what follows FROM in a query
-// for them, where the table is t. A row that the policies allow may remain, because a trigger can keep it deliberately.
+// checkDeleted fails if row-level security has made a DELETE skip rows. rows is the text after FROM in a query for the
+// rows that should be gone, with the table aliased as t. It is not an error if a row remains although the policies
+// allow its deletion, because a trigger can keep it deliberately.
 func (s *Sink) checkDeleted(ctx context.Context, tx *transaction, rows string, args ...any) error {
 	if !s.shape.layout.secured {
 		return nil

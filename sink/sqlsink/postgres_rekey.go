@@ -21,8 +21,9 @@ func (s abilities) Rekey(former sinkport.Form, migration batch.Txid) {
 	s.former, s.rekeyedAt = former, migration
 }
 
-// beginRekey reports whether the next output must delete former keys. If so, it forgets their spellings. It also does
-// that for integers that have become decimals: a record spells those differently, and the table takes them for equal.
+// beginRekey reports whether the next output must delete former keys. If so, it clears the log of their spellings. It
+// also clears the log if integers in the key have become decimals, because records then spell the same keys
+// differently.
 func (s *Sink) beginRekey(ctx context.Context, tx *transaction) (rekeys bool, _ error) {
 	if s.progress.Txid >= s.rekeyedAt {
 		return false, nil

@@ -52,8 +52,9 @@ func (postgres) checks(ctx context.Context, q Queryer, cfg *Config, columns []Co
 	return all, nil
 }
 
-// numberCheck applies exact to a value, or to each element of an array, unless it can be a float. Decimals are JSON
-// strings, and a float without a fraction looks like an integer.
+// numberCheck returns a check that applies exact to a value, or to each element of an array. It skips values that may
+// be floats, since those may be rounded. Decimals are JSON strings, and a float without a fraction looks like an
+// integer.
 func numberCheck(typ, remedy string, exact func(jsonscan.Field) bool) valueCheck {
 	var check valueCheck
 	first := func(array []byte) (why string) {

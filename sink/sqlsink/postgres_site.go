@@ -33,7 +33,7 @@ type postgresSite struct {
 
 // postgresTable is a table that may not exist.
 type postgresTable struct {
-	name          string // as statements spell it, whoever runs them
+	name          string // quoted, and qualified so that an administrator's statement finds the same table
 	oid           int64
 	owned         bool
 	hasPrimaryKey bool

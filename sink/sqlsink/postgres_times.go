@@ -108,8 +108,8 @@ func mapStrings(f jsonscan.Field, replace func(text []byte) []byte) jsonscan.Fie
 	return f
 }
 
-// text spells a converted value. When the clocks change, two values can become one. One of them then gets an offset,
-// so that as keys they remain different spellings.
+// text converts a time and formats the result. Around a clock change, two different times can convert to the same
+// value. One of them is then written with a UTC offset, so that they remain different spellings of a key.
 func (c timeCast) text(at pgtext.Stamp) []byte {
 	wall, instant := pgtext.WallAt(at, c.zone), at
 	if c.to == toInstant {
@@ -137,7 +137,8 @@ const (
 	eraBC             = " BC"
 )
 
-// respellYearZero rewrites the dates and times in s.found that are on that day, and reports whether there are any.
+// respellYearZero rewrites the dates and times in s.found that are on lastDayOfYearZero, and reports whether there were
+// any.
 func (s *Sink) respellYearZero() (found bool) {
 	if s.cfg.URL == "" {
 		return false
@@ -178,7 +179,7 @@ func (s *Sink) warnOfUnconvertedTimes() {
 	var columns []string
 	for _, c := range s.shape.columns {
 		from := s.form.Types[c.Name].Postgres
-		// Only a date has no offset, so that the server reads it in its own zone.
+		// In UTC only dates can differ. They have no offset, so the server reads them in its own zone.
 		differs := s.form.Zone != time.UTC.String() || strings.HasPrefix(from, "date")
 		if differs && timeTargetOf(from, c.BaseType()) != 0 {
 			columns = append(columns, c.Name)

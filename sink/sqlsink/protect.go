@@ -15,7 +15,7 @@ import (
 type cascading interface {
 	// dependents lists the tables with a foreign key that deletes or updates their rows when a row of table is deleted.
 	dependents(ctx context.Context, q Queryer, table string) ([]string, error)
-	// valueDependents lists those of them that refer to a written column outside the sink's key.
+	// valueDependents lists the dependents whose foreign key refers to a written column outside the sink's key.
 	valueDependents(ctx context.Context, q Queryer, cfg *Config) ([]string, error)
 }
 

@@ -15,7 +15,7 @@ import (
 
 var _ sink.Table = (*Sink)(nil)
 
-// kept is the temporary table of the keys that a refill has rows for.
+// kept is the name of the temporary table that collects the keys that a refill writes.
 const kept = "tridentd_refill"
 
 // windowStart is the column that identifies rows of old windows.
@@ -119,14 +119,14 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 type filler struct {
 	*Sink
 	tx      *transaction
-	note    string // the statement that notes keys
+	note    string // the statement that inserts keys into the table kept
 	refused func(key []byte, cause string)
 
 	rows  []sink.Record // of the next chunk
 	bytes int
 	// aside holds the refused rows. They are retried, as they may conflict only with rows that the refill deletes.
 	aside []sink.Record
-	final bool // this is that second try
+	final bool // the rows that were set aside are being retried
 }
 
 // mostAside is how many refusals a refill that must write every row collects before it gives up.

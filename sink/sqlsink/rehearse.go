@@ -16,7 +16,7 @@ func (s abilities) Address() string { return s.address() }
 // Rehearse implements sinkport.Rehearser.
 func (abilities) Rehearse(ctx context.Context, members []sinkport.Member) (failed int, _ error) {
 	j := newJoint(members)
-	// A table that the sink has yet to create takes all its rows.
+	// Skip the tables that do not exist yet. The sink will create them to fit its rows.
 	j.members = slices.DeleteFunc(j.members, func(m *member) bool {
 		exists, err := m.exists(ctx)
 		return err == nil && !exists
@@ -34,7 +34,8 @@ func (abilities) Rehearse(ctx context.Context, members []sinkport.Member) (faile
 	return j.current.index, err
 }
 
-// writeKnownRows is write, without the members whose rows may be refused only because those of a pending one are missing.
+// writeKnownRows is like write, but ignores a refusal that may be caused only by the missing rows of a pending member.
+// It then treats the refused member as pending too, and starts over without its rows.
 func (j *joint) writeKnownRows(ctx context.Context) ([]sink.Refusal, error) {
 	for {
 		refused, err := j.write(ctx, 1)

@@ -48,8 +48,8 @@ type row struct {
 	// These are set if the sink tracks spellings.
 	spelling string // the key as the record has it
 	regular  bool   // see Sink.isRegular
-	alike    bool   // the table has a row with this key, and its columns that fold have this spelling
-	resumed  bool   // the record has waited in keysTable, and index is that of the deletion which lets it in
+	alike    bool   // the table has a row with this key, spelled the same in all columns that fold
+	resumed  bool   // the record comes from keysTable; index is that of the deletion that freed its key
 }
 
 func (s *search) run(ctx context.Context, out *sink.Output) ([]sink.Refusal, error) {
@@ -92,7 +92,7 @@ func (s *search) run(ctx context.Context, out *sink.Output) ([]sink.Refusal, err
 		err = s.saveSpellings(ctx, keys)
 	}
 	sorting.Sort(s.refused, func(a, b sink.Refusal) int { return cmp.Compare(a.Index, b.Index) })
-	// A deletion and the row that it resumes have one index.
+	// A deletion and the waiting row that it resumes share an index, which must be reported only once.
 	return slices.CompactFunc(s.refused, func(a, b sink.Refusal) bool { return a.Index == b.Index }), err
 }
 
@@ -117,7 +117,7 @@ func (s *search) keep(ctx context.Context) error {
 	return s.tx.exec(ctx, "SAVEPOINT "+beforePiece)
 }
 
-// encode returns the records that pass the checks of this process, and refuses the others.
+// encode converts the records to rows. It refuses those that fail the client-side checks in Sink.object.
 func (s *search) encode(out *sink.Output) (rows []*row, _ error) {
 	var size int64
 	for index, r := range s.inOrder(s.tx, out) {
@@ -310,11 +310,13 @@ func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(
 	return nil
 }
 
-// neighbors is the size up to which a row that fails alone is tried together with the rows after it.
+// neighbors is the size of the largest group of consecutive rows that tryWithNeighbors tries, unless they come from one
+// source record.
 const neighbors = 8
 
-// tryWithNeighbors looks for a group that starts with the first row and is valid only as a whole, such as the two sides of
-// a booking. It also tries all rows of the same source record. If there is none, it returns the refusal alone.
+// tryWithNeighbors looks for a group that starts with the first row and is valid only as a whole, such as the two sides
+// of a booking. It also tries all rows of the same source record. If no group succeeds, it returns the argument alone,
+// which is the error of the first row on its own.
 func (s *search) tryWithNeighbors(ctx context.Context, rows []*row, alone error) (n int, refusal, err error) {
 	for size := 2; size <= len(rows); size++ {
 		if size > neighbors {

@@ -10,15 +10,15 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// setup is all that a database lacks for a sink, with the statements that supply it. A user who runs them needs no
-// second attempt.
+// setup lists everything that a database lacks for a sink, and the statements that supply it. The list is complete, so
+// that a user can fix all problems at once.
 type setup struct {
 	cfg   *Config
 	place string // of the database
 
 	missing    bool     // there is no table
 	problems   []string // why the table does not fit; empty if it does
-	statements []string // make it fit
+	statements []string // the statements that make the table fit
 	advice     []string // what the statements do not solve
 	// manual is set if the sink must not run the statements, because they do more than add to the table, or do not suffice.
 	manual bool
@@ -26,7 +26,7 @@ type setup struct {
 	earlierOutput string
 
 	denials []string // the permissions that the user lacks
-	grants  []string // give them, and create the sink's own tables if the user may not
+	grants  []string // grant those permissions, and create the sink's own tables if the user may not
 	// locked is set if the user may not run the statements.
 	locked bool
 }
@@ -39,8 +39,8 @@ func (p *setup) automatic() bool {
 // blocked reports whether the table does not fit, and the sink cannot change that.
 func (p *setup) blocked() bool { return len(p.problems) > 0 && (!p.automatic() || p.locked) }
 
-// setUp makes the table fit if the settings allow that. Otherwise its error says how, also for the pipeline's later
-// sinks.
+// setUp creates or alters the table if the settings allow that. Otherwise it returns an error with the statements to
+// run, including those that the pipeline's later sinks need.
 func (s *Sink) setUp(ctx context.Context, epoch batch.Epoch) error {
 	p, err := s.planSetup(ctx)
 	if err != nil || len(p.problems) == 0 {
@@ -49,7 +49,7 @@ func (s *Sink) setUp(ctx context.Context, epoch batch.Epoch) error {
 	if p.blocked() {
 		all := []*setup{p}
 		for _, other := range s.later {
-			// A sink whose database does not answer reports that in its own turn.
+			// Ignore errors here. The other sink reports them when it is claimed.
 			if p, err := other.planSetup(ctx); err == nil && p.blocked() {
 				all = append(all, p)
 			}
@@ -109,17 +109,17 @@ func (s *Sink) setUpIn(ctx context.Context, tx *transaction) (*setup, error) {
 	return p, nil
 }
 
-// keyError is the error for a setup that the rows of the table do not allow.
+// keyError returns the error for a key that cannot be added, because existing rows have null or duplicate keys.
 func (s *Sink) keyError(err error) error {
 	return configError("delete the rows whose key is null or repeated, and start again",
 		"the rows of table %s do not allow the key %s: %w", s.cfg.Table, strings.Join(s.cfg.Key, ", "), err)
 }
 
-// usedTablePrefix and a table's name form the name of a row in the progress table, which says that the sink has used
-// that table. If the table is then missing, it has been dropped.
+// usedTablePrefix returns the prefix of the sink's marker rows in the progress table. A row named by this prefix and a
+// table's name records that the sink has used that table. If the table is missing later, it has been dropped.
 func (c *Config) usedTablePrefix() string { return "table:" + c.Sink + ":" }
 
-// usedTables returns the tables that have such a row.
+// usedTables returns the tables for which the sink has a marker row.
 func (s *Sink) usedTables(ctx context.Context, q Queryer) (tables []string, _ error) {
 	rows, err := sqldb.Texts(q.QueryContext(ctx,
 		"SELECT sink FROM "+s.cfg.progressName()+" WHERE pipeline = "+s.db.Param(1), s.cfg.Pipeline))
@@ -131,8 +131,8 @@ func (s *Sink) usedTables(ctx context.Context, q Queryer) (tables []string, _ er
 	return tables, err
 }
 
-// noteUsedTable writes that row if the sink has Create, or has ever had it. Other sinks add no rows, because
-// applications read the progress table. The transaction holds the sink's lock.
+// noteUsedTable writes the marker row for the sink's table if Config.Create is set, or was in an earlier run. Other
+// sinks add no markers, because applications read the progress table. The transaction must hold the sink's lock.
 func (s *Sink) noteUsedTable(ctx context.Context, tx *transaction) error {
 	if s.cfg.Make != nil {
 		return nil
@@ -184,7 +184,7 @@ func setupError(all ...*setup) *batch.Error {
 	return batch.NewError(kind, code, "sql sink", errors.New(strings.Join(causes, "; ")), setupRemedy(all))
 }
 
-// setupRemedy ends with the statements for each database, so that they are easy to copy.
+// setupRemedy returns the remedy for the setups. It puts the statements last, so that they are easy to copy.
 func setupRemedy(all []*setup) string {
 	var steps, places []string
 	statements := map[string][]string{}

@@ -135,10 +135,10 @@ func (p *setupPlanner) createTable(ctx context.Context) error {
 	return p.resetProgress(ctx)
 }
 
-// resetProgress records that a table that is created again has none of its earlier rows. Otherwise the run would
-// continue, and the table would lack them unnoticed.
+// resetProgress adds the statements that reset the sink's progress when a dropped table is recreated. Otherwise the run
+// would continue, and the table would silently lack its earlier rows.
 func (p *setupPlanner) resetProgress(ctx context.Context) error {
-	holdsLetters := p.cfg.Make != nil && !p.cfg.holdsState() // dropping those is a way to clear them
+	holdsLetters := p.cfg.Make != nil && !p.cfg.holdsState() // users may drop a dead-letter table to clear it
 	if p.q == nil || holdsLetters || p.postgres != nil && !p.postgres.readsProgress {
 		return nil
 	}
@@ -155,8 +155,8 @@ func (p *setupPlanner) resetProgress(ctx context.Context) error {
 			return err
 		}
 		if !slices.Contains(used, p.cfg.bareTable()) {
-			// The sink has been pointed at a new table, and a migration needs its progress. Without any notes, the
-			// table may just as well have been dropped, so the user decides.
+			// The sink has been pointed at a new table, and a migration needs its progress. If there are no marker rows
+			// at all, the table may instead have been dropped, so the user must decide.
 			p.manual = p.manual || len(used) == 0
 			return nil
 		}
@@ -249,7 +249,7 @@ func (p *setupPlanner) alterSQLite(added []Column, nullable []string) {
 	columns := slices.Clone(p.fit.columns)
 	var fresh []Column
 	for _, c := range added {
-		// SQLite takes names that differ in case for the same.
+		// Column names are case-insensitive in SQLite.
 		i := slices.IndexFunc(columns, func(have Column) bool { return strings.EqualFold(have.Name, c.Name) })
 		if i < 0 {
 			fresh = append(fresh, c)

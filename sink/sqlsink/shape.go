@@ -10,12 +10,12 @@ import (
 
 // shape is what a sink knows about its table's definition.
 type shape struct {
-	columns    []Column // as Config.Columns
+	columns    []Column // parallel to Config.Columns
 	key        []int    // the indices of Config.Key in columns
 	statements Statements
-	checks     []valueCheck  // as columns; nil for a column that changes no value
-	nested     []*bytesPaths // as columns, or empty; nil for a column without bytes inside its values
-	inlined    []int         // the columns among Config.Documents that take a document as any field, and not as text
+	checks     []valueCheck  // parallel to columns; nil for a column that changes no value
+	nested     []*bytesPaths // parallel to columns, or empty; nil for a column without nested bytes
+	inlined    []int         // the columns of Config.Documents that need the parsed document, not its text
 	times      []timeCast
 	labels     enumLabels // empty unless the table is a mirror in PostgreSQL
 	// styles has the styles of each column of the key, or nil for one that keeps all keys apart. It is empty unless the
@@ -37,7 +37,7 @@ type shape struct {
 	linked bool
 	// triggered is set if the table has a deferred constraint trigger.
 	triggered bool
-	// identity tells the table from all others, whichever connection names it. A partition has that of its root.
+	// identity uniquely identifies the table, however a connection names it. A partition has the identity of its root.
 	identity string
 	// relation is like identity, but differs between partitions. Outside PostgreSQL, both are the table's name.
 	relation string
@@ -74,7 +74,7 @@ type rounding interface {
 // cataloged is a Dialect with deferred constraints, and with columns whose types can change while the sink runs.
 type cataloged interface {
 	layout(ctx context.Context, q Queryer, cfg *Config) (layout, error)
-	// constraints sets the fields from competing on, except layout.
+	// constraints sets the fields of a shape that describe the table's constraints and its identity.
 	constraints(ctx context.Context, q Queryer, cfg *Config, of *shape) error
 	// checkDeferred makes the deferred constraints immediate. unchecked reports that some must wait for the commit.
 	checkDeferred(ctx context.Context, tx *transaction, s *Sink) (unchecked bool, err error)
@@ -97,7 +97,8 @@ func (s *Sink) loadShape(ctx context.Context, q Queryer) (t shape, err error) {
 	t.identity = strings.ToLower(s.cfg.bareTable())
 	t.relation = t.identity
 	if d, ok := s.dialect.(cataloged); ok {
-		// The layout is read first, so that a concurrent change makes it outdated rather than the columns.
+		// Read the layout before the columns. If the table is altered in between, the layout is outdated, and the check
+		// after the next write detects that.
 		if t.layout, err = d.layout(ctx, q, &s.cfg); err != nil {
 			return t, err
 		}

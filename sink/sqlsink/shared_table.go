@@ -9,19 +9,19 @@ import (
 // Sinks that delete rows in one table must write in one transaction. Their settings do not show which sinks those are,
 // because many URLs and paths lead to one database. So each sink looks for them at its first claim.
 
-// reached says where a sink's connection leads. It is empty if that is not known.
+// reached identifies the database and the session that a sink's connection leads to. It is empty if they are unknown.
 type reached struct {
 	database string
 	session  string // the user and the settings
 }
 
-// reachedQuery knows a server by the time of its start, because its clones have the same system identifier.
+// reachedQuery identifies a server by its start time, because clones of a server share its system identifier.
 const reachedQuery = `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), current_database()),
 	concat_ws('/', session_user, current_user, (SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()),
 		(SELECT json_object_agg(name, setting ORDER BY name) FROM pg_settings
 		WHERE source IN ('client', 'session') AND name <> 'application_name'))`
 
-// identifyDatabase sets s.reached, if another sink has another address.
+// identifyDatabase sets s.reached. It does nothing if all SQL sinks of the pipeline have the same connection settings.
 func (s *Sink) identifyDatabase(ctx context.Context) error {
 	elsewhere := func(o *Sink) bool { return o.connection != s.connection }
 	if s.met || s.cfg.Dialect != nil || !slices.ContainsFunc(slices.Concat(s.earlier, s.later), elsewhere) {
@@ -47,7 +47,8 @@ func (s *Sink) sharesRowsWith(o *Sink) bool {
 	return s.hasRowsOf(o) && (s.cfg.deletes() || o.cfg.deletes()) && s.cfg.Dialect == nil
 }
 
-// meetEarlier joins the sink with the earlier ones whose rows it shares, and warns if that does not protect those rows.
+// meetEarlier makes the sink share a transaction with the earlier sinks that write the same rows. It warns if one of
+// them could still delete a row that the other has.
 func (s *Sink) meetEarlier() {
 	if s.met {
 		return
@@ -86,7 +87,8 @@ func (s *Sink) join(other *Sink) {
 	s.connection = other.connection
 }
 
-// remedyForSharing returns "" if a row of the table stays until the last of two sinks deletes it.
+// remedyForSharing says how to change two sinks of one table so that a row stays until both have deleted it. It returns
+// "" if that is already the case.
 func (s *Sink) remedyForSharing(other *Sink) string {
 	mirrors := func(c *Config) bool { return c.Upsert && !c.Deletes && c.Dialect == nil }
 	if !mirrors(&s.cfg) || !mirrors(&other.cfg) || !s.hasRowsOf(other) {
@@ -107,8 +109,8 @@ func (s *Sink) remedyForSharing(other *Sink) string {
 	return ""
 }
 
-// matchesValues reports whether the runtime can find, for a value of one type, the value of another that a column
-// stores alike.
+// matchesValues reports whether the runtime can match values of type a with the values of type b that column c stores
+// as the same value.
 func (s *Sink) matchesValues(c Column, a, b FieldType) bool {
 	among := func(kinds ...string) bool { return slices.Contains(kinds, a.Kind) && slices.Contains(kinds, b.Kind) }
 	if s.storesText(c) {

@@ -27,11 +27,11 @@ type Sink struct {
 	db      *sqldb.DB
 	dialect Dialect
 	scan    *jsonscan.Scanner // for the columns and Deleted
-	found   []jsonscan.Field  // room for what it finds
-	names   [][]byte          // of these fields, as JSON strings
+	found   []jsonscan.Field  // the fields of the record that was scanned last
+	names   [][]byte          // the names of those fields, as JSON strings
 
 	form       sinkport.Form
-	correction phrase.Phrase // the remedy if that is outdated
+	correction phrase.Phrase // the remedy to report if form is outdated
 	former     sinkport.Form // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
 
@@ -46,8 +46,8 @@ type Sink struct {
 	claimed  bool
 	progress sink.Progress // as the database holds it; valid if claimed
 	shape    shape         // valid if claimed
-	tx       *transaction  // of what is prepared; nil where the dialect holds none
-	out      *sink.Output  // what is prepared
+	tx       *transaction  // holds the prepared rows; nil between calls unless Dialect.Holds
+	out      *sink.Output  // the prepared output, or nil
 	keys     keyLog        // valid if claimed
 
 	relabeling relabeling // of the output that is being written
@@ -55,7 +55,8 @@ type Sink struct {
 	earlier, later []*Sink // the pipeline's other SQL sinks, by whether they commit before this one
 	// readsOthers is set once the table's deferred triggers may have read a table with another sink's prepared rows.
 	readsOthers bool
-	// rehearses is set if the sink only tries rows. It then tracks no spellings, because a row that waits stops nothing.
+	// rehearses is set if the sink only tests whether the table accepts rows. It then tracks no spellings, because a
+	// row that has to wait for its key is not a failure.
 	rehearses bool
 }
 
@@ -101,7 +102,7 @@ func (s *Sink) limit(ctx context.Context) (context.Context, context.CancelFunc) 
 	return context.WithTimeout(ctx, s.cfg.Timeout)
 }
 
-// failure says of an error what it means; nil of none.
+// failure classifies an error as a *batch.Error. It returns nil if err is nil.
 func (s *Sink) failure(op string, err error) error {
 	if err == nil {
 		return nil
@@ -154,8 +155,8 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	s.drop()
 	p, err := s.claim(ctx, epoch)
 	if err != nil && batch.KindOf(err) == batch.Permanent && s.shape.identity == "" && !s.cfg.noFile() {
-		// The run may hold this sink, and must then know which others are tied to its table.
-		partial, _ := s.loadShape(ctx, s.db) // the claim has the error
+		// The run may put this sink on hold, and must then know which other sinks are tied to its table.
+		partial, _ := s.loadShape(ctx, s.db) // the claim's error is the one to report
 		s.shape.identity = partial.identity
 		s.shape.parents = partial.parents
 	}
@@ -268,7 +269,7 @@ func (s *Sink) deposed(held, epoch batch.Epoch) error {
 	return sink.Deposed("table "+s.cfg.Table, held, epoch)
 }
 
-// drop gives up what is prepared.
+// drop rolls back any prepared batch, and marks the sink as unclaimed.
 func (s *Sink) drop() {
 	if s.tx != nil {
 		s.tx.rollback() //nolint:errcheck // a claim ends it on the server
@@ -375,7 +376,7 @@ func (s *Sink) Commit(ctx context.Context) error {
 	next := progressAfter(s.out)
 	err := s.commit(ctx, next)
 	if err != nil {
-		return s.abandon("commit", err) // the outcome is the next claim's to find out
+		return s.abandon("commit", err) // the next claim determines the outcome
 	}
 	s.progress, s.tx, s.out = next, nil, nil
 	return nil
@@ -425,7 +426,7 @@ func refusedLate(err error) error {
 		fmt.Errorf("the table refuses a row at commit, so the batch is prepared again: %w", err), "")
 }
 
-// advance writes the progress where it is still what this process knows.
+// advance updates the progress to next. It fails if the stored progress is no longer s.progress.
 func (s *Sink) advance(ctx context.Context, tx *transaction, next sink.Progress) error {
 	n := s.db.Param
 	res, err := tx.ExecContext(ctx, "UPDATE "+s.cfg.progressName()+" SET txid = "+n(1)+", epoch = "+n(2)+", chain = "+n(3)+

@@ -11,17 +11,19 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// Keys that a table takes for equal, such as two spellings of a UUID or two times within a microsecond, are still
-// different rows of a mirror's stream or of a state. The spelling whose row the table has is the holder of the key. Only
-// its records may change or delete that row. Another spelling of a mirror waits until the holder is deleted, so the
-// table is right whenever it can be, however the changes were cut into batches. Another spelling of a state is refused.
+// A table can treat different keys as equal, such as two spellings of a UUID or two times within a microsecond. In a
+// mirror's stream or in a state they are still different rows. The spelling whose row is in the table is called the
+// holder of the key, and only its records may change or delete that row. In a mirror, a row with another spelling waits
+// until the holder is deleted. The table is therefore correct whenever the stream has only one of the spellings,
+// regardless of batch boundaries. In a state, a row with another spelling is refused.
 //
-// Most columns do not store the spelling, so the keyLog does. It leaves out the holders that are regular: those that have
-// the form of the sink's first key. While all keys are regular and no column folds, none of this costs a query.
+// Most columns do not store the spelling, so the keyLog does. A key is called regular if it has the same form as the
+// first key that the sink wrote, and the log omits regular holders. As long as all keys are regular and no column
+// folds, tracking needs no extra queries.
 
 func (s *Sink) tracksSpellings() bool { return len(s.shape.styles) > 0 }
 
-// comparesAllSpellings reports whether even a regular key can meet another spelling.
+// comparesAllSpellings reports whether even a regular key can collide with another spelling.
 func (s *Sink) comparesAllSpellings() bool {
 	return s.tracksSpellings() && (s.keys.hasEntries || s.shape.folds())
 }
@@ -40,7 +42,7 @@ func (s *Sink) isRegular() bool {
 	return true
 }
 
-// spellingOf returns a key's JSON object with its strings escaped in one way.
+// spellingOf normalizes a key's JSON object, so that differences in escaping do not count as different spellings.
 func spellingOf(key string) string {
 	var fields any
 	d := json.NewDecoder(strings.NewReader(key))
@@ -207,7 +209,8 @@ func (s *search) settle(k *sharedKey) {
 	}
 }
 
-// resume returns the row for a record that has waited. deletion is the record that has found its key free.
+// resume returns the row for a record that has waited in keysTable. deletion is the batch's record for the same key,
+// which normally has deleted the holder.
 func (s *search) resume(deletion *row, spelling, record string) *row {
 	r := &row{index: deletion.index, offset: deletion.offset, key: deletion.key, object: []byte(record), spelling: spelling, resumed: true}
 	r.regular = s.scan.Scan(r.object, s.found) == nil && s.isRegular()
@@ -216,7 +219,8 @@ func (s *search) resume(deletion *row, spelling, record string) *row {
 
 const oneSpelling = "give each key one spelling in the pipeline, and times at most the column's precision"
 
-// keepOut lets a row wait whose key another spelling holds, or refuses it.
+// keepOut handles a row whose key is held by another spelling. The row waits if the sink is a mirror and can write
+// keysTable, and is refused otherwise.
 func (s *search) keepOut(k *sharedKey, r *row) {
 	r.out = true
 	if s.cfg.Upsert && s.keys.usable {
@@ -232,7 +236,8 @@ func (s *search) keepOut(k *sharedKey, r *row) {
 		s.cfg.Table+" takes for equal; "+remedy)
 }
 
-// admit refuses a row that is about to wait if the table would not accept it in place of the holder's.
+// admit tests a row that is about to wait, by writing it and rolling back. It refuses the row now if the table would
+// not accept it.
 func (s *search) admit(ctx context.Context, r *row) error {
 	if r.err = s.send(ctx, s.tx, chunkOf([]*row{r}), 1); r.err != nil && !s.refuses(r.err) {
 		return r.err

@@ -19,7 +19,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// sqlite writes twice: to see that the table takes the rows, and with the progress.
+// sqlite writes each batch twice. Prepare writes it and rolls back, to check that the table accepts the rows. Commit
+// writes it again together with the progress.
 type sqlite struct{ sqldb.SQLite }
 
 var (
@@ -31,13 +32,14 @@ var (
 func (sqlite) Name() string { return "sqlite" }
 
 func (sqlite) Open(cfg *Config) (*sql.DB, string, error) {
-	if cfg.asks {
+	if cfg.readOnly {
 		return opened(sqldb.AskSQLite(cfg.Path))
 	}
 	return opened(sqldb.OpenSQLite(cfg.Path))
 }
 
-// noFile tells of a database of SQLite that isn't there, and that a question would make.
+// noFile reports whether the database is a SQLite file that does not exist. Callers check this before a query, which
+// could create the file.
 func (c *Config) noFile() bool {
 	if c.Path == "" {
 		return false
@@ -49,7 +51,7 @@ func (c *Config) noFile() bool {
 // Mend reports nothing: a SQLite column accepts any value, and checks rejects values that would be rounded.
 func (sqlite) Mend(state.Column, bool, Column) (wrong, alter []string) { return nil, nil }
 
-// Type: decimals are texts, as SQLite would round them.
+// Type stores decimals as TEXT, because SQLite would round them in a numeric column.
 func (sqlite) Type(c state.Column, _ bool) string {
 	switch c.Type {
 	case "int":
@@ -61,15 +63,15 @@ func (sqlite) Type(c state.Column, _ bool) string {
 	case "string", "decimal", "timestamp", "bytes", "list":
 		return "TEXT"
 	}
-	return "" // values stay what they are
+	return "" // a column without a type stores values unchanged
 }
 
 func (sqlite) Holds() bool { return false }
 
-// Lock: the transaction holds the one lock that there is.
+// Lock does nothing, because the transaction already holds SQLite's only write lock.
 func (sqlite) Lock(context.Context, sqldb.Queryer, string, time.Duration) error { return nil }
 
-// EndOthers: there is no server that could end anything.
+// EndOthers does nothing, because SQLite has no server that could terminate a transaction.
 func (sqlite) EndOthers(context.Context, sqldb.Queryer, string) error { return nil }
 
 // parents returns shape.parents.
@@ -134,10 +136,11 @@ func (sqlite) Keys(cfg *Config, name string) (create []string, drop string) {
 	}, "DROP TABLE temp." + name
 }
 
-// Instant: times are texts, and a beginning of one comes before it.
+// Instant returns the parameter unchanged. Times are compared as text, and without its Z the parameter sorts before
+// every time within that second.
 func (sqlite) Instant(n int) string { return fmt.Sprintf("?%d", n) }
 
-// affinity is what a column makes of numbers, by SQLite's own rules.
+// affinity is a column's type affinity, which decides how SQLite converts the values that are stored in it.
 type affinity uint8
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// style reports whether a key is written in one particular way, such as a UUID in lower case. A column never takes two
-// different keys of one style for equal, unless it Folds.
+// style reports whether a key is written in one particular way, such as a UUID in lower case. A column never treats two
+// different keys of the same style as equal, unless it Folds.
 type style func(text []byte) bool
 
 // form is the way in which most keys of a column are written: the kind of JSON value, and the index of a style.
@@ -150,7 +150,7 @@ func isShortest(text []byte) bool {
 		(!pointed || digits(fraction) && fraction[len(fraction)-1] != '0')
 }
 
-// withScales returns a style of the shortest numbers, and those that pad its numbers to a fixed number of decimals.
+// withScales returns the style shortest, followed by its variants that are padded with zeros to 1 to 9 decimal places.
 func withScales(shortest style) []style {
 	all := []style{shortest}
 	for scale := 1; scale <= 9; scale++ {
@@ -182,7 +182,8 @@ func uuidStyle(digits string) style {
 	}
 }
 
-// timeStyle is that of the times which a layout writes, and which have at most so many digits after the second.
+// timeStyle returns the style of times that are formatted with layout and need at most the given number of fractional
+// digits.
 func timeStyle(layout string, digits int) style {
 	unit := int(math.Pow10(9 - digits))
 	return func(text []byte) bool {

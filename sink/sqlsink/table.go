@@ -11,12 +11,12 @@ import (
 
 // tableFit compares a table with the sink's settings.
 type tableFit struct {
-	columns []Column // all of the table; none if it is missing
+	columns []Column // all columns of the table; empty if it is missing
 
 	absent    []string // the columns that are written, and that the table lacks
 	computed  []string // the columns that are written, and that the database generates
 	required  []string // the columns that need a value, and are not written
-	nullable  []string // the columns of the key that take nulls. Nulls differ, so such a row would be added each time
+	nullable  []string // the nullable columns of the key; nulls never conflict, so rows could be duplicated
 	unindexed bool     // no unique index has the columns of the key
 }
 
@@ -116,7 +116,7 @@ func (s *Sink) inspect(ctx context.Context, q Queryer) ([]Column, error) {
 	return written, nil
 }
 
-// list joins what f makes of names.
+// list applies f to each name and joins the results with commas.
 func list(names []string, f func(name string) string) string {
 	all := make([]string, len(names))
 	for i, n := range names {

@@ -52,11 +52,12 @@ func newTarget[T any](cfg Config) Target[T] {
 	return Target[T]{cfg: cfg, encode: enc, err: err}
 }
 
-// missing names a column that a struct has no field for. What other types have is known of their values only.
+// missing returns an error if the struct T has no field for one of the columns. It cannot check other types, such as
+// maps, whose fields depend on the value.
 func missing[T any](cfg *Config) error {
 	fields, err := codec.Fields[T]()
 	if err != nil {
-		return nil //nolint:nilerr // it is no struct
+		return nil //nolint:nilerr // T is not a struct
 	}
 	for _, c := range cfg.Columns {
 		if !slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Name == c }) {
@@ -121,7 +122,7 @@ func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
 	}, t.err
 }
 
-// keyOf makes an object of the key's fields of a value.
+// keyOf returns a JSON object with only the key's fields of value.
 func keyOf(value []byte, key []string) ([]byte, error) {
 	found := make([]jsonscan.Field, len(key))
 	if err := jsonscan.New(key).Scan(value, found); err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// transaction is one that outlives the call that began it. No end of it takes longer than the sink's time limit.
+// transaction is a database transaction that stays open after the context that began it has ended. Its commit and its
+// rollback are limited by the sink's timeout.
 type transaction struct {
 	*sql.Tx
 	limit time.Duration
@@ -59,7 +60,7 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 	return t, nil
 }
 
-// commit's outcome is unknown if it fails.
+// commit commits within the sink's timeout. If it fails, the outcome is unknown.
 func (t *transaction) commit() error {
 	limit := time.AfterFunc(t.limit, t.stop)
 	defer t.stop()
@@ -84,7 +85,7 @@ func (s *Sink) in(ctx context.Context, f func(tx *transaction) error) error {
 		return err
 	}
 	if err := f(tx); err != nil {
-		tx.rollback() //nolint:errcheck // f's failure is the one to tell of
+		tx.rollback() //nolint:errcheck // f's error is the one to report
 		return err
 	}
 	return tx.commit()

@@ -14,8 +14,9 @@ import (
 
 // CheckTypes implements sinkport.Typed.
 //
-// An added column may be narrower than its type, because its owner has chosen it for these values. A retyped one was
-// chosen for other values, so it must hold all of the new type.
+// The column for a newly added field may be narrower than the field's type, because the table's owner chose it for
+// these values. If a field's type has changed, its column was chosen for other values, so it must be able to hold every
+// value of the new type.
 func (s abilities) CheckTypes(ctx context.Context, columns []sinkport.Column) error {
 	if s.cfg.noFile() || s.cfg.Dialect != nil || len(columns) == 0 {
 		return nil

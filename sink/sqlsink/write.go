@@ -45,7 +45,8 @@ func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, lim
 		return nil, err
 	}
 	if d, ok := s.dialect.(cataloged); ok && after > before {
-		// The deferred triggers have judged without the other sink's rows, and must wait for the commit.
+		// The deferred triggers have read a table without seeing another sink's prepared rows. Write the batch again,
+		// and leave those triggers to the commit.
 		s.readsOthers = true
 		if err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT "+beforeWrite); err != nil {
 			return nil, err
@@ -60,7 +61,8 @@ func (s *Sink) write(ctx context.Context, tx *transaction, out *sink.Output, lim
 	return refused, s.protectRows(ctx, tx, out, refused)
 }
 
-// staleReads is cataloged.staleReads while it is unknown whether deferred triggers read another sink's table, else 0.
+// staleReads calls cataloged.staleReads if it is still unknown whether the table's deferred triggers read another
+// sink's table. Otherwise it returns 0.
 func (s *Sink) staleReads(ctx context.Context, tx *transaction) (int64, error) {
 	d, ok := s.dialect.(cataloged)
 	if !ok || !s.shape.triggered || s.readsOthers || tx.postponesChecks {
@@ -240,7 +242,8 @@ func (s *Sink) refuses(err error) bool {
 	return code == batch.CodeBadRecord || code == batch.CodeBatchTooLarge
 }
 
-// undo rolls back to a savepoint after the refusal cause.
+// undo rolls back to a savepoint. cause is the refusal that led to this, and is reported if the savepoint no longer
+// exists.
 func (s *Sink) undo(ctx context.Context, tx *transaction, savepoint string, cause error) error {
 	err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT "+savepoint)
 	if err != nil && batch.KindOf(s.failure("write", err)) == batch.Permanent {

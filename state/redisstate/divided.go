@@ -13,9 +13,11 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// Each slot of a cluster has a progress of its own. The count of the rows, which reveals a loss, stays in the sink's.
+// Each slot of a cluster has its own progress hash. The row count, which is used to detect lost rows, is shared: all
+// slots keep it in the progress hash of the sink as a whole.
 
-// slotClaimScript is claimScript for a slot. It returns nothing if rows were lost. KEYS[3] has their count.
+// slotClaimScript is the variant of claimScript for a slot. KEYS[3] is the progress hash with the row count. The script
+// returns an empty list if the number of rows differs from that count.
 const slotClaimScript = `
 if redis.call('HLEN', KEYS[1]) ~= tonumber(redis.call('HGET', KEYS[3], 'rows') or '0') then return {} end
 local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim')

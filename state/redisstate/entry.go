@@ -10,12 +10,13 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// reader finds the fields of some columns in a row's object.
+// reader extracts the values of some columns from a row's JSON object.
 type reader struct {
 	columns []state.Column
 	scan    *jsonscan.Scanner
 	found   []jsonscan.Field
-	// unquoted lists the columns of a former key that had integers. A record may have a decimal there, which is a string.
+	// unquoted holds the indexes of the columns that were integers in a former key. Such a column may now be a decimal,
+	// which JSON encodes as a string, so its quotes must be removed to get the former field.
 	unquoted []int
 }
 
@@ -27,7 +28,7 @@ func newReader(columns []state.Column) reader {
 	return reader{columns: columns, scan: jsonscan.New(names), found: make([]jsonscan.Field, len(columns))}
 }
 
-// appendJSON appends the value of a column that was found.
+// appendJSON appends the value of column i in the row that was scanned last.
 func (r *reader) appendJSON(dst []byte, i int) []byte {
 	switch f := r.found[i]; f.Kind {
 	case jsonscan.Missing:
@@ -42,7 +43,7 @@ func (r *reader) appendJSON(dst []byte, i int) []byte {
 	}
 }
 
-// fieldOf is a record's field in the hash, and its value: empty if the row goes.
+// fieldOf returns the hash field and the value for a record. The value is empty if the record deletes its row.
 func (t *table) fieldOf(r *sink.Record) (field, value string, err error) {
 	k, v := &t.keys, &t.values
 	if err := k.scan.Scan(r.Key, k.found); err != nil {
@@ -75,7 +76,7 @@ func (t *table) fieldOf(r *sink.Record) (field, value string, err error) {
 	return field, string(object), err
 }
 
-// object returns the columns that were found as a JSON object.
+// object returns the reader's columns of the row that was scanned last, as a JSON object.
 func (r *reader) object() ([]byte, error) {
 	object := []byte("{")
 	for i, c := range r.columns {
@@ -91,7 +92,8 @@ func (r *reader) object() ([]byte, error) {
 	return append(object, '}'), nil
 }
 
-// text is the only column's value as it is, without quotes. Of a column of any type, a string keeps them if it could be taken for another value.
+// text returns the value of the reader's only column, without quotes. In a column of type "any", a string keeps its
+// quotes if its content is valid JSON, so that "1" differs from 1.
 func (r *reader) text() (string, error) {
 	switch f := r.found[0]; f.Kind {
 	case jsonscan.Missing, jsonscan.Null:

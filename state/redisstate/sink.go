@@ -80,7 +80,7 @@ func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 		return nil, err
 	}
 	if _, slot, ok := strings.Cut(name, ".slot-"); ok && env.Divided {
-		t.beside += "slot-" + slot + ":"
+		t.prefix += "slot-" + slot + ":"
 	}
 	t.ours = true // entries that are there before the first batch stay, like the rows of a table
 	s := &hashSink{Sink: t, t: t}
@@ -140,7 +140,8 @@ func (s hashSink) Screen(ctx context.Context, out *sink.Output, _ int) ([]sink.R
 	return nil, s.t.Prepare(ctx, last)
 }
 
-// lastOfEachKey returns out as a table takes it. The records that have no valid key stay in it, and are also listed.
+// lastOfEachKey returns a copy of out with only the last record of each key, as a sink.Table requires. Records without
+// a valid key stay in the copy. Those that are not deletes are also returned as refusals.
 func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sink.Refusal) {
 	type place struct{ part, record int }
 	places := map[string]place{}

@@ -24,7 +24,7 @@ type Form uint8
 const (
 	Plain         Form = iota // the value
 	Transactional             // [txid, value], as Trident's JSONTransactionalSerializer writes it
-	Opaque                    // [txid, value, the one before that txid], as its JSONOpaqueSerializer does
+	Opaque                    // [txid, value, previous value], as Trident's JSONOpaqueSerializer writes it
 )
 
 // Store is an engine.Outside that writes states to a Redis database. Its methods return modified copies.
@@ -97,7 +97,7 @@ func (s Store) Check(ctx context.Context, schema state.Schema, env doctor.Env) [
 	return s.check(ctx, "state "+schema.Name, "the next start of the pipeline refills it", schema, env)
 }
 
-// check is Check for a state or a sink. afterLoss says what follows a loss of data.
+// check implements Check for a state or a sink. afterLoss tells the user what happens if the server loses data.
 func (s Store) check(ctx context.Context, subject, afterLoss string, schema state.Schema, env doctor.Env) []doctor.Finding {
 	t, err := s.open(env.Pipeline, schema, env.Dir)
 	if err != nil {
@@ -135,7 +135,7 @@ func (s Store) check(ctx context.Context, subject, afterLoss string, schema stat
 	return append(all, doctor.Finding{Subject: subject, Text: p.Text()})
 }
 
-// fieldsOf reads the lines name:value of an answer to INFO.
+// fieldsOf parses the name:value lines of a reply to INFO.
 func fieldsOf(info string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(info) {

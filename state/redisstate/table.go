@@ -23,9 +23,12 @@ import (
 // the claim's number in their names, and a script applies them only if that claim is still the latest. Delayed commands
 // of an earlier claim therefore have no effect.
 
-// claimScript takes the state over. KEYS: the rows, the progress. ARGV: the epoch, the form of values, and whether the caller knows the rows
-// to be the state's. It returns the progress, the claim's number, whether the rows are stale, and the claim before. Rows are stale where they are the
-// state's and the server has thrown some away, or their progress, or where they have another form: nothing is left of the txid then.
+// claimScript claims the state for an epoch, unless a higher epoch has claimed it. KEYS are the hash of the rows and
+// the progress hash. ARGV holds the epoch, the Form, and whether the caller knows that the rows belong to the state.
+// The script returns the txid, epoch and chain, the claim's number, whether the rows are stale, and the previous claim.
+//
+// The state's rows are stale if their number differs from the recorded count, as when the server has lost rows or the
+// progress, or if they were written in another Form. The script then resets the txid and the chain to 0.
 const claimScript = `
 local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim', 'rows', 'form')
 if not held[1] or tonumber(held[1]) <= tonumber(ARGV[1]) then
@@ -38,17 +41,22 @@ if not held[1] or tonumber(held[1]) <= tonumber(ARGV[1]) then
 end
 return redis.call('HMGET', KEYS[2], 'txid', 'epoch', 'chain', 'claim', 'stale', 'before')`
 
-// owned begins the scripts that change something. KEYS: the rows, the progress, what is kept aside, the progress with the row count.
-// ARGV: the epoch, the claim, the new txid and chain,
-// a length, and the txid and chain that the server was left at: one that has fallen back to a snapshot, or a replica, needn't drop a call to show it.
-const owned = `
+// checkClaim is the start of commitScript and refillScript. It verifies that the caller's claim is still the latest,
+// and that the server has the progress that the caller expects. A restart from a snapshot or a failover to a replica
+// can lose writes without failing any command, so the progress must be compared each time.
+//
+// KEYS are the hash of the rows, the progress hash, the staged data, and the progress hash with the row count. ARGV
+// holds the epoch, the claim's number, the new txid and chain, the length of the staged data, and the expected txid and
+// chain.
+const checkClaim = `
 local held = redis.call('HMGET', KEYS[2], 'epoch', 'claim', 'txid', 'chain')
 if held[1] ~= ARGV[1] or held[2] ~= ARGV[2] then return 'claimed' end
 if (held[3] or '0') ~= ARGV[6] or (held[4] or '0') ~= ARGV[7] then return 'lost' end
 `
 
-// commitScript applies a list of fields and values, where an empty value removes the field. ARGV[5]: its length.
-const commitScript = owned + `
+// commitScript applies a staged list of alternating fields and values. An empty value deletes its field. ARGV[5] is the
+// expected length of the list.
+const commitScript = checkClaim + `
 local n = redis.call('LLEN', KEYS[3])
 if n ~= tonumber(ARGV[5]) or redis.call('HLEN', KEYS[1]) ~= tonumber(redis.call('HGET', KEYS[4], 'rows') or '0') then return 'lost' end
 for i = 0, n - 1, 2000 do
@@ -69,8 +77,8 @@ redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4])
 redis.call('HSET', KEYS[4], 'rows', redis.call('HLEN', KEYS[1]))
 return 'done'`
 
-// refillScript puts another hash in the place of the rows. ARGV[5]: how many fields it has.
-const refillScript = owned + `
+// refillScript replaces the rows with a staged hash. ARGV[5] is the expected number of fields in that hash.
+const refillScript = checkClaim + `
 if redis.call('HLEN', KEYS[3]) ~= tonumber(ARGV[5]) then return 'lost' end
 if ARGV[5] == '0' then
   redis.call('DEL', KEYS[1])
@@ -82,20 +90,20 @@ redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4], 'rows', ARGV[5], 
 return 'done'`
 
 const (
-	// asideFor is the expiry of staged keys, in seconds. It cleans up after a process that has died.
-	asideFor = "86400"
-	// chunk is how many fields are sent with one command, and read by one.
+	// stagingTTL is the expiry of staged keys, in seconds. It cleans up after a process that has died.
+	stagingTTL = "86400"
+	// chunk is the number of fields that one command writes or reads.
 	chunk = 1000
-	// sendBytes is about how much is sent before the answers are read.
+	// sendBytes is roughly how many bytes of commands are sent before their replies are read.
 	sendBytes = 4 << 20
 )
 
 // table is a state's rows in Redis.
 type table struct {
 	db      *redisdb.DB
-	key     string // of the rows
-	beside  string // what the other keys begin with
-	counted string // the progress that has the count of the rows
+	key     string // the key of the hash that holds the rows
+	prefix  string // the prefix of the progress key and the staging keys
+	counted string // the key of the progress hash that holds the row count
 	schema  state.Schema
 	form    Form
 	timeout time.Duration
@@ -103,26 +111,26 @@ type table struct {
 	values  reader
 
 	claimed    bool
-	held       sink.Progress // what the server was found or left at
-	stale      bool          // the rows are to be filled again
-	ours       bool          // they were seen with a txid
+	held       sink.Progress // the progress that was last read or written
+	stale      bool          // the rows need a refill
+	ours       bool          // the rows are known to belong to this state
 	epoch      batch.Epoch
 	claim      string
 	formerKeys reader // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
 
-	out      *sink.Output // what is prepared
-	prepared int          // how long the list is that it makes
+	out      *sink.Output // the prepared output, or nil
+	prepared int          // the length of the list that is staged for out
 }
 
 var _ sink.Table = (*table)(nil)
 
 func newTable(db *redisdb.DB, key string, s state.Schema, form Form, timeout time.Duration) *table {
-	beside := key + ":tridentd:"
+	prefix := key + ":tridentd:"
 	if at := strings.IndexByte(key, '{'); at < 0 || strings.IndexByte(key[at:], '}') < 2 {
-		beside = "{" + key + "}:tridentd:" // the slot of a key without a tag is that of all of it
+		prefix = "{" + key + "}:tridentd:" // Redis hashes all of a key without a tag, so this gives the same slot
 	}
-	t := &table{db: db, key: key, beside: beside, schema: s, form: form, timeout: timeout, keys: newReader(s.Key), values: newReader(s.Values)}
+	t := &table{db: db, key: key, prefix: prefix, schema: s, form: form, timeout: timeout, keys: newReader(s.Key), values: newReader(s.Values)}
 	t.counted = t.progress()
 	return t
 }
@@ -141,11 +149,11 @@ func (t *table) do(ctx context.Context, commands ...redisdb.Command) ([]redisdb.
 	return t.db.Do(ctx, commands...)
 }
 
-func (t *table) progress() string { return t.beside + "progress" }
+func (t *table) progress() string { return t.prefix + "progress" }
 
-// aside names a key of this claim.
-func (t *table) aside(what string) string {
-	return fmt.Sprintf("%s%s.%d.%s", t.beside, what, t.epoch, t.claim)
+// stagingKey returns the key under which the current claim stages a batch or the rows of a refill.
+func (t *table) stagingKey(what string) string {
+	return fmt.Sprintf("%s%s.%d.%s", t.prefix, what, t.epoch, t.claim)
 }
 
 // Progress implements sink.Sink.
@@ -158,7 +166,7 @@ func (t *table) Progress(ctx context.Context) (sink.Progress, error) {
 	return p, err
 }
 
-// read reads the progress, and returns the three fields behind it.
+// read parses a reply with the fields of the progress hash. rest holds the fields claim, stale and before.
 func (t *table) read(r redisdb.Reply) (p sink.Progress, rest []redisdb.Reply, err error) {
 	fields, _ := r.([]redisdb.Reply)
 	if len(fields) != 6 {
@@ -189,7 +197,7 @@ func (t *table) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, er
 	if p.Epoch != epoch {
 		return sink.Progress{}, sink.Deposed("hash "+t.key, p.Epoch, epoch)
 	}
-	if _, err := t.do(ctx, redisdb.Command{"UNLINK", t.beside + "batch." + text(rest[2]), t.beside + "rows." + text(rest[2])}); err != nil {
+	if _, err := t.do(ctx, redisdb.Command{"UNLINK", t.prefix + "batch." + text(rest[2]), t.prefix + "rows." + text(rest[2])}); err != nil {
 		return sink.Progress{}, t.failure("removing the previous claim's staged data", err)
 	}
 	t.claimed, t.epoch, t.claim = true, epoch, text(rest[0])
@@ -239,13 +247,13 @@ func (t *table) Screen(ctx context.Context, out *sink.Output, limit int) (refuse
 	if len(refused) == 0 {
 		return nil, err
 	}
-	t.claimed = true // the next batch replaces what was sent ahead
+	t.claimed = true // the next batch replaces the staged changes
 	return refused, nil
 }
 
-// send keeps a batch's changes aside, and returns how long their list is.
+// send stages a batch's changes in a list on the server, and returns the length of that list.
 func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
-	list := t.aside("batch")
+	list := t.stagingKey("batch")
 	p := pipe{t: t, key: list, commands: []redisdb.Command{{"DEL", list}}}
 	var fields, values []string
 	flush := func() error {
@@ -296,7 +304,8 @@ func (t *table) send(ctx context.Context, out *sink.Output) (n int, err error) {
 	return n, p.flush(ctx)
 }
 
-// formerFields yields the fields that the records of the first output after a change of the key had before.
+// formerFields yields the hash field that each record had under the former key. It yields nothing unless out is the
+// first output after a change of the key.
 func (t *table) formerFields(out *sink.Output) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if t.held.Txid >= t.rekeyedAt {
@@ -311,7 +320,7 @@ func (t *table) formerFields(out *sink.Output) iter.Seq[string] {
 	}
 }
 
-// pipe sends many commands that fill a key aside, and reads their answers from time to time.
+// pipe buffers the commands that fill a staging key, and sends them in pipelines of about sendBytes.
 type pipe struct {
 	t        *table
 	key      string
@@ -334,12 +343,12 @@ func (p *pipe) flush(ctx context.Context) error {
 	if len(p.commands) == 0 {
 		return nil
 	}
-	_, err := p.t.do(ctx, append(p.commands, redisdb.Command{"EXPIRE", p.key, asideFor})...)
+	_, err := p.t.do(ctx, append(p.commands, redisdb.Command{"EXPIRE", p.key, stagingTTL})...)
 	p.commands, p.bytes = p.commands[:0], 0
 	return err
 }
 
-// stamp puts values into the form of the state. The empty ones are of rows that go.
+// stamp converts values to the table's Form in place. It skips empty values, which stand for deletes.
 func (t *table) stamp(ctx context.Context, txid batch.Txid, fields, values []string) error {
 	var was []redisdb.Reply
 	if t.form == Opaque {
@@ -365,7 +374,7 @@ func (t *table) stamp(ctx context.Context, txid batch.Txid, fields, values []str
 	return nil
 }
 
-// valueOf writes a value in the form of the state. before is nil if there was none.
+// valueOf returns v in the table's Form. before is the row's previous value, or nil if it had none.
 func (t *table) valueOf(txid batch.Txid, v string, before json.RawMessage) string {
 	switch t.form {
 	case Transactional:
@@ -381,9 +390,9 @@ func (t *table) valueOf(txid batch.Txid, v string, before json.RawMessage) strin
 }
 
 // evaluate runs a script that changes the state.
-func (t *table) evaluate(ctx context.Context, script, aside string, next sink.Progress, n int) error {
+func (t *table) evaluate(ctx context.Context, script, stagingKey string, next sink.Progress, n int) error {
 	replies, err := t.do(ctx, redisdb.Command{
-		"EVAL", script, "4", t.key, t.progress(), aside, t.counted,
+		"EVAL", script, "4", t.key, t.progress(), stagingKey, t.counted,
 		strconv.FormatUint(uint64(t.epoch), 10), t.claim, strconv.FormatUint(uint64(next.Txid), 10), strconv.FormatUint(next.Chain, 16), strconv.Itoa(n),
 		strconv.FormatUint(uint64(t.held.Txid), 10), strconv.FormatUint(t.held.Chain, 16),
 	})
@@ -405,7 +414,7 @@ func (t *table) Commit(ctx context.Context) error {
 	if !t.claimed || t.out == nil {
 		return t.failure("commit", errUnclaimed)
 	}
-	err := t.evaluate(ctx, commitScript, t.aside("batch"), sink.Progress{Txid: t.out.Txid, Chain: t.out.Chain}, t.prepared)
+	err := t.evaluate(ctx, commitScript, t.stagingKey("batch"), sink.Progress{Txid: t.out.Txid, Chain: t.out.Chain}, t.prepared)
 	t.out = nil
 	t.claimed = err == nil
 	return t.failure("commit", err)
@@ -417,7 +426,7 @@ func (t *table) Abort(ctx context.Context) error {
 		return t.failure("abort", errUnclaimed)
 	}
 	t.out = nil
-	_, err := t.do(ctx, redisdb.Command{"DEL", t.aside("batch")})
+	_, err := t.do(ctx, redisdb.Command{"DEL", t.stagingKey("batch")})
 	t.claimed = err == nil
 	return t.failure("abort", err)
 }
@@ -427,7 +436,7 @@ func (t *table) Forget(ctx context.Context) error {
 	if !t.claimed || t.out != nil {
 		return t.failure("forget", errUnclaimed)
 	}
-	err := t.evaluate(ctx, commitScript, t.aside("batch"), sink.Progress{}, 0)
+	err := t.evaluate(ctx, commitScript, t.stagingKey("batch"), sink.Progress{}, 0)
 	t.claimed = err == nil
 	return t.failure("forget", err)
 }
@@ -462,10 +471,10 @@ func (t *table) Refill(ctx context.Context, r sink.Refill) error {
 }
 
 func (t *table) refill(ctx context.Context, r sink.Refill) error {
-	hash := t.aside("rows")
+	hash := t.stagingKey("rows")
 	p := pipe{t: t, key: hash, commands: []redisdb.Command{{"DEL", hash}}}
 	set := redisdb.Command{"HSET", hash}
-	n := 0 // counted here: the server may lose some meanwhile
+	n := 0 // counted by the client, so that refillScript can detect lost rows
 	put := func(field, value string) error {
 		n++
 		set = append(set, field, value)
@@ -476,7 +485,7 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 		set = redisdb.Command{"HSET", hash}
 		return p.add(ctx, full)
 	}
-	old := map[string]bool{} // fields that were put, of windows whose rows stay
+	old := map[string]bool{} // the staged fields whose windows began before r.Keep
 	for rec, err := range r.Rows {
 		if err != nil {
 			return err
@@ -518,7 +527,7 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	return t.evaluate(ctx, refillScript, hash, r.Progress, n)
 }
 
-// oldRows passes on the rows of windows that began before a time; some may come twice.
+// oldRows calls yield for each row whose window began before the given time. HSCAN may return a row more than once.
 func (t *table) oldRows(ctx context.Context, before int64, yield func(field, value string) error) error {
 	for cursor := "0"; ; {
 		replies, err := t.do(ctx, redisdb.Command{"HSCAN", t.key, cursor, "COUNT", strconv.Itoa(chunk)})
@@ -544,7 +553,7 @@ func (t *table) oldRows(ctx context.Context, before int64, yield func(field, val
 	}
 }
 
-// beganBefore tells of a row's field whether its window began before a time.
+// beganBefore reports whether the row with the given hash field belongs to a window that began before nanos.
 func (t *table) beganBefore(field string, nanos int64) bool {
 	start := field
 	if len(t.schema.Key) > 1 {

@@ -44,7 +44,7 @@ func TestSlots(t *testing.T) {
 	for key, want := range map[string]string{
 		"rows": "{rows}:tridentd:", "a{b}c": "a{b}c:tridentd:", "a{}c": "{a{}c}:tridentd:", "a{b": "{a{b}:tridentd:",
 	} {
-		if got := newTable(nil, key, state.Schema{}, Plain, DefaultTimeout).beside; got != want {
+		if got := newTable(nil, key, state.Schema{}, Plain, DefaultTimeout).prefix; got != want {
 			t.Errorf("%s: %s, want %s", key, got, want)
 		}
 	}
