@@ -41,8 +41,8 @@ type Status struct {
 	Oldest int64
 	// Err is the reason why the partition cannot be read at the moment, or nil.
 	Err error
-	// Dormant says that the partition is part of a sequence and is not its current one: it has been read to its end, or
-	// waits for its turn. It does not hold the watermark back.
+	// Dormant is true if the partition belongs to a sequence of partitions and is not the one being read: it has been
+	// read to its end, or waits for its turn. A dormant partition does not hold the watermark back.
 	Dormant bool
 }
 
@@ -101,8 +101,8 @@ type Emitter interface {
 	Close(ctx context.Context) error
 }
 
-// Filling is an Emitter that knows when it lags. During a backlog, batches that took only the data already fetched
-// would be small, and each batch pays for one write per key.
+// Filling is an Emitter that can ask a batch to wait for more records during a backlog. Batches that took only the data
+// already fetched would be small, and small batches are inefficient, because each writes every key it changes.
 type Filling interface {
 	// Filling reports whether the next batch should wait, because records that fit within the limit are being fetched.
 	// Both bounds of the limit are set. It returns true for a fraction of a second at most. Ready receives a value when
@@ -110,10 +110,11 @@ type Filling interface {
 	Filling(limit Limit) bool
 }
 
-// Growing is an Emitter whose last record can be half written. Its Ends takes the input to be complete, as a bounded run
-// needs.
+// Growing is an Emitter whose last record may be only partly written. Its Ends method assumes that the input is
+// complete and counts that record, which is what a bounded run needs.
 type Growing interface {
-	// LiveEnds is Ends for a run that continues. It counts only complete records, and does not change what is read.
+	// LiveEnds returns the end of each partition for a run that continues afterwards. Unlike Ends, it counts only
+	// complete records, and has no effect on which records are read.
 	LiveEnds(ctx context.Context) (map[batch.Partition]int64, error)
 }
 
@@ -124,8 +125,8 @@ type Reserving interface {
 	Reserve(bytes int64)
 }
 
-// Resuming is an Emitter that decides by inspection how to read a partition, and keeps the decision in the identity of
-// its ranges.
+// Resuming is an Emitter that detects how to read a partition from its content, as with the separator of a CSV file,
+// and stores that decision in the Identity of each range.
 type Resuming interface {
 	// Recorded is called before Open with the ranges of the batches that are recorded and not committed, in txid
 	// order. The emitter must continue after them with the same decisions.

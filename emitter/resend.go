@@ -11,7 +11,7 @@ type Resent struct {
 	Topic string
 	// Partition is the destination partition. If it is negative, the key selects the partition.
 	Partition int32
-	// Record's Offset is of no concern; a Timestamp of 0 stands for now.
+	// The record's Offset is ignored. A Timestamp of 0 means the current time.
 	batch.Record
 }
 

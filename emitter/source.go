@@ -16,8 +16,9 @@ type Env struct {
 	// Buffer limits the bytes that the source prefetches. 0 selects the source's default. A source that is configured
 	// with a lower limit keeps it.
 	Buffer int64
-	// Aligned is set for a source whose partitions are held back until others have the rest of a source transaction. It
-	// must offer records of every partition, even while those of the others are not planned.
+	// Aligned is set if the engine holds back a partition of the source until the other partitions have delivered the
+	// rest of a source transaction. The emitter must then keep fetching every partition, even while the records that it
+	// has fetched from others remain unplanned.
 	Aligned bool
 	Dir     string // base of relative paths; empty: the working directory
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
@@ -40,13 +41,13 @@ type Content struct {
 	Columns []string // CSV: columns that the header line must have; there may be more
 	Numbers []string // CSV: those of Columns that hold numbers
 	Used    []string // CSV: other names that the pipeline reads; they help to find the header line
-	// Nulls says that empty CSV cells are nulls, so that a row of nothing else is a record by default.
+	// Nulls is true if empty CSV cells are nulls. By default, a row of only empty cells is then a record.
 	Nulls bool
 }
 
 // Detecting is a Source that detects how its input is written.
 type Detecting interface {
 	Source
-	// Expect returns the source for records of the given content.
+	// Expect returns a copy of the source that uses the given content to detect the format of its input.
 	Expect(Content) Source
 }

@@ -20,14 +20,14 @@ type Survey struct {
 	At int64
 	// Oldest is the timestamp of the first record that isn't processed yet; zero if there is none, or it has none.
 	Oldest time.Time
-	// Identity is the identity for a position that is set to an offset of this survey; see batch.Position. It is empty
-	// if it differs between offsets. Such a position is trusted by its offset alone.
+	// Identity is the batch.Position.Identity to store when a position is reset to any offset of this partition. It is
+	// empty if the identity depends on the offset, in which case such a position cannot be validated later.
 	Identity string
-	// Invalid is why the saved position does not belong to what the source holds now, where Identity and the offsets
-	// cannot show that. It is nil otherwise.
+	// Invalid is non-nil if the saved position does not match the source's current data, for a reason that Identity and
+	// the offsets do not reveal.
 	Invalid error
-	// Numbering is the identity of a position that is set to an offset of this survey if Identity is empty. It keeps the
-	// way in which the partition's records were numbered so far.
+	// Numbering is stored in place of Identity when that is empty. It records how the partition has been split into
+	// records so far, so that offsets keep their meaning after a reset.
 	Numbering string
 	// Err is the reason why the partition could not be queried. The offsets are then -1.
 	Err error
@@ -39,7 +39,7 @@ type SurveyQuery struct {
 	// source as opened before. If Saved is empty, new partitions would start by the start policy, otherwise at their
 	// earliest offset.
 	Saved []batch.Position
-	Time  time.Time // if not zero: Survey.At is to be filled in
+	Time  time.Time // if not zero, the time for which Survey.At is looked up
 	// Oldest requests Survey.Oldest, which costs one read per lagging partition.
 	Oldest bool
 }

@@ -31,8 +31,8 @@ type Source struct {
 	// Partitions is the number of partitions that are there from the beginning.
 	Partitions int
 
-	// Append adds one record for each value to a partition. Values hold no line ends. Nil if the content is
-	// fixed; then Records says how many each partition holds.
+	// Append adds one record for each value to a partition. The values contain no line ends. Append is nil if the
+	// source's content is fixed. Records is then the number of records in each partition.
 	Append  func(t *testing.T, partition int, values []string)
 	Records int
 
@@ -43,8 +43,8 @@ type Source struct {
 	Ignore []goleak.Option
 }
 
-// Run runs the suite. newSource is called once for each test and returns a source of its own, without records unless
-// the content is fixed.
+// Run runs the suite. It calls newSource once for each test. newSource must return a fresh source, which is empty
+// unless its content is fixed.
 func Run(t *testing.T, newSource func(t *testing.T) *Source) {
 	for _, tc := range []struct {
 		name string
@@ -91,13 +91,13 @@ func same(a, b []record) bool {
 	return slices.EqualFunc(a, b, func(x, y record) bool { return equal(&x, &y) })
 }
 
-// bench is an opened emitter with what a test knows of it.
+// bench wraps an open emitter with helpers that fail the test on an error.
 type bench struct {
 	t  *testing.T
 	em emitter.Emitter
 }
 
-// open opens an emitter, admits what Open returned and arranges for it to be closed.
+// open opens an emitter and admits the positions that Open returns. The caller must close it.
 func open(t *testing.T, s *Source, saved []batch.Position, first bool) *bench {
 	t.Helper()
 	em := s.Open(t)
@@ -144,7 +144,7 @@ func (b *bench) partitions(n int) []batch.Partition {
 	return ps
 }
 
-// until polls cond, woken by Ready, and fails the test when the time is over or the emitter has failed.
+// until waits until cond is true. It fails the test on a timeout, or if the emitter fails.
 func (b *bench) until(what string, cond func() bool) {
 	b.t.Helper()
 	deadline := time.After(wait)
@@ -178,7 +178,7 @@ func (b *bench) plan(p batch.Partition, from int64, limit emitter.Limit) batch.R
 	return r
 }
 
-// read reads r and checks that the records are in order and inside.
+// read returns the records of r, and checks that their offsets ascend and are within r.
 func (b *bench) read(r batch.Range) []record {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), wait)
@@ -226,7 +226,7 @@ func brief(recs []record) []string {
 	return out
 }
 
-// drained is what draining a partition gave: its ranges, and their records one slice for each.
+// drained holds the ranges that drain has planned, and the records of each range.
 type drained struct {
 	ranges  []batch.Range
 	records [][]record
@@ -234,7 +234,7 @@ type drained struct {
 
 func (d *drained) all() []record { return slices.Concat(d.records...) }
 
-// drain plans and reads p from an offset until n records have come.
+// drain plans and reads ranges of p, starting at from, until it has read n records.
 func (b *bench) drain(p batch.Partition, from int64, n int, limit emitter.Limit) *drained {
 	b.t.Helper()
 	d := &drained{}
@@ -295,7 +295,7 @@ func starts(t *testing.T, s *Source) (*bench, map[batch.Partition]batch.Position
 	return b, at
 }
 
-// fill appends n values to a partition, or tells how many a fixed source holds.
+// fill appends n values to a partition and returns them. It returns nil if the source's content is fixed.
 func fill(t *testing.T, s *Source, partition, n int) []string {
 	t.Helper()
 	if s.Append == nil {

@@ -86,7 +86,7 @@ func testReplan(t *testing.T, s *Source) {
 	p := b.partitions(s.Partitions)[0]
 	n := count(s, 50)
 	d := b.drain(p, at[p].Next, n, emitter.Limit{Records: 10})
-	// All but the first range are dropped, and planned otherwise.
+	// Drop all ranges but the first, and plan them again with a different limit.
 	b.em.Ack(1, d.ranges[:1])
 	rest := slices.Concat(d.records[1:]...)
 	again := b.drain(p, d.ranges[1].Start, len(rest), emitter.Limit{Records: 4})
@@ -228,7 +228,7 @@ func testJoin(t *testing.T, s *Source) {
 	}
 	b.close()
 
-	// Not admitted before the restart: it begins at its beginning once more.
+	// The new partition's position was not saved, so after a restart it starts from its beginning again.
 	var saved []batch.Position
 	for _, pos := range at {
 		saved = append(saved, pos)
@@ -397,9 +397,9 @@ func testConcurrent(t *testing.T, s *Source) {
 	}
 }
 
-// testOverlap reads ranges of one partition at once, each twice, and holds every read at its first records until three
-// later ranges have been planned: as a pipeline does that has several batches in flight. What has been yielded stays as it
-// is until yield returns.
+// testOverlap imitates a pipeline with several batches in flight. It reads the ranges of one partition concurrently,
+// each twice, and blocks every read at its first records until three later ranges have been planned. The records passed
+// to yield must not change until yield returns.
 func testOverlap(t *testing.T, s *Source) {
 	const ahead, each = 3, 7
 	values := fill(t, s, 0, 60)
@@ -416,7 +416,7 @@ func testOverlap(t *testing.T, s *Source) {
 	}
 	var (
 		ranges  []batch.Range
-		planned []chan struct{} // by range; closed when it has been planned, or none will be any more
+		planned []chan struct{} // one for each range; closed once it is planned or planning has ended
 		reads   [][2]reading
 		mu      sync.Mutex // guards reads
 		readers sync.WaitGroup

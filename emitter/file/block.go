@@ -22,7 +22,7 @@ type block struct {
 	values  int64    // the total size of the records' values
 	form    identity // how the file is read; without a fingerprint
 
-	before progress // the file up to raw
+	before progress // summarizes the part of the file before raw
 
 	memory  *blockMemory // holds raw and records; nil if it is not to be reused
 	readers int          // calls that are reading the block; Emitter.mu guards it
@@ -50,8 +50,8 @@ func (b *block) recycle() {
 
 // span is one record within the raw bytes of a block. If start equals next, the offset has no record.
 type span struct {
-	start, end uint32 // its value
-	next       uint32 // after its line end, if it has one
+	start, end uint32 // the bounds of the record's value
+	next       uint32 // the position after its line end, if it has one
 }
 
 // progress summarizes the first bytes of a file.
@@ -94,14 +94,14 @@ func (p *progress) fingerprint() fingerprint { return fingerprint{p.pos, p.sum.S
 
 func (b *block) next() int64 { return b.base + int64(len(b.records)) }
 
-// upTo summarizes the file up to a byte of raw.
+// upTo summarizes the file from its beginning up to index at of b.raw.
 func (b *block) upTo(at uint32) *progress {
 	p := b.before
 	p.add(b.raw[:at], b.form.cr)
 	return &p
 }
 
-// identity returns the identity of the position at offset n, which is after the block's first record and at most next.
+// identity returns the identity of the position at offset n. It requires b.base < n <= b.next().
 func (b *block) identity(n int64) identity {
 	id := b.form
 	id.at = b.upTo(b.records[n-b.base-1].next).fingerprint()
@@ -113,12 +113,12 @@ func (b *block) identity(n int64) identity {
 // line returns the line, from 1, on which the record at offset n starts.
 func (b *block) line(n int64) int64 { return b.upTo(b.records[n-b.base].start).lines + 1 }
 
-// chunkRecords is the most records of a chunk, so that they stay in the CPU cache while the pipeline works on them.
+// chunkRecords limits the records in a chunk, so that they stay in the CPU cache while the pipeline works on them.
 const chunkRecords = 2048
 
 var chunks = sync.Pool{New: func() any { return &batch.Chunk{Records: make([]batch.Record, 0, chunkRecords)} }}
 
-// yield passes on the block's part of r.
+// yield calls the given function, a chunk at a time, with those records of the block that are within r.
 func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
 	from, end := max(r.Start, b.base), min(r.End, b.next())
 	c := chunks.Get().(*batch.Chunk)

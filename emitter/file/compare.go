@@ -13,14 +13,14 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
-// generation is what identifies the content of a partition, as of one moment.
+// generation is a snapshot of the fields of a partition by which its content can be recognized in any file.
 type generation struct {
 	f  *partition
 	id batch.Partition
 	location
-	info os.FileInfo // of the file in which it was seen last
+	info os.FileInfo // the file in which the content was last seen
 	decoding
-	head, mark fingerprint // of its first records, and of all that were read; either may be zero
+	head, mark fingerprint // of the first records, and of all records read; either may be zero
 	gone, lost bool
 }
 
@@ -62,8 +62,9 @@ func (g *generation) position() fingerprint {
 	return g.mark
 }
 
-// startsWith returns the generations whose fingerprint, as of selects it, is that of the beginning of a file. size is
-// the size of the file's content, or at least that of the longest fingerprint.
+// startsWith returns the generations that match the beginning of the file at path. The function of selects which
+// fingerprint of each generation is compared. size is the number of bytes read: the length of the longest fingerprint,
+// or of the file's content if that is shorter.
 func (r *reading) startsWith(ctx context.Context, path string, gs []*generation, of func(*generation) fingerprint) (same []*generation, size int64) {
 	byDecoding := map[decoding][]fingerprint{}
 	for _, g := range gs {
@@ -83,8 +84,8 @@ func (r *reading) startsWith(ctx context.Context, path string, gs []*generation,
 	return same, size
 }
 
-// prefixes reads a file once, and returns those of the fingerprints that its beginning has, and how many bytes it read.
-// A file that cannot be read to its end counts as far as it can.
+// prefixes reads a file once, and returns the fingerprints that match its beginning and the number of bytes read. After
+// a read error, it returns what it has found so far.
 func (r *reading) prefixes(ctx context.Context, path string, d decoding, fps []fingerprint) (found map[fingerprint]bool, size int64) {
 	s, err := r.openAny(path, d.revision)
 	if err != nil {
@@ -106,7 +107,7 @@ func (r *reading) prefixes(ctx context.Context, path string, d decoding, fps []f
 	return found, p.pos
 }
 
-// openAny opens a file whose compression is recognized by its content, whatever the records are.
+// openAny opens a file and recognizes its compression by its content, even if the source would go by the name.
 func (r *reading) openAny(path string, revision int) (*stream, error) {
 	sniffing := *r
 	sniffing.sniff = true

@@ -17,7 +17,7 @@ type containerReader struct {
 
 	header  []string
 	next    func() ([]byte, error) // nil while the Container is closed
-	records int64                  // that next has returned
+	records int64                  // the number of records that next has returned
 	buf     bytes.Buffer
 	err     error
 }

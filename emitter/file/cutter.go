@@ -15,35 +15,35 @@ import (
 )
 
 // cutter reads a file from its beginning and cuts it into records. Between two calls it may be detached from the file
-// and attached again, also under another path. What it has consumed must then still be there.
+// and attached again, even under another path. The file must then still begin with the bytes consumed so far.
 type cutter struct {
 	*reading
 	path string
 
 	form  identity // how the file is read; without a fingerprint
-	fixed bool     // form is final: it was recorded, or has given a record
+	fixed bool     // form is final, because it was stored or a record has been cut with it
 	known bool     // form is fixed, or was detected from what the file holds so far
 
-	otherHeader   int  // as Sample.OtherHeaderLine
-	assumedHeader bool // as Sample.AssumedHeader
+	otherHeader   int  // see Sample.OtherHeaderLine
+	assumedHeader bool // see Sample.AssumedHeader
 
 	s        *stream
 	info     os.FileInfo // of the file that was attached last
-	complete bool        // as stream.complete, of that file
+	complete bool        // stream.complete of that file
 	seen     landmarks
 	buf      []byte
-	memory   *blockMemory // that of buf, if it has the usual size
-	rest     []byte       // holds have while there is no buf
+	memory   *blockMemory // owns buf, if buf has the usual size
+	rest     []byte       // the backing array of have while buf is nil
 	counts   bool         // the caller only counts records, so blocks may share memory
-	unhashed bool         // and the fingerprint is not kept, so any comparison with it fails
-	spans    []span       // the memory in which records are cut
+	unhashed bool         // no fingerprint is computed while counting, so any comparison with it fails
+	spans    []span       // reused for the spans of each new block
 	have     []byte       // read and not consumed: a part of buf
 
 	progress       // what was consumed
 	next     int64 // the offset of the next record
 	header   []string
 	tail     bool // the last record ended with the file, so its line end must come next
-	waits    wait // for what the bytes in have wait, after the end of the file was reached
+	waits    wait // what the incomplete record in have lacks at the end of the file
 }
 
 // wait says what an incomplete record at the end of a file lacks.
@@ -60,7 +60,7 @@ type ending uint8
 
 const (
 	growing ending = iota // wait for the rest
-	overdue               // wait, but give up an open quote that complete rows follow
+	overdue               // wait, but treat an open quote as an error if complete rows follow it
 	final                 // the file is complete
 )
 
@@ -77,7 +77,8 @@ func (r *reading) newCutter(path string, form *identity) *cutter {
 // verifyWhole is the size up to which all consumed bytes are compared whenever a file is attached.
 const verifyWhole = 256 << 10
 
-// attach opens the file at the cutter's position, and fails with *changed if it lacks what was consumed.
+// attach opens the file at the cutter's position. It fails with *changed if the file no longer begins with the bytes
+// that have been consumed.
 func (c *cutter) attach(ctx context.Context) error {
 	if c.s != nil {
 		return nil
@@ -186,7 +187,7 @@ type landmarks [2]struct {
 
 const landmarkSize = 2 << 10
 
-// set takes the landmarks of a file that was read up to end.
+// set computes the landmarks of a file that has been read up to byte end.
 func (l *landmarks) set(s *stream, end int64) error {
 	if !s.seekable || end == 0 {
 		return nil
@@ -203,7 +204,7 @@ func (l *landmarks) set(s *stream, end int64) error {
 	return nil
 }
 
-// note records that data was read at a position.
+// note updates the landmarks with data, which was read at the given position.
 func (l *landmarks) note(at int64, data []byte) {
 	n := min(len(data), landmarkSize)
 	if at == 0 {
@@ -226,7 +227,7 @@ func (l *landmarks) hold(f *os.File) bool {
 	return true
 }
 
-// resume puts a new cutter at offset next, whose fingerprint is fp, after comparing everything before it.
+// resume moves a new cutter to offset next, after checking that the bytes before that offset match fp.
 func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
 	if err := c.attachAt(ctx, fp); err != nil {
 		return err
@@ -293,7 +294,8 @@ func (c *cutter) fill(ctx context.Context) (err error) {
 	}
 }
 
-// checkHead fails if the file does not start as the generation of a log does. Its path may hold another one by now.
+// checkHead fails with *changed if the file does not begin with the first records of the expected generation of a log.
+// A rotation may have put another generation at the same path.
 func (c *cutter) checkHead() error {
 	if c.pos >= c.form.head.bytes {
 		return nil

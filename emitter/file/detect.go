@@ -17,7 +17,7 @@ const (
 	sampleSize = 64 << 10
 	// sampleRows is the number of CSV rows that decide the separator and the header line.
 	sampleRows = 100
-	// maxTitleRows is the most rows above a header line that is detected.
+	// maxTitleRows is the largest number of rows that detection allows above the header line.
 	maxTitleRows = 50
 )
 
@@ -97,8 +97,8 @@ func foreignFormat(head []byte) (what string, remedy phrase.Phrase) {
 type clues struct {
 	Format
 	emitter.Content
-	columns []string // as Source.WithColumns sets them
-	guess   bool     // as reading.guess
+	columns []string // see Source.WithColumns
+	guess   bool     // see reading.guess
 }
 
 // names returns the names of all columns that the pipeline reads.
@@ -203,17 +203,17 @@ type table struct {
 	rest  []byte
 
 	header int  // the index of the header in rows
-	named  int  // the number of the pipeline's names that the header has
-	agree  int  // the number of rows from the header on that have as many cells as it has
+	named  int  // how many of the pipeline's column names occur in the header
+	agree  int  // how many rows have the header's number of cells, the header included
 	unsure bool // only their shape suggests that the rows above the header are titles
 
 	repeatsNames bool // the first row of a file without a header has the names of the columns
 
-	otherHeader int // as Sample.OtherHeaderLine
+	otherHeader int // see Sample.OtherHeaderLine
 }
 
 type row struct {
-	text   []byte   // nil for the header that stands in for the setting columns
+	text   []byte   // nil for a header that was built from Source.WithColumns
 	cells  [][]byte // nil if the row is malformed
 	filled int      // the number of cells that are not empty
 	line   int      // from 0
@@ -265,7 +265,7 @@ func (t *table) width() int {
 
 func (t *table) disagree() int { return len(t.rows) - t.header - t.agree }
 
-// regular reports whether the first row is the header, and all rows are as wide.
+// regular reports whether the first row is the header, and all rows have the same number of cells.
 func (t *table) regular() bool { return t.header == 0 && t.agree == len(t.rows) }
 
 // hasNarrowTitle reports whether the first row has no separator and is not the header.
@@ -277,8 +277,8 @@ func (t *table) compare(u *table) int {
 	return slices.Compare(rank(t), rank(u))
 }
 
-// padded reports whether the header and all rows have a space after each separator, or at their end. Below the header,
-// a quoted field may lack the space, which a writer that pads its values puts only before those without quotes.
+// padded reports whether all rows, including the header, have a space after each separator or a space at their end.
+// Below the header, a quoted field may lack the space, because some writers pad only unquoted values.
 func (t *table) padded() bool {
 	afterSeparator, atEnd, hasSpace := t.width() > 1, true, false
 	for i, r := range t.rows[t.header:] {
@@ -321,8 +321,8 @@ func (t *table) readsAsWritten(names []string) bool {
 	return exact == t.named
 }
 
-// decimalMark returns the decimal mark that the numbers of the sample agree on. It returns 0 if they do not, and for
-// the decimal point where no number needs it stated.
+// decimalMark returns the decimal mark that the numbers of the sample use, or 0 if they disagree. It also returns 0 for
+// a decimal point in a comma-separated file, unless some number contains a comma and could be misread.
 func (t *table) decimalMark(want emitter.Content) byte {
 	columns := t.numberColumns(want)
 	var point, comma, doubt, mayBePoint bool

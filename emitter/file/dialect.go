@@ -22,7 +22,7 @@ const (
 	jsonValues syntax = "values"
 )
 
-// dialect is everything that decides which records a file's bytes give. It is fixed by the file's first batch.
+// dialect holds all settings that determine how a file's bytes become records. The file's first batch fixes it.
 type dialect struct {
 	syntax   syntax
 	encoding string // "" for UTF-8
@@ -30,8 +30,8 @@ type dialect struct {
 	csv      csvscan.Dialect
 	skip     int  // the number of lines above the header
 	blanks   bool // blank CSV rows are records
-	// upgraded is the byte up to which a file was read with the plain syntax, if it was. Such a file keeps that
-	// numbering: its blank lines take offsets, although from here on they give no records.
+	// upgraded is the number of bytes that were read with the plain syntax before the file switched to this one, or 0.
+	// Such a file keeps its numbering: later blank lines still use up offsets, although they produce no records.
 	upgraded int64
 
 	columns    string // the names of the CSV columns, as joinColumns writes them; "" for those of the header line
@@ -59,7 +59,7 @@ func splitColumns(text string) (names []string) {
 	return names
 }
 
-// with returns the dialect with the settings of a source.
+// with returns the dialect, overridden by the explicit settings of a source.
 func (d dialect) with(s Source) dialect {
 	f := s.format
 	if f.Encoding != "" {
@@ -123,12 +123,12 @@ func parseFingerprint(s string) (f fingerprint, ok bool) {
 	return f, f.bytes > 0 && f.String() == s
 }
 
-// identity is the content of batch.Position.Identity: which bytes lie below a position, and how they were read.
-// docs/internals/format.md describes its text.
+// identity is the parsed form of batch.Position.Identity. It identifies the bytes before a position, and records how
+// they were read. docs/internals/format.md describes its text.
 type identity struct {
 	at fingerprint // zero for a position that is known by its offset alone
 	dialect
-	quotes []int64     // the starts of the CSV records whose open quote was given up, ascending
+	quotes []int64     // ascending starts of the CSV records with an unclosed quote; see cutOpen
 	head   fingerprint // of the first records of a rotated log; zero for other files
 }
 

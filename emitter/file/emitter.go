@@ -37,13 +37,13 @@ type Emitter struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// After Open, looking guards these. It is held while the files are listed, and is locked before mu.
+	// looking guards the following fields after Open. It is held while the files are listed, and is locked before mu.
 	looking   sync.Mutex
 	polled    chan struct{}              // closed and replaced after each poll
 	recorded  map[batch.Partition]string // the identity of each partition's last uncommitted range
 	seen      map[string]os.FileInfo     // by path: the files that were not read at the last poll
-	unsettled bool                       // as search.unsettled, of the last search
-	history   []os.FileInfo              // as search.before
+	unsettled bool                       // search.unsettled of the last search
+	history   []os.FileInfo              // see search.before
 	stale     staleRows
 
 	mu       sync.Mutex
@@ -62,9 +62,11 @@ type Emitter struct {
 
 	warned struct{ header, crowded bool }
 
-	// refused is the permanent error of looking for files. A replay reads only recorded ranges, and does not get it.
+	// refused is a permanent error that occurred while looking for files. Err does not report it during a replay, which
+	// reads only recorded ranges.
 	refused error
-	// replaying says that the emitter was opened as a replay opens it, and has not been asked for new files since.
+	// replaying is true if Open was called as in a replay (no saved positions, and first is false), and Discovered has
+	// not been called since.
 	replaying bool
 
 	cursors cursors
@@ -136,7 +138,7 @@ func (e *Emitter) Admit(ps []batch.Position) {
 	e.list(added)
 }
 
-// list adds admitted files to the order, links the sequences, and has the files read.
+// list inserts newly admitted files into e.order, queues them for reading, and links the files of each sequence.
 func (e *Emitter) list(added []*partition) {
 	byID := func(a, b *partition) int { return a.id.Compare(b.id) }
 	slices.SortFunc(added, byID)
@@ -163,8 +165,8 @@ func (e *Emitter) Partitions() []batch.Partition {
 	return ps
 }
 
-// Plan returns a range of what has been read ahead. A file of a sequence has none until Plan has taken those before it
-// to their ends.
+// Plan returns a range of the records that have been read ahead. If the files form a sequence, it returns no range for
+// a file until all earlier files have been planned to their ends.
 func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r batch.Range, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -185,7 +187,7 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 	f.through = due && f.exhausted()
 	freed := e.measure(f)
 	if due && (f.leads || e.aligned) && f.readable() && !f.open {
-		e.hold(f) // the files that wait for it may occupy all places
+		e.hold(f) // exceeds the limit on open files, which the files that wait for f may have reached
 		freed = -1
 	}
 	if freed < 0 {
@@ -211,8 +213,8 @@ func (e *Emitter) closeCutter(c *cutter) {
 	}
 }
 
-// Reserve implements emitter.Reserving. It lets few files read as far ahead as many would: up to half of the bytes, and
-// no further than the batches in flight leave room for.
+// Reserve implements emitter.Reserving. The open files, however few, may together read ahead up to half of the reserved
+// bytes, as long as that fits next to the batches in flight.
 func (e *Emitter) Reserve(bytes int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -222,8 +224,8 @@ func (e *Emitter) Reserve(bytes int64) {
 	e.reserved = bytes
 }
 
-// Filling implements emitter.Filling. A batch waits while the workers can read more of a backlog, until one file has its
-// share.
+// Filling implements emitter.Filling. During a backlog, a batch waits until one file has been read ahead up to the
+// limit, or until there is no room to read further ahead.
 func (e *Emitter) Filling(limit emitter.Limit) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -251,8 +253,8 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 	e.work.Broadcast()
 }
 
-// surface makes a file's permanent error the emitter's once everything before it has committed. The batches before the
-// stop then do not depend on how far the workers were ahead.
+// surface makes Err return a file's permanent error, once all records before the error have committed. That way, what
+// commits before the pipeline stops does not depend on how far the workers had read ahead.
 func (e *Emitter) surface(f *partition) {
 	if f.failed != nil && f.acked >= f.next && e.err == nil {
 		e.err = f.failed
@@ -275,7 +277,8 @@ func (e *Emitter) Status() []emitter.Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	st := make([]emitter.Status, len(e.order))
-	current := 0 // of the sequence: its last file that has given records, or else its first
+	// current is the index of the last file of a sequence that has planned records, or else of its first file.
+	current := 0
 	for i, f := range e.order {
 		st[i] = f.status()
 		switch {
@@ -302,7 +305,7 @@ func (e *Emitter) LiveEnds(ctx context.Context) (map[batch.Partition]int64, erro
 	return e.ends(ctx, growing)
 }
 
-// ends counts the records of all files. last says what becomes of an incomplete one.
+// ends counts the records of all files. last decides whether an incomplete last record counts.
 func (e *Emitter) ends(ctx context.Context, last ending) (map[batch.Partition]int64, error) {
 	if err := e.discoverNow(ctx); err != nil {
 		return nil, err
@@ -372,7 +375,7 @@ func (e *Emitter) end(ctx context.Context, f *partition, last ending) (int64, er
 	return e.count(ctx, f, last)
 }
 
-// count reads a file to its end.
+// count returns the number of records in a file, by reading it to its end.
 func (e *Emitter) count(ctx context.Context, f *partition, last ending) (int64, error) {
 	n, err := e.countRecords(ctx, f, last, true)
 	if _, differs := errors.AsType[*changed](err); differs { // only a fingerprint shows what has changed

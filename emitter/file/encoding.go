@@ -100,5 +100,5 @@ func (s *stream) decode(name string) {
 	}
 }
 
-// errPartialCharacter is the damage of a file that ends in the middle of a character.
+// errPartialCharacter is the error for a file that ends in the middle of a character.
 var errPartialCharacter = &damage{"the file ends in the middle of a character"}

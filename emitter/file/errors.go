@@ -29,8 +29,8 @@ type changed struct {
 	revised bool        // the file was read with an earlier revision of its Container
 }
 
-// misreadAdvice is added to the advice about a file that an earlier release has read. Such a release may have taken
-// the fingerprint of wrong records, which cannot be told from a change of the file.
+// misreadAdvice is added to the remedy for a changed file that an earlier release has read. That release may have
+// fingerprinted records that it decoded wrongly, which looks the same as a change to the file.
 var misreadAdvice = phrase.Of("if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it "+
 	"and its results are wrong; to compute them again, %s", cmdline.StartOver)
 
@@ -77,7 +77,8 @@ func unreplayable(err error, advice phrase.Phrase) *batch.Error {
 	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
 }
 
-// malformed is the error for text at a line, from 1, after which no further record can be found.
+// malformed returns the error for invalid text that makes the rest of a file unreadable. line starts at 1, and is 0 if
+// it is unknown.
 func malformed(line int64, err error, advice phrase.Phrase) *batch.Error {
 	e := phrase.NewError(batch.Permanent, batch.CodeBadRecord, "read", err, advice)
 	e.Line = line

@@ -2,8 +2,8 @@ package file
 
 import "bytes"
 
-// findFeeds stores the positions of the line feeds in data[:done] in the first n entries of feeds. It stops early if
-// feeds is nearly full. done is not 0 unless data is empty.
+// findFeeds scans data for line feeds and stores their positions in feeds. It returns the number of positions stored
+// and the number of bytes scanned. It stops early if feeds is nearly full, but done is 0 only if data is empty.
 func findFeeds(feeds []uint32, data []byte) (n, done int) {
 	n, done = findFeedsInVectors(feeds, data)
 	if done > 0 {

@@ -6,7 +6,7 @@ import "golang.org/x/sys/cpu"
 
 var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasPOPCNT
 
-// findFeedsInVectors is findFeeds for a multiple of 64 bytes, which may be none.
+// findFeedsInVectors is like findFeeds, but scans only whole blocks of 64 bytes, and nothing if the CPU lacks AVX2.
 func findFeedsInVectors(feeds []uint32, data []byte) (n, done int) {
 	if !hasVectors {
 		return 0, 0

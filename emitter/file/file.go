@@ -1,9 +1,9 @@
 // Package file reads batches from files: lines of text, JSON, or CSV, compressed or not.
 //
-// Every file is a partition, and a record's offset is its number in the file, from 0. A position carries a fingerprint
-// of all bytes below it, so that a file that differs from what was processed is an error and never a different answer.
-// A file may grow at its end, and must not change in any other way. With Source.Rotate it may also be renamed, copied
-// and truncated, or compressed.
+// Every file is a partition, and a record's offset is its number in the file, from 0. A position includes a fingerprint
+// of all bytes before it, so a file that has changed since it was processed causes an error rather than a different
+// result. A file may grow at its end, and must not change in any other way. With Source.Rotate it may also be renamed,
+// copied and truncated, or compressed.
 //
 // # Detection
 //
@@ -110,14 +110,15 @@ func (s Source) OrderByName() Source {
 	return s
 }
 
-// Rotate returns a source that follows log rotation, or one that takes every new file name for new content.
+// Rotate returns a source that follows log rotation if follow is true. If follow is false, the source treats every new
+// file name as new content.
 //
 // If follow is true, files are recognized by their content, whatever their names have become, and each line is read
 // once. Rotated files next to a log (app.log.1, app.log-20260131.gz) are found even if the paths do not match them.
 // Each generation of a log is a partition with the log's name and the next number.
 //
-// By default, a new file stops the pipeline if it repeats the records of a file that is gone, or of one with a related
-// name.
+// Without a call to Rotate, a new file stops the pipeline if it repeats the records of a file that is gone, or of a
+// file with a related name.
 func (s Source) Rotate(follow bool) Source {
 	s.rotation = ignoreRotation
 	if follow {
@@ -197,7 +198,7 @@ type reading struct {
 	Source
 	csv   bool
 	sniff bool // compression is recognized by content
-	guess bool // there is no pipeline yet, so the shape of the rows decides about titles
+	guess bool // no pipeline names the columns yet, so title rows are recognized by shape
 
 	shared *sharedMemory
 }

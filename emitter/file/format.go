@@ -20,11 +20,12 @@ type Format struct {
 	Decimal    string // CSV: the decimal mark, "." or ","
 	Spaces     string // CSV: trim or keep the spaces around text
 	BlankRows  string // CSV: skip or keep rows of nothing but separators and spaces
-	// Quotes says where CSV may have quotes: strict, only around a field; bare, also as text in a field that does not
-	// start with one; none, only as text. It is not detected, and the default is strict.
+	// Quotes sets where CSV may have quotes. With "strict", the default, they may only enclose a field. With "bare",
+	// they are also allowed as text in a field that does not start with a quote. With "none", they are always text.
+	// This setting is not detected.
 	Quotes string
-	// Escape is backslash if in CSV a backslash makes text of a following quote, separator, line end or backslash. It
-	// is not detected, and the default is none.
+	// Escape is "backslash" if a backslash in CSV escapes the following quote, separator, line end or backslash. The
+	// default is "none". This setting is not detected.
 	Escape string
 
 	Layout string // JSON: lines for one value per line, array for the elements of an array, values for any spacing

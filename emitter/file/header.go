@@ -10,8 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
-// findHeader chooses the header among the first rows. The names that the pipeline uses decide. Without them, the first
-// row is the header if it is as wide as the rows below, because a title cannot be told from a header with empty cells.
+// findHeader chooses the header among the first rows. It prefers the row with the most column names that the pipeline
+// uses. Without such names, the first row is the header if it is as wide as the rows below, because a title looks the
+// same as a header with empty cells.
 func (t *table) findHeader(c clues) {
 	if len(t.rows) == 0 {
 		return
@@ -43,9 +44,10 @@ func (t *table) findHeader(c clues) {
 	t.countAgreeing()
 }
 
-// checkHeader looks for signs that the header is a row of data, which would be lost. A column that the pipeline names
-// or a setting settles the question. It fails if the header has a number or a date above one, and nothing speaks for it.
-// assumed says that the signs are missing or disagree.
+// checkHeader looks for signs that the supposed header is a row of data, which would be lost. The check is skipped if
+// the pipeline names a column or a setting identifies the header. It fails if a cell of the header is a number or a
+// date like the cells below it, and nothing suggests a real header. assumed is true if the evidence is missing or
+// contradictory.
 func (t *table) checkHeader(c clues) (assumed bool, _ error) {
 	if len(t.rows) == 0 || len(c.names()) > 0 || len(c.columns) > 0 || c.HeaderLine > 0 {
 		return false, nil
@@ -92,7 +94,7 @@ func (r *row) countsUp() bool {
 	return count > 1
 }
 
-// figure is what a cell looks like.
+// figure classifies a cell as a number, a time or other text.
 type figure uint8
 
 const (
@@ -112,7 +114,8 @@ func figureOf(cell []byte) figure {
 	return otherText
 }
 
-// nameColumns makes the names of the setting columns the header: in place of the header line, or above the first row.
+// nameColumns builds the header from the names given to Source.WithColumns. It replaces the file's header line if there
+// is one, and is otherwise inserted above the first row.
 func (t *table) nameColumns(c clues) {
 	names := row{filled: len(c.columns)}
 	for _, name := range c.columns {
@@ -139,7 +142,8 @@ func (t *table) countAgreeing() {
 	}
 }
 
-// headerAfterGap returns the line, from 1, of a row of names below the only gap between the rows, or 0.
+// headerAfterGap finds a possible header below a block of titles. If blank lines separate the rows in exactly one
+// place, and the next row consists of names, it returns that row's line, from 1. Otherwise it returns 0.
 func headerAfterGap(rows []row) int {
 	gap := func(r row) bool { return r.gap }
 	at := 1 + slices.IndexFunc(rows[1:], gap)
@@ -180,7 +184,7 @@ func (t *table) headerByShape(top []row) int {
 	return at
 }
 
-// count returns the number of names for which a row has a cell.
+// count returns how many of the names occur as cells of the row.
 func (r *row) count(names []string) (n int) {
 	if len(names) == 0 {
 		return 0

@@ -22,9 +22,9 @@ func indentation(data []byte, i int) int {
 	return i - len(bytes.TrimRight(data[:i], " \t"))
 }
 
-// skipArrayPunctuation returns where the next element starts in a sequence of arrays, or len(data). afterElement says
-// that an element ends at i; otherwise the file starts there. open reports that an array is open at the result. ok is
-// false if the byte at the result does not belong there.
+// skipArrayPunctuation skips brackets, commas and white space from index i, and returns the start of the next array
+// element, or len(data). afterElement is true if an element ends at i, and false at the start of the file. open reports
+// whether start is inside an array. ok is false if the byte at start is not valid there.
 func skipArrayPunctuation(data []byte, i int, afterElement bool) (start int, open, ok bool) {
 	for open = afterElement; ; i++ {
 		i = skipSpace(data, i)
@@ -47,8 +47,9 @@ func skipArrayPunctuation(data []byte, i int, afterElement bool) (start int, ope
 
 // valueSize returns the size of the JSON value at the start of data, or 0 if data ends first. It does not validate.
 //
-// A value that was cut off must not swallow the following ones. A string therefore ends with its line, and a value ends
-// before a line that starts an object where none can be, unless that line is indented by more than indent.
+// A truncated value must not swallow the values that follow it. A string therefore ends at the end of its line. A value
+// also ends before a line that starts with a "{" that would be a syntax error, unless that line is indented by more
+// than indent.
 func valueSize(data []byte, indent int) int {
 	if b := data[0]; b != '{' && b != '[' && b != '"' {
 		return bytes.IndexAny(data[1:], ",]{\r\n") + 1

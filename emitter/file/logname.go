@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
-// logName is the name of a file, taken apart as log rotation composes it.
+// logName is a file name, split into the name of the log and the parts that rotation has added.
 type logName struct {
 	log        string // the name of the log that is being written
 	suffix     string // the number or date of a rotated file
@@ -47,7 +47,7 @@ func stem(name string) string {
 	return name
 }
 
-// originalStems returns the stems of the names of which a name may be the rotated or compressed form.
+// originalStems returns the stems of all names that a file may have had before it was rotated or compressed.
 func originalStems(name string) []string {
 	log := parseLogName(name).log
 	stems := []string{stem(name), stem(log), stem(rotationInfix.ReplaceAllString(log, "$1$2"))}
@@ -94,7 +94,7 @@ func (n logName) compareAge(m logName) int {
 	return cmp.Or(nClass-mClass, nIndex-mIndex, strings.Compare(n.suffix, m.suffix), plain(n)-plain(m))
 }
 
-// withRotated adds to the files that the paths name those next to them whose names are rotated forms of theirs.
+// withRotated returns the files that exist, plus any files in their directories that are named like rotated copies.
 func (e *Emitter) withRotated(files []found) []found {
 	logs, listed := map[string]bool{}, map[string]bool{}
 	for _, file := range files {
@@ -143,5 +143,5 @@ type kinship uint8
 const (
 	byPaths        kinship = iota // the paths name it
 	rotatedSibling                // it has the rotated name of a log, as app.log.1 has
-	similarName                   // as app-1.log and app.log.old: it may be another log, so it only continues a generation
+	similarName                   // like app-1.log or app.log.old; it may be another log, so it starts no generation
 )

@@ -7,13 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// sharedMemory holds the open files of a source to one memory limit, which a Container otherwise applies to each file.
-// Files are read concurrently while their readers fit together. A reader that does not fit closes all the others, which
-// later read their files again up to where they were. From then on the workers read one file at a time.
+// sharedMemory applies one memory limit to all open files of a source. A Container alone would apply it to each file.
+// Files are read concurrently as long as their readers fit within the limit together. A reader that does not fit closes
+// all the others, which later reread their files up to their positions. From then on the workers read one file at a
+// time.
 type sharedMemory struct {
 	gate    sync.RWMutex // read-locked while a reader works, and locked by one that closes the others
 	used    atomic.Int64
-	crowded atomic.Bool // the readers have not fitted together
+	crowded atomic.Bool // the readers have exceeded the limit together
 
 	mu      sync.Mutex // guards readers; a leaf
 	readers map[*containerReader]bool
@@ -37,7 +38,8 @@ func (m *sharedMemory) remove(c *containerReader) {
 	delete(m.readers, c)
 }
 
-// run calls work, which uses the reader c. If that needs the memory of other readers, run takes it and calls work again.
+// run calls work, which uses the reader c. If work fails because other readers hold too much memory, run releases all
+// readers and calls work again.
 func (m *sharedMemory) run(c *containerReader, work func()) {
 	func() {
 		m.gate.RLock()

@@ -11,9 +11,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
-// A notification only has records read sooner than the next poll would. It arrives in the middle of what a writer does,
-// so every judgement is left to the polls: that a file is gone or has shrunk, that a compressed file is complete, that
-// an incomplete record is overdue, and any error of looking for files.
+// Notifications serve only to read records before the next poll. They arrive while a writer is still at work, so only
+// the polls decide that a file is gone or has shrunk, that a compressed file is complete, or that an incomplete record
+// is overdue. Likewise, only the polls report errors from listing the files.
 
 // maxWatches is how many files, and how many directories, a source watches. It prefers the most recently modified.
 const maxWatches = 128
@@ -31,7 +31,7 @@ type notifier struct {
 	warned   bool
 }
 
-// linked says whether a path was a symbolic link when it named a certain file.
+// linked caches whether a path is a symbolic link. It is valid while the path refers to the file that info describes.
 type linked struct {
 	info os.FileInfo
 	is   bool
@@ -75,7 +75,7 @@ func (n *notifier) changed() <-chan struct{} {
 	return n.watcher.Changed()
 }
 
-// act does what is due, and sets the timer for the rest.
+// act runs the checks and listings that are due, and sets the timer for the next one.
 func (n *notifier) act() {
 	for {
 		at, listing, ok := n.schedule.due()
@@ -97,7 +97,7 @@ func (n *notifier) act() {
 	}
 }
 
-// check has the files read that have grown, and requests a listing if there may be others.
+// check wakes the notified files that have grown, and requests a listing if new files may have appeared.
 func (n *notifier) check(now time.Time) {
 	paths, missed := n.watcher.Take()
 	others := n.e.wakeGrownAmong(paths)
@@ -120,7 +120,7 @@ func temporary(path string) bool {
 	return slices.Contains([]string{".tmp", ".temp", ".part", ".partial", ".crdownload"}, strings.ToLower(filepath.Ext(path)))
 }
 
-// watch makes the watches fit the result of a listing.
+// watch updates the watched files and directories after a listing.
 func (n *notifier) watch(files []found) {
 	if !n.enabled {
 		return
@@ -158,7 +158,7 @@ func (n *notifier) singleFiles(files []found) []string {
 	return mostRecent(single)
 }
 
-// needsNoDirectory reports whether a watch of the file itself shows all that the source must know about its path.
+// needsNoDirectory reports whether it is enough to watch the file itself, without its directory.
 func (n *notifier) needsNoDirectory(file found) bool {
 	return file.named && file.info != nil && !n.e.rotates()
 }
@@ -182,7 +182,7 @@ func (n *notifier) directories(files []found) []string {
 		}
 		for _, pattern := range slices.Backward(patterns[:len(patterns)-1]) {
 			dirs := matchDirectories(pattern)
-			if len(dirs) == 1 && !hasWildcard(pattern) { // the nearest ancestor that exists and cannot get siblings
+			if len(dirs) == 1 && !hasWildcard(pattern) { // the nearest existing ancestor without wildcards
 				fixed = append(fixed, dirs[0].path)
 				break
 			}
@@ -273,7 +273,7 @@ func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
 	return others
 }
 
-// gatherTime is how long after a notification the records are announced. They are read meanwhile.
+// gatherTime is the delay between a notification and the signal on Ready. The workers read the records meanwhile.
 const gatherTime = 2 * time.Millisecond
 
 // gather holds back the emitter's signals for a moment. A writer often appends several pieces, or to the files of
@@ -288,7 +288,7 @@ func (e *Emitter) gather() {
 	})
 }
 
-// wakeGrown has a plain file read if it is larger than it was. info may be nil. The caller holds e.mu.
+// wakeGrown queues an uncompressed file for reading if it has grown. info may be nil. The caller holds e.mu.
 func (e *Emitter) wakeGrown(f *partition, info os.FileInfo) {
 	if info == nil || f.gone || f.complete || f.failed != nil || f.info != nil && info.Size() <= f.info.Size() {
 		return

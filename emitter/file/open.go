@@ -44,8 +44,8 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 	return starts, nil
 }
 
-// find creates a partition for each saved position and each new file, and leaves the starts of the new ones in e.fresh.
-// A saved partition whose file is not found is gone.
+// find creates a partition for each saved position and each new file, and stores the start positions of the new files
+// in e.fresh. It marks a saved partition as gone if its file is not found.
 func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) error {
 	for _, p := range saved {
 		if err := e.restore(p); err != nil {
@@ -143,8 +143,8 @@ func (e *Emitter) restore(p batch.Position) error {
 	return nil
 }
 
-// upgrade returns how to continue reading a file. One that was read with the plain syntax gets today's rules for blank
-// lines and open quotes from its position on.
+// upgrade returns the identity with which to continue reading a file. If the file was read with the plain syntax, the
+// current rules for blank lines and open quotes apply from its saved position onwards.
 func (r *reading) upgrade(id identity) *identity {
 	if id.syntax == plain && r.detects() && id.at.bytes > 0 {
 		id.syntax, id.upgraded = jsonLines, id.at.bytes
@@ -195,7 +195,7 @@ func (e *Emitter) applySettings(ctx context.Context, f *partition) {
 	f.form = &want
 }
 
-// reaches reports whether reading a file as id says gives n records within the bytes of its fingerprint.
+// reaches reports whether the first n records of a file, read with id's dialect, end exactly at id's fingerprint.
 func (r *reading) reaches(ctx context.Context, path string, id *identity, n int64) bool {
 	c := r.newCutter(path, id)
 	defer c.detach() //nolint:errcheck // nothing was written
@@ -210,11 +210,12 @@ func (r *reading) reaches(ctx context.Context, path string, id *identity, n int6
 	}
 }
 
-// headBytes bounds the records whose fingerprint identifies a generation of a log, unless the first is longer.
+// headBytes limits the size of the first records, whose fingerprint identifies a generation of a log. The very first
+// record is included even if it is longer.
 const headBytes = 1 << 10
 
-// begin detects the dialect of a log and takes the fingerprint of its first records. form is nil if the file has no
-// record yet; waits then reports that it has an incomplete one.
+// begin detects the dialect of a log and computes the fingerprint of its first records. form is nil if the file has no
+// record yet. waits is true if the first record is incomplete, in which case form covers what has been written of it.
 func (r *reading) begin(ctx context.Context, path string) (form *identity, waits bool, err error) {
 	c := r.newCutter(path, nil)
 	defer c.detach() //nolint:errcheck // nothing was written

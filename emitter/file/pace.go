@@ -2,13 +2,13 @@ package file
 
 import "time"
 
-// pace limits how often an action is taken: burst times in quick succession, and then once in each gap.
+// pace is a rate limiter. It allows burst actions in quick succession, and then one action per gap.
 type pace struct {
 	gap   time.Duration
 	burst int
-	share int // the actions take at most one part in this many of the time
+	share int // the actions may take at most 1/share of the elapsed time
 
-	paid time.Time // when all actions so far would have been due without the burst
+	paid time.Time // when the next action would be allowed if there were no burst
 }
 
 // next returns the earliest time of the next action.
@@ -26,8 +26,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// Files are listed once those that are new have not been written for settleTime, so that a file that is written at
-// once is seen whole and under its final name. A listing waits for that for at most settleLimit.
+// A listing waits until no new file has been written for settleTime, but no longer than settleLimit. A file that is
+// written quickly is then seen complete and under its final name.
 const (
 	settleTime  = 5 * time.Millisecond
 	settleLimit = 100 * time.Millisecond

@@ -17,33 +17,33 @@ type partition struct {
 	location
 
 	admitted bool
-	acked    int64 // the records below have committed
+	acked    int64 // the records before this offset have committed
 	planned  int64 // where the last range ended
 	counted  int64 // the number of records at the last count, or -1
 
 	// blocks hold the records from the oldest that has not committed up to next, without a gap.
 	blocks   []*block
 	next     int64 // the first record that has not been read yet
-	from     int64 // the records below are skipped, after going back
+	from     int64 // the workers skip the records before this offset; see goBack
 	ahead    int64 // the bytes of blocks after planned
 	inFlight int64 // the bytes of blocks before planned
 
 	form *identity   // how the file is read; nil until that is final
 	mark fingerprint // of the file up to its last record that was read; zero if there is none
 
-	resumed *cutter // stays at the position that the run began with, so that counting can start there; may be nil
+	resumed *cutter // a copy of cut at the run's first position, where counting can start; may be nil
 
 	cut    *cutter
 	busy   bool
 	open   bool // it is in Emitter.opened
 	queued bool // it is in Emitter.queue
 
-	// What the last worker found at the end of the file.
+	// These fields describe what a worker last found at the end of the file.
 	ended    bool
-	drained  bool        // it has read no record since
-	info     os.FileInfo // of the file that it opened
-	complete bool        // as stream.complete
-	writing  os.FileInfo // of a complete file that changed since, at the last poll
+	drained  bool        // no record has been read since the end was reached
+	info     os.FileInfo // the file that the worker opened
+	complete bool        // see stream.complete
+	writing  os.FileInfo // the last poll's result for a complete file that is being rewritten
 	waits    wait
 	end      ending // what to do about an incomplete record
 	waited   int    // polls since the last record
@@ -58,7 +58,7 @@ type partition struct {
 	lost    bool        // the content of a rotated log is no longer at path
 	found   os.FileInfo // of the file in which the poller found the content of a rotated log
 
-	// The links of a sequence, in which a file is planned only after those before it.
+	// These fields link the files of a sequence, in which a file is planned only after those before it.
 	prev    *partition
 	leads   bool // a later file waits for this one
 	through bool // this file and those before it are planned to their ends
@@ -105,7 +105,7 @@ func (f *partition) measure() {
 	f.inFlight = end - f.blocks[0].before.pos - f.ahead
 }
 
-// plan returns the range that starts at a record, within limit.
+// plan returns the longest range that starts at offset from, has been read ahead, and is within limit.
 func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	n, bytes := from, int64(0)
 	fits := func(records, size int64) bool {

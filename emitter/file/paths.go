@@ -24,7 +24,7 @@ type location struct {
 // found is a file that a source's paths name.
 type found struct {
 	location
-	named   bool        // by its name and not by a pattern, so that it must exist
+	named   bool        // it is named explicitly and not by a pattern, so it must exist
 	skipped bool        // see hive.Skips and hive.Uncommitted
 	info    os.FileInfo // nil if it does not exist
 	kin     kinship
@@ -47,8 +47,8 @@ func checkPattern(g string) error {
 	return nil
 }
 
-// expand returns the files that the globs name at present, in partition order. Of those that a pattern skips, it returns
-// the ones for whose name keep is true. keep may be nil.
+// expand returns the files that the globs currently match, in partition order. A file that would be skipped is included
+// if keep returns true for its name. keep may be nil.
 func expand(dir string, globs []string, keep func(name string) bool) ([]found, error) {
 	var all []found
 	seen := map[string]bool{} // by path: a file that two globs name is one partition
@@ -155,7 +155,7 @@ func resolve(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// patternOf is resolve for a pattern.
+// patternOf resolves a pattern against dir, and escapes any wildcards in dir.
 func patternOf(dir, glob string) string { return resolve(quote(dir), glob) }
 
 // quote makes dir a pattern that matches dir alone.

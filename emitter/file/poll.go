@@ -254,13 +254,13 @@ func (e *Emitter) revive(ctx context.Context, f *partition) error {
 	return nil
 }
 
-// writtenWhole reports whether a file is of a kind that cannot be read while it is written.
+// writtenWhole reports whether a file can be read only once it is complete, as with a compressed file.
 func (r *reading) writtenWhole(path string) bool {
 	_, plain := r.plainHead(path)
 	return !plain
 }
 
-// mayBeWrittenWhole is like writtenWhole, but also holds for a file that is still too short to show its kind.
+// mayBeWrittenWhole is like writtenWhole, but is also true for a file that is still too short to recognize.
 func (r *reading) mayBeWrittenWhole(path string) bool {
 	head, plain := r.plainHead(path)
 	return !plain || len(head) < headSize && !bytes.ContainsAny(head, "\r\n")

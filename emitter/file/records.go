@@ -13,14 +13,14 @@ import (
 const (
 	// maxColumns bounds the header line of a CSV file.
 	maxColumns = 1 << 16
-	// maxOpenQuotes bounds the quotes of a file that are given up, because its position lists them all.
+	// maxOpenQuotes limits the unclosed quotes in a file, because the file's position lists them all.
 	maxOpenQuotes = 32
 )
 
 var byteOrderMark = []byte("\ufeff")
 
-// take cuts the bytes that were read, and returns nil if they hold no complete record. full says that they are more
-// than a record may have.
+// take cuts c.have into a block of records. It returns nil if there is no complete record. full is true if c.have
+// exceeds the maximum size of a record.
 func (c *cutter) take(end ending, full bool) (*block, error) {
 	data := c.have
 	at := 0
@@ -101,8 +101,8 @@ func (c *cutter) lineAt(at int) int64 {
 	return p.lines + 1
 }
 
-// endTail finds the line end of a record that ended with the file when it was read. ended is false if it is not there
-// yet.
+// endTail returns the size of the line end at the start of data, which follows a record that was read without one.
+// ended is false if the line end has not been written yet. It fails if the line has become longer instead.
 func (c *cutter) endTail(data []byte) (n int, ended bool, err error) {
 	if line, n := csvscan.Line(data, c.form.cr); n > 0 && len(line) == 0 {
 		return n, true, nil
@@ -250,9 +250,9 @@ func (c *cutter) headerMissing(end ending) error {
 	return malformed(0, fmt.Errorf("the file ends before line %d, its header line", c.form.skip+1), phrase.Plain("correct the setting header_line"))
 }
 
-// cutOpen decides about the record at byte at of c.have, which is incomplete or was given up before. If a quote in its
-// first line is never closed, that line alone becomes the record, and the decoder rejects it. The file may still close
-// the quote later, so the decision is recorded. A size of 0 means that the record is not cut.
+// cutOpen handles the record at byte at of c.have, which is incomplete or is already listed in form.quotes. If a quote
+// in its first line is never closed, that line alone becomes the record, and the decoder rejects it. A writer may still
+// close the quote later, so the decision is stored in form.quotes. A size of 0 means that no record was cut.
 func (c *cutter) cutOpen(scan csvscan.Cutter, at int, end ending, full bool) (line []byte, size int, err error) {
 	data, pos := c.have[at:], c.pos+int64(at)
 	line, size = csvscan.Line(data, scan.CR)

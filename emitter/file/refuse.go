@@ -13,8 +13,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// refuseRotated fails if a new file repeats the records of a file of which it may be the rotated form: one that is
-// gone or was replaced, or that has a related name. It also fails if a new file cannot be decompressed.
+// refuseRotated fails if a new file looks like a rotated copy of another file. That is the case if it repeats the
+// records of a file that is gone, has been replaced, or has a related name. It also fails if a new file cannot be
+// decompressed.
 func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) error {
 	if len(starts) == 0 || e.source.rotation != refuseRotation {
 		return nil
@@ -23,7 +24,7 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	var replaced []*generation
 	for _, g := range e.generations() {
 		if g.gone && !e.source.matches(g.id.Topic) {
-			continue // it was taken off the paths
+			continue // it was removed from the source's paths
 		}
 		byStem[stem(g.id.Topic)] = append(byStem[stem(g.id.Topic)], g)
 		listed[g.id] = true
@@ -62,8 +63,8 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	return context.Cause(ctx)
 }
 
-// repeated returns the generation whose records a new file repeats, or nil. The file either starts with all that was
-// read of it, or is a copy of the beginning of a related file.
+// repeated returns the generation whose records a new file repeats, or nil. Either the new file starts with everything
+// that was read from the generation, or it is a copy of the beginning of a related file.
 func (r *reading) repeated(ctx context.Context, at location, replaced, related []*generation) *generation {
 	read := slices.DeleteFunc(slices.Concat(replaced, related), func(g *generation) bool { return g.mark.bytes == 0 })
 	if same, _ := r.startsWith(ctx, at.path, read, (*generation).position); len(same) > 0 {
@@ -98,8 +99,9 @@ func (r *reading) checkCompression(name string) error {
 	return nil
 }
 
-// refuseSkipped fails if a file that only has a name like that of a log may hold a generation that was never read: the
-// log has been rotated, and the file is newer than the last generation. others hold the generations of the log.
+// refuseSkipped checks a file whose name merely resembles that of a log. It fails if the file may hold a generation
+// that was never read, because the log has been rotated and the file is newer than the last generation. others are the
+// files that hold the log's generations.
 func (s *search) refuseSkipped(ctx context.Context, file *logFile, others []*logFile) error {
 	var last *generation
 	for _, g := range s.all {

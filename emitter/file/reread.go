@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// Read passes on the records of r, from what has been read ahead or else from the file.
+// Read passes the records of r to yield. It uses the blocks in memory if possible, and otherwise rereads the file.
 func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
 	_, err := e.visit(ctx, r, r.End, func(b *block) error { return b.yield(ctx, r, yield) })
 	return err
@@ -77,7 +77,7 @@ func addReaders(blocks []*block, n int) {
 	}
 }
 
-// cutsLike reports whether the records up to the block's end were cut as the identity of a range says.
+// cutsLike reports whether the block was cut with the same dialect and unclosed quotes as a range's identity lists.
 func (b *block) cutsLike(id identity) bool {
 	below, _ := slices.BinarySearch(b.form.quotes, id.at.bytes)
 	return b.form.dialect == id.dialect && slices.Equal(b.form.quotes[:below], id.quotes)
@@ -110,25 +110,25 @@ func (c *cursor) serves(r batch.Range, form *identity) bool {
 	if c.b.base > r.Start || form != nil && (c.cut.form.dialect != form.dialect || !c.knows(form)) {
 		return false
 	}
-	// What the cursor made of the end of the file may be out of date.
+	// If the file has changed, the cursor's decisions about the last line and open quotes may be out of date.
 	info, _ := os.Stat(c.path)
 	return unchanged(info, c.cut.info) || !c.cut.tail && !c.cut.complete && len(c.cut.form.quotes) == 0
 }
 
-// knows reports whether the cursor gives up all the quotes that form lists.
+// knows reports whether the cursor treats all the quotes that form lists as unclosed.
 func (c *cursor) knows(form *identity) bool {
 	have := c.cut.form.quotes
 	return len(have) >= len(form.quotes) && slices.Equal(have[:len(form.quotes)], form.quotes)
 }
 
-// cursors keeps a few cursors between two ranges.
+// cursors caches a few cursors, so that the next range of a file can continue where the last one ended.
 type cursors struct {
 	most int
 	mu   sync.Mutex
-	kept []*cursor // the longest unused first
+	kept []*cursor // least recently used first
 }
 
-// take removes the cursor of p, if there is one.
+// take removes and returns the cursor of p, or returns nil.
 func (cs *cursors) take(p batch.Partition) *cursor {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -141,7 +141,7 @@ func (cs *cursors) take(p batch.Partition) *cursor {
 	return nil
 }
 
-// put keeps a cursor, if necessary in place of the longest unused one.
+// put caches a cursor. If the cache is full, it closes the least recently used one.
 func (cs *cursors) put(c *cursor) (err error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

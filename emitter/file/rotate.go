@@ -33,9 +33,9 @@ type logFile struct {
 	logName
 	owner *generation
 
-	heads []*generation // the generations with whose first records it starts
-	holds []*generation // those of them of which it has all that was read
-	size  int64         // of its content, if that is shorter than what was read of one of heads
+	heads []*generation // the generations whose first records match the start of the file
+	holds []*generation // those heads for which the file contains everything that was read
+	size  int64         // the size of the content, measured up to the furthest position of heads
 }
 
 // search is one attempt to assign files to generations. It changes nothing.
@@ -112,7 +112,8 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 
 func (s *search) assign(g *generation, file *logFile) { s.home[g], file.owner = file, g }
 
-// assignByInode keeps each generation in the file in which it was, under whatever name, unless that has shrunk.
+// assignByInode assigns each generation to the file that held it before, unless that file has shrunk. A file that has
+// been renamed must be otherwise unchanged.
 func (s *search) assignByInode() {
 	byPath := make(map[string]*logFile, len(s.files))
 	for _, file := range s.files {
@@ -164,7 +165,8 @@ func (s *search) assignByContent(ctx context.Context) {
 			doubted = append(doubted, file.heads...)
 		}
 	}
-	// A generation that has a copy may have been truncated and refilled in its own file.
+	// If a generation has been copied, its original file may have been truncated and refilled, so check its content
+	// too.
 	for _, g := range doubted {
 		if file := s.home[g]; file != nil {
 			file.owner, s.home[g] = nil, nil
@@ -187,7 +189,7 @@ func (s *search) assignByContent(ctx context.Context) {
 func (s *search) choose(ctx context.Context, g *generation) *logFile {
 	var candidates []*logFile
 	for _, file := range s.files {
-		// A position without any fingerprint has only its name.
+		// A position without a fingerprint can be matched only by name.
 		if file.owner == nil && (slices.Contains(file.holds, g) || g.position().bytes == 0 && file.name == g.id.Topic) {
 			candidates = append(candidates, file)
 		}
@@ -286,7 +288,8 @@ func (s *search) isHistory(file *logFile, others []*logFile, known bool) bool {
 	return len(read) > 0 && !slices.ContainsFunc(read, func(other *logFile) bool { return !older(other) })
 }
 
-// isCopy reports whether a file holds nothing but the beginning of a generation. others hold those of its log.
+// isCopy reports whether a file contains only the beginning of a known generation. others are the files that hold the
+// generations of the same log.
 func (s *search) isCopy(ctx context.Context, file *logFile, others []*logFile) bool {
 	for _, g := range file.heads {
 		switch home := s.home[g]; {

@@ -13,15 +13,15 @@ import (
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
-// Sample is what the beginning of a file shows.
+// Sample holds the detected format and the first records of a file.
 type Sample struct {
 	Name    string   // the file, as the source's paths spell it
 	Decode  string   // csv, json, string, parquet or avro
 	Format  Format   // the settings that would read the file as it was detected; defaults are left empty
 	Columns []string // of CSV, as written, or the header of a Container; nil if the file has none yet
-	// OtherHeaderLine is a later line, from 1, that could be the header of CSV as well; 0 if there is none.
+	// OtherHeaderLine is a later line, from 1, that could also be the CSV header. It is 0 if there is none.
 	OtherHeaderLine int
-	// AssumedHeader is set if nothing shows that the header of CSV is not the first row of a file without one.
+	// AssumedHeader is true if the first row was taken as the CSV header although it could be data.
 	AssumedHeader bool
 	// Records are the first records. Source.Samples does not set them.
 	Records []batch.Record
@@ -31,7 +31,7 @@ type Sample struct {
 	dialect dialect
 }
 
-// A Sample ends after so many records, or with the block that reaches so many bytes.
+// A Sample ends after sampleRecords records, or with the block that brings it to sampleBytes bytes.
 const (
 	sampleRecords = 50_000
 	sampleBytes   = 4 << 20
@@ -67,7 +67,7 @@ func Detect(path string) (Sample, error) {
 	return Paths(path).reading(emitter.Lines).sample(at, sampleRecords)
 }
 
-// looksLikeJSON tells JSON from lines of a log that start with a bracket.
+// looksLikeJSON distinguishes JSON from other text, including log lines that start with a bracket.
 func looksLikeJSON(head []byte) bool {
 	i := skipSpace(head, 0)
 	if i < len(head) && head[i] == '[' {
@@ -79,7 +79,7 @@ func looksLikeJSON(head []byte) bool {
 	return i < len(head) && head[i] == '{'
 }
 
-// isTable reports whether most records have the several columns of the header line.
+// isTable reports whether the header has several columns, and at least half of the records match it.
 func (s Sample) isTable() bool { return len(s.Columns) > 1 && 2*len(s.Rows()) >= len(s.Records) }
 
 // Sample returns the header and the first records of a file, as the source reads them with emitter.Lines.
@@ -150,7 +150,8 @@ func (s Sample) Rows() (rows [][]string) {
 	return rows
 }
 
-// Spellings reports whether a well-formed CSV record has a cell with the given text without quotes, and in quotes.
+// Spellings reports whether text occurs as an unquoted cell, and whether it occurs as a quoted cell, in the well-formed
+// CSV records.
 func (s Sample) Spellings(text string) (unquoted, quoted bool) {
 	for _, r := range s.Records {
 		cells, _, err := s.dialect.csv.Split(r.Value, nil, nil)

@@ -11,7 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
-// A source never retracts the rows of a file. This file warns where they may not be part of their table.
+// A source never retracts the rows that it has read from a file. The functions here log a warning when such rows may
+// not belong to the table, for example because a job has overwritten its directory.
 
 // staleRows is the state of those warnings.
 type staleRows struct {
@@ -24,7 +25,8 @@ func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
 	statuslog.Warn(e.log, statuslog.Warning{Subject: "source " + e.id + ", " + about, Text: text, Remedy: remedy})
 }
 
-// warnOfStaleRows takes the present files, before the new ones among them are added.
+// warnOfStaleRows warns about skipped files that are still read, and about overwritten directories. It must be called
+// with the current files, before the new ones among them are added.
 func (e *Emitter) warnOfStaleRows(files []found) {
 	s := &e.stale
 	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 && !s.warnedOfSkipped {
@@ -46,8 +48,8 @@ func (e *Emitter) warnOfStaleRows(files []found) {
 	}
 }
 
-// findReplacement returns a new file in a table or partition directory that has lost all files that were read from it,
-// or "". Removing only the oldest files is no overwrite.
+// findReplacement looks for a table or partition directory in which all files that were read are gone. It returns the
+// path of a new file there, or "". Removing only the oldest files does not count as an overwrite.
 func (e *Emitter) findReplacement(files []found) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -83,7 +85,8 @@ func (e *Emitter) warnOfIgnoredLogs() {
 	}
 }
 
-// ignoredLog returns the log of a table of which a path selects only some files, or "".
+// ignoredLog returns the path of a table's transaction log if glob selects files within that table, and so bypasses the
+// log. Otherwise it returns "".
 func ignoredLog(dir, glob string) string {
 	selects := false
 	for glob = filepath.Clean(glob); glob != filepath.Dir(glob); glob = filepath.Dir(glob) {

@@ -122,7 +122,7 @@ func (r *reading) compressionOf(path string, head []byte) string {
 	case starts("BZh") && len(head) >= 10 && (string(head[4:10]) == "1AY&SY" || string(head[4:7]) == "\x17rE"):
 		return "bzip2"
 	case len(head) >= 4 && utf8.Valid(head[:4]) && bytes.IndexByte(head, 0) < 0:
-		return "" // text, as a browser saves a download that it has decompressed
+		return "" // text, such as a download that a browser has decompressed without renaming it
 	}
 	return compressionByExtension[strings.ToLower(ext)]
 }
@@ -151,7 +151,7 @@ func (s *stream) decompress(compression string) (err error) {
 	}
 	s.compression, s.complete, s.seekable = compression, true, false
 	d := &decompressor{r: r}
-	n, _ := io.ReadFull(d, s.head[:headSize]) // d returns an error again
+	n, _ := io.ReadFull(d, s.head[:headSize]) // the next read of d returns any error again
 	s.head = s.head[:n]
 	s.r = io.MultiReader(bytes.NewReader(s.head), d)
 	return nil

@@ -10,8 +10,8 @@ import (
 
 var _ emitter.Surveyed = Source{}
 
-// Survey counts the records of the files that exist now, which takes reading them. As for Ends, a last line without a
-// line end counts. Files that were read and are gone are not listed. Records have no time.
+// Survey reads the existing files to count their records. As with Ends, a last line without a line end counts. Files
+// that no longer exist are not listed. The records have no timestamps.
 func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 	em, err := s.Open(id, framing, env)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
-// wake has a file read. The caller holds e.mu, as in all of this file except read.
+// wake queues a file for reading. The caller holds e.mu, as for every method in this file except read.
 func (e *Emitter) wake(f *partition) {
 	f.ended, f.through = false, false
 	if !f.open && !f.queued {
@@ -33,7 +33,7 @@ func (e *Emitter) release(f *partition) {
 	f.open, e.opened = false, slices.DeleteFunc(e.opened, func(g *partition) bool { return g == f })
 }
 
-// read is one worker.
+// read is the loop of a worker goroutine.
 func (e *Emitter) read() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -63,11 +63,12 @@ func (e *Emitter) read() {
 	}
 }
 
-// isFinal reports whether a file's last line is a record even without a line end. That holds once Ends has been called,
-// except while a writer has been at work since: a notification is likely to arrive in the middle of a line.
+// isFinal reports whether a file's last line is a record even without a line end. That is true once Ends has been
+// called, unless the file is being written again, because a notification is likely to arrive in the middle of a line.
 func (e *Emitter) isFinal(f *partition) bool { return e.bounded && !f.active }
 
-// pick returns the file to read next: of the open ones, the one with the least read ahead, so that none starves.
+// pick returns the file to read next, or nil. It chooses the open file with the fewest bytes read ahead, so that no
+// file starves.
 func (e *Emitter) pick() *partition {
 	for len(e.queue) > 0 && len(e.opened) < e.source.files {
 		f := e.queue[0]
@@ -79,8 +80,10 @@ func (e *Emitter) pick() *partition {
 	var best *partition
 	each := e.shareAhead()
 	for i, f := range e.opened {
-		current := f.prev != nil && f.prev.through || f.prev == nil && (f.leads || e.aligned) // others wait for it
-		needed := f.ahead == 0 && current                                                     // and may have used up the budget
+		// Other files wait for the current one, and may have used up the budget. It may therefore always read one
+		// block.
+		current := f.prev != nil && f.prev.through || f.prev == nil && (f.leads || e.aligned)
+		needed := f.ahead == 0 && current
 		switch {
 		case i > 0 && !current && e.source.shared.crowded.Load():
 		case f.busy, f.ahead >= each, e.isFull() && !needed:
@@ -91,7 +94,7 @@ func (e *Emitter) pick() *partition {
 	return best
 }
 
-// measure updates the bytes that a file holds. It returns by how much those that are read ahead have changed.
+// measure updates the counts of the bytes that a file holds in memory. It returns the change in the bytes read ahead.
 func (e *Emitter) measure(f *partition) int64 {
 	ahead, inFlight := f.ahead, f.inFlight
 	f.measure()
@@ -112,7 +115,8 @@ func (e *Emitter) shareAhead() int64 {
 	return max(e.source.ahead/int64(e.source.files), e.reservedAhead()/int64(max(len(e.opened), 1)))
 }
 
-// warnOfReading logs, once for the source, that a header is in doubt and that its files do not fit in memory together.
+// warnOfReading warns if a header may be data, or if the files do not fit in memory together. It logs each warning once
+// for the source.
 func (e *Emitter) warnOfReading(f *partition) {
 	if f.cut.assumedHeader && !e.warned.header {
 		e.warned.header = true

@@ -34,7 +34,7 @@ type Config struct {
 	Rate       float64 // records per second, across all partitions; 0: no limit
 	Count      int64   // records across all partitions; 0: unbounded
 
-	// Now is the clock of the rate. Default time.Now.
+	// Now is the clock by which Rate is measured. The default is time.Now.
 	Now func() time.Time
 }
 
@@ -104,16 +104,16 @@ type Emitter struct {
 	parts  []partition // by number
 }
 
-// partition belongs to Emitter.mu.
+// partition is the state of one partition. Emitter.mu guards it.
 type partition struct {
 	admitted bool
-	first    int64 // where it stood when the emitter was opened: the rate counts from there
+	first    int64 // the position when the emitter was opened, from which the rate is counted
 	planned  int64
 }
 
 var _ emitter.Emitter = (*Emitter)(nil)
 
-// planRecords bounds a range where nothing else does.
+// planRecords is the maximum number of records in a range.
 const planRecords = 100_000
 
 // chunkRecords is how many records are made at once.
@@ -165,7 +165,7 @@ func (e *Emitter) Open(_ context.Context, saved []batch.Position, _ bool) ([]bat
 	return starts, nil
 }
 
-// beat signals when offsets come into being: with each record, or a hundred times a second.
+// beat signals Ready whenever a new record becomes available, but at most 100 times and at least once a second.
 func (e *Emitter) beat() {
 	every := max(time.Duration(float64(time.Second)/e.cfg.Rate), 10*time.Millisecond)
 	tick := time.NewTicker(min(every, time.Second))
@@ -218,7 +218,7 @@ func (e *Emitter) Partitions() []batch.Partition {
 	return ps
 }
 
-// most is how many records partition i holds in all.
+// most returns the total number of records in partition i, or math.MaxInt64 if there is no limit.
 func (e *Emitter) most(i int) int64 {
 	if e.cfg.Count == 0 {
 		return math.MaxInt64
@@ -230,7 +230,7 @@ func (e *Emitter) most(i int) int64 {
 	return n / p
 }
 
-// end is the offset behind the last one that has come into being.
+// end returns the offset after the last record of partition i that is available now.
 func (e *Emitter) end(i int) int64 {
 	if e.cfg.Rate == 0 {
 		return e.most(i)
@@ -266,7 +266,7 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (batc
 	return batch.Range{Partition: p, Start: from, End: from + n, Identity: e.identity, LeaderEpoch: batch.NoEpoch}, true
 }
 
-// within returns how many of the n records from an offset on fit into a number of bytes; at least one.
+// within returns how many of the n records starting at from fit into the given bytes. The result is at least 1.
 func (e *Emitter) within(p batch.Partition, from, n, bytes int64) int64 {
 	if e.cfg.MaxBytes > 0 {
 		return max(1, min(n, bytes/e.cfg.MaxBytes))
@@ -284,7 +284,7 @@ func (e *Emitter) within(p batch.Partition, from, n, bytes int64) int64 {
 	return n
 }
 
-// maker makes records into memory that it uses again.
+// maker generates records into reused memory.
 type maker struct {
 	e       *Emitter
 	p       batch.Partition
@@ -324,7 +324,7 @@ func (m *maker) make(offset int64) int64 {
 	return size
 }
 
-// keep copies b behind the bytes of the records before. Growing leaves those where they are.
+// keep copies b into the maker's memory and returns the copy. Earlier copies stay valid when that memory grows.
 func (m *maker) keep(b []byte) []byte {
 	if b == nil {
 		return nil
@@ -392,8 +392,8 @@ func (e *Emitter) Status() []emitter.Status {
 	return st
 }
 
-// Ends is based on the count if there is one, and on the offsets available so far otherwise. A generator with neither a
-// count nor a rate has no end to catch up with.
+// Ends returns the final size of each partition if Config.Count is set, and otherwise the offsets available so far. It
+// fails if neither Count nor Rate is set, because such a generator has no end to catch up with.
 func (e *Emitter) Ends(context.Context) (map[batch.Partition]int64, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

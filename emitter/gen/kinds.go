@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// What a kind makes is part of recorded batches: a change of it is a new kind.
+// kinds lists the built-in kinds of records. Recorded batches depend on the exact output of each, so add a new kind
+// instead of changing one.
 var kinds = map[string]Config{
 	"words":  {Make: words, MaxBytes: 128},
 	"users":  {Make: users, MaxBytes: 96},
@@ -17,8 +18,8 @@ var kinds = map[string]Config{
 	"events": {Make: events, MaxBytes: 128},
 }
 
-// began is the time of the first record, in milliseconds since 1970: 2026-01-01T00:00:00Z. A millisecond passes from
-// one offset to the next.
+// began is the timestamp of the first record, in milliseconds since 1970: 2026-01-01T00:00:00Z. Each following offset
+// is one millisecond later.
 const began = 1767225600000
 
 var vocabulary = []string{
@@ -95,12 +96,12 @@ func events(rng *batch.Rand, _ int32, offset int64, rec *batch.Record) {
 	rec.Value = append(v, `"}`...)
 }
 
-// ranks draws numbers from 0 up, number k in proportion to 1/(k+1). It works on integers: no floating point, so that
-// every machine draws the same.
+// ranks draws random numbers from a Zipf distribution: the probability of k is proportional to 1/(k+1). It uses only
+// integer arithmetic, so that every machine draws the same numbers.
 type ranks struct {
 	sums  []uint64 // running sums of the weights, below 2^44
-	guide []int32  // the lowest rank that a bucket of sums may give
-	shift int      // a sum's bucket is what stays of it above these bits
+	guide []int32  // for each bucket of sums, the lowest rank in it
+	shift int      // the bucket of a sum is sum >> shift
 }
 
 func zipf(n int) ranks {
@@ -122,7 +123,7 @@ func zipf(n int) ranks {
 }
 
 func (r *ranks) draw(rng *batch.Rand) int {
-	x := rng.Uint64() % r.sums[len(r.sums)-1] // the bias of at most 2^-20 is beyond notice
+	x := rng.Uint64() % r.sums[len(r.sums)-1] // the modulo bias of at most 2^-20 is negligible
 	b := x >> r.shift
 	lo, hi := int(r.guide[b]), len(r.sums)-1
 	if int(b)+1 < len(r.guide) {

@@ -29,9 +29,9 @@ func (e *Emitter) maxBuffer() int64 { return max(e.cfg.MaxBuffer, e.reserve.byte
 // compressed record batch is decompressed only when there is room.
 //
 // A partition with nothing to plan may exceed MaxBuffer by one record batch, so that big partitions do not starve it.
-// With many partitions that alone could exhaust memory, so it ends when the unplanned records take overdraft times
-// MaxBuffer. Planned records do not count towards that limit: the engine bounds them, and may need more to be planned
-// before it acknowledges any.
+// With many partitions this exception could exhaust memory, so it applies only while all unplanned records take less
+// than overdraft times MaxBuffer. Planned records do not count towards that limit, because the engine bounds them, and
+// may need to plan more before it acknowledges any.
 type budget struct {
 	e       *Emitter
 	share   int64 // how far a partition is read ahead
@@ -41,9 +41,9 @@ type budget struct {
 
 const (
 	overdraft = 2
-	// scantBytes is what a partition may fetch when the buffers are full and it has nothing.
+	// scantBytes is the fetch size of a partition that has nothing to plan while the buffers are full.
 	scantBytes = 64 << 10
-	// minFetchBytes is the least that a partition asks for.
+	// minFetchBytes is the lower bound of a partition's adaptive fetch size.
 	minFetchBytes = 1 << 10
 )
 
@@ -59,8 +59,8 @@ func (e *Emitter) evenShare() int64 { return e.maxBuffer() / 2 / int64(max(len(e
 // share is how many bytes of a partition are fetched ahead. The caller holds e.mu.
 func (e *Emitter) share() int64 { return max(e.evenShare(), int64(e.cfg.FetchMaxBytes)) }
 
-// allowance returns how many more bytes a partition with that many unplanned ones may buffer. Any positive allowance
-// admits at least one record batch.
+// allowance returns how many more bytes a partition may buffer, given that it has ahead unplanned bytes. Any positive
+// allowance admits at least one record batch.
 func (b budget) allowance(ahead int64) int64 {
 	buffered, limit := b.e.buffered.Load(), b.e.maxBuffer()
 	if room := min(b.share-ahead, limit-buffered); room > 0 {
@@ -87,8 +87,8 @@ func (b budget) fill(p *partition) (bool, error) {
 	return n > 0, err
 }
 
-// keep trims what is left of a response of the given size to the partition's backlog, and adapts the size of its next
-// fetch so that little is fetched twice. The caller holds p.mu.
+// keep trims the unparsed rest of a response to b.backlog bytes. size is the size of the whole response. keep also
+// adapts the size of the partition's next fetch, so that little is fetched twice. The caller holds p.mu.
 func (b budget) keep(p *partition, size int) {
 	most := int64(b.e.cfg.FetchMaxBytes)
 	if dropped := p.rest.trim(b.backlog); dropped > 0 {

@@ -7,10 +7,10 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// buffer holds what was fetched of one partition and is not acknowledged yet.
+// buffer holds the records of one partition that have been fetched and not yet acknowledged.
 //
-// Invariants: segs follow each other without a hole and end at next; segs[at:] are those that end above planned;
-// ahead is the data in segs[at:], total the data in all.
+// The segments are contiguous and end at next. segs[at:] are the segments that end after planned. ahead is the size of
+// the data in segs[at:], and total is the size of the data in all segments.
 type buffer struct {
 	segs    []segment
 	next    int64 // the offset to be fetched next
@@ -26,14 +26,14 @@ func (b *buffer) reset(next int64) {
 	*b = buffer{next: next, planned: next, outline: outline{start: next}}
 }
 
-// add puts what a fetch from next gave behind the rest.
+// add appends the result of a fetch that started at b.next.
 func (b *buffer) add(p parsed) {
 	for _, s := range p.segments {
 		n := len(b.segs)
 		joins := n > 0 && s.data == nil && b.segs[n-1].data == nil
 		b.segs = appendSegment(b.segs, s)
 		if joins {
-			b.at = min(b.at, n-1) // the gap that was planned whole has grown
+			b.at = min(b.at, n-1) // a gap that was completely planned has grown
 		}
 	}
 	b.next = p.next
@@ -46,7 +46,7 @@ func (b *buffer) holds(start, end int64) bool {
 	return len(b.segs) > 0 && b.segs[0].start <= start && end <= b.next
 }
 
-// find returns the index of the segment that holds offset, len(segs) at the end.
+// find returns the index of the segment that holds offset, or len(b.segs) if offset is beyond the last one.
 func (b *buffer) find(offset int64) int {
 	return sort.Search(len(b.segs), func(i int) bool { return b.segs[i].end > offset })
 }
@@ -89,7 +89,8 @@ func (b *buffer) plan(limit emitter.Limit) (end int64, epoch int32) {
 			end, epoch = s.end, s.epoch
 			continue
 		}
-		// Record by record. A corrupt batch is planned whole, so that reading it reports the error.
+		// The segment does not fit, so add its records one by one. A corrupt record batch is planned whole, so that
+		// reading it reports the error.
 		r := reader{in: s.data, pos: c.pos}
 		whole := true
 		for j := c.index; j < s.count; j++ {
@@ -145,7 +146,7 @@ func (b *buffer) release(offset int64) {
 	for _, s := range b.segs[min(b.at, n):n] {
 		b.ahead -= int64(len(s.data))
 	}
-	clear(b.segs[:n]) // frees what they point to now; the slice's head goes when it is next copied
+	clear(b.segs[:n]) // frees their data now; the array itself is freed when append next reallocates it
 	b.segs = b.segs[n:]
 	b.at = max(b.at-n, 0)
 	b.planned = max(b.planned, min(offset, b.next))

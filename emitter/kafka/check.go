@@ -30,8 +30,8 @@ import (
 // hangs.
 const checkTimeout = 4 * time.Second
 
-// stepTimeout returns the limit of each step of a check. It grows with a later deadline, until the half that a probe
-// has for connecting is as long as a run waits for a connection.
+// stepTimeout returns the time limit for each step of a check: a quarter of the time until ctx's deadline, but at least
+// checkTimeout. It is at most 2*maxDial, because a probe uses half of it to connect, and a run waits at most maxDial.
 func stepTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -65,19 +65,19 @@ func Check(ctx context.Context, cfg Config, opts CheckOptions, env doctor.Env) [
 type checker struct {
 	speller phrase.Speller
 	cfg     Config
-	e       *Emitter // never opened; its client asks the brokers that answer
+	e       *Emitter // never opened; only its client is used
 	opts    CheckOptions
 	env     doctor.Env
 	now     time.Time
 	step    time.Duration // the limit of each step
 
-	versions *kversion.Versions // what a broker that answers knows
+	versions *kversion.Versions // the API versions of the first broker that responded
 }
 
-// address is a broker's, as it was configured or as the cluster tells it.
+// address is the address of a broker, from the configuration or the cluster's metadata, with the result of probing it.
 type address struct {
 	addr string
-	node int32 // -1: not told by the cluster
+	node int32 // the broker ID, or -1 if the metadata does not list this address
 	seed bool
 	*answered
 	fault *fault
@@ -87,7 +87,7 @@ type address struct {
 func (c *checker) open(brokers []string) error {
 	cfg := c.cfg
 	cfg.Brokers = brokers
-	// What fails is a finding: the client needn't log it too.
+	// Failures are reported as findings, so the client does not need to log them.
 	e, err := New(c.env.Source, cfg, emitter.Env{Logger: hclog.NewNullLogger()})
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (c *checker) open(brokers []string) error {
 
 func (c *checker) close(ctx context.Context) {
 	if c.e != nil {
-		c.e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it has been used for questions only
+		c.e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing was written
 	}
 }
 
@@ -142,7 +142,8 @@ func (c *checker) check(ctx context.Context) []doctor.Finding {
 	return slices.Concat(c.brokers(all, meta, lead), topics, group)
 }
 
-// told marks the addresses that the cluster tells as well, and returns those that were not configured, by node.
+// told sets the broker ID of each configured address that the metadata lists. It returns the other addresses in the
+// metadata, ordered by broker ID.
 func (c *checker) told(meta *kmsg.MetadataResponse, all []*address) []*address {
 	brokers := slices.Clone(meta.Brokers)
 	sorting.Sort(brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
@@ -166,8 +167,8 @@ func (c *checker) probeAll(ctx context.Context, all []*address) {
 	wg.Wait()
 }
 
-// brokers says how each address fares. One that can't be used is an error where nothing works without it: if none answers,
-// or it leads partitions that are to be read.
+// brokers returns a finding for each address. An unusable address is an error if no broker responds, or if its broker
+// leads partitions of the source. Otherwise it is a warning.
 func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[int32]int) []doctor.Finding {
 	var findings []doctor.Finding
 	for _, a := range all {
@@ -227,7 +228,7 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// group checks the right to read and write the group, and whether anybody else is in it.
+// group checks the permission to read and write the consumer group, and that the group has no members.
 func (c *checker) group(ctx context.Context) []doctor.Finding {
 	if c.opts.Group == "" {
 		return nil
@@ -257,8 +258,8 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 	return findings
 }
 
-// patiently asks again while there is no coordinator: the first question about any group or transaction makes a cluster
-// create the topic that needs one.
+// patiently calls ask until the coordinator is available or ctx is done. A cluster creates the internal topic for
+// groups or transactions on the first request about one, and has no coordinator until that topic exists.
 func patiently(ctx context.Context, ask func() error) error {
 	for {
 		err := ask()
@@ -317,7 +318,8 @@ func (c *checker) members(ctx context.Context) ([]string, error) {
 	return slices.Compact(members), nil
 }
 
-// newMembers lists those who are in the group by the newer of the two protocols. Brokers that don't know it have none.
+// newMembers lists the members that use the newer consumer group protocol (KIP-848). It returns nil if the brokers do
+// not support that protocol.
 func (c *checker) newMembers(ctx context.Context) ([]string, error) {
 	if !c.versions.HasKey(kmsg.ConsumerGroupDescribe.Int16()) {
 		return nil, nil
@@ -340,8 +342,8 @@ func (c *checker) newMembers(ctx context.Context) ([]string, error) {
 	return members, nil
 }
 
-// mayCommit asks for the right to commit offsets by a heartbeat of a member that doesn't exist: it needs the same right,
-// and changes nothing.
+// mayCommit checks the permission to commit offsets. It sends a heartbeat for a member that does not exist, which needs
+// the same permission and changes nothing.
 func (c *checker) mayCommit(ctx context.Context) error {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID = c.opts.Group, nobody
@@ -360,8 +362,8 @@ func (c *checker) mayCommit(ctx context.Context) error {
 // nobody is the name of a member that no group has.
 const nobody = "tridentd-doctor-asks"
 
-// transactions asks for the right to write by the transactional id, by ending a transaction of a producer that doesn't
-// exist: nothing changes.
+// transactions checks the permission to use the transactional ID. It tries to end a transaction of a producer that does
+// not exist, which changes nothing.
 func (c *checker) transactions(ctx context.Context) doctor.Finding {
 	f := doctor.Finding{Subject: "kafka transactional id " + c.opts.TransactionalID, Text: "may be used"}
 	req := kmsg.NewPtrEndTxnRequest()

@@ -21,13 +21,14 @@ import (
 )
 
 const (
-	// rateWindow is the time over which the records that arrive are counted.
+	// rateWindow is the period over which the arrival rate of records is measured.
 	rateWindow = 10 * time.Minute
-	// maxOldest is the number of partitions above which the age of the lag isn't looked up: it takes a read for each.
+	// maxOldest is the number of partitions above which the oldest unprocessed records are not looked up, because that
+	// takes one fetch for each partition.
 	maxOldest = 500
-	// maxRows is how many topics of a pattern are named with what is wrong with them.
+	// maxRows limits the topics of a pattern whose problems are listed, and the topics that get a test fetch.
 	maxRows = 20
-	// clockSlack is by how much clocks may differ without a word.
+	// clockSlack is the largest difference between clocks that causes no warning.
 	clockSlack = 30 * time.Second
 )
 
@@ -35,18 +36,18 @@ const (
 type topicState struct {
 	name    string
 	meta    *kmsg.MetadataResponseTopic
-	configs map[string]string // nil: they can't be seen
+	configs map[string]string // nil if they cannot be read
 	surveys []emitter.Survey  // by partition
-	askErr  error             // why there are none
+	askErr  error             // the error of the survey
 	sizes   map[int32]int64   // bytes, by partition; nil: not known
 	readErr error             // why a record can't be read
 	newest  time.Time         // the latest timestamp of any record; zero if there is none or it isn't known
 }
 
-// topics checks the topics. It also tells how many of their partitions each broker leads.
+// topics returns the findings about the topics, and how many of their partitions each broker leads.
 func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) {
 	m, err := c.e.wanted(ctx, c.env.Positions)
-	// A broker may lag behind: what is missing is asked for once more.
+	// A broker's metadata may be stale, so retry once if a topic is missing.
 	if err == nil && slices.ContainsFunc(c.cfg.Topics, func(name string) bool { return m[name] == nil }) && delay.Sleep(ctx, 2*settleTime) == nil {
 		m, err = c.e.wanted(ctx, c.env.Positions)
 	}
@@ -97,7 +98,7 @@ func (c *checker) topicFault(name string, err error) doctor.Finding {
 	return f
 }
 
-// look asks all questions about the topics at once.
+// look fills in the state of the topics, with concurrent requests.
 func (c *checker) look(ctx context.Context, topics []*topicState) {
 	if len(topics) == 0 {
 		return
@@ -150,9 +151,9 @@ func (c *checker) look(ctx context.Context, topics []*topicState) {
 	c.measure(ctx, admin, topics)
 }
 
-// survey asks for the offsets of every partition.
+// survey queries the offsets of every partition.
 func (c *checker) survey(ctx context.Context, names []string, byName map[string]*topicState) {
-	cfg := c.e.cfg // the brokers that answer
+	cfg := c.e.cfg // lists only the brokers that responded
 	if cfg.Pattern == "" {
 		cfg.Topics = names
 	}
@@ -176,7 +177,7 @@ func (c *checker) survey(ctx context.Context, names []string, byName map[string]
 	}
 }
 
-// read asks for the right to read by a fetch at the end of one partition.
+// read checks the permission to read a topic, with a minimal fetch from one of its partitions.
 func (c *checker) read(ctx context.Context, t *topicState) error {
 	kt := &topic{name: t.name}
 	kt.learn(t.meta.TopicID)
@@ -204,7 +205,7 @@ func (c *checker) read(ctx context.Context, t *topicState) error {
 	return nil
 }
 
-// measure asks for the sizes of partitions whose topic is bounded by them.
+// measure queries the sizes of the partitions of those topics that have retention.bytes set.
 func (c *checker) measure(ctx context.Context, admin *kadm.Client, topics []*topicState) {
 	set := kadm.TopicsSet{}
 	for _, t := range topics {
@@ -242,10 +243,10 @@ func (t *topicState) number(key string) (int64, bool) {
 	return n, err == nil
 }
 
-// deletes tells whether old records are deleted.
+// deletes reports whether the topic's cleanup policy deletes old records.
 func (t *topicState) deletes() bool { return strings.Contains(t.configs["cleanup.policy"], "delete") }
 
-// topicRows says how a topic fares: what is wrong with it, or that nothing is.
+// topicRows returns the findings about a topic. Unless one of them is an error, a summary precedes them.
 func (c *checker) topicRows(t *topicState) []doctor.Finding {
 	rows := slices.Concat(c.access(t), c.leaders(t), c.replicas(t), c.positions(t), c.cleanup(t), c.retention(t))
 	for i := range rows {
@@ -261,7 +262,7 @@ func (c *checker) topicRows(t *topicState) []doctor.Finding {
 	return append([]doctor.Finding{ok}, rows...)
 }
 
-// patternRows sums the topics of a pattern up, and names those with something wrong.
+// patternRows returns a summary of the topics that match the pattern, followed by their warnings and errors.
 func (c *checker) patternRows(topics []*topicState) []doctor.Finding {
 	subject := "kafka topics like " + c.cfg.Pattern
 	if len(topics) == 0 {
@@ -318,7 +319,7 @@ func (c *checker) access(t *topicState) []doctor.Finding {
 	return rows
 }
 
-// leaders names the partitions that can't be read.
+// leaders returns findings for the partitions that have no leader, or whose leader could not be queried.
 func (c *checker) leaders(t *topicState) []doctor.Finding {
 	var none []string
 	failed := map[string][]string{} // partitions by cause
@@ -367,8 +368,8 @@ func has(parts []string) string {
 	return "have"
 }
 
-// replicas names the partitions that have fewer replicas than they should. Reading works on; the next broker that fails may
-// end that.
+// replicas returns warnings for under-replicated partitions. These can still be read, but perhaps not after another
+// broker fails.
 func (c *checker) replicas(t *topicState) []doctor.Finding {
 	var few, below []string
 	least, known := t.number("min.insync.replicas")
@@ -397,7 +398,7 @@ func (c *checker) replicas(t *topicState) []doctor.Finding {
 	return rows
 }
 
-// positions compares what the store holds with what the topic has.
+// positions validates the stored positions against the topic's current ID and offsets.
 func (c *checker) positions(t *topicState) []doctor.Finding {
 	var rows []doctor.Finding
 	id := formatID(t.meta.TopicID)
@@ -406,7 +407,7 @@ func (c *checker) positions(t *topicState) []doctor.Finding {
 			continue
 		}
 		if p.Identity != "" && id != "" && p.Identity != id {
-			// Its other positions are of the old topic, too.
+			// The other positions belong to the old topic too, so one finding is enough.
 			return []doctor.Finding{doctor.Of("", c.speller.Error(topicChanged(p.Partition, p.Next, p.Identity, id)))}
 		}
 		i := slices.IndexFunc(t.surveys, func(s emitter.Survey) bool { return s.Number == p.Number })
@@ -443,7 +444,7 @@ func (c *checker) next(s *emitter.Survey) int64 {
 	return -1
 }
 
-// lag counts the records (rather: the offsets) that aren't processed yet.
+// lag returns the number of offsets that have not been processed yet.
 func (c *checker) lag(t *topicState) (total int64, known bool) {
 	for i := range t.surveys {
 		s := &t.surveys[i]
@@ -455,8 +456,8 @@ func (c *checker) lag(t *topicState) (total int64, known bool) {
 	return total, len(t.surveys) > 0
 }
 
-// retention warns where what isn't processed yet has used up more than half of the time, or of the bytes, for which the
-// topic keeps records. Before the first run nothing is said: it begins where it can.
+// retention warns if the unprocessed records have used up more than half of the topic's retention time or size. It does
+// not warn before the first run, which starts from whatever the topic holds.
 func (c *checker) retention(t *topicState) []doctor.Finding {
 	if !t.deletes() || len(c.env.Positions) == 0 {
 		return nil
@@ -486,14 +487,15 @@ func (c *checker) retention(t *topicState) []doctor.Finding {
 	return rows
 }
 
-// retentionBytes takes the records of a partition for equally large. It speaks of the partition that is worst.
+// retentionBytes checks the partition with the most unprocessed bytes against retention.bytes. It assumes that all
+// records of a partition have the same size.
 func (c *checker) retentionBytes(t *topicState, limit int64) []doctor.Finding {
 	if t.sizes == nil {
 		return []doctor.Finding{{
 			Level: doctor.Warn, Code: doctor.CodeNotSeen, Text: "the size of its log can't be seen: retention.bytes isn't checked", Remedy: "grant the user Describe on the cluster",
 		}}
 	}
-	var worst, rate float64 // bytes that wait, and that arrive each second
+	var worst, rate float64 // its unprocessed bytes, and the bytes that arrive per second
 	for i := range t.surveys {
 		s := &t.surveys[i]
 		size, ok := t.sizes[s.Number]
@@ -518,8 +520,8 @@ func (c *checker) retentionBytes(t *topicState, limit int64) []doctor.Finding {
 	return []doctor.Finding{{Level: doctor.Warn, Code: doctor.CodeRetention, Text: text, Remedy: "raise retention.bytes, or make the pipeline faster"}}
 }
 
-// clock compares this machine's clock with the timestamps of the records. Kafka's protocol doesn't tell what time it is at a
-// broker; a timestamp that lies ahead gives a clock away, though, and no clock that is behind.
+// clock compares this machine's clock with the newest record timestamp, because Kafka's protocol does not report a
+// broker's time. This reveals a broker or producer whose clock is ahead of ours, but not one whose clock is behind.
 func (c *checker) clock(topics []*topicState) (doctor.Finding, bool) {
 	var worst *topicState
 	for _, t := range topics {

@@ -84,7 +84,7 @@ func (t TLS) config() (*tls.Config, error) {
 		if _, err := load(); err != nil {
 			return nil, configError("tls.cert_file", "name a PEM certificate and its key", "it cannot be loaded with tls.key_file: %w", err)
 		}
-		// Read at each handshake, so that a renewed certificate is taken up.
+		// Load the files at each handshake, so that a renewed certificate is used.
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
 	}
 	return conf, nil

@@ -71,7 +71,7 @@ type TLS struct {
 	CAFile             string // PEM; empty: the system's roots
 	CertFile, KeyFile  string // PEM; both or neither; a client certificate (mutual TLS)
 	ServerName         string // the name to verify; empty: the host that is dialled
-	InsecureSkipVerify bool   // accept any certificate: only for trials
+	InsecureSkipVerify bool   // accept any certificate; only for testing
 }
 
 func (t TLS) enabled() bool { return t != TLS{} }
@@ -117,7 +117,7 @@ func configError(field, remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka source", phrase.SettingErrorf(field, format, args...), remedy)
 }
 
-// validate checks c and fills in defaults. The pattern comes back compiled, nil without one.
+// validate checks c and fills in defaults. It returns the compiled pattern, or nil if there is none.
 func (c *Config) validate() (*regexp.Regexp, error) {
 	if len(c.Brokers) == 0 {
 		return nil, configError("brokers", "name the cluster's brokers as host:port", "none are given")

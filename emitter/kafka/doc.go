@@ -14,8 +14,8 @@
 //
 // # Duties of the caller
 //
-// The contract of emitter.Emitter applies. In short: the caller makes the results of Open and Discovered durable before
-// Admit; Plan and Read are called by one goroutine at a time for each partition; Ack releases memory.
+// The contract of emitter.Emitter applies. In short, the caller makes the results of Open and Discovered durable before
+// it calls Admit, plans one batch at a time, and calls Ack to release memory. Read may be called concurrently.
 //
 // # Implementation
 //

@@ -29,7 +29,7 @@ type Emitter struct {
 	cfg     Config
 	pattern *regexp.Regexp
 	log     hclog.Logger
-	now     func() time.Time // informs and paces; no result depends on it
+	now     func() time.Time // for status and backoff; no result depends on it
 	dec     kgo.Decompressor
 
 	opts   []kgo.Opt
@@ -40,13 +40,13 @@ type Emitter struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	ready  chan struct{}
-	poke   chan struct{} // asks for metadata now
+	poke   chan struct{} // requests a metadata refresh
 
 	buffered atomic.Int64 // the partitions' buf.total, added up
 	reserve  reservation
 	failure  atomic.Pointer[batch.Error]
 	served   atomic.Uint64 // counts how often a buffer has grown
-	// leadersUntil is the time until which no rack is named, because a replica has failed.
+	// leadersUntil is set when a replica fails. Until that time, fetches omit the rack, so that leaders serve them.
 	leadersUntil atomic.Pointer[time.Time]
 
 	mu         sync.RWMutex
@@ -59,7 +59,7 @@ type Emitter struct {
 	order      []batch.Partition // admitted, in order
 	discovered []batch.Position  // to be returned by Discovered
 	fetchers   map[int32]*fetcher
-	first      bool // no partition was known when the emitter was opened
+	first      bool // the source has never been opened before
 }
 
 var _ emitter.Emitter = (*Emitter)(nil)
@@ -83,7 +83,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The loops of this package try again themselves; few tries of the client bring the cause to light.
+	// This package has its own retry loops. The client retries only once, so that errors are reported promptly.
 	opts = append([]kgo.Opt{kgo.RequestRetries(1)}, opts...)
 	if err := kgo.ValidateOpts(opts...); err != nil {
 		return nil, configError("kafka", "correct the client's options", "%w", err)
@@ -271,7 +271,7 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 		e.replay.forget(r.Partition, r.End)
 		e.buffered.Add(-freed)
 	}
-	e.wakeAll() // the partitions of all brokers share the room
+	e.wakeAll() // the freed memory may be used by the partitions of any broker
 }
 
 // Status lists the admitted partitions in order.

@@ -32,8 +32,8 @@ func isRefused(err error) bool {
 // offset out of range is examined separately. Kafka's own consumer also retries the others.
 var retriedAnyway = []*kerr.Error{kerr.OffsetOutOfRange, kerr.UnknownServerError, kerr.RebootstrapRequired}
 
-// unretriable returns a permanent error if err is a broker's and the protocol's table says that retrying cannot cure
-// it, and otherwise nil. A refusal of access is retried once the source is open: credentials and ACLs come back.
+// unretriable returns a permanent error if err is a Kafka error that the protocol defines as not retriable, and
+// otherwise nil. Access errors are retried once the source is open, because credentials and ACLs can be restored.
 func unretriable(op string, err error) *batch.Error {
 	ke, ok := errors.AsType[*kerr.Error](err)
 	if !ok || ke.Retriable || isRefused(ke) || slices.Contains(retriedAnyway, ke) {
@@ -98,11 +98,12 @@ type truncation struct {
 	next            int64 // the position
 	start, end      int64 // of the log as it is now
 	epoch, nowEpoch int32 // of the last record read, and of the leader
-	cut             int64 // the highest offset at which the log can have been cut
+	cut             int64 // the highest offset at which the log may have been truncated
 	exact           bool  // the log is unchanged below cut
 }
 
-// report returns the error for partition p. Its remedy resumes at the cut, so that records written since are read.
+// report returns the error for partition p. Its remedy resumes at the truncation point, so that the records written
+// since then are read.
 func (t truncation) report(p batch.Partition) *batch.Error {
 	var now []string
 	if t.end < t.next {

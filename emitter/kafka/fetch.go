@@ -21,7 +21,7 @@ func fetchRequest(iso Isolation, wait time.Duration, maxBytes int32) *kmsg.Fetch
 	return req
 }
 
-// fetchTopic names a topic by its name and its id: which of them goes out depends on the broker's version.
+// fetchTopic identifies a topic by both its name and its ID. The broker's version determines which one is sent.
 func fetchTopic(t *topic) kmsg.FetchRequestTopic {
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic = t.name
@@ -43,7 +43,8 @@ func fetchPartition(number int32, next int64, leaderEpoch, maxBytes int32) kmsg.
 // lastFetchByName is the last version of Fetch that identifies topics by name.
 const lastFetchByName = 12
 
-// fetchByName is a fetch for a broker that may offer later versions although it reports no topic IDs.
+// fetchByName is a fetch that is limited to lastFetchByName. Some brokers offer later versions, which need topic IDs,
+// although they report no topic IDs.
 type fetchByName struct{ *kmsg.FetchRequest }
 
 func (fetchByName) MaxVersion() int16 { return lastFetchByName }
@@ -61,7 +62,7 @@ func (e *Emitter) exchange(ctx context.Context, client *kgo.Client, broker int32
 	return e.send(ctx, client.Broker(int(broker)), versioned(req), wait)
 }
 
-// send is exchange for the result of versioned.
+// send is like exchange, for a request that has already been passed through versioned.
 func (e *Emitter) send(ctx context.Context, to *kgo.Broker, req kmsg.Request, wait time.Duration) (*kmsg.FetchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+e.cfg.Timeout)
 	defer cancel()

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// maxWait is how long a broker may hold a fetch that finds nothing. With data it answers at once.
+	// maxWait is how long a broker may delay its response to a fetch while there are no records.
 	maxWait = 500 * time.Millisecond
-	// minWait is the same while partitions with full buffers are left out, which may have room any moment: a
-	// fetch that is under way can't be extended by them.
+	// minWait is the initial wait for a fetch that omits some partitions, such as those with full buffers. They may
+	// have room again at any moment, and cannot be added to a fetch in progress.
 	minWait = 10 * time.Millisecond
 	// maxResponse bounds one response over all its partitions.
 	maxResponse = 32 << 20
 )
 
-// fetcher does the work at one broker: it settles positions and fills the buffers of the partitions that the broker
-// serves. A broker that hangs holds up nothing else.
+// fetcher sends the requests for the partitions that one broker serves. It resolves and validates their positions, and
+// fills their buffers. Each broker has its own fetcher, so a broker that hangs does not delay the others.
 type fetcher struct {
 	e       *Emitter
 	broker  int32
 	wakeup  chan struct{}
 	wait    time.Duration // the next request's wait, while some partitions are left out
 	session session
-	probeAt time.Time // when the next probe is due while the planner has offsets left
-	// handOver says that partitions have gone back to their leaders, whose fetchers may be resting.
+	probeAt time.Time // the earliest time of the next probe; see probeIn
+	// handOver is set when partitions have returned from this replica to their leaders, whose fetchers must be woken.
 	handOver bool
 }
 
@@ -58,7 +58,7 @@ func (f *fetcher) nudge() {
 	}
 }
 
-// want is a partition that can take more records, as it was when the fetcher looked.
+// want is a snapshot of a partition that has room for more records.
 type want struct {
 	p          *partition
 	generation uint64
@@ -69,17 +69,18 @@ type want struct {
 	served     uint64
 	fetched    bool // it has records that are still compressed, and needs no fetch
 	replica    bool // it is fetched from a replica, not from the leader
-	// For an emitter that only plans: the planner has offsets left, or has none although the partition has more.
+	// These are for an emitter that only plans. unplanned means that the outline has offsets that are not planned yet.
+	// starved means that it has none, although the broker has more.
 	unplanned, starved bool
 }
 
-// survey is what there is to do at a broker.
+// survey lists the work for one round of a fetcher.
 type survey struct {
 	settle  []*partition
 	fills   []want
 	wants   []want
 	budget  budget
-	all     bool          // wants has every partition that is read from this broker, and each has been answered before
+	all     bool          // wants has all partitions of this broker, and each has had a response
 	retryIn time.Duration // when a failed partition may be retried; 0: none has failed
 }
 
@@ -168,7 +169,7 @@ func (f *fetcher) survey() survey {
 				fetched: !p.rest.empty(), replica: broker != p.leader,
 				unplanned: p.buf.planned < p.buf.next, starved: p.buf.planned == p.buf.next && p.buf.next < p.lso,
 			})
-			s.all = s.all && p.answered // how things stand is to be known soon
+			s.all = s.all && p.answered // keep the wait short until the partition's end is known
 		}
 		p.mu.Unlock()
 	}
@@ -289,7 +290,7 @@ func (f *fetcher) fetch(s survey) {
 	}
 }
 
-// markAsked notes when the fetch of the partitions was sent. The zero time says that it has ended.
+// markAsked records when the fetch of the partitions was sent. The zero time means that no fetch is in progress.
 func markAsked(wants []want, at time.Time) {
 	for _, w := range wants {
 		w.p.mu.Lock()
@@ -312,7 +313,7 @@ func (f *fetcher) failed(w want, err error) {
 		return
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		w.p.verify = true // the log's ends tell why
+		w.p.verify = true // settle finds the cause by comparing the position with the log
 	}
 	f.e.requestFailed(w.p, "read", fmt.Errorf("broker %d: %w", f.broker, err))
 }
@@ -335,7 +336,7 @@ func (f *fetcher) unchanged(w want) bool {
 	return true
 }
 
-// take applies what a fetch has brought for one partition. It returns whether the engine may see something new.
+// take applies a fetch response to one partition. It returns whether the engine may see something new.
 func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) bool {
 	e, p := f.e, w.p
 	err := kerr.ErrorForCode(rp.ErrorCode)
@@ -346,7 +347,7 @@ func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	news := !p.answered
-	if err == nil { // even of a response that is dropped, because a session reports each change only once
+	if err == nil { // also if the records are discarded below, because a session reports each change only once
 		lso := rp.LastStableOffset
 		if lso < 0 { // the broker has no transactions
 			lso = rp.HighWatermark
@@ -388,7 +389,7 @@ func (e *Emitter) parseFailed(p *partition, err error) {
 	switch {
 	case err == nil:
 	case errors.Is(err, errChecksum):
-		p.fail(transient("read", err), e.now()) // it may have been the network
+		p.fail(transient("read", err), e.now()) // the network may have corrupted it
 	default:
 		e.halt(p, badBatch(p.id, p.buf.next, err))
 	}

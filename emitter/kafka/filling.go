@@ -9,7 +9,8 @@ func (e *Emitter) Filling(limit emitter.Limit) bool {
 	return e.filling.Waits(e.role != planning && e.short(limit), e.now(), e.signal)
 }
 
-// short reports whether further fetches would make a batch larger: some partitions are behind, and none of those has its share yet.
+// short reports whether a batch should wait for further fetches. That is the case if some partitions lag, and none of
+// them has buffered enough to reach the limit or its share of the buffer.
 func (e *Emitter) short(limit emitter.Limit) (behind bool) {
 	if e.buffered.Load() >= e.maxBuffer() {
 		return false
@@ -20,7 +21,7 @@ func (e *Emitter) short(limit emitter.Limit) (behind bool) {
 	for _, p := range e.sorted {
 		p.mu.Lock()
 		more := p.state == admitted && p.err == nil && !p.failed && p.answered && p.buf.next < p.lso
-		// Another fetch would bring more than is missing.
+		// A partition has enough if one more fetch could exceed the limit.
 		enough := p.buf.ahead+int64(e.cfg.FetchMaxBytes) > min(limit.Bytes, share) || p.buf.next-p.buf.planned >= limit.Records
 		p.mu.Unlock()
 		if more && enough {

@@ -41,8 +41,8 @@ func (c *Config) readIdentity() (id identity, err error) {
 	return id, nil
 }
 
-// tokenSubject returns the subject of a JWT, so that its frequent renewals cost no connection. Any other token stands
-// for itself.
+// tokenSubject returns the subject of a JWT, so that renewing the token does not close any connections. For any other
+// kind of token, it returns the token itself.
 func tokenSubject(token string) string {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

@@ -20,26 +20,26 @@ import (
 // topic is what the emitter knows of one topic. All but id is guarded by Emitter.mu.
 type topic struct {
 	name string
-	id   atomic.Pointer[knownID] // never changes once it is known: another id is another topic
+	id   atomic.Pointer[knownID] // set once; a different ID means a different topic
 
 	missingSince time.Time // when metadata first lacked the topic; zero while it is there
-	other        topicID   // another id that was seen for the name last time
+	other        topicID   // a different ID that the last metadata had for this name
 }
 
-// knownID is a topic id, with the text by which it stands in positions.
+// knownID is a topic ID together with its text form, which positions store.
 type knownID struct {
 	id   topicID
 	text string
 }
 
-// learn takes over the topic's id, unless it is known. Clusters before 2.8 have none.
+// learn sets the topic's ID, unless it is already known. Clusters before Kafka 2.8 have no topic IDs.
 func (t *topic) learn(id topicID) {
 	if id != (topicID{}) {
 		t.id.CompareAndSwap(nil, &knownID{id: id, text: formatID(id)})
 	}
 }
 
-// identity is how the topic's id stands in positions, and how Kafka's own tools print it; empty if it has none.
+// identity returns the topic's ID as positions store it and Kafka's own tools print it, or "" if it has none.
 func (t *topic) identity() string {
 	if k := t.id.Load(); k != nil {
 		return k.text
@@ -54,10 +54,10 @@ func formatID(id topicID) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// settleTime is how long brokers may disagree about a topic that was just made or deleted.
+// settleTime is how long brokers may disagree about a topic that was just created or deleted.
 const settleTime = 500 * time.Millisecond
 
-// metadata asks any broker about topics; nil asks for all. Topics are never created by it.
+// metadata requests the metadata of the given topics, or of all topics if that is nil. It never creates a topic.
 func (e *Emitter) metadata(ctx context.Context, topics []string) (map[string]*kmsg.MetadataResponseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
@@ -118,7 +118,7 @@ func (e *Emitter) nearest(ctx context.Context, missing string) string {
 	return near
 }
 
-// update takes over what metadata says: leaders, new partitions and topics, and those that are gone. It returns
+// update applies a metadata response: changed leaders, and partitions and topics that are new or gone. It returns the
 // permanent failures, by partition.
 func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partition]*batch.Error {
 	e.mu.Lock()
@@ -143,7 +143,7 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 		if known := t.id.Load(); known == nil {
 			t.learn(mt.TopicID)
 		} else if mt.TopicID != known.id && mt.TopicID != (topicID{}) {
-			// Said once, it may be a broker that lags behind.
+			// One broker's metadata may be stale, so fail only when the new ID is reported twice in a row.
 			if t.other == mt.TopicID {
 				e.each(t, func(p *partition) {
 					bad[p] = topicChanged(p.id, p.buf.next, known.text, formatID(mt.TopicID))
@@ -217,10 +217,10 @@ func (e *Emitter) updatePartitions(t *topic, mt *kmsg.MetadataResponseTopic, now
 	})
 }
 
-// lead takes over a partition's leader. The caller holds e.mu and p.mu.
+// lead updates a partition's leader from the metadata. The caller holds e.mu and p.mu.
 func (e *Emitter) lead(p *partition, mp *kmsg.MetadataResponseTopicPartition, now time.Time) {
 	if mp.LeaderEpoch != batch.NoEpoch && mp.LeaderEpoch < p.leaderEpoch {
-		return // a broker that lags behind
+		return // the metadata is stale
 	}
 	if mp.Leader < 0 || errors.Is(kerr.ErrorForCode(mp.ErrorCode), kerr.LeaderNotAvailable) {
 		p.leader = -1
@@ -229,12 +229,12 @@ func (e *Emitter) lead(p *partition, mp *kmsg.MetadataResponseTopicPartition, no
 		return
 	}
 	if p.leader == -1 || p.leader != mp.Leader {
-		p.retryAt = time.Time{} // another broker: no reason to wait
+		p.retryAt = time.Time{} // the backoff was for the previous leader
 	}
 	if mp.LeaderEpoch != p.leaderEpoch {
 		p.verify = p.state == admitted
 		p.leaderEpoch, p.replica = mp.LeaderEpoch, noReplica
-		p.rest = fetched{} // it is beyond the position that is verified
+		p.rest = fetched{} // validation covers only the records before buf.next
 	}
 	p.leader = mp.Leader
 	if e.opened && !e.closed {
@@ -242,11 +242,11 @@ func (e *Emitter) lead(p *partition, mp *kmsg.MetadataResponseTopicPartition, no
 	}
 }
 
-// watch asks for metadata now and then, and sooner while something is wrong.
+// watch refreshes the metadata every Config.DiscoverEvery, and more often while there are errors.
 func (e *Emitter) watch() {
 	defer e.wg.Done()
 	pause := minBackoff
-	silent := false // the cluster didn't answer last time
+	silent := false // the last request failed
 	for {
 		wait := e.cfg.DiscoverEvery
 		if e.troubled() {
@@ -262,7 +262,7 @@ func (e *Emitter) watch() {
 			return
 		case <-e.poke:
 			timer.Stop()
-			// Many partitions may ask at once: one answer does for all.
+			// Many partitions may request a refresh at once. Wait briefly, so that one refresh serves them all.
 			select {
 			case <-e.ctx.Done():
 				return
@@ -297,7 +297,7 @@ func (e *Emitter) watch() {
 	}
 }
 
-// hurry lets partitions that wait for their next try have it now.
+// hurry cancels the backoff of all partitions, so that they are retried now.
 func (e *Emitter) hurry() {
 	defer e.wakeAll()
 	e.mu.RLock()
@@ -309,7 +309,7 @@ func (e *Emitter) hurry() {
 	}
 }
 
-// troubled says whether metadata may tell more soon.
+// troubled reports whether a topic or a partition has a problem that fresh metadata may resolve.
 func (e *Emitter) troubled() bool {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -329,7 +329,7 @@ func (e *Emitter) troubled() bool {
 	return false
 }
 
-// askMetadata makes watch ask soon.
+// askMetadata makes watch refresh the metadata soon.
 func (e *Emitter) askMetadata() {
 	select {
 	case e.poke <- struct{}{}:

@@ -22,19 +22,19 @@ const (
 	tsEarliest = -2
 )
 
-// query is a question about one partition: what offset a timestamp, or tsLatest or tsEarliest, stands for.
+// query requests the offset for a timestamp in one partition. ts may also be tsLatest or tsEarliest.
 type query struct {
 	id    batch.Partition
-	epoch int32 // the leader epoch that is believed in
+	epoch int32 // the current leader epoch, as far as it is known
 	ts    int64
 }
 
 type answer struct {
-	offset int64 // -1: no record is that late
+	offset int64 // -1 if there is no record at or after the timestamp
 	err    error
 }
 
-// listOffsets asks one broker. Answers are in the order of the queries.
+// listOffsets sends the queries to one broker, and returns the answers in the same order.
 func (e *Emitter) listOffsets(ctx context.Context, broker int32, iso Isolation, qs []query) ([]answer, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel = iso.wire()
@@ -79,7 +79,7 @@ func (e *Emitter) listOffsets(ctx context.Context, broker int32, iso Isolation, 
 
 // epochEnd is where a leader epoch ended in the log: the answer to OffsetForLeaderEpoch.
 type epochEnd struct {
-	epoch  int32 // the largest one not above the epoch asked for; NoEpoch: the broker doesn't know
+	epoch  int32 // the largest epoch up to the requested one, or NoEpoch if the broker does not know
 	offset int64
 	err    error
 }
@@ -87,7 +87,7 @@ type epochEnd struct {
 // firstConsumerEpochs is the first version of OffsetForLeaderEpoch that consumers may use.
 const firstConsumerEpochs = 2
 
-// hasEpochs reports whether a broker tells consumers where leader epochs ended.
+// hasEpochs reports whether a broker supports OffsetForLeaderEpoch for consumers.
 func (e *Emitter) hasEpochs(ctx context.Context, broker int32) (bool, error) {
 	key := kmsg.OffsetForLeaderEpoch.Int16()
 	if own, _ := e.client.OptValue(kgo.MaxVersions).(*kversion.Versions); own != nil {
@@ -106,7 +106,8 @@ func (e *Emitter) hasEpochs(ctx context.Context, broker int32) (bool, error) {
 	}), kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// epochEnds asks one broker where the leader epochs of qs (in ts) ended. A broker that cannot tell knows no epoch.
+// epochEnds queries one broker for the end offsets of leader epochs. The field ts of each query holds the epoch. If the
+// broker does not support the request, every result has NoEpoch.
 func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]epochEnd, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
@@ -214,7 +215,8 @@ func (e *Emitter) checkAllKnown(ctx context.Context) error {
 	return nil
 }
 
-// endsOnce asks each leader once. It returns the partitions that are still to be asked, with the error of the first.
+// endsOnce queries each leader once, and stores the results in ends. It returns the partitions that must be retried,
+// and the error of the first of them.
 func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends map[batch.Partition]int64) (left []batch.Partition, err error) {
 	byLeader := map[int32][]query{}
 	failures := map[batch.Partition]error{}

@@ -78,23 +78,23 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 	return starts, nil
 }
 
-// openMetadata asks until the cluster answers and says nothing that may be a lagging broker's word: a topic that is
-// missing or has another id than saved is asked for once more. It soon gives up on a cluster that can't be reached:
-// who opens the source shows the cause then, and tries again with growing pauses.
+// openMetadata returns the metadata of the source's topics. If a topic is missing or has a different ID than the saved
+// one, it retries twice, because a broker's metadata may be stale. It gives up quickly on an unreachable cluster, so
+// that the caller of Open can show the cause and retry with backoff.
 func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map[string]*kmsg.MetadataResponseTopic, error) {
 	var last *batch.Error
 	for doubts, failures := 0, 0; ; {
 		m, err := e.wanted(ctx, saved)
 		switch {
 		case err != nil:
-			if last == nil || !errors.Is(err, context.DeadlineExceeded) { // the cause says more than the end of patience
+			if last == nil || !errors.Is(err, context.DeadlineExceeded) { // an earlier error says more than a timeout
 				last = e.unreachable(err)
 			}
 			if last.Kind == batch.Permanent {
 				return nil, last
 			}
 			failures++
-			if failures > 2+len(e.cfg.Brokers) { // each has been tried
+			if failures > 2+len(e.cfg.Brokers) { // every broker has been tried
 				return nil, last
 			}
 		default:
@@ -113,7 +113,7 @@ func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map
 	}
 }
 
-// doubt returns what is wrong with the topics, if anything.
+// doubt returns an error if a topic is missing, cannot be described, or has been recreated.
 func (e *Emitter) doubt(ctx context.Context, m map[string]*kmsg.MetadataResponseTopic, saved []batch.Position) *batch.Error {
 	for _, name := range e.cfg.Topics {
 		if m[name] == nil {
@@ -146,7 +146,7 @@ func (e *Emitter) doubt(ctx context.Context, m map[string]*kmsg.MetadataResponse
 	return nil
 }
 
-// restore takes over the saved positions of the topics that are wanted.
+// restore admits the partitions of the source's topics at their saved positions.
 func (e *Emitter) restore(m map[string]*kmsg.MetadataResponseTopic, saved []batch.Position) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -182,7 +182,7 @@ func (e *Emitter) resume(pos batch.Position, id topicID) {
 	e.order = append(e.order, p.id)
 }
 
-// loadCommitted asks the group for its offsets, where the start policy needs them.
+// loadCommitted fetches the consumer group's offsets for the partitions whose start policy needs them.
 func (e *Emitter) loadCommitted(ctx context.Context) error {
 	var need []*partition
 	topics := map[string]bool{}
@@ -211,7 +211,7 @@ func (e *Emitter) loadCommitted(ctx context.Context) error {
 	return nil
 }
 
-// fetchCommitted asks for the offsets of the start policy's group. One that isn't there has none.
+// fetchCommitted returns the offsets of Config.Group, or nil if the group does not exist.
 func (e *Emitter) fetchCommitted(ctx context.Context, topics []string) (kadm.OffsetResponses, error) {
 	offsets, err := kadm.NewClient(e.client).FetchOffsetsForTopics(kadm.RequireStable(ctx), e.cfg.Group, topics...)
 	if err == nil {
@@ -226,8 +226,8 @@ func (e *Emitter) fetchCommitted(ctx context.Context, topics []string) (kadm.Off
 	return offsets, nil
 }
 
-// warnCompacted says which topics are compacted: what compaction has passed over can't be replayed. Without the right
-// to see a topic's settings nothing is said.
+// warnCompacted logs a warning for each compacted topic, because a batch cannot be replayed once compaction has removed
+// some of its records. It logs nothing if the user may not read the topic's configuration.
 func (e *Emitter) warnCompacted(topics []string) {
 	defer e.wg.Done()
 	ctx, cancel := context.WithTimeout(e.ctx, e.cfg.Timeout)
@@ -245,7 +245,8 @@ func (e *Emitter) warnCompacted(topics []string) {
 	}
 }
 
-// settleAll settles what the leaders answer for within openPatience.
+// settleAll calls settle for all partitions that have a leader, and waits at most openPatience. It returns the start
+// positions of the new partitions.
 func (e *Emitter) settleAll(ctx context.Context) ([]batch.Position, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(openPatience, e.cfg.Timeout))
 	defer cancel()

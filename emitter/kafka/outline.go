@@ -11,18 +11,20 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// An emitter that only plans sends probes: fetches of one byte. The broker answers with the end of each partition, and
-// with one record batch of one of them, the sample. It gives the size of the records and their leader epoch.
+// An emitter that only plans sends probes, which are fetches with a limit of one byte. The broker responds with the end
+// of each partition, and with one record batch from one of them. This sample shows the size of the records and their
+// leader epoch.
 
 const (
-	// strideBytes is how much of a backlog is estimated from one sample. Two strides are known ahead of the planner.
+	// strideBytes is how many bytes of a backlog are estimated from one sample. The outline extends up to two strides
+	// beyond the planned position.
 	strideBytes = 64 << 20
-	// While the planner has offsets left, probes are at least probePause apart and fetch at most probeRate bytes a
-	// second. They continue so that the next batch reaches as far as possible.
+	// While the outline has unplanned offsets, probes are at least probePause apart and fetch at most probeRate bytes a
+	// second. They do not stop altogether, so that the next batch includes the latest records.
 	probePause, probeRate = 4 * time.Millisecond, 16 << 20
 )
 
-// stretch is a part of an outline: the offsets from the end of the one before up to end.
+// stretch is a range of offsets in an outline. It starts where the previous stretch ends.
 type stretch struct {
 	end       int64
 	epoch     int32 // the leader epoch of all its records, or NoEpoch
@@ -78,10 +80,10 @@ func (o *outline) oldest(offset int64) int64 {
 	return 0
 }
 
-// planOutline is buffer.plan for an outline. The caller holds p.mu.
+// planOutline is like buffer.plan, but uses the estimates of the outline. The caller holds p.mu.
 func (p *partition) planOutline(from int64, limit emitter.Limit) (end int64, epoch int32) {
 	b := &p.buf
-	// Below the log's start, the next probe finds out what is lost before a batch depends on it.
+	// Also rewind if from is before the log's start, so that the next probe reports the loss before a batch is planned.
 	if from < b.outline.start || from > b.next || from < min(p.logStart, b.next) {
 		p.rewind(from, batch.NoEpoch)
 	}
@@ -117,7 +119,7 @@ func bound(limit int64) int64 {
 	return limit
 }
 
-// sample parses the first record batch of a probe's response. An aborted one is as good as any other.
+// sample parses the first record batch of a probe's response. A batch of an aborted transaction is a valid sample.
 func (f *fetcher) sample(w want, rp *kmsg.FetchResponseTopicPartition) (*segment, error) {
 	in := newFetched(rp, f.e.cfg.Isolation)
 	in.aborted = nil
@@ -157,7 +159,8 @@ func (f *fetcher) probed(w want, rp *kmsg.FetchResponseTopicPartition) (bool, er
 		next.end = p.lso
 	}
 	if len(rp.RecordBatches) == 0 {
-		// The sample went to another partition. A little more of the current leader epoch can do without.
+		// The response has no sample for this partition. A short extension within the current leader epoch can use the
+		// previous estimate.
 		if next.end <= b.next || p.epoch != w.epoch || next.size == 0 || next.end-b.next > strideBytes/next.size {
 			return false, nil
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// state is how far a partition has come.
+// state is the progress of a partition from its discovery to its admission.
 type state uint8
 
 const (
@@ -50,7 +50,7 @@ type partition struct {
 	// fetchBytes lowers Config.FetchMaxBytes for a partition whose records compress too well to be buffered; 0 if not.
 	fetchBytes int32
 	served     uint64 // Emitter.served when the buffer last grew
-	// generation changes when fetching begins elsewhere: what an earlier fetch brings is dropped.
+	// generation is incremented by rewind, so that the responses to earlier fetches are discarded.
 	generation uint64
 
 	askedAt  time.Time // when the fetch under way was sent; zero if there is none
@@ -95,7 +95,7 @@ func (p *partition) fail(err *batch.Error, now time.Time) {
 	p.retryAt = now.Add(p.backoff)
 }
 
-// well notes that the partition's leader has answered. The caller holds p.mu.
+// well clears the partition's error and backoff after a successful request. The caller holds p.mu.
 func (p *partition) well() {
 	if p.err != nil {
 		p.log.Info("the partition can be read again", "failing_since", p.errSince)
@@ -113,12 +113,12 @@ func (p *partition) rewind(next int64, epoch int32) {
 	p.answered = false
 }
 
-// position is where fetching stands. The caller holds p.mu.
+// position returns the position of the next fetch. The caller holds p.mu.
 func (p *partition) position() batch.Position {
 	return batch.Position{Partition: p.id, Next: p.buf.next, Identity: p.topic.identity(), LeaderEpoch: p.epoch}
 }
 
-// trouble is what keeps the partition from being read; nil if it is well. The caller holds p.mu.
+// trouble returns the reason why the partition cannot be read, or nil. The caller holds p.mu.
 func (p *partition) trouble(now time.Time) error {
 	if p.err != nil {
 		e := *p.err
@@ -132,7 +132,7 @@ func (p *partition) trouble(now time.Time) error {
 	return nil
 }
 
-// silence is how long an answer may be overdue before the partition counts as troubled.
+// silence is how long a response may be overdue before Status reports an error for the partition.
 const silence = 3 * time.Second
 
 func (p *partition) silent(now time.Time) bool {

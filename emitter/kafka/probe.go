@@ -26,7 +26,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
-// fault is what is wrong at one address.
+// fault describes why an address cannot be used.
 type fault struct {
 	code         batch.Code
 	text, remedy string
@@ -37,7 +37,7 @@ func newFault(code batch.Code, text, remedy string) *fault {
 	return &fault{code: code, text: text, remedy: remedy}
 }
 
-// answered is what one address tells once it has let us in.
+// answered holds the responses of a broker to a successful probe.
 type answered struct {
 	versions *kversion.Versions
 	meta     *kmsg.MetadataResponse
@@ -46,8 +46,8 @@ type answered struct {
 // minMetadata is the version of the Metadata request that carries topic ids: Kafka 2.8.
 const minMetadata = 10
 
-// probe asks one address step by step, so that the first step that fails names what is wrong: name, connection, TLS,
-// protocol, authentication.
+// probe tests one address step by step: name resolution, connection, TLS, protocol and authentication. The fault
+// describes the first step that fails.
 func (c *checker) probe(ctx context.Context, addr string) (*answered, *fault) {
 	ctx, cancel := context.WithTimeout(ctx, c.step)
 	defer cancel()
@@ -59,7 +59,7 @@ func (c *checker) probe(ctx context.Context, addr string) (*answered, *fault) {
 		return nil, newFault(batch.CodeConfiguration, err.Error(), "correct the client's options")
 	}
 	defer client.Close()
-	// A question about no topic needs no right, but authentication.
+	// A metadata request without topics requires authentication, but no permissions.
 	meta := kmsg.NewPtrMetadataRequest()
 	meta.Topics = []kmsg.MetadataRequestTopic{}
 	resp, err := meta.RequestWith(ctx, client)
@@ -78,10 +78,10 @@ func (c *checker) probe(ctx context.Context, addr string) (*answered, *fault) {
 	return &answered{versions: kversion.FromApiVersionsResponse(vresp), meta: resp}, nil
 }
 
-// connect makes a connection as the client would, and asks what the other end speaks.
+// connect dials as the client would, and checks that the other end speaks Kafka's protocol.
 func (c *checker) connect(ctx context.Context, addr string) *fault {
 	dial := c.e.client.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
-	// Half of the time is left for finding out what it is that doesn't answer.
+	// Keep half of the time for identifying a server that does not respond.
 	dialling, stop := context.WithTimeout(ctx, c.step/2)
 	defer stop()
 	conn, err := dial(dialling, "tcp", addr)
@@ -96,7 +96,7 @@ func (c *checker) connect(ctx context.Context, addr string) *fault {
 		return f
 	}
 	reply, err := exchangeVersions(dialling, conn)
-	conn.Close() //nolint:errcheck // it has served
+	conn.Close() //nolint:errcheck // the result is already known
 	if err == nil && speaksKafka(reply) {
 		return nil
 	}
@@ -120,7 +120,8 @@ func (c *checker) connect(ctx context.Context, addr string) *fault {
 	}
 }
 
-// limit says how long was waited, unless that was cut short by the end of the whole check.
+// limit returns a phrase such as " within 2s" for a timeout message. It returns "" if the deadline of the whole check
+// may have shortened the wait.
 func (c *checker) limit(ctx context.Context) string {
 	if d, ok := ctx.Deadline(); ok && time.Until(d) < c.step/4 {
 		return ""
@@ -148,17 +149,17 @@ func exchangeVersions(ctx context.Context, conn net.Conn) ([]byte, error) {
 	return buf[:n], err
 }
 
-// correlation is the id of the probe's request, by which its answer is known.
+// correlation is the correlation ID of the probe's request, which a broker repeats in its response.
 const correlation = 0x7d0c
 
-// speaksKafka tells whether this is the beginning of an answer to the probe.
+// speaksKafka reports whether reply is the beginning of a Kafka response to the probe.
 func speaksKafka(reply []byte) bool {
 	return len(reply) >= 8 && binary.BigEndian.Uint32(reply) >= 10 && binary.BigEndian.Uint32(reply[4:]) == correlation
 }
 
 const speaksTLS = "TLS"
 
-// identify names what answers at an address that doesn't speak Kafka; empty if it doesn't say.
+// identify describes the server at an address that does not speak Kafka, or returns "" if it is not recognized.
 func (c *checker) identify(ctx context.Context, addr string, reply []byte) string {
 	switch {
 	case bytes.HasPrefix(reply, []byte("HTTP/")):
@@ -180,8 +181,8 @@ func (c *checker) identify(ctx context.Context, addr string, reply []byte) strin
 	return ""
 }
 
-// asking bounds one attempt to identify a listener. It may use what is left of the first half of the probe's time, and
-// at least an eighth of that time.
+// asking returns the context for one attempt to identify a listener. The attempt may use the rest of the first half of
+// c.step, but gets at least an eighth of c.step.
 func (c *checker) asking(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, _ := ctx.Deadline()
 	return context.WithTimeout(ctx, max(time.Until(end)-c.step/2, c.step/8))
@@ -195,7 +196,7 @@ func (c *checker) ask(ctx context.Context, addr, text string) []byte {
 	if err != nil {
 		return nil
 	}
-	defer conn.Close() //nolint:errcheck // it has served
+	defer conn.Close() //nolint:errcheck // only the reply matters
 	if d, ok := ctx.Deadline(); ok && conn.SetDeadline(d) != nil {
 		return nil
 	}
@@ -203,18 +204,18 @@ func (c *checker) ask(ctx context.Context, addr, text string) []byte {
 		return nil
 	}
 	buf := make([]byte, 256)
-	n, _ := conn.Read(buf) // what came counts
+	n, _ := conn.Read(buf) // after an error, the reply is short or empty
 	return buf[:n]
 }
 
-// handshakes tells whether the listener takes part in a TLS handshake.
+// handshakes reports whether the listener responds to a TLS handshake.
 func (c *checker) handshakes(ctx context.Context, addr string) bool {
 	ctx, cancel := c.asking(ctx)
 	defer cancel()
-	d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent: it only names what is there
+	d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // no data is sent
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err == nil {
-		conn.Close() //nolint:errcheck // it has served
+		conn.Close() //nolint:errcheck // only the handshake matters
 		return true
 	}
 	_, alert := errors.AsType[tls.AlertError](err)
@@ -227,12 +228,12 @@ func (c *checker) plain(ctx context.Context, addr string) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close() //nolint:errcheck // it has served
+	defer conn.Close() //nolint:errcheck // only the reply matters
 	reply, err := exchangeVersions(ctx, conn)
 	return err == nil && speaksKafka(reply)
 }
 
-// dialFault names why no connection came about.
+// dialFault explains why a connection could not be established.
 func dialFault(err error) *fault {
 	dns, isDNS := errors.AsType[*net.DNSError](err)
 	unknown, isUnknown := errors.AsType[x509.UnknownAuthorityError](err)
@@ -272,7 +273,7 @@ func dialFault(err error) *fault {
 	return &fault{code: batch.CodeUnavailable, text: "no connection: " + plainText(err), remedy: "check routes and firewalls between here and there"}
 }
 
-// refusal names why a broker that speaks Kafka doesn't let us in.
+// refusal explains why a request to a reachable broker has failed.
 func (c *checker) refusal(err error) *fault {
 	sasl := c.e.cfg.SASL
 	who := sasl.who()
@@ -301,7 +302,7 @@ func (c *checker) refusal(err error) *fault {
 	return newFault(batch.CodeUnavailable, plainText(err), "see the broker's log")
 }
 
-// who is authenticated, for people.
+// who describes the authenticated user, for messages.
 func (s *SASL) who() string {
 	switch {
 	case s.User != "":
@@ -334,7 +335,7 @@ func plainText(err error) string {
 
 func start(b []byte) []byte { return b[:min(len(b), 24)] }
 
-// versionText is what a broker's answers tell of its version. It is a guess: the protocol doesn't carry the number.
+// versionText guesses a broker's version from the API versions that it supports. The protocol does not report it.
 func versionText(v *kversion.Versions) string {
 	guess := v.VersionGuess()
 	if exact, ok := strings.CutPrefix(guess, "v"); ok {

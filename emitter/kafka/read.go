@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
-// scratch is the memory of one Read, used again by others.
+// scratch is the reusable memory of one call of Read.
 type scratch struct {
 	dec  decoder
 	segs []segment
@@ -55,10 +55,10 @@ func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chu
 	return e.replay.read(ctx, r, &s.dec, yield)
 }
 
-// replayer fetches ranges that are no longer buffered, over connections of its own. What a response holds beyond
-// the range that it was fetched for is kept for the next one, so that a replay of many small ranges in a row
-// fetches each record once, also if several of them are read at a time: a reader waits for the one whose range ends where its
-// own begins, until that has fetched all that it needs. They decode beside each other.
+// replayer fetches ranges that are no longer buffered, over its own connections. If a response extends beyond the
+// requested range, the rest is kept for the next range, so that a replay of many small consecutive ranges fetches each
+// record once. For this to work with concurrent readers, each waits until the reader of the preceding range has
+// finished fetching. They still decode concurrently.
 type replayer struct {
 	e *Emitter
 
@@ -66,9 +66,10 @@ type replayer struct {
 	client *kgo.Client // nil until the first use
 	closed bool
 	left   map[batch.Partition]*leftover
-	// fetching has, for each reader that may still fetch, where its range ends; the channel is closed when it has done.
+	// fetching has a channel for each reader that is still fetching, keyed by the end of its range. The reader closes
+	// the channel when it has finished fetching.
 	fetching map[batch.Position]chan struct{}
-	places   map[batch.Partition]*place // where the last fetch of a partition went to
+	places   map[batch.Partition]*place // where each partition was last fetched from
 }
 
 // leftover holds the segments of one partition's last response.
@@ -103,8 +104,8 @@ func (l *leftover) fill(r batch.Range, dec kgo.Decompressor) (bool, error) {
 	return true, nil
 }
 
-// turn waits until the reader of the range before r has fetched what it needs, if there is one. done tells the reader of the range
-// behind r that it needn't wait any more.
+// turn waits until the reader of the range before r, if there is one, has finished fetching. The caller must call done
+// when it has finished fetching r, which releases the reader of the next range.
 func (y *replayer) turn(ctx context.Context, r batch.Range) (done func(), err error) {
 	start, end := batch.Position{Partition: r.Partition, Next: r.Start}, batch.Position{Partition: r.Partition, Next: r.End}
 	mine := make(chan struct{})
@@ -131,7 +132,7 @@ func (y *replayer) turn(ctx context.Context, r batch.Range) (done func(), err er
 	return done, nil
 }
 
-// placeOf is where a range of a partition was fetched from last, if that was the same topic; nil elsewhere.
+// placeOf returns the cached location of r's partition, or nil if there is none with r's topic ID.
 func (y *replayer) placeOf(r batch.Range) *place {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -141,7 +142,7 @@ func (y *replayer) placeOf(r batch.Range) *place {
 	return nil
 }
 
-// found keeps where a partition can be fetched; nil forgets it.
+// found caches the location of a partition. If at is nil, it removes the cached location.
 func (y *replayer) found(p batch.Partition, at *place) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -152,7 +153,7 @@ func (y *replayer) found(p batch.Partition, at *place) {
 	}
 }
 
-// note keeps a place inside a segment that reading has found, for the range behind.
+// note remembers where decoding stopped within a segment, so that the next range can start there.
 func (y *replayer) note(p batch.Partition, base int64, c cut) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -194,7 +195,7 @@ func (y *replayer) close() {
 	}
 }
 
-// forget drops what is kept of a partition, unless it reaches beyond offset.
+// forget drops the leftover of a partition, unless it has records at or after offset.
 func (y *replayer) forget(p batch.Partition, offset int64) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -203,7 +204,7 @@ func (y *replayer) forget(p batch.Partition, offset int64) {
 	}
 }
 
-// take returns what is kept of a partition, for the caller alone, if it holds offset.
+// take removes the leftover of r's partition. It returns the leftover if that may hold offset, and otherwise nil.
 func (y *replayer) take(r batch.Range, offset int64) *leftover {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -233,26 +234,26 @@ func (y *replayer) keep(p batch.Partition, l *leftover) {
 	y.left[p] = l
 }
 
-// place is where a partition is led, as metadata says.
+// place holds what is needed to fetch from a partition: its leader, its topic and its preferred replica.
 type place struct {
 	leader int32
 	topic  *topic
-	// density is how many bytes an offset took in the last answer, packed; 0: not known.
+	// density is the number of compressed bytes per offset in the last response, or 0 if it is not known.
 	density atomic.Int64
 	replica atomic.Pointer[redirection]
 }
 
-// maxFetches is how many times the usual size of a fetch one for a recorded range may have.
+// maxFetches limits a fetch for a recorded range, as a multiple of the usual fetch size.
 const maxFetches = 8
 
-// fetchBytes is how much to ask for, so that one answer brings so many offsets, and little beyond them.
+// fetchBytes returns a fetch size that should cover the given number of offsets. It is at least the usual size.
 func (at *place) fetchBytes(offsets int64, usual int32) int32 {
 	need := min(offsets, maxResponse) * at.density.Load()
 	return max(usual, int32(min(need, maxFetches*int64(usual), maxResponse)), 1)
 }
 
-// exactBytes is fetchBytes for a process that may not get the next range. The margin is for uneven records, and for
-// the rest of the record batch in which the range ends.
+// exactBytes is like fetchBytes, but fetches little beyond the range, because another worker may get the next range. It
+// adds a margin for records of uneven size, and for the rest of the record batch in which the range ends.
 func (at *place) exactBytes(offsets int64, usual int32) int32 {
 	need := min(offsets, maxResponse) * at.density.Load()
 	return int32(min(need+need/16+scantBytes, 2*int64(usual), maxResponse))
@@ -298,7 +299,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 	next := r.Start
 	l := y.take(r, next)
 	at := y.placeOf(r)
-	deadline := y.e.now().Add(y.e.cfg.Timeout) // for progress
+	deadline := y.e.now().Add(y.e.cfg.Timeout) // extended whenever records arrive
 	pause := minBackoff
 	for {
 		var segs []segment
@@ -411,7 +412,7 @@ func (y *replayer) locate(ctx context.Context, r batch.Range, next int64) (*plac
 	return nil, kerr.UnknownTopicOrPartition
 }
 
-// fetch gets the segments at next. Nil without an error means that the broker has nothing to give there now.
+// fetch fetches the segments at next. It returns nil and no error if the broker has no records there yet.
 func (y *replayer) fetch(ctx context.Context, client *kgo.Client, at *place, r batch.Range, next int64) (*leftover, error) {
 	size := at.fetchBytes(r.End-next, y.e.cfg.FetchMaxBytes)
 	if y.e.role == reading {
@@ -509,7 +510,7 @@ func (y *replayer) shortened(ctx context.Context, at *place, r batch.Range) erro
 	return nil
 }
 
-// oneOffset asks a single question.
+// oneOffset is listOffsets for a single query.
 func (e *Emitter) oneOffset(ctx context.Context, leader int32, q []query) (int64, error) {
 	as, err := e.listOffsets(ctx, leader, ReadUncommitted, q)
 	if err != nil {

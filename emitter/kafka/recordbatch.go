@@ -40,9 +40,9 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// segment is a stretch of a partition's offsets, [start, end), as a fetch gave it: the records of one record batch, or
-// a gap (markers, aborted records, what compaction took) if data is nil. Segments follow each other without a
-// hole. What they point to is never changed.
+// segment is a fetched range [start, end) of a partition's offsets. It holds the records of one record batch. If data
+// is nil, it is a gap: transaction markers, aborted records, or records removed by compaction. The segments of a
+// partition are contiguous, and their data is immutable.
 type segment struct {
 	start, end int64
 	epoch      int32 // leader epoch of the batch, or of the last one in the gap
@@ -52,17 +52,17 @@ type segment struct {
 	appendTime int64 // the timestamp of all records, if logAppend
 	logAppend  bool
 	data       []byte // records, uncompressed
-	cuts       []cut  // by offset; places inside data that planning has found
+	cuts       []cut  // known record boundaries within data, ordered by offset
 }
 
-// cut is a place between two records of a segment.
+// cut is a boundary between two records of a segment.
 type cut struct {
-	offset int64 // of the record behind it
+	offset int64 // the offset of the record after it
 	index  int32 // records before it
 	pos    int   // bytes before it
 }
 
-// before returns the last known place at or before offset.
+// before returns the last known boundary at or before offset.
 func (s *segment) before(offset int64) cut {
 	i := sort.Search(len(s.cuts), func(i int) bool { return s.cuts[i].offset > offset })
 	if i == 0 {
@@ -71,7 +71,7 @@ func (s *segment) before(offset int64) cut {
 	return s.cuts[i-1]
 }
 
-// note keeps a place that planning has found. Readers hold copies of the slice: it is only ever appended to.
+// note remembers a record boundary. It only appends to s.cuts, because readers hold copies of that slice.
 func (s *segment) note(c cut) {
 	if n := len(s.cuts); n == 0 || s.cuts[n-1].offset < c.offset {
 		s.cuts = append(s.cuts, c)
@@ -80,7 +80,7 @@ func (s *segment) note(c cut) {
 
 var errChecksum = errors.New("the checksum is wrong")
 
-// parsed is what a fetch response says of one partition.
+// parsed is the parsed part of a fetch response for one partition.
 type parsed struct {
 	segments []segment
 	next     int64 // the offset to fetch next
@@ -107,16 +107,18 @@ func newFetched(rp *kmsg.FetchResponseTopicPartition, iso Isolation) fetched {
 
 func (f *fetched) empty() bool { return len(f.in) == 0 }
 
-// trim keeps at most n bytes, in memory of their own so that the response can be freed. It returns how many it drops.
+// trim keeps at most n bytes, and copies them so that the response can be freed. It returns the number of bytes
+// dropped.
 func (f *fetched) trim(n int64) (dropped int64) {
 	dropped = max(int64(len(f.in))-n, 0)
 	f.in = append([]byte(nil), f.in[:int64(len(f.in))-dropped]...)
 	return dropped
 }
 
-// parse cuts record batches into segments, from offset next on. It stops before a compressed batch if enough accepts
-// what it has so far, and a later call continues there. Otherwise it leaves f empty: a batch that is cut off at the end
-// is left for the next fetch. With an error comes what precedes the batch that it concerns.
+// parse converts record batches to segments, starting at offset next. Before each compressed batch it calls enough with
+// the result so far. If that returns true, parse stops, and a later call continues there. Otherwise parse leaves f
+// empty, and discards an incomplete last batch, which is fetched again. On an error, it also returns the segments
+// before the bad batch.
 func (f *fetched) parse(next int64, dec kgo.Decompressor, enough func(*parsed) bool) (parsed, error) {
 	out := parsed{next: next}
 	in := f.in
@@ -208,7 +210,7 @@ func (f *fetched) segment(b []byte, next int64, dec kgo.Decompressor) (segment, 
 	return seg, nil
 }
 
-// appendSegment adds s behind segs; a gap behind a gap becomes one with it.
+// appendSegment appends s to segs. It merges adjacent gaps.
 func appendSegment(segs []segment, s segment) []segment {
 	if n := len(segs); n > 0 && s.data == nil && segs[n-1].data == nil {
 		segs[n-1].end, segs[n-1].epoch = s.end, s.epoch
@@ -217,8 +219,8 @@ func appendSegment(segs []segment, s segment) []segment {
 	return append(segs, s)
 }
 
-// abortedTxns lists the first offsets of aborted transactions by producer, ascending. Brokers needn't send them in
-// order.
+// abortedTxns returns the first offsets of the aborted transactions of each producer. It sorts them, because brokers
+// may send them in any order.
 func abortedTxns(rp *kmsg.FetchResponseTopicPartition) map[int64][]int64 {
 	if len(rp.AbortedTransactions) == 0 {
 		return nil
@@ -233,8 +235,8 @@ func abortedTxns(rp *kmsg.FetchResponseTopicPartition) map[int64][]int64 {
 	return m
 }
 
-// isAbortMarker looks at the first record of a control batch, whose key is (int16 version, int16 type); type 0
-// ends a transaction that was aborted.
+// isAbortMarker reports whether a control batch aborts a transaction. The key of its first record is (int16 version,
+// int16 type), and type 0 means abort.
 func isAbortMarker(data []byte) bool {
 	r := reader{in: data}
 	r.record()
@@ -251,7 +253,7 @@ type reader struct {
 	timeDelta   int64
 	offsetDelta int64
 	key, value  []byte
-	headers     int // its number of headers, which lie at headersAt
+	headers     int // the number of headers, which start at headersAt
 	headersAt   int
 	end         int
 }
@@ -260,14 +262,14 @@ type reader struct {
 // series of reads.
 const corruptAt = math.MaxInt
 
-// varint reads a zigzag number at pos and returns the position behind it. It is small enough to be inlined.
+// varint returns the zigzag-encoded number at pos, and the position after it. It is small enough to be inlined.
 func varint(in []byte, pos int) (int64, int) {
 	var u uint64
 	for shift := uint(0); shift < 64 && uint(pos) < uint(len(in)); shift += 7 {
 		b := in[pos]
 		pos++
 		u |= uint64(b&0x7f) << shift
-		if b < 0x80 && u>>shift == uint64(b) { // the last byte, and no bit of it lost
+		if b < 0x80 && u>>shift == uint64(b) { // this is the last byte, and the number has not overflowed
 			return int64(u>>1) ^ -int64(u&1), pos
 		}
 	}
@@ -286,14 +288,14 @@ func span(in []byte, pos int, n int64) ([]byte, int) {
 	return in[pos:end:end], end
 }
 
-// bytes reads a length and as many bytes.
+// bytes reads a length, and then that many bytes.
 func (r *reader) bytes() (b []byte) {
 	n, pos := varint(r.in, r.pos)
 	b, r.pos = span(r.in, pos, n)
 	return b
 }
 
-// record reads the record at pos, but for its headers, and moves behind it.
+// record reads the record at r.pos, except for its headers, and advances to the next record.
 func (r *reader) record() {
 	n, pos := varint(r.in, r.pos)
 	if n < 1 || n > int64(len(r.in)-pos) {
@@ -301,7 +303,7 @@ func (r *reader) record() {
 		return
 	}
 	in := r.in[:pos+int(n)]
-	r.timeDelta, pos = varint(in, pos+1) // behind the attributes, which are unused
+	r.timeDelta, pos = varint(in, pos+1) // skips the attributes, which are unused
 	r.offsetDelta, pos = varint(in, pos)
 	n, pos = varint(in, pos)
 	r.key, pos = span(in, pos, n)
@@ -345,14 +347,14 @@ func (s *segment) time(delta int64) int64 {
 	return s.firstTime + delta
 }
 
-// chunkRecords is how many records are passed on at once.
+// chunkRecords is the maximum number of records in a chunk.
 const chunkRecords = 2048
 
 // prefetchBytes is how far ahead of the decoder its data is loaded into the processor's cache. Each record's length
 // locates the next, so without that every record would wait for memory.
 const prefetchBytes = 2 << 10
 
-// decoder turns segments into chunks, in memory that it uses again.
+// decoder decodes segments into chunks, and reuses their memory.
 type decoder struct {
 	chunk   batch.Chunk
 	records []batch.Record
@@ -421,9 +423,8 @@ func (d *decoder) pass(n int, yield func(*batch.Chunk) error) error {
 	return yield(&d.chunk)
 }
 
-// readHeaders appends the record's headers behind the first used ones of the chunk, and returns how many are used
-// then. Names repeat from record to record: where the same name stood in the same place last time, its string is
-// used again.
+// readHeaders stores the record's headers in d.headers, starting at index used, and returns the next free index. Header
+// names tend to repeat, so it reuses the string that is already at an index if the name is the same.
 func (d *decoder) readHeaders(r *reader, used int, rec *batch.Record) int {
 	want := used + r.headers
 	if want > len(d.headers) {

@@ -34,7 +34,7 @@ func (e *Emitter) rack() string {
 	return rack
 }
 
-// broker returns the broker that has the partition's next request to answer. The caller holds p.mu.
+// broker returns the broker to which the partition's next request goes. The caller holds p.mu.
 func (p *partition) broker(now time.Time) int32 {
 	if p.replica == noReplica || p.leader < 0 || p.verify || now.After(p.replicaUntil) {
 		return p.leader

@@ -207,7 +207,7 @@ func (s SASL) mechanism() (sasl.Mechanism, error) {
 	return nil, s.validate()
 }
 
-// try returns what reading a secret fails with.
+// try calls read, and returns only its error.
 func try[T any](read func() (T, error)) error {
 	_, err := read()
 	return err
@@ -227,7 +227,7 @@ func (s *SASL) password() (string, error) {
 	return readSecret("sasl.password_file", s.PasswordFile)
 }
 
-// krb5 makes a client of Kerberos that has not logged in yet.
+// krb5 returns a Kerberos client that has not logged in yet.
 func (s *SASL) krb5() (*client.Client, error) {
 	path := orDefault(s.KRB5Conf, DefaultKRB5Conf)
 	text, err := readSecret("sasl.krb5_conf", path)
@@ -259,7 +259,7 @@ func (s *SASL) krb5() (*client.Client, error) {
 	return nil, configError("sasl.keytab_file", "name the keytab of this principal", "%s has no key of %s", s.KeytabFile, s.Principal)
 }
 
-// opKerberos marks errors of a realm, which aren't the brokers'.
+// opKerberos is the Op of errors that come from Kerberos and not from the brokers.
 const opKerberos = "kerberos"
 
 // login gets the client its first ticket, from the realm's KDC.
@@ -286,7 +286,7 @@ func (s *SASL) login(c *client.Client) error {
 		"check the principal, its key, and this machine's clock")
 }
 
-// unopened leaves out the path, which stands in the message already.
+// unopened removes the path from a file error, for messages that already contain it.
 func unopened(err error) error {
 	if pe, ok := errors.AsType[*os.PathError](err); ok {
 		return pe.Err

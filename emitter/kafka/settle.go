@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// unsettled is a partition whose start or position a leader has to be asked about, as it stood when it was asked.
+// unsettled is a snapshot of a partition whose start must be resolved or whose position must be validated, together
+// with the leader's responses.
 type unsettled struct {
 	p           *partition
 	state       state
@@ -21,7 +22,7 @@ type unsettled struct {
 	leaderEpoch int32
 
 	err                    error
-	logStart, logEnd       int64 // the log as it is: its lowest offset and the high watermark
+	logStart, logEnd       int64 // the log's current start offset and high watermark
 	end                    int64 // the end under the source's isolation
 	atTime                 int64 // the first offset of the start's timestamp, -1 if none
 	epochEnd               epochEnd
@@ -29,9 +30,9 @@ type unsettled struct {
 	needsEpoch, needsCheck bool
 }
 
-// settle resolves the starts of partitions that have none, and holds positions that are to be verified against the
-// log, with the leader's answers. It returns the starts and the permanent failures; what failed for now is noted in
-// the partitions.
+// settle queries a leader to resolve the start offsets of new partitions, and to validate the positions of partitions
+// that have verify set. It returns the new starts and the permanent failures. It records transient failures in the
+// partitions.
 func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) ([]batch.Position, map[*partition]*batch.Error) {
 	var us []*unsettled
 	for _, p := range parts {
@@ -76,7 +77,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 			continue
 		}
 		if err := u.check(); err != nil {
-			// The answers are by the topic's name: it may be another topic by now.
+			// The requests identify the topic by name, so the real cause may be that it was recreated.
 			if changed := e.changed(ctx, u.p, u.next); changed != nil {
 				err = changed
 			}
@@ -90,7 +91,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 	return starts, bad
 }
 
-// ask fills in what us need to know.
+// ask queries the leader for the offsets and epochs that each element of us needs, and stores them there.
 func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 	offsets := func(iso Isolation, ts func(*unsettled) int64, needs func(*unsettled) bool, into func(*unsettled, int64)) {
 		var qs []query
@@ -144,7 +145,7 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 	}
 }
 
-// check holds the position, or the group's committed offset, against the log.
+// check validates the position, or the group's committed offset, against the log.
 func (u *unsettled) check() *batch.Error {
 	if !u.needsCheck {
 		return nil
@@ -168,7 +169,7 @@ func (u *unsettled) check() *batch.Error {
 	return nil
 }
 
-// truncation reports whether the log has lost or replaced records below the position, and what is known of the cut.
+// truncation reports whether the log has lost or replaced records before the position, and returns the details.
 func (u *unsettled) truncation() (truncation, bool) {
 	t := truncation{
 		next: u.next, start: u.logStart, end: u.logEnd, epoch: u.epoch, nowEpoch: u.leaderEpoch,
@@ -179,11 +180,12 @@ func (u *unsettled) truncation() (truncation, bool) {
 		unknown := ee.epoch == batch.NoEpoch || ee.offset < 0
 		switch {
 		case unknown && u.leaderEpoch != batch.NoEpoch && u.leaderEpoch < u.epoch:
-			return t, true // the leader has never heard of the epoch: the log is of another history
+			return t, true // the leader's epoch is older than the position's, so the log has diverged
 		case unknown:
 		case ee.offset < u.next || ee.epoch < u.epoch:
-			// The end of an epoch is only an upper bound if the epoch is still current, since it grows with each new
-			// record, or if it is an earlier one, which may have ended sooner in the log that was read.
+			// The end of the epoch is the exact truncation point only if it is the position's epoch and that has ended.
+			// A current epoch grows with each new record. An earlier epoch may have ended sooner in the log that was
+			// read.
 			t.cut = min(ee.offset, u.next-1, u.logEnd)
 			t.exact = ee.epoch == u.epoch && ee.epoch < u.leaderEpoch
 			return t, true
@@ -192,7 +194,7 @@ func (u *unsettled) truncation() (truncation, bool) {
 	return t, u.next > u.logEnd
 }
 
-// apply takes the answers over into the partition. It returns the start of one that had none.
+// apply stores the results in the partition. If that resolves the partition's start, it returns the start and true.
 func (u *unsettled) apply() (batch.Position, bool) {
 	p := u.p
 	p.mu.Lock()
@@ -225,7 +227,7 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	return p.position(), true
 }
 
-// changed says whether the topic's name stands for another topic than p's by now.
+// changed returns an error if p's topic has been deleted and recreated. It returns nil if that cannot be determined.
 func (e *Emitter) changed(ctx context.Context, p *partition, next int64) *batch.Error {
 	known := p.topic.identity()
 	if known == "" {
@@ -241,7 +243,7 @@ func (e *Emitter) changed(ctx context.Context, p *partition, next int64) *batch.
 	return nil
 }
 
-// movesLeader says whether an error means that metadata has to be asked for again.
+// movesLeader reports whether an error means that the metadata must be refreshed.
 func movesLeader(err error) bool {
 	for _, k := range []*kerr.Error{
 		kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID,

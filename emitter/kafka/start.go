@@ -33,7 +33,7 @@ var (
 	Latest = Start{kind: startLatest}
 )
 
-// StartAt is the first record with this timestamp or a later one; the end if there is none.
+// StartAt starts each partition at its first record with timestamp t or later, or at its end if there is none.
 func StartAt(t time.Time) Start { return Start{kind: startTimestamp, at: t} }
 
 // StartCommitted starts at the group's committed offsets. Partitions without one start at fallback, which is Earliest

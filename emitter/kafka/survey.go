@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// surveyTimeout bounds each request of a survey: less than what people wait for, so that there is time to say who
-	// didn't answer.
+	// surveyTimeout limits each request of a survey. It is short, so that a command can report which broker did not
+	// respond before the user gives up.
 	surveyTimeout = 8 * time.Second
 	// surveyReads is how many partitions of one broker are read at once for their oldest record.
 	surveyReads = 8
@@ -44,7 +44,7 @@ func Survey(ctx context.Context, cfg Config, id string, env emitter.Env, q emitt
 			pool.Put(key, kept)
 			return parts, nil
 		}
-		kept.Close() // its connections or what it knows of the brokers may be at fault
+		kept.Close() // its connections or cached metadata may be the cause
 	}
 	e, err := New(id, cfg, env)
 	if err != nil {
@@ -80,7 +80,7 @@ func (c surveyClient) survey(ctx context.Context, q emitter.SurveyQuery) ([]emit
 		if err := s.look(ctx); err != nil {
 			return nil, err
 		}
-		// A partition whose leader has moved is asked for once more.
+		// Retry up to twice if a partition's leader has moved.
 		moved := slices.ContainsFunc(s.parts, func(u *surveyed) bool { return u.Err != nil && movesLeader(u.Err) })
 		if !moved || tries == 2 || delay.Sleep(ctx, settleTime) != nil {
 			return s.results(), nil
@@ -88,18 +88,18 @@ func (c surveyClient) survey(ctx context.Context, q emitter.SurveyQuery) ([]emit
 	}
 }
 
-// surveyor does one look at the cluster.
+// surveyor holds the state of one attempt at a survey.
 type surveyor struct {
 	e         *Emitter
 	q         emitter.SurveyQuery
 	saved     map[batch.Partition]batch.Position
-	first     bool             // the source has never been opened: the start policy counts
+	first     bool             // the source has never been opened, so the start policy applies
 	brokers   map[int32]string // addresses
 	parts     []*surveyed      // in no order
 	committed kadm.OffsetResponses
 }
 
-// surveyed is one partition under survey. It belongs to the goroutine that asks its leader.
+// surveyed is the state of one partition during a survey. It belongs to the goroutine that queries its leader.
 type surveyed struct {
 	emitter.Survey
 	topic       *topic
@@ -122,7 +122,7 @@ func (s *surveyor) look(ctx context.Context) error {
 	return nil
 }
 
-// find asks for the topics and their leaders.
+// find fills s.parts with the source's partitions and their leaders.
 func (s *surveyor) find(ctx context.Context) error {
 	e := s.e
 	m, err := e.wanted(ctx, s.q.Saved)
@@ -173,7 +173,7 @@ func (s *surveyor) find(ctx context.Context) error {
 	return nil
 }
 
-// loadCommitted asks the group of the start policy, if that counts.
+// loadCommitted fetches the consumer group's offsets, if the start policy applies and needs them.
 func (s *surveyor) loadCommitted(ctx context.Context) error {
 	if !s.first || s.e.cfg.Start.kind != startCommitted {
 		return nil
@@ -201,7 +201,7 @@ func (s *surveyor) byLeader() map[int32][]*surveyed {
 	return by
 }
 
-// ask puts all questions to one broker.
+// ask completes the surveys of the partitions that one broker leads.
 func (s *surveyor) ask(ctx context.Context, leader int32, parts []*surveyed) {
 	iso := s.e.cfg.Isolation
 	s.list(ctx, leader, parts, ReadUncommitted, tsEarliest, func(u *surveyed, o int64) { u.Start = o })
@@ -225,7 +225,8 @@ func (s *surveyor) ask(ctx context.Context, leader int32, parts []*surveyed) {
 	}
 }
 
-// findTruncations sets Invalid for the partitions whose log was cut below the saved position, as a run would find it.
+// findTruncations sets Invalid for the partitions whose log was truncated before the saved position. It uses the same
+// check as a run.
 func (s *surveyor) findTruncations(ctx context.Context, leader int32, parts []*surveyed) {
 	checks := map[*surveyed]*unsettled{}
 	var qs []query
@@ -255,7 +256,7 @@ func (s *surveyor) findTruncations(ctx context.Context, leader int32, parts []*s
 	}
 }
 
-// orEnd is the answer to a question for a time: without a record that is as late, the end.
+// orEnd returns the offset that a lookup by timestamp has found, or the partition's end if it has found none.
 func orEnd(offset int64, u *surveyed) int64 {
 	if offset < 0 {
 		return u.End
@@ -263,7 +264,7 @@ func orEnd(offset int64, u *surveyed) int64 {
 	return offset
 }
 
-// begin sets where a partition without a position would begin, or tells that this takes a question for a time.
+// begin sets u.Begin according to the start policy. It returns true instead if that needs a lookup by timestamp.
 func (s *surveyor) begin(u *surveyed) (byTime bool) {
 	kind := s.e.cfg.Start.kind
 	if !s.first {
@@ -287,7 +288,7 @@ func (s *surveyor) begin(u *surveyed) (byTime bool) {
 	return false
 }
 
-// list asks one question about all partitions that have answered so far.
+// list looks up the offset for ts in each partition that has not failed yet, and passes the results to into.
 func (s *surveyor) list(ctx context.Context, leader int32, parts []*surveyed, iso Isolation, ts int64, into func(*surveyed, int64)) {
 	var qs []query
 	var asked []*surveyed
@@ -313,7 +314,7 @@ func (s *surveyor) list(ctx context.Context, leader int32, parts []*surveyed, is
 	}
 }
 
-// fail notes why a partition couldn't be asked: which broker, and where that should be.
+// fail records why a partition could not be queried, with the ID and address of its broker.
 func (s *surveyor) fail(u *surveyed, leader int32, err error) {
 	who := fmt.Sprintf("broker %d", leader)
 	if addr := s.brokers[leader]; addr != "" {
@@ -328,7 +329,7 @@ func (s *surveyor) fail(u *surveyed, leader int32, err error) {
 	u.Identity = was.Identity
 }
 
-// readOldest reads the first record behind each position.
+// readOldest sets Oldest by reading the first unprocessed record of each partition.
 func (s *surveyor) readOldest(ctx context.Context, leader int32, parts []*surveyed) {
 	slots := make(chan struct{}, surveyReads)
 	var wg sync.WaitGroup
@@ -344,15 +345,15 @@ func (s *surveyor) readOldest(ctx context.Context, leader int32, parts []*survey
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			// That a time isn't known is no failure of the survey.
+			// An unknown timestamp does not fail the survey.
 			u.Oldest, _ = s.timeAt(ctx, leader, u, from)
 		})
 	}
 	wg.Wait()
 }
 
-// timeAt is the timestamp of the first record at an offset or behind it, below the end. What transactions took back, and
-// their markers, are passed over.
+// timeAt returns the timestamp of the first record at or after offset from, or zero if there is none before u.End. It
+// skips transaction markers and, under read_committed, aborted records.
 func (s *surveyor) timeAt(ctx context.Context, leader int32, u *surveyed, from int64) (time.Time, error) {
 	e := s.e
 	opts := kgo.ProcessFetchPartitionOpts{Topic: u.Topic, Partition: u.Number, IsolationLevel: kgo.ReadUncommitted()}
@@ -360,7 +361,7 @@ func (s *surveyor) timeAt(ctx context.Context, leader int32, u *surveyed, from i
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
 	for from < u.End {
-		// One batch at a time: of the first partition a broker sends at least that, whatever its limit.
+		// A limit of one byte fetches one record batch, because a broker always sends at least one.
 		req := fetchRequest(e.cfg.Isolation, 0, DefaultFetchMaxBytes)
 		t := fetchTopic(u.topic)
 		t.Partitions = []kmsg.FetchRequestTopicPartition{fetchPartition(u.Number, from, u.leaderEpoch, 1)}

@@ -141,7 +141,8 @@ const (
 	pageBytes = 1 << 20
 )
 
-// nextPage returns the page that should take about the given memory, judging by the records of the last one.
+// nextPage returns how many records to request next, so that they take about the given bytes of memory. It estimates
+// their size from the records of the last page.
 func nextPage(page int64, last []batch.Record, bytes int64) int64 {
 	fitting := bytes * int64(len(last)) / memoryOf(last)
 	return max(1, min(fitting, 4*page, maxPage))

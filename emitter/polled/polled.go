@@ -27,9 +27,9 @@ import (
 type Log interface {
 	// Partitions lists all partitions, in any order. New ones may appear at any time, but none may disappear.
 	Partitions(ctx context.Context) ([]Partition, error)
-	// Read returns the records with start <= Offset < end, in order. It may return only the first of them, but at
-	// least one. The range is within the bounds that Partitions has reported. The source keeps the records, so their
-	// bytes must not be reused.
+	// Read returns the records with start <= Offset < end, in order. It may stop early, but must return at least one
+	// record. The range is within the bounds that Partitions has reported. The source keeps the records, so their bytes
+	// must not be reused.
 	Read(ctx context.Context, partition int32, start, end int64) ([]batch.Record, error)
 }
 

@@ -46,7 +46,7 @@ func openAvro(r *io.SectionReader, memory budget) (header []string, next func() 
 		return nil, nil, err
 	}
 	switch f.schema, err = schemacodec.ParseAvroWriter(meta["avro.schema"]); {
-	case errors.Is(err, io.EOF): // it must not pass for the end of the file
+	case errors.Is(err, io.EOF): // it must not be mistaken for the end of the file
 		return nil, nil, errors.New("the schema of the Avro file is missing or incomplete")
 	case err != nil:
 		return nil, nil, fmt.Errorf("the schema of the Avro file: %w", err)
@@ -155,14 +155,14 @@ func (f *avroFile) sized() ([]byte, error) {
 	}
 }
 
-// take reads n bytes. Its buffer grows with what the file holds, not with what it claims.
+// take reads n bytes. It grows its buffer as data arrives, so that a corrupt length cannot cause a large allocation.
 func (f *avroFile) take(n int64) ([]byte, error) {
 	b := bytes.NewBuffer(make([]byte, 0, min(n, 1<<20)+bytes.MinRead))
 	_, err := io.CopyN(b, f.r, n)
 	return b.Bytes(), truncated(err)
 }
 
-// truncated replaces an end of file that is not the regular one.
+// truncated converts an unexpected end of file to errTruncated.
 func truncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errTruncated

@@ -31,9 +31,9 @@ func Paths(globs ...string) file.Source { return Of(file.Paths(globs...)) }
 // Of returns a source that reads the files of s as Parquet and Avro files.
 func Of(s file.Source) file.Source { return s.WithContainer(Open).WithRevision(openRevised) }
 
-// Open is the first revision of the file.Container of both formats, which it recognizes by their first bytes. It
-// returns FLOAT16 values as two bytes. Prefer Paths and Of, which return them as floats, except in the files that a
-// source began to read with Open.
+// Open is a file.Container for Parquet and Avro files, which it recognizes by their first bytes. It is the first
+// revision, and returns FLOAT16 values as two bytes. Prefer Paths and Of, which return them as floats, except in the
+// files that a source began to read with Open.
 func Open(r io.ReaderAt, size int64) (header []string, next func() ([]byte, error), err error) {
 	return open(r, size, parquetOptions{halfAsBytes: true, memory: parquetMemory()})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// maxRow bounds the Avro record of a row, which a few bytes of a file can make arbitrarily long. A file source takes no
-// larger record.
+// maxRow limits the size of a row's Avro record, because a few bytes of Parquet can expand to any length. It equals the
+// largest record that a file source accepts.
 const maxRow = 16 << 20
 
 // parquetFile converts the rows of a Parquet file to Avro records. It holds one page and one dictionary of each column.
@@ -116,7 +116,7 @@ func (f *parquetFile) appendColumn(dst []byte, c *column, repetition int) ([]byt
 				return nil, err
 			}
 		}
-		return append(dst, 0), nil // the branch null, or no blocks
+		return append(dst, 0), nil // the null branch of a union, or an empty array or map
 	}
 	for {
 		var err error
@@ -156,8 +156,8 @@ func (f *parquetFile) appendContent(dst []byte, c *column, repetition int) ([]by
 	return f.appendFields(dst, c, repetition)
 }
 
-// appendFields appends the children of a group. In Avro, a record, the wrapper of a list and an entry of a map are
-// all just that.
+// appendFields appends the children of a group. Avro encodes a record, the wrapper of a list and an entry of a map in
+// the same way, as the concatenation of their children.
 func (f *parquetFile) appendFields(dst []byte, c *column, repetition int) (_ []byte, err error) {
 	for _, child := range c.children {
 		if dst, err = f.appendColumn(dst, child, repetition); err != nil {

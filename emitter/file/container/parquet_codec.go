@@ -65,7 +65,7 @@ func (c *codecs) decompress(codec format.CompressionCodec, dst, src []byte) (n i
 			"write the file with snappy, zstd, gzip, lz4 or brotli")
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it ends too early") // it must not pass for the end of the file
+		err = errors.New("it ends too early") // it must not be mistaken for the end of the file
 	}
 	if err != nil {
 		return 0, fmt.Errorf("decompressing a page with %s: %w", codec, err)
@@ -132,7 +132,7 @@ func decompressHadoopLZ4(dst, src []byte) (n int, ok bool) {
 	return n, len(src) == 0
 }
 
-// cutSized splits data after a length of four bytes and that many bytes.
+// cutSized reads a four-byte length, and returns that many bytes and the rest of data.
 func cutSized(data []byte, order binary.ByteOrder) (content, rest []byte, ok bool) {
 	if len(data) < 4 {
 		return nil, nil, false

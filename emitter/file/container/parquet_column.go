@@ -79,7 +79,7 @@ func (r *columnReader) peek() error {
 	return nil
 }
 
-// skipAbsent consumes an entry that stands for an absent column, which is present from the given definition level.
+// skipAbsent consumes the entry for a null or an empty list. Its definition level must be below the given one.
 func (r *columnReader) skipAbsent(repetition, definition int) error {
 	if err := r.peek(); err != nil {
 		return err

@@ -64,7 +64,7 @@ func refersToOtherFiles(meta *format.FileMetaData) bool {
 func decodeThrift(data []byte, into any) error {
 	err := thrift.NewDecoder(new(thrift.CompactProtocol).NewReaderFromBytes(data)).Decode(into)
 	if errors.Is(err, io.EOF) {
-		return errThriftCut // it must not pass for the end of the file
+		return errThriftCut // it must not be mistaken for the end of the file
 	}
 	return err
 }

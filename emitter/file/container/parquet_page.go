@@ -33,7 +33,7 @@ func newBudget(r io.ReaderAt, limit int64) budget {
 	return budget{limit: limit, source: source}
 }
 
-// share counts memory against the limit of the source alone.
+// share counts memory against the limit of the whole source, but not against that of the file.
 func (b *budget) share(bytes int64) error {
 	if b.source == nil {
 		return nil
@@ -51,7 +51,7 @@ func (b *budget) reserve(bytes int64) error {
 	return b.share(bytes)
 }
 
-// grow returns buf with n elements of any value, or a new slice if buf is too small.
+// grow returns a slice of n elements with unspecified values. It reuses buf if that is large enough.
 func grow[T any](b *budget, buf []T, n int64) ([]T, error) {
 	if n <= int64(cap(buf)) {
 		return buf[:n], nil

@@ -16,7 +16,7 @@ type column struct {
 	optional, repeated bool
 	definition         int // the definition level from which it is present
 	repetition         int // the repetition level at which it repeats
-	first, end         int // its leaves
+	first, end         int // the range of its leaves in schemaBuilder.leaves
 
 	leaf     *leafType   // nil for a group
 	physical format.Type // of a leaf
@@ -173,7 +173,7 @@ func (c *column) unwrap(e *format.SchemaElement) {
 			inner.role = asChild
 		}
 	case isMap || converted(e, deprecated.Map) || converted(e, deprecated.MapKeyValue):
-		// A map whose keys have no plain text stays a list of records.
+		// A map whose keys cannot be converted to strings remains a list of records.
 		c.role = asChild
 		if len(inner.children) != 2 {
 			return

@@ -107,7 +107,7 @@ func plainValues(c *column, data []byte) func() ([]byte, error) {
 }
 
 func runLengthBooleans(data []byte) func() ([]byte, error) {
-	data, _, _ = cutSized(data, binary.LittleEndian) // without runs, the first value is missing
+	data, _, _ = cutSized(data, binary.LittleEndian) // if this fails, reading the first value reports the error
 	runs := newRunReader(data, 1)
 	return func() ([]byte, error) {
 		bit, ok := runs.next()
@@ -254,7 +254,7 @@ func decodeAll[T any](into *[]T, data []byte, count, most int64, memory *budget,
 		return err
 	}
 	if *into, err = decode((*into)[:0], data); err != nil {
-		return errors.New(err.Error()) // an io.EOF in it must not pass for the end of the file
+		return errors.New(err.Error()) // a wrapped io.EOF must not be mistaken for the end of the file
 	}
 	return nil
 }
