@@ -22,8 +22,8 @@ import (
 const (
 	// SuffixRestoring marks an incomplete copy, whatever follows it in the name. It is safe to delete.
 	SuffixRestoring = ".restoring"
-	// SuffixRestored marks a complete copy that is about to replace the directory, and then the directory that it has
-	// replaced.
+	// SuffixRestored marks a complete copy that is about to replace the data directory. Just after the two have been
+	// swapped, it marks the old directory.
 	SuffixRestored = ".restored"
 	// SuffixReplaced marks a directory that was replaced. A timestamp follows it.
 	SuffixReplaced = ".replaced-"

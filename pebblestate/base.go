@@ -41,9 +41,9 @@ const (
 // Base describes a base snapshot, from which a replay can start.
 type Base struct {
 	Txid    batch.Txid
-	Chain   uint64 // the ledger's as of Txid
+	Chain   uint64 // the ledger's chain at Txid
 	Created time.Time
-	Bytes   int64 // of its files, whether or not the database still has them too
+	Bytes   int64 // the size of its files, including those shared with the database
 }
 
 // baseInfo is the content of BASE: a line of JSON, and a line with the CRC-32C of that.
@@ -56,8 +56,8 @@ type baseInfo struct {
 	Files    []baseFile `json:"files"` // by path
 }
 
-// baseFile is one file of a base. Tables have no checksum here: each of their blocks has one, which every read checks, and
-// to compute another would mean to read the whole state.
+// baseFile describes one file of a base. Sum is nil for SSTables. Each of their blocks has its own checksum, which
+// every read verifies, and computing another would require reading the whole state.
 type baseFile struct {
 	Path string  `json:"path"` // below the base, with slashes
 	Size int64   `json:"size"`
@@ -76,7 +76,7 @@ func (i *baseInfo) base() Base {
 func (i *baseInfo) encode() []byte {
 	b, err := json.Marshal(i)
 	if err != nil {
-		panic(err) // strings, numbers and a time within the calendar
+		panic(err) // its fields can always be encoded
 	}
 	return fmt.Appendf(b, "\n%08x\n", crc32.Checksum(b, castagnoli))
 }
@@ -103,7 +103,7 @@ func decodeBaseInfo(b []byte) (i baseInfo, err error) {
 	return i, nil
 }
 
-// isTable tells whether a file of Pebble's holds tables or their values: it is never changed once it is written.
+// isTable reports whether a file is an SSTable or a blob file. Pebble never modifies these after writing them.
 func isTable(name string) bool {
 	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob")
 }
@@ -113,7 +113,7 @@ func baseName(txid batch.Txid) string { return fmt.Sprintf("%0*d", baseTxidDigit
 // BasePath returns the path of the base as of a txid, inside the data directory.
 func BasePath(txid batch.Txid) string { return BasesDir + "/" + baseName(txid) }
 
-// brokenBase is the error of a base that isn't as it was made: the database isn't concerned.
+// brokenBase returns the error for a corrupt base. The database itself is not affected.
 func brokenBase(path string, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "base", fmt.Errorf("%s, in a base snapshot for replays, is damaged or missing: %w", path, oneLine{err}),
 		"remove that snapshot's directory: the store itself is intact, and needs it only for replays")
@@ -169,7 +169,7 @@ func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
 	return db.makeBase(ctx, now, keepExisting)
 }
 
-// onExisting says what becomes of a base that has the txid of a new one.
+// onExisting says what makeBase does if a base with the same txid already exists.
 type onExisting bool
 
 const (
@@ -220,7 +220,7 @@ func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting) 
 	return info.base(), db.sweepBases()
 }
 
-// chainAt is the ledger's digest as of a txid whose entry is there.
+// chainAt returns the ledger's chain at a txid, whose entry must not have been trimmed.
 func (db *DB) chainAt(ctx context.Context, txid batch.Txid) (chain uint64, err error) {
 	found := txid == 0
 	for e, err := range db.Store().Entries(ctx, txid, txid) {
@@ -298,7 +298,7 @@ func (db *DB) removeBases(unwanted func(batch.Txid) bool) error {
 	return db.sweepBases()
 }
 
-// sweepBases removes what was being made or removed when a process ended. REQUIRES: db.basing is held.
+// sweepBases removes the partial bases, whose creation or removal has not finished. REQUIRES: db.basing is held.
 func (db *DB) sweepBases() error {
 	o := &db.opts
 	dir := o.FS.PathJoin(o.Dir, BasesDir)
@@ -333,8 +333,8 @@ func (db *DB) RestoreBase(ctx context.Context, txid batch.Txid, dir string) (Bas
 	return info.base(), copyBase(ctx, db.opts.FS, db.baseDir(baseName(txid)), dir, &info)
 }
 
-// LinkBases links the bases of the database in from, which may be open elsewhere, into its checkpoint in to. If a base
-// is removed meanwhile, the error wraps fs.ErrNotExist and the work may be partly done.
+// LinkBases adds the bases of the data directory from to the directory to, which is a checkpoint of it. Another process
+// may have from open. If a base is removed meanwhile, the error wraps fs.ErrNotExist, and the work may be partly done.
 func LinkBases(ctx context.Context, from, to string) error {
 	fsys := vfs.Default
 	names, err := listDir(fsys, fsys.PathJoin(from, BasesDir))
@@ -356,7 +356,7 @@ func LinkBases(ctx context.Context, from, to string) error {
 		}
 		info, err := decodeBaseInfo(b)
 		if err != nil {
-			continue // it isn't one, see Bases
+			continue // Bases skips it too
 		}
 		if err := copyBase(ctx, fsys, source, target, &info); err != nil {
 			return err
@@ -368,7 +368,7 @@ func LinkBases(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// copyBase copies what info lists.
+// copyBase verifies the files that info lists, and links or copies them into a new data directory.
 func copyBase(ctx context.Context, fsys vfs.FS, from, to string, info *baseInfo) error {
 	if err := makeDir(fsys, fsys.PathJoin(to, dbName)); err != nil {
 		return err
@@ -376,7 +376,7 @@ func copyBase(ctx context.Context, fsys vfs.FS, from, to string, info *baseInfo)
 	if err := writeFile(fsys, to, creatingName, nil); err != nil {
 		return err
 	}
-	var last []byte // FORMAT, which makes it a database
+	var last []byte // FORMAT is written last, because it marks the database as complete
 	for _, f := range info.Files {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)

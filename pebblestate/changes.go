@@ -14,18 +14,19 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The write sets of a batch, kept as they were applied: merge operands stay operands. They are one stream of items, cut into
-// chunks anywhere between two items; each chunk has a checksum over its key, too, so that none passes for another.
+// The kept changes of a batch are its write sets as they were applied, so merge operands are not resolved. They are
+// encoded as a stream of items, which is split into chunks between items. The checksum of a chunk also covers its key,
+// so that one chunk cannot be mistaken for another.
 
 const (
 	changesVersion = 1
-	// changesChunk bounds the items under one key, in bytes; a larger one has a chunk of its own.
+	// changesChunk is the size in bytes after which a new chunk begins. An item is never split.
 	changesChunk = 256 << 10
-	// changesSum is the length of the checksum behind each chunk.
+	// changesSum is the length of the checksum at the end of each chunk.
 	changesSum = 4
 )
 
-// The items. Those of a write are itemWrite plus the operation.
+// These are the kinds of items. The kind of a write is itemWrite plus its state.Op.
 const (
 	itemState = 0 // a write set begins
 	itemShard = 1 // the writes of a shard begin
@@ -36,7 +37,7 @@ func changesKey(txid batch.Txid, chunk int) []byte {
 	return binary.BigEndian.AppendUint32(txidKey(kindChanges, txid), uint32(chunk))
 }
 
-// putChanges keeps the sets beside the ledger entry.
+// putChanges stores the write sets of the batch w.txid, for DB.Changes.
 func (w *writer) putChanges(sets []*state.WriteSet) error { return encodeChanges(w.txid, sets, w.set) }
 
 // encodeChanges passes the chunks of a batch's sets to put, in key order.
@@ -103,7 +104,7 @@ func changesChecksum(key, chunk []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, chunk)
 }
 
-// errChecksum is a chunk whose bytes aren't those that were written.
+// errChecksum is the error for a corrupt chunk.
 var errChecksum = errors.New("the checksum is wrong")
 
 // Changes returns what a committed batch wrote. ok is false if its changes were not kept or have been trimmed. The sets
@@ -142,16 +143,16 @@ func (db *DB) Changes(ctx context.Context, txid batch.Txid) (sets []*state.Write
 
 const remedyChanges = "the batch's results are stored separately: check them with `replay --verify`, and restore a savepoint if they are wrong"
 
-// changesReader puts the chunks of one batch together.
+// changesReader decodes the chunks of one batch into its write sets.
 type changesReader struct {
 	txid   batch.Txid
 	shards int
 
 	sets   []*state.WriteSet
-	writes *[]state.Write // of the shard at hand; nil before the first
+	writes *[]state.Write // those of the current shard; nil before the first
 	chunks int
 	ended  bool
-	err    error // the first; items are read on after a wrong checksum only
+	err    error // the first error; decoding continues only after a wrong checksum
 	broken bool
 }
 
@@ -161,7 +162,7 @@ func (d *changesReader) fail(err error) {
 	}
 }
 
-// chunk takes the next one. The sets will refer to b.
+// chunk decodes the next chunk. The sets will refer to b.
 func (d *changesReader) chunk(key, b []byte) {
 	n := d.chunks
 	d.chunks++

@@ -27,7 +27,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, context.Cause(ctx)
 	}
-	if _, err := db.Identity(ctx); err != nil { // which the copy is to carry
+	if _, err := db.Identity(ctx); err != nil { // assigns one if necessary, so that the copy shares it
 		return 0, err
 	}
 	switch _, err := o.FS.Stat(dir); {
@@ -42,7 +42,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err := writeFile(o.FS, dir, creatingName, nil); err != nil {
 		return 0, err
 	}
-	// The logs are copied while commits wait: of what is in tables there are none.
+	// Commits wait while the write-ahead logs are copied. Flush first, so that those are short.
 	if err := db.background(func() error { return pebbleOf(db).Flush() }); err != nil {
 		return 0, err
 	}
@@ -50,7 +50,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err != nil {
 		return 0, err
 	}
-	mark := floorMark{txid: v.txid, phase: working} // the logs are copies that end where the original was written
+	mark := floorMark{txid: v.txid, phase: working} // the copied logs were not closed cleanly
 	if err := writeFile(o.FS, dir, floorName, mark.encode()); err != nil {
 		return 0, err
 	}
@@ -70,8 +70,8 @@ type pendingCopy struct {
 	linked map[string]bool
 }
 
-// checkpoint has commits wait only while files are linked and the little that is left in the logs is copied: what was copied is
-// synced behind that, before the copy is marked as a database.
+// checkpoint copies Pebble's files to dir. Commits wait only while SSTables are linked and the logs are copied. The
+// copies are synced afterwards, before the caller marks the directory as a database.
 func (db *DB) checkpoint(ctx context.Context, dir string) (*version, error) {
 	c := &pendingCopy{dir: dir, linked: map[string]bool{}}
 	v, held, err := db.copyLocked(c)
@@ -87,8 +87,8 @@ func (db *DB) checkpoint(ctx context.Context, dir string) (*version, error) {
 	return v, db.orFailed(func() error { return syncCopy(db.opts.FS, c) })
 }
 
-// copyLocked makes the copy while commits wait, and returns for how long. The version is released, so its rows cannot be
-// read.
+// copyLocked makes the copy while commits wait, and returns how long they had to. The returned version has been
+// released, so its rows cannot be read.
 func (db *DB) copyLocked(c *pendingCopy) (v *version, held time.Duration, err error) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
@@ -114,7 +114,7 @@ func (db *DB) copyLocked(c *pendingCopy) (v *version, held time.Duration, err er
 	return v, time.Since(began), err
 }
 
-// syncCopy makes a copy durable: its files, then the names of them and its own.
+// syncCopy makes a copy durable. It syncs the files, then their directory, and then the parent directory.
 func syncCopy(fsys vfs.FS, c *pendingCopy) error {
 	dir := c.dir
 	names, err := fsys.List(dir)
@@ -142,10 +142,11 @@ func syncCopy(fsys vfs.FS, c *pendingCopy) error {
 	return errors.Join(syncDir(fsys, dir), syncDir(fsys, fsys.PathDir(dir)))
 }
 
-// copyPebble makes a checkpoint of Pebble's. All that has been published is in the log files already, so that they needn't be
-// synced for it.
+// copyPebble creates a Pebble checkpoint. It does not sync the log first, because every published write is already
+// there.
 func copyPebble(p *pebble.DB, dir string) (err error) {
-	// Pebble panics if it can't write the copy's markers; it holds nothing then that a deferred call doesn't give back.
+	// Pebble panics if it cannot write the copy's marker files. Recovering is safe, because it releases everything in
+	// deferred calls.
 	defer func() {
 		if r := recover(); r != nil {
 			failed, ok := r.(error)

@@ -22,7 +22,7 @@ import (
 type Commit struct {
 	Entry     txstate.Entry
 	Positions []txstate.SavedPosition // of the partitions that moved or joined
-	Sets      []*state.WriteSet       // a state's set at most once
+	Sets      []*state.WriteSet       // at most one for each state
 	Schemas   []state.Schema          // of states that are new, or whose schema changes
 	Statics   []StaticTable           // contents that this batch is the first to use
 	Input     []Input                 // the kept input that the batch has read
@@ -30,14 +30,14 @@ type Commit struct {
 	Keep bool
 
 	allSets []*state.WriteSet // if not nil, what Keep stores: see withoutRemoteRows
-	note    []byte            // of a Part
-	held    shardSet          // of a Part: see OfSlot
+	note    []byte            // only for a Part: its new note
+	held    shardSet          // only for a Part: see OfSlot
 }
 
-// entryBytes is about what a ledger entry takes, and again each range of it with its position.
+// entryBytes is the approximate size of a ledger entry without its ranges, and also of one range with its position.
 const entryBytes = 256
 
-// rowBytes is about what the sets take in a write.
+// rowBytes returns the approximate encoded size of the write sets.
 func (c *Commit) rowBytes() (n int64) {
 	for _, s := range c.Sets {
 		if s.Spilled != nil {
@@ -109,7 +109,7 @@ func (db *DB) Commit(ctx context.Context, commits []Commit) error {
 // schemas. It writes nothing.
 func (db *DB) Fits(c Commit) error {
 	limit := db.opts.MaxBatchBytes
-	if c.rowBytes() < limit/8 && len(c.Statics) == 0 { // no encoding makes that much of it
+	if c.rowBytes() < limit/8 && len(c.Statics) == 0 { // it fits with any overhead of encoding
 		return nil
 	}
 	db.writing.Lock()
@@ -122,7 +122,7 @@ func (db *DB) Fits(c Commit) error {
 	return err
 }
 
-// write is one write of Pebble in the making, and what the database is after it.
+// write is a prepared Pebble write, together with the last commit and the states that it results in.
 type write struct {
 	b         *pebble.Batch
 	rows      *tableRows    // if not nil, the rows, which b leaves out
@@ -132,7 +132,8 @@ type write struct {
 	states    map[string]*table
 }
 
-// buildWrites encodes commits as one write, or, if that would be too large, each half by itself. Nothing of the database changes by it.
+// buildWrites encodes commits as one write. If that fails, as it does when they are too large, it splits them in half
+// recursively. It does not change the database.
 func buildWrites(db *DB, commits []Commit, states map[string]*table) ([]*write, error) {
 	if len(commits) == 0 {
 		return nil, nil
@@ -178,7 +179,7 @@ func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64)
 	if !direct {
 		size += rowBytes
 	}
-	// Left to itself, a batch of Pebble grows by doubling: up to four times its size in memory.
+	// Allocate the Pebble batch at its full size. Growing it by doubling would take up to four times as much memory.
 	w := newWriter(db, e.Txid, int(min(size, limit)))
 	w.limit, w.held = limit, commits[0].held
 	last := committed{txid: e.Txid, chain: e.Chain, time: e.Time}
@@ -193,7 +194,7 @@ func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64)
 			return nil, err
 		}
 	}
-	// In key order the write can be a table.
+	// Sort the runs by key, so that the write can be ingested as an SSTable.
 	slices.SortStableFunc(runs, func(a, b []*state.WriteSet) int {
 		return bytes.Compare(states[a[0].State].prefix, states[b[0].State].prefix)
 	})
@@ -207,7 +208,7 @@ func buildWrite(db *DB, commits []Commit, states map[string]*table, limit int64)
 	return &write{b: w.b, rows: rows, commits: commits, committed: last, states: states}, nil
 }
 
-// putEntry writes all of a commit but its schemas and rows.
+// putEntry writes everything in a commit except its schemas and rows.
 func (w *writer) putEntry(c *Commit) error {
 	w.txid = c.Entry.Txid
 	for i := range c.Positions {
@@ -243,7 +244,7 @@ func (w *writer) putEntry(c *Commit) error {
 	return nil
 }
 
-// writer fills a batch of Pebble up to a limit.
+// writer fills a Pebble batch, and enforces a limit on its size.
 type writer struct {
 	b      *pebble.Batch
 	txid   batch.Txid
@@ -255,12 +256,12 @@ type writer struct {
 	lastID uint64 // what newStateID has returned last, or 0
 }
 
-// newWriter has room for size bytes from the start.
+// newWriter returns a writer whose batch has an initial capacity of size bytes.
 func newWriter(db *DB, txid batch.Txid, size int) *writer {
 	return &writer{b: pebbleOf(db).NewBatchWithSize(size), txid: txid, limit: db.opts.MaxBatchBytes, shards: db.format.Shards, db: db}
 }
 
-// opBytes is at least what an operation costs in a batch beyond key and value: kind and two lengths.
+// opBytes is an upper bound on the overhead of an operation in a Pebble batch: its kind and two lengths.
 const opBytes = 11
 
 // room fails if the batch can't take n more bytes.
@@ -290,8 +291,8 @@ func (w *writer) delete(key []byte) error {
 	return w.b.Delete(key, nil)
 }
 
-// putSchemas writes new and changed schemas and returns the states with them. A state that is written without a
-// schema is kept as opaque.
+// putSchemas writes new and changed schemas, and returns the updated states without modifying the given map. A new
+// state that has writes but no schema gets the kind "opaque".
 func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*table, error) {
 	copied := false
 	put := func(s state.Schema) error {
@@ -331,7 +332,8 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 	return states, nil
 }
 
-// putSets writes what a run of batches does to one state: dropped windows first, then each shard's writes in key order.
+// putSets writes the combined changes of consecutive batches to one state: first the dropped windows, then each shard's
+// writes in key order.
 func (w *writer) putSets(t *table, run []*state.WriteSet) error {
 	for _, s := range run {
 		if len(s.Shards) != w.shards {
@@ -407,7 +409,7 @@ func commitWrite(db *DB, w *write) error {
 	}
 	number := db.current.Load().number + 1
 	db.residency.BeginCommit(number)
-	// The order of these two is what keeps stale values out of the cache.
+	// The version must be published before the caches are updated. Otherwise a read could cache a stale value.
 	if err := db.publish(w.committed.txid, w.states); err != nil {
 		return err
 	}
@@ -425,11 +427,12 @@ func commitWrite(db *DB, w *write) error {
 	return nil
 }
 
-// failureGrace is how long a write under way may still end after the database has failed in the background.
+// failureGrace is how long to wait for a write in progress after the database has failed in the background.
 const failureGrace = 2 * time.Second
 
-// syncBatch applies a batch of Pebble and returns when it has been synced. It fails before anything is written, or with
-// ErrUnknownOutcome. txid is the last committed with it. REQUIRES: db.writing is held.
+// syncBatch applies a Pebble batch and waits until it is synced. After an error, either nothing has been written, or
+// the error wraps ErrUnknownOutcome. txid is the last committed txid once the batch is applied. REQUIRES: db.writing is
+// held.
 func syncBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	if err := db.writable(int64(b.Len())); err != nil {
 		return err
@@ -445,7 +448,7 @@ func syncBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	return applyBatch(db, b)
 }
 
-// syncWrite is sync for a write whose rows may be outside its batch.
+// syncWrite is like syncBatch, for a write whose rows may be outside its Pebble batch.
 func syncWrite(db *DB, w *write) error {
 	if db.hosting != nil {
 		return syncStaged(db, w)
@@ -476,20 +479,20 @@ func (db *DB) writable(n int64) error {
 	return checkFree(&db.opts, n)
 }
 
-// applyBatch is sync in Pebble alone. Each error wraps ErrUnknownOutcome.
+// applyBatch applies and syncs a batch in Pebble only, bypassing any journal. Each error wraps ErrUnknownOutcome.
 func applyBatch(db *DB, b *pebble.Batch) error { return applyWithRows(db, b, nil) }
 
-// applyWithRows is apply for a batch and further rows, which may be nil.
+// applyWithRows is like applyBatch, but also writes rows, which may be nil.
 func applyWithRows(db *DB, b *pebble.Batch, rows *tableRows) error {
 	return guardWrite(db, b, func() error { return storeBatch(db, b, rows) })
 }
 
-// guardWrite runs a write of Pebble that may never return if the database fails, and then closes its batch. Each error wraps
-// ErrUnknownOutcome.
+// guardWrite calls write in another goroutine, because Pebble may block forever once the database has failed. It closes
+// b if the write succeeds. Each error wraps ErrUnknownOutcome.
 func guardWrite(db *DB, b *pebble.Batch, write func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		err := errors.New("Pebble ended the write") // stands if Goexit ends it
+		err := errors.New("Pebble ended the write") // reported if write calls runtime.Goexit
 		defer func() {
 			if r := recover(); r != nil {
 				err = fmt.Errorf("Pebble panicked: %v", r)
@@ -524,7 +527,7 @@ func guardWrite(db *DB, b *pebble.Batch, write func() error) error {
 	return nil
 }
 
-// unknown marks an error: what was to be written may or may not be there.
+// unknown returns an error that wraps both ErrUnknownOutcome and the cause in err.
 func unknown(err error) error {
 	var e *batch.Error
 	if errors.As(err, &e) && errors.Is(error(e), err) {
@@ -565,7 +568,7 @@ func checkFree(o *Options, n int64) error {
 	}
 	u, err := o.FS.GetDiskUsage(o.Dir)
 	if err != nil {
-		return nil // not every file system can tell; the write itself will
+		return nil // not every file system reports its usage; on a full disk the write itself fails
 	}
 	if need := uint64(n + o.MinFreeBytes); u.AvailBytes < need {
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "commit",

@@ -28,9 +28,9 @@ func (s *Snapshot) BeganEarlier() bool {
 	return s.v.format.Format < FormatVersion || s.v.format.Earlier > 0
 }
 
-// Convert gives some states the rows that fill writes and no others, drops other states, and raises the format version.
-// A state that exists keeps its stored schema. fill may read the old rows from a snapshot. Nothing else may change the
-// states meanwhile.
+// Convert replaces the rows of the given states with those that fill writes, drops the states in drop, and raises the
+// format version. A state that exists keeps its stored schema. fill may read the old rows from a snapshot. Nothing else
+// may change the states meanwhile.
 //
 // Until its last write the store is unchanged, so Convert can be repeated after an error or a crash.
 func (db *DB) Convert(ctx context.Context, states []state.Schema, drop []string, fill func(PutWrite) error) error {
@@ -57,7 +57,7 @@ func (db *DB) Convert(ctx context.Context, states []state.Schema, drop []string,
 	if db.journal == nil {
 		return nil
 	}
-	// A new image frees the journal of the old rows. An earlier release that reads it finds the format version first.
+	// A new image removes the old rows from the journal. An earlier release that loads it stops at the format version.
 	return db.background(func() error { return db.sendImage(ctx) })
 }
 
@@ -83,7 +83,7 @@ func (s *staging) finishConversion(drop []string) error {
 		if err := s.name(s.b, states); err != nil {
 			return err
 		}
-		// FORMAT comes first: an earlier release takes a database that is ahead of that file for corrupt.
+		// Write FORMAT first. An earlier release would report a database that is newer than that file as corrupt.
 		return errors.Join(s.b.Set(keyFormat, f.encode(), nil), db.writeFormat(f))
 	})
 	if err != nil {
@@ -93,8 +93,8 @@ func (s *staging) finishConversion(drop []string) error {
 	return db.publish(db.rec.committed.txid, states)
 }
 
-// loadFormat reads the database's copy of FORMAT. The two differ in their versions if a conversion was interrupted
-// between its writes of them, or if it has come from the journal. The database's copy decides.
+// loadFormat reads the copy of FORMAT that is stored in Pebble, which takes precedence over the file. Their versions
+// can differ if a conversion was interrupted between writing them, or if the conversion arrived through the journal.
 func (db *DB) loadFormat() (format, error) {
 	b, err := db.value(keyFormat)
 	if err != nil {

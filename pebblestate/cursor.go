@@ -20,15 +20,15 @@ type Cursor struct {
 	table *table    // nil if the state has no rows
 	it    io.Closer // see iteratorOf; nil before the first seek
 	shard int
-	lead  int         // the length of what precedes a row's key in Pebble
+	lead  int         // the length of the state and shard prefix of a Pebble key
 	buf   []byte      // the key of a seek in Pebble
-	limit []byte      // and its limit
+	limit []byte      // the limit of that seek
 	gaps  []cache.Gap // of the shard
-	steps int         // that the iterator has taken over Pebble's entries
+	steps int         // the iterator's internal steps up to the last seek
 
 	resident cache.Cursor // answers instead of the iterator where it can
 
-	// After a Seek, key is the first row from from on; nil if there is none.
+	// These cache the last Seek, if sought is set. key is the first key at or after from, or nil if there is none.
 	sought           bool
 	from, key, value []byte
 }
@@ -120,7 +120,8 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	return c.key, c.value, nil
 }
 
-// minGapEntries is the least number of entries in a gap. Fewer are stepped over in about the time of a seek.
+// minGapEntries is the least number of Pebble entries worth remembering as a gap. Stepping over fewer takes about as
+// long as a seek.
 const minGapEntries = 32
 
 // wasCostly reports whether the range that the last seek has crossed is worth remembering as one gap.
@@ -130,8 +131,8 @@ func (c *Cursor) wasCostly(skippedGaps int) bool {
 	return c.steps-before >= minGapEntries || skippedGaps > 1
 }
 
-// advance moves the iterator to the first row from c.from on, and returns how many gaps it has skipped. next says that
-// the iterator is at the row before.
+// advance moves the iterator to the first row at or after c.from, and returns how many gaps it has skipped. next is
+// true if the iterator is at the row just before that.
 func (c *Cursor) advance(next bool) (valid bool, skipped int) {
 	from, ahead := c.from, c.gaps[cache.FirstGapAfter(c.gaps, c.from):]
 	for {
@@ -191,7 +192,7 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error)
 	return c.key, c.value, nil
 }
 
-// retreat is advance for the last row before to.
+// retreat is like advance, but moves to the last row before to.
 func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 	previous := iteratorOf(c).Valid() && bytes.Equal(iteratorOf(c).Key()[c.lead:], to)
 	behind := c.gaps[:sort.Search(len(c.gaps), func(i int) bool { return bytes.Compare(c.gaps[i].From, to) >= 0 })]
@@ -219,7 +220,7 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 	}
 }
 
-// load takes the row at which the iterator is.
+// load sets c.key and c.value to the iterator's current row.
 func (c *Cursor) load(valid bool) (err error) {
 	c.key, c.value, c.sought = nil, nil, false
 	if !valid {

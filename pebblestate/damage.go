@@ -65,7 +65,7 @@ func (db *DB) undecodable(what string, err error) error {
 
 func (db *DB) pebbleDir() string { return db.opts.FS.PathJoin(db.opts.Dir, dbName) }
 
-// damagedBy is the error of a file that Pebble found corrupted.
+// damagedBy returns the error for a file that Pebble found corrupt. If path is empty, it is derived from err.
 func (db *DB) damagedBy(path string, err error) error {
 	if path == "" {
 		path = fileIn(db.pebbleDir(), db.opts.FS, err)
@@ -79,7 +79,7 @@ func (db *DB) damagedBy(path string, err error) error {
 	return e
 }
 
-// failedRead makes an error of one that Pebble returned for a read.
+// failedRead classifies an error that Pebble returned for a read. It returns nil for nil.
 func (db *DB) failedRead(err error) error {
 	switch _, hasCode := errors.AsType[*batch.Error](err); {
 	case err == nil || hasCode:
@@ -90,7 +90,7 @@ func (db *DB) failedRead(err error) error {
 	return fmt.Errorf("reading %s: %w", db.pebbleDir(), err)
 }
 
-// also returns err, together with what went wrong while cleaning up after it, if anything did.
+// also joins err with an error from the cleanup after it. If cleanup is nil, it returns err unchanged.
 func also(err, cleanup error) error {
 	if cleanup == nil {
 		return err
@@ -98,7 +98,7 @@ func also(err, cleanup error) error {
 	return errors.Join(err, cleanup)
 }
 
-// closed closes an iterator and returns err, or else what the iterator met.
+// closed closes an iterator. It returns err if that is not nil, and otherwise the iterator's error.
 func (db *DB) closed(it io.Closer, err error) error {
 	e := db.failedRead(it.Close())
 	if err == nil {
@@ -107,7 +107,7 @@ func (db *DB) closed(it io.Closer, err error) error {
 	return err
 }
 
-// openError makes an error of one that Pebble returned for opening a database that had been created whole.
+// openError classifies an error from opening an existing database. An unrecognized error counts as corruption.
 func openError(dir string, fsys vfs.FS, err error) error {
 	var e *batch.Error
 	switch {
@@ -129,9 +129,9 @@ var (
 	reWAL   = regexp.MustCompile(`(?i)\bwal (\d+)`)
 )
 
-// fileIn finds the file that an error of Pebble is about; dir itself if it can't.
+// fileIn returns the path of the file that a Pebble error mentions, or dir if it mentions none.
 func fileIn(dir string, fsys vfs.FS, err error) string {
-	text := fmt.Sprintf("%+v", err) // details tell which log was replayed
+	text := fmt.Sprintf("%+v", err) // the details name the log that was being replayed
 	var number int
 	switch {
 	case errors.Is(err, pebble.ErrDBDoesNotExist):
@@ -153,21 +153,22 @@ func fileIn(dir string, fsys vfs.FS, err error) string {
 	return dir
 }
 
-// manifest is what is known of the MANIFEST before Pebble reads it. Pebble takes the first broken record for the
-// file's end, and then removes what the shorter MANIFEST doesn't name.
+// manifest is the result of checking the MANIFEST before Pebble reads it. Pebble treats the first corrupt record as the
+// end of the file, and then deletes all files that only the later records name.
 type manifest struct {
 	path string
-	torn bool // the last record is broken: a crash may have done that
+	torn bool // the last record is corrupt, which a crash can cause
 }
 
-// checkFiles looks for what Pebble doesn't notice: it must pass before Pebble opens the database for writing.
+// checkFiles detects a missing log and a corrupt MANIFEST, which Pebble would not notice. It must succeed before Pebble
+// opens the database for writing.
 func checkFiles(fsys vfs.FS, dir string, mark floorMark) (m manifest, err error) {
 	names, err := listDir(fsys, dir)
 	if err != nil {
 		return m, err
 	}
 	logs := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasSuffix(n, ".log") })
-	// While it works, Pebble makes a log before it removes the one before: at any time there is one.
+	// Except while it is opening, Pebble creates a new log before it removes the old one, so one must exist.
 	if len(logs) == 0 && mark.phase != opening {
 		return m, damaged(fsys.PathJoin(dir, "*.log"), errors.New("there is no write-ahead log"))
 	}
@@ -198,17 +199,17 @@ func checkFiles(fsys vfs.FS, dir string, mark floorMark) (m manifest, err error)
 	return m, nil
 }
 
-// Layout of the chunks in a MANIFEST: blocks of 32 KiB hold chunks of [checksum 4][length 2][type 1], little endian,
-// types 1 (a whole record), 2, 3 and 4 (its first, middle and last piece); a block's rest that is too short for a
-// header is zero.
+// A MANIFEST consists of blocks of 32 KiB, which hold chunks. The header of a chunk is [checksum 4][length 2][type 1],
+// in little endian. Type 1 is a whole record, and types 2, 3 and 4 are its first, middle and last piece. The end of a
+// block is padded with zeros if it is too short for a header.
 const (
 	recordBlock  = 32 << 10
 	recordHeader = 7
 	recordFirst  = 2
 )
 
-// scanRecords returns how far b consists of whole chunks, and whether a later record begins after that. One record
-// is synced before the next is written: a crash can leave holes in the last one, but no record behind a hole.
+// scanRecords returns the length of the valid chunks at the start of b, and whether another record begins after the
+// first invalid one. Pebble syncs each record before it writes the next, so a crash can corrupt only the last record.
 func scanRecords(b []byte) (good int, more bool) {
 	for good < len(b) {
 		if left := recordBlock - good%recordBlock; left < recordHeader {
@@ -232,7 +233,7 @@ func scanRecords(b []byte) (good int, more bool) {
 	return good, false
 }
 
-// chunkAt returns the size of the whole chunk at b[i:]; 0 if there is none.
+// chunkAt returns the size of the valid chunk that starts at b[i], or 0 if there is none.
 func chunkAt(b []byte, i int) int {
 	left := min(len(b)-i, recordBlock-i%recordBlock)
 	if left < recordHeader {

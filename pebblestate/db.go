@@ -34,29 +34,29 @@ import (
 // DB is an open database.
 type DB struct {
 	opts   Options
-	format format // as at the opening; its version may have risen since
+	format format // as read by Open; a conversion may have raised the version since
 	fence  *fence
 	lock   io.Closer
 	pebble io.Closer // see pebbleOf
 	tables any       // see tableOptionsOf
 	floor  *floor    // nil if read-only
-	// journal is nil without one. It is set before the database is handed out, but after the upkeep has started, which
-	// therefore must not read it.
+	// journal is nil if there is no journal. It is set before Open returns, but after the upkeep has started, so the
+	// upkeep must not read it.
 	journal *journaling
-	// journalFailure is that of a write which the journal may or may not hold. Pebble is intact, but cannot be written
-	// until it has caught up.
+	// journalFailure is the error of a write that may or may not have reached the journal. Pebble is intact, but must
+	// not be written until it has caught up with the journal.
 	journalFailure atomic.Pointer[error]
 
-	// current is what readers see. It is replaced only by what has been synced; nil once the database is closed.
+	// current is the version that readers see. It contains only synced writes, and is nil once the database is closed.
 	current   atomic.Pointer[version]
 	retaining atomic.Pointer[retention] // for the next commit
 	versions  sync.WaitGroup            // versions that aren't released yet
 
-	// failure is the first error after which nothing may be written; failed is closed with it.
+	// failure is the first fatal error, after which nothing may be written. failed is closed when it is set.
 	failure atomic.Pointer[error]
 	failed  chan struct{}
 
-	// writing is held from the first look at what a write builds on until it is published. It guards rec.
+	// writing serializes writes. It is held from the preparation of a write until its publication, and guards rec.
 	writing sync.Mutex
 	rec     record
 	// filedFormat is the version in the file FORMAT. writing guards it too.
@@ -65,14 +65,14 @@ type DB struct {
 	planWritten bool          // since the last version was published; writing guards it too
 	hosting     *hosting      // nil unless the store is staged
 
-	// manifested tells that Pebble has begun a MANIFEST since it was opened. It hasn't while it has flushed nothing, which is
-	// so after a kill between the flush of old logs and the making of a new one: a checkpoint of Pebble's would then hold
-	// an empty one.
+	// manifested is set once Pebble has started a new MANIFEST since it was opened. Until then, a Pebble checkpoint
+	// would have an empty MANIFEST. Pebble normally starts one when it flushes the old logs during Open. There are no
+	// such logs if the previous process was killed after flushing its own and before creating a new one.
 	manifested atomic.Bool
 
-	// reshaped tells that tables have come or gone since behind was worked out.
+	// behind caches the result of Behind. reshaped is set when SSTables have been added or removed since then.
 	reshaped, behind atomic.Bool
-	again            atomic.Pointer[func()] // set before behind is
+	again            atomic.Pointer[func()] // the callback of Behind; set before behind is
 
 	upkeep    *upkeep.Upkeep
 	cacheSize upkeep.CacheSize
@@ -85,7 +85,7 @@ type DB struct {
 	closeErr error
 }
 
-// version is a point that has been synced. It lives until the last reference is released.
+// version is a synced state of the database. It stays readable until its last reference is released.
 type version struct {
 	placement Placement // immutable
 	format    format
@@ -102,7 +102,7 @@ type version struct {
 	probes   probes
 }
 
-// table is one state.
+// table holds the ID, key prefix, schema and cache of one state. It is unrelated to Pebble's SSTables.
 type table struct {
 	id     uint64
 	prefix []byte
@@ -139,7 +139,7 @@ func (db *DB) fail(err error) {
 	}
 }
 
-// writeError is a failure of Pebble's that isn't put down to any cause in particular.
+// writeError is a Pebble error during a write that fits no more specific category.
 type writeError struct {
 	dir string
 	err error
@@ -149,7 +149,7 @@ func (e *writeError) Error() string { return fmt.Sprintf("writing %s: %s", e.dir
 
 func (e *writeError) Unwrap() error { return e.err }
 
-// failedWrite makes an error of one that Pebble met while writing. What it has made before stays as it is.
+// failedWrite classifies an error that Pebble returned for a write. It returns a classified error unchanged.
 func (db *DB) failedWrite(err error) error {
 	var e *batch.Error
 	var w *writeError
@@ -191,7 +191,8 @@ func (db *DB) release(v *version) {
 		db.release(earlier)
 	}
 	db.rowStore().upkeep.NoteReads(v.probes.reads.Load())
-	// Only Close waits for it: it looks for compactions, and a failure can leave Pebble's locks held.
+	// Close the snapshot in the background, where only DB.Close waits for it. Closing a snapshot takes Pebble's locks
+	// to schedule compactions, and a failure can leave those locks held.
 	go func() {
 		defer db.versions.Done()
 		v.probes.discard()
@@ -300,7 +301,8 @@ func (db *DB) close(hurry <-chan struct{}) error {
 	for {
 		select {
 		case <-hurry:
-			// No earlier: a write may be waiting for a compaction, and Pebble begins a dropped one again for as long as it is open.
+			// Compactions must not be cancelled any earlier. A write may be waiting for one, and Pebble restarts a
+			// cancelled compaction for as long as it is open.
 			db.fence.hurried.Store(true)
 			hurry = nil
 		case err := <-closed:
@@ -314,8 +316,9 @@ func (db *DB) close(hurry <-chan struct{}) error {
 	}
 }
 
-// giveUp leaves Pebble to itself after a failure: some of its locks may be held for ever, and its memory with them.
-// The fence sees to it that it changes nothing any more. REQUIRES: db.writing is held.
+// giveUp closes the database after a failure, and abandons Pebble if that does not close in time. Some of its locks may
+// be held forever, in which case its memory leaks. The fence prevents it from changing any more files. REQUIRES:
+// db.writing is held.
 func (db *DB) giveUp() error {
 	if old := db.current.Swap(nil); old != nil {
 		db.release(old)
@@ -337,7 +340,7 @@ func (db *DB) giveUp() error {
 	defer timer.Stop()
 	select {
 	case <-closed:
-	case <-db.fence.parked: // Pebble waits for that goroutine
+	case <-db.fence.parked: // Pebble would wait forever for the parked goroutine
 	case <-timer.C:
 	}
 	db.fence.close()
@@ -356,7 +359,7 @@ func (db *DB) unlock() error {
 	return errors.Join(err, db.lock.Close())
 }
 
-// get reads a key of a state; a value that exists is never nil, and is the caller's own.
+// get returns a copy of the value of a state's key. The value is never nil if the key exists.
 func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok bool, err error) {
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)

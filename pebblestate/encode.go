@@ -16,13 +16,13 @@ import (
 
 // The first byte of a value is its version, so that a later version can add fields and still read older values.
 const (
-	// What earlier builds wrote, which didn't count filtered rows:
+	// plainVersion and the next two are from early builds, which did not count filtered rows.
 	plainVersion     = 1
-	importVersion    = 2 // of an entry that ends in Imported
-	migrationVersion = 3 // of an entry that ends in Migrated
-	// countedVersion is of an entry that ends in Imported, Migrated and Counts.Filtered, as they wrote it then.
+	importVersion    = 2 // adds Imported to plainVersion
+	migrationVersion = 3 // adds Migrated to plainVersion
+	// countedVersion adds Imported, Migrated and Counts.Filtered to plainVersion.
 	countedVersion = 4
-	// sinkVersion is of an entry that ends in Imported, Migrated, Counts.Filtered, Sinks and a checksum, when there were no dead letters.
+	// sinkVersion adds Sinks and a checksum.
 	sinkVersion = 5
 	// deadVersion adds Counts.Dead before the checksum. The first release writes it.
 	deadVersion = 6
@@ -170,8 +170,8 @@ func readRefusal(r *enc.Reader) txstate.Refusal {
 	}
 }
 
-// checksumSize is the length of the checksum that an entry ends in. The chain covers what a batch was and did; the checksum all
-// that else is said of it, too.
+// checksumSize is the length of the checksum at the end of an entry. The checksum covers all fields, whereas the chain
+// covers only the batch's input and results.
 const checksumSize = 8
 
 func decodeEntry(b []byte) (txstate.Entry, error) {
@@ -286,7 +286,7 @@ func readSlice[T any](r *enc.Reader, size int, read func() T) []T {
 	return s
 }
 
-// appendPosition appends what the key of a position doesn't hold.
+// appendPosition encodes a position without its partition, which is part of the key.
 func appendPosition(b []byte, p *txstate.SavedPosition) []byte {
 	b = append(b, positionVersion)
 	b = enc.AppendVarint(b, p.Next)

@@ -38,7 +38,7 @@ type Size struct {
 	Bytes int64 // of keys and values; if Keys is -1, of the state's SSTables
 }
 
-// A sample ends with the shard in which it reaches enoughRows, and is given up at tooManyRows.
+// Size samples whole shards until it has seen enoughRows rows. At tooManyRows it uses the size on disk instead.
 const enoughRows, tooManyRows = 2 << 10, 64 << 10
 
 // Size estimates the size of a state from its first shards. It is exact for a small state.
@@ -49,7 +49,7 @@ func (s *Snapshot) Size(ctx context.Context, name string) (Size, error) {
 	return s.PartSize(ctx, name, 1)
 }
 
-// PartSize is Size for a database that may have rows in only one of every n consecutive shards.
+// PartSize is like Size, for a database that may have rows in only one of every n consecutive shards.
 func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size, err error) {
 	shards, read := int64(s.db.format.Shards), int64(0)
 	for ; read < shards && (size.Keys < enoughRows || read%int64(n) != 0); read++ {

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
-// errFenced is what a handle that was given up gets for every attempt to change its directory.
+// errFenced is returned when an abandoned handle tries to change its directory.
 var errFenced = errors.New("the database handle has been abandoned")
 
 // fence is the file system that Pebble uses.
@@ -31,10 +31,10 @@ var errFenced = errors.New("the database handle has been abandoned")
 // The DB holds the directory's lock, which outlives Pebble's handles, so Lock gives Pebble a no-op lock.
 type fence struct {
 	vfs.FS
-	dir    string                 // Pebble's own; what is copied elsewhere isn't vital
-	fail   func(error)            // told of failures
+	dir    string                 // Pebble's directory; failures in any other are not fatal
+	fail   func(error)            // called with each fatal error
 	armed  atomic.Bool            // Pebble has been opened
-	down   atomic.Bool            // set while changing is held
+	down   atomic.Bool            // the fence is closed; set while changing is held
 	full   atomic.Pointer[string] // the first file whose write found no space
 	once   sync.Once
 	parked chan struct{} // closed when a goroutine is parked
@@ -44,11 +44,12 @@ type fence struct {
 	changing sync.RWMutex
 	// copying is the checkpoint that is being made, which is synced in the end rather than file by file.
 	copying atomic.Pointer[pendingCopy]
-	// hurried ends each compaction at its next table. Pebble has no call for that, but takes the error for a cancellation of its own.
+	// hurried cancels each compaction when it creates its next SSTable. Pebble has no API for that, so Create returns
+	// Pebble's own cancellation error.
 	hurried atomic.Bool
 }
 
-// compactionOutput is what Pebble calls the tables that compactions write.
+// compactionOutput is Pebble's write category for the SSTables that compactions create.
 const compactionOutput vfs.DiskWriteCategory = "pebble-compaction"
 
 func newFence(o *Options, dir string, fail func(error)) *fence {
@@ -91,7 +92,8 @@ func (f *fence) park(err error) {
 	select {}
 }
 
-// note passes err on, if Pebble can bear it.
+// note records the error of an operation on a file, and returns it. If Pebble could not handle the error, note parks
+// the goroutine instead.
 func (f *fence) note(name string, err error) error {
 	if err == nil {
 		return nil
@@ -128,7 +130,7 @@ func (f *fence) copied(path string) bool {
 
 func isMarker(name string) bool { return strings.HasPrefix(name, "marker.") }
 
-// do is modify for an operation on a file whose failure Pebble may be unable to handle.
+// do is like modify, for an operation whose failure Pebble may be unable to handle.
 func (f *fence) do(name string, op func() error) error {
 	err := f.modify(op)
 	if !errors.Is(err, errFenced) {
@@ -156,9 +158,9 @@ func (f *fence) Unwrap() vfs.FS { return f.FS }
 
 func (f *fence) Lock(string) (io.Closer, error) { return noLock{}, nil }
 
-// Create and Remove sync the directory before a marker changes. Pebble points a marker at a new MANIFEST, and
-// removes the marker that it replaces, before the directory has been synced: a file system that doesn't keep the
-// order of changes in a directory could lose the one and keep the other.
+// Create, like Remove, syncs the directory before a marker file changes. Pebble creates a MANIFEST, creates its marker
+// and removes the old marker without syncing the directory in between. After a crash, a file system that reorders
+// directory changes could otherwise keep a later step and lose an earlier one.
 func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if c == compactionOutput && f.hurried.Load() {
 		return nil, pebble.ErrCancelledCompaction
@@ -172,7 +174,7 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 		return f.FS.Create(name, c)
 	})
 	if err == nil && f.PathDir(name) == f.dir && strings.HasSuffix(name, ".sst") {
-		file = newTableFile(file) // around the fence, which what it has kept back must still pass
+		file = newTableFile(file) // wraps the fenced file, so that buffered writes are fenced too
 	}
 	return file, err
 }
@@ -183,7 +185,7 @@ func (f *fence) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f.FS.Open(name, slices.DeleteFunc(slices.Clone(opts), isRandom)...)
 }
 
-// OpenDir opens a directory, which is opened to be synced.
+// OpenDir opens a directory so that Pebble can sync it. The syncs of a checkpoint in progress are left to syncCopy.
 func (f *fence) OpenDir(name string) (vfs.File, error) {
 	d, err := f.FS.OpenDir(name)
 	if c := f.copying.Load(); err == nil && c != nil && (name == c.dir || name == f.PathDir(c.dir)) {
@@ -205,7 +207,8 @@ func (f *fence) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) 
 	return f.file(newname, func() (vfs.File, error) { return f.FS.ReuseForWrite(oldname, newname, c) })
 }
 
-// Link moves the staged table, which Pebble would link and then remove: not every file system has links.
+// Link creates a hard link, except that it renames a staged SSTable. Pebble would link that and then remove it, but not
+// every file system has hard links.
 func (f *fence) Link(oldname, newname string) error {
 	if f.isStaged(oldname) {
 		return f.Rename(oldname, newname)

@@ -7,8 +7,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Batches that share a write are seen together or not at all, so that a key which several of them change is written once. What Pebble
-// spends goes by the number of keys it is given, in the memtable and again in each flush and read.
+// Batches that share a write become visible together, so a key that several of them change needs to be written only
+// once. This saves work, because Pebble's cost depends on the number of keys that it is given: in the memtable, and
+// again in each flush and read.
 
 // folder combines the writes that consecutive batches have for one shard. What it returns is valid until its next use.
 type folder struct {
@@ -17,7 +18,7 @@ type folder struct {
 	values []byte
 }
 
-// fold returns, in key order, what the sets do to a shard one after the other.
+// fold returns writes, in key order, that have the same effect on a shard as applying the sets in order.
 func (f *folder) fold(sets []*state.WriteSet, shard int) ([]state.Write, error) {
 	f.writes, f.values = f.writes[:0], f.values[:0]
 	return f.halves(sets, shard)
@@ -55,7 +56,7 @@ func (f *folder) halves(sets []*state.WriteSet, shard int) ([]state.Write, error
 	return f.writes[begin:], nil
 }
 
-// both is one write that does what two of a key do.
+// both combines two writes of the same key into one.
 func (f *folder) both(older, newer state.Write) (_ state.Write, err error) {
 	switch {
 	case newer.Op != state.Merge:

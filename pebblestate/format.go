@@ -23,11 +23,11 @@ const FormatVersion = 2
 
 // The names in the data directory.
 const (
-	formatName   = "FORMAT"   // what the database is; its presence says that it was created whole
-	creatingName = "CREATING" // stands beside a database whose creation hasn't ended
-	lockName     = "LOCK"     // locked by the process that works here
-	ownerName    = "owner"    // who that is, for messages
-	floorName    = "floor"    // the txid that the database can't be below
+	formatName   = "FORMAT"   // describes the database; exists only once its creation has finished
+	creatingName = "CREATING" // exists while the database is being created
+	lockName     = "LOCK"     // locked by the process that has the database open
+	ownerName    = "owner"    // names the process that writes, for messages
+	floorName    = "floor"    // a lower bound of the committed txid
 	dbName       = "db"       // Pebble's files
 )
 
@@ -54,7 +54,7 @@ func (f format) checkVersion(dir string) error {
 func (f format) encode() []byte {
 	b, err := json.Marshal(f)
 	if err != nil {
-		panic(err) // strings, numbers and a time within the calendar
+		panic(err) // its fields can always be encoded
 	}
 	return append(b, '\n')
 }
@@ -69,7 +69,7 @@ func decodeFormat(b []byte) (f format, err error) {
 	return f, nil
 }
 
-// owner is who holds the lock.
+// owner identifies the process that has the database open for writing.
 type owner struct {
 	PID     int       `json:"pid"`
 	Host    string    `json:"host"`
@@ -93,7 +93,7 @@ func readFile(fsys vfs.FS, path string) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// writeFile replaces a file in one step: after a crash it is there whole, as it was or as it is now.
+// writeFile replaces a file atomically and durably. After a crash, the file has either its old or its new content.
 func writeFile(fsys vfs.FS, dir, name string, b []byte) error {
 	tmp := fsys.PathJoin(dir, name+".tmp")
 	f, err := fsys.Create(tmp, vfs.WriteCategoryUnspecified)
@@ -121,7 +121,7 @@ func syncDir(fsys vfs.FS, dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// makeDir makes dir and what is missing above it, durably.
+// makeDir durably creates dir and any missing parents.
 func makeDir(fsys vfs.FS, dir string) error {
 	var missing []string
 	for d := dir; ; d = fsys.PathDir(d) {
@@ -173,15 +173,15 @@ type floorMark struct {
 	phase phase
 }
 
-// phase is what the process was about when it wrote the mark.
+// phase records what the process was doing when it wrote the mark.
 type phase byte
 
 const (
 	working phase = iota
-	// closed: the database was closed in order, so that every file of it must be whole to its end.
+	// closed means that the database was closed cleanly, so no file may end in a partial record.
 	closed
-	// opening: Pebble was about to open it for writing. It then brings what the logs hold into tables, and removes
-	// them before it makes a new one: a database without a log is no damaged one.
+	// opening means that Pebble was about to be opened for writing. It then flushes the logs, and removes them before
+	// it creates a new one, so a missing log is not a sign of corruption.
 	opening
 )
 
@@ -204,7 +204,8 @@ func decodeFloor(b []byte) (m floorMark, ok bool) {
 	return floorMark{txid: batch.Txid(binary.BigEndian.Uint64(b)), phase: phase(b[8])}, true
 }
 
-// readFloor returns the mark; the zero mark, which promises nothing, if the file is missing or was torn by a crash.
+// readFloor returns the mark in the floor file. If the file is missing or torn, it returns the zero mark, which sets no
+// lower bound.
 func readFloor(fsys vfs.FS, dir string) (floorMark, error) {
 	b, err := readFile(fsys, fsys.PathJoin(dir, floorName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -252,7 +253,7 @@ func (fl *floor) write(m floorMark) error {
 	return err
 }
 
-// close ends the file; clean says that the database has been closed in order.
+// close closes the file. If clean is true, it first records that the database was closed cleanly.
 func (fl *floor) close(clean bool) error {
 	var err error
 	if clean {

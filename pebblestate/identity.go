@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// identitySize is the size of an identity in bytes, of which it is the hexadecimal text.
+// identitySize is the number of random bytes in an identity, before they are encoded in hexadecimal.
 const identitySize = 16
 
 // Identity distinguishes this database from all others, including those of the same pipeline. It is 32 random
@@ -37,7 +37,7 @@ func (db *DB) Identity(ctx context.Context) (string, error) {
 	return id, nil
 }
 
-// identity returns what has been written; empty if nothing has.
+// identity returns the stored identity, or "" if there is none.
 func (db *DB) identity() (string, error) {
 	v, err := db.acquire()
 	if err != nil {

@@ -17,19 +17,20 @@ import (
 // and positions, and is committed by the synced record of the MANIFEST that names them (ADR 0012).
 
 const (
-	// ingestKeys fill half a memtable of the default size, whatever they hold, and Pebble flushes such a write by itself. Smaller ones
-	// are better off in the memtable, where they share a flush.
+	// ingestKeys is the number of keys from which a write is ingested. That many keys of any size fill half a memtable
+	// of the default size, so Pebble would flush the write separately anyway. Smaller writes are cheaper in the
+	// memtable, where they share a flush.
 	ingestKeys = 40 << 10
-	// minIngestBytes is the least size at which a write with fewer keys, but of an eighth of a memtable, is a table too.
+	// A write with fewer keys is also ingested if it has at least minIngestBytes, and fills an eighth of a memtable.
 	minIngestBytes = 2 << 20
-	// minInputTableBytes is the least size of kept input that is written ahead as a table. It is lower, because such
-	// input has been compressed to about a third.
+	// minInputTableBytes is the size from which a write of DB.WriteInput is ingested. It is lower than minIngestBytes,
+	// because such input has been compressed to about a third.
 	minInputTableBytes = 512 << 10
 	// stagedPrefix begins the name of a table in Pebble's directory until Pebble has given it a number.
 	stagedPrefix = "staged"
 )
 
-// isLarge reports whether a write of so many keys and bytes should be a table.
+// isLarge reports whether a write with the given number of keys and bytes should be ingested as SSTables.
 func (db *DB) isLarge(keys, size int64) bool {
 	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/8, minIngestBytes)
 }
@@ -44,10 +45,10 @@ func isBulkInput(b *pebble.Batch) bool {
 	return err == nil && isSegmentKey(key)
 }
 
-// storeBatch makes a batch and further rows, which may be nil, durable: through the log or as a table. Pebble may show them
-// before they are synced; the version that readers have does not.
+// storeBatch makes b and rows durable, either through the log or by ingestion. rows may be nil. Pebble may expose the
+// write before it is synced, but readers do not see it until it is published.
 func storeBatch(db *DB, b *pebble.Batch, rows *tableRows) error {
-	// Pebble holds back only writes to the log when level 0 is too deep.
+	// Use the log if level 0 is too deep, because Pebble's write stall does not apply to ingestion.
 	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len())) || isBulkInput(b)
 	if large && int64(pebbleOf(db).Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
 		if rest, ok := besideRows(b.Reader()); ok {
@@ -69,14 +70,15 @@ func storeBatch(db *DB, b *pebble.Batch, rows *tableRows) error {
 	return b.SyncWait()
 }
 
-// operation is one of a batch of Pebble.
+// operation is one operation of a Pebble batch.
 type operation struct {
 	kind       pebble.InternalKeyKind
 	key, value []byte
 }
 
-// besideRows returns the last operation of each key that isn't a row's, in key order. ok tells whether a table can stand for the
-// batch: its keys all have one sequence number, so nothing in it can come behind something else.
+// besideRows returns the operations of a batch that do not change rows: the last one for each key, in key order. ok
+// reports whether the batch can be ingested. All keys of an ingested SSTable share one sequence number, so the rows
+// must be sorted and unique, and there must be no range deletions.
 func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
 	last := map[string]operation{}
 	var row []byte
@@ -97,7 +99,7 @@ func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
 	return slices.SortedFunc(maps.Values(last), func(a, b operation) int { return bytes.Compare(a.key, b.key) }), true
 }
 
-// ingestBatch writes rest and the rows of a batch, or else the given rows, as tables, and has Pebble take those.
+// ingestBatch writes rest, the rows in batch, and rows to SSTables, and ingests those. rows may be nil.
 func ingestBatch(db *DB, rest []operation, batch batchrepr.Reader, rows *tableRows) error {
 	cut, err := cutBatch(db, batch)
 	if err != nil {
@@ -117,7 +119,7 @@ func ingestBatch(db *DB, rest []operation, batch batchrepr.Reader, rows *tableRo
 	return pebbleOf(db).Ingest(context.Background(), paths)
 }
 
-// stagedOptions are those of level 0.
+// stagedOptions returns the options for ingested SSTables, which are those of level 0.
 func stagedOptions(o *pebble.Options) sstable.WriterOptions {
 	o = o.Clone()
 	o.EnsureDefaults()

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// builderBytes is about what it takes to build a table of short rows: buffers, an index, and a hash of each key.
+	// builderBytes is the approximate memory for building an SSTable of short rows: buffers, an index, and a hash of
+	// each key.
 	builderBytes = 3 << 20
-	// builderRows is how many copies of a long row it takes besides: as read, in a block, encoded and compressed.
+	// builderRows is how many copies of a row a builder holds: as read, in a block, encoded and compressed.
 	builderRows = 4
 )
 
@@ -73,7 +74,7 @@ func (b *tableBuild) work() {
 }
 
 func (b *tableBuild) build(group int) {
-	err := errors.New("building a table was cut short") // stands if Goexit ends it
+	err := errors.New("building a table was cut short") // reported if write calls runtime.Goexit
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("building a table panicked: %v\n%s", r, debug.Stack())

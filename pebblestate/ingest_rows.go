@@ -15,12 +15,13 @@ type tableRows struct {
 	size   int64
 }
 
-// writesTable reports whether the runs are certain to make a valid and large table. REQUIRES: db.writing is held.
+// writesTable reports whether the runs can be written directly to SSTables, and are large enough for that to be
+// worthwhile. REQUIRES: db.writing is held.
 func (db *DB) writesTable(runs [][]*state.WriteSet) bool {
 	if db.rowStore().journal != nil || db.rec.mark != (txstate.Mark{}) {
 		return false
 	}
-	var keys, size int64 // at least, once the runs are folded
+	var keys, size int64 // lower bounds for the folded runs
 	for _, run := range runs {
 		var mostKeys, mostBytes int64
 		for _, s := range run {
@@ -81,7 +82,7 @@ func (r *tableRows) cut() (all sections) {
 	return all
 }
 
-// emitRange emits what a run does to the shards with from <= shard < to.
+// emitRange emits the folded writes of a run for the shards with from <= shard < to.
 func (r *tableRows) emitRange(run []*state.WriteSet, from, to int, emit emitFunc) error {
 	var key []byte
 	f := folder{merge: r.writer.db.opts.merge}

@@ -17,10 +17,10 @@ type section struct {
 	operations stream
 }
 
-// volume is the number of some operations, and the size of their keys and values.
+// volume counts operations and the total size of their keys and values.
 type volume struct{ keys, bytes int64 }
 
-// weight is the number of keys, or more if the rows are so long that their size fills a table first.
+// weight measures how much of an SSTable the volume fills, in keys. Long rows count as several keys each.
 func (v volume) weight() int64 { return max(v.keys, v.bytes/(streamTableBytes/streamTableKeys)) }
 
 func (v *volume) count(key, value []byte) {
@@ -47,7 +47,7 @@ func volumeOf(sets ...*state.WriteSet) (v volume) {
 // sections are in key order.
 type sections []section
 
-// emit is the stream of all their operations.
+// emit emits the operations of all sections, in order.
 func (all sections) emit(emit emitFunc) error {
 	for _, s := range all {
 		if err := s.operations(emit); err != nil {
@@ -57,8 +57,8 @@ func (all sections) emit(emit emitFunc) error {
 	return nil
 }
 
-// ownTableKeys is how many writes give a state a table of its own. A read of any other state then skips that table by its
-// bounds, and a compaction of the one state leaves the others alone.
+// ownTableKeys is the number of writes from which a state gets its own SSTable. Reads of other states then skip that
+// SSTable by its key range, and compacting it does not rewrite the other states.
 const ownTableKeys = 8 << 10
 
 // group joins small neighbours, so that they share a table. tableKeys is the weight of a full table.
@@ -96,7 +96,7 @@ func sectionOf(ops ...operation) section {
 
 // cutState cuts the writes of a state into equal ranges of shards. emitRange emits those with from <= shard < to.
 //
-// A range is meant to fill most of a table. The rest allows for uneven shards, whose overflow would make a tiny table.
+// Each range aims at 15/16 of a full SSTable. The margin is for uneven shards, whose overflow would create a tiny one.
 func cutState(db *DB, all volume, emitRange func(from, to int, emit emitFunc) error) sections {
 	shards := int64(db.format.Shards)
 	target := db.opts.tableKeys - db.opts.tableKeys/16

@@ -29,7 +29,7 @@ type stagedTables struct {
 	deleted     []byte // the end of the table's last range deletion
 }
 
-// write adds the operations, and ends the last table whatever happens.
+// write adds the operations, and closes the last SSTable even after an error.
 func (t *stagedTables) write(operations stream) (err error) {
 	defer func() { err = cmp.Or(err, t.endTable()) }()
 	return operations(t.add)
@@ -61,7 +61,8 @@ func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error
 	return t.w.EncodeSpan(rangekey.Span{Start: bytes.Clone(key), End: t.deleted, Keys: []rangekey.Key{deletion}})
 }
 
-// rangeDeletionKeys is how many keys a range deletion counts as. Those of a table are one block, which every iterator loads.
+// rangeDeletionKeys is how many keys a range deletion counts as. This limits the range deletions in an SSTable, because
+// they form one block that every iterator loads.
 const rangeDeletionKeys = streamTableKeys / maxRangeDeletions
 
 func (t *stagedTables) endTable() error {

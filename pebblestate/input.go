@@ -36,7 +36,8 @@ type InputSegment struct {
 	Data   []byte
 }
 
-// The second byte of the keys of kindInput. A flush of new segments then overlaps no older ones of the same log.
+// These are the second byte of the keys of kindInput. They keep segments apart from the other keys, so that a flush of
+// new segments overlaps no older segments of the same log.
 const (
 	inputSegment = 0x01 // log, number
 	inputRead    = 0x02 // log, txid
@@ -86,8 +87,8 @@ func (db *DB) WriteInput(ctx context.Context, in Input) error {
 	})
 }
 
-// CopyInput gives a store whose last batches have been replayed the kept input of those, from the store that has
-// recorded them. It is for this module's own use.
+// CopyInput copies the kept input of the batches that have been replayed into db. from is a snapshot of the store that
+// originally ran them. It is for this module's own use.
 func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
 	own, err := db.Snapshot()
 	if err != nil {
@@ -101,7 +102,7 @@ func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
 	}
 	for log := range notes { // order: the logs are independent
 		if ownNotes[log] == nil {
-			continue // it was begun later, and a run begins it again
+			continue // the log was started later, and the next run starts it again
 		}
 		if err := db.copyLog(ctx, log, own, from); err != nil {
 			return err
@@ -180,8 +181,9 @@ func (s *Snapshot) inputReadBefore(ctx context.Context, log string, txid batch.T
 // keySpan is the keys from its first element up to, but not including, its second.
 type keySpan [2][]byte
 
-// inputSpans divides the kept input at a txid, into the keys that only earlier batches need and those of later ones.
-// The last segment that the earlier batches have read is among the second, because it says where its source resumes.
+// inputSpans splits the keys of the kept input at a txid. before has the keys that only earlier batches need, and from
+// has those of the other committed batches. The last segment that the earlier batches have read is never in before,
+// because it records where its source resumes.
 func (db *DB) inputSpans(ctx context.Context, txid batch.Txid) (before, from []keySpan, err error) {
 	snap, err := db.Snapshot()
 	if err != nil {
@@ -214,7 +216,7 @@ func (db *DB) inputSpans(ctx context.Context, txid batch.Txid) (before, from []k
 	return before, from, nil
 }
 
-// ledgerSpans is inputSpans with the ledger's entries and their kept changes.
+// ledgerSpans is like inputSpans, but also includes the ledger's entries and their kept changes.
 func (db *DB) ledgerSpans(ctx context.Context, txid batch.Txid) (before, from []keySpan, err error) {
 	before, from, err = db.inputSpans(ctx, txid)
 	for _, kind := range ledgerKinds {

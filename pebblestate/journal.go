@@ -19,21 +19,24 @@ import (
 // A write without the journal removes the mark: such a database is no longer a copy, and is never overwritten.
 
 const (
-	// journalBatchBytes bounds one record, which a journal takes as one value. The rows of a larger write go in parts.
+	// journalBatchBytes limits the size of a record, which a journal stores as one value. The rows of a larger write
+	// are split into parts.
 	journalBatchBytes = 256 << 20
-	// compactBytes is the least that writes come to before a new image takes their place.
+	// compactBytes is the least total size of the journal's writes at which a new image replaces them.
 	compactBytes = 32 << 20
-	// placedSlack is how much a placed store's journal may hold besides the ledger without being suspected of holding rows.
+	// placedSlack is a margin for a store whose rows have moved to the slots of a cluster. If its journal exceeds twice
+	// the ledger by more than this, the journal probably still holds those rows.
 	placedSlack = 64 << 10
 )
 
 // journaling is what a database knows of its journal.
 type journaling struct {
 	txstate.Journal
-	// Of the image. They are owned by the goroutine that makes the next one.
+	// image and imageBytes are the offset and size of the journal's image. The goroutine that writes the next image
+	// owns them.
 	image, imageBytes int64
 	weighed           uint64 // the last generation of a seeded placement that CompactJournal has seen
-	// open ends when the database is closed, and with it the calls under way.
+	// open is cancelled when the database is closed, which cancels the journal calls in progress.
 	open  context.Context
 	close context.CancelFunc
 
@@ -81,7 +84,8 @@ func Push(ctx context.Context, o Options) error {
 	return also(err, db.Close())
 }
 
-// openJournaled opens the database as o.Journal has it, for writes that go there. An empty journal begins with what the database holds.
+// openJournaled fences o.Journal, brings the database up to date with it, and sends all further writes to it. An empty
+// journal is initialized from the database.
 func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 	if err := o.Journal.Fence(ctx); err != nil {
 		return nil, err
@@ -111,7 +115,8 @@ func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 	return db, err
 }
 
-// attach has all further writes go to the journal. If that ends elsewhere than the database, it is given an image first.
+// attach makes all further writes go to the journal. If the journal is empty or does not end at the database's mark,
+// attach first replaces its content with an image of the database.
 func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 	j := &journaling{Journal: db.opts.Journal, image: head.Image, imageBytes: head.ImageBytes}
 	j.open, j.close = context.WithCancel(context.Background())
@@ -124,7 +129,7 @@ func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 			fmt.Errorf("a data directory at txid %d was being copied to %s, and that was interrupted; %s is at txid %d", head.End.Txid, j.Name(), db.opts.Dir, db.rec.committed.txid),
 			"start the process that has that directory first")
 	}
-	// Asked for later, by a copy, it would be a write that the journal lacks.
+	// Assign the identity now. If a copy had to assign it later, that would be a write that the journal lacks.
 	if _, err := db.Identity(ctx); err != nil {
 		return err
 	}
@@ -143,14 +148,15 @@ func (db *DB) attach(ctx context.Context, head txstate.JournalHead) error {
 	return db.sendImage(ctx)
 }
 
-// random is never 0. No result depends on it.
+// random returns a random number that is not 0. No result depends on it.
 func random() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // it never fails
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// journalBatch makes a write durable in the journal, then in Pebble. txid is the last committed with it. REQUIRES: db.writing is held.
+// journalBatch makes a write durable in the journal, then in Pebble. txid is the last committed txid once the write is
+// applied. REQUIRES: db.writing is held.
 func journalBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	to, err := db.appendRecord(b.Repr(), txid)
 	if err != nil {
@@ -171,7 +177,7 @@ func (db *DB) appendRecord(content []byte, txid batch.Txid) (txstate.Mark, error
 	return to, nil
 }
 
-// applyAt syncs a batch after which the database equals the journal at a mark.
+// applyAt applies and syncs a batch, and records in the same write that the database now equals the journal at a mark.
 func applyAt(db *DB, b *pebble.Batch, at txstate.Mark) error {
 	if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {
 		return err
@@ -215,7 +221,7 @@ func (db *DB) CompactJournal(ctx context.Context) error {
 	return nil
 }
 
-// sendImage makes what readers see the journal's image.
+// sendImage replaces the journal's image with the current version of the database.
 func (db *DB) sendImage(ctx context.Context) error {
 	j := db.journal
 	ctx, cancel := context.WithCancel(ctx)
@@ -238,10 +244,11 @@ func (db *DB) sendImage(ctx context.Context) error {
 	return nil
 }
 
-// imageRecordBytes is how many bytes of keys and values make a record of an image.
+// imageRecordBytes is the approximate size of each record of an image, before compression.
 const imageRecordBytes = 4 << 20
 
-// imageOf yields all keys of a snapshot as batches of Pebble, and an empty record that says that these were all. It adds their sizes to total.
+// imageOf yields the records of an image: all keys of a snapshot as Pebble batches, and then an empty record that marks
+// the end. It adds their sizes to total.
 func imageOf(db *DB, snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		var at txstate.Mark
@@ -267,7 +274,8 @@ func imageOf(db *DB, snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, erro
 	}
 }
 
-// copyKeys fills b with a record's worth of keys from one on, and returns the next key; nil if there is none.
+// copyKeys copies about imageRecordBytes of the snapshot into b, starting at the key from. It returns the next key, or
+// nil at the end.
 func copyKeys(db *DB, b *pebble.Batch, snap *pebble.Snapshot, from []byte) (next []byte, err error) {
 	it, err := snap.NewIter(nil)
 	if err != nil {
@@ -283,7 +291,7 @@ func copyKeys(db *DB, b *pebble.Batch, snap *pebble.Snapshot, from []byte) (next
 	return next, db.closed(it, err)
 }
 
-// markOf reads where in its journal a database stands; the zero value if nowhere.
+// markOf returns the database's position in its journal, or the zero mark if it is not a copy of a journal.
 func markOf(db *DB, r pebble.Reader) (txstate.Mark, error) {
 	b, closer, err := r.Get(keyMark)
 	if errors.Is(err, pebble.ErrNotFound) {

@@ -49,8 +49,8 @@ func openCopy(ctx context.Context, o Options, v txstate.JournalView) (_ *DB, err
 	return db, nil
 }
 
-// openRecent opens a database that the journal's writes lead on from. The error is ErrNotExist where there is none, or one that holds
-// nothing which the journal hasn't had.
+// openRecent opens a database that can catch up with the journal's writes. It returns ErrNotExist if the database must
+// be rebuilt from the image instead, because it is missing, empty, or older than the image.
 func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, error) {
 	db, err := open(ctx, o)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeStoreDamaged {
@@ -79,7 +79,7 @@ func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, 
 	return nil, err
 }
 
-// diverged refuses a database and a journal of which neither follows from the other.
+// diverged returns the error for a database whose history differs from that of the journal.
 func (db *DB) diverged(head txstate.JournalHead, why string) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 		fmt.Errorf("%s, at txid %d, is not a copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
@@ -196,7 +196,8 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool, keys *keyCollector, re
 	return db.reload()
 }
 
-// writesOf returns the writes of a record that is to follow the one with a stamp, and whether it closes parts.
+// writesOf decodes a record, which must follow the record with the stamp before. closing reports whether it is the
+// closing record of a streamed write.
 func writesOf(before uint64, record []byte) (writes *pebble.Batch, closing bool, _ error) {
 	content, err := unseal(before, record)
 	if err != nil {

@@ -76,7 +76,7 @@ func (db *DB) Lead(ctx context.Context) error {
 	return err
 }
 
-// reload reads the record and the states again after writes from the journal, and publishes them.
+// reload rereads db.rec and the states after writes from the journal, and publishes them.
 func (db *DB) reload() error {
 	states, err := db.load()
 	if err == nil {

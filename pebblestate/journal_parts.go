@@ -22,8 +22,8 @@ import (
 // partBytes is the size at which a part ends.
 const partBytes = 1 << 20
 
-// closingHead leads the content of a closing record. As the header of a Pebble batch it has a sequence number, which no
-// other record has, and an operation of no known kind follows. A release without parts therefore stops at the record.
+// closingHead is the prefix that marks a closing record. Read as a Pebble batch, it has a sequence number, which no
+// other record has, and an operation of an unknown kind. A release that does not support parts therefore stops at it.
 var closingHead = []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0, 0xfe}
 
 var (
@@ -75,7 +75,7 @@ func closeParts(db *DB, b *pebble.Batch, at txstate.Mark) error {
 	return replaceParts(db, b, sections{{operations: db.emitParts}}, at)
 }
 
-// replaceParts is ingestAt that also deletes the stored parts.
+// replaceParts is like ingestAt, but also deletes the stored parts.
 func replaceParts(db *DB, b *pebble.Batch, rows sections, at txstate.Mark) error {
 	deletion := sectionOf(operation{pebble.InternalKeyKindRangeDelete, partsStart, partsEnd})
 	err := ingestAt(db, b, append(slices.Clip(rows), deletion), at)
@@ -83,7 +83,7 @@ func replaceParts(db *DB, b *pebble.Batch, rows sections, at txstate.Mark) error
 	return err
 }
 
-// ingestAt is applyAt for a batch and sections.
+// ingestAt is like applyAt, but ingests the batch together with the given sections.
 func ingestAt(db *DB, b *pebble.Batch, rows sections, at txstate.Mark) error {
 	if at != db.rec.mark {
 		if err := b.Set(keyMark, appendMark(nil, at), nil); err != nil {

@@ -16,7 +16,8 @@ import (
 // endian. The stamp is the digest of all that follows it, which reveals a modified, missing or reordered record.
 const (
 	journalHeader = 24
-	// recordCost is what a record counts beyond its bytes: a row in the journal, and the work of applying it.
+	// recordCost is added to the size of each record in a mark's offset. It accounts for the record's row in the
+	// journal, and for the work of applying it.
 	recordCost = 256
 )
 
@@ -25,7 +26,7 @@ var (
 	errOrder  = errors.New("a record doesn't follow the one before")
 )
 
-// seal makes the record that follows the one with a stamp.
+// seal encodes a Pebble batch as a journal record. before is the stamp of the previous record.
 func seal(before uint64, txid batch.Txid, repr []byte) []byte {
 	record := make([]byte, journalHeader+s2.MaxEncodedLen(len(repr)))
 	record = record[:journalHeader+len(s2.Encode(record[journalHeader:], repr))]
@@ -35,7 +36,7 @@ func seal(before uint64, txid batch.Txid, repr []byte) []byte {
 	return record
 }
 
-// unseal returns the batch in a record that is to follow the one with a stamp.
+// unseal verifies a record and returns its Pebble batch. before is the stamp of the previous record.
 func unseal(before uint64, record []byte) ([]byte, error) {
 	if len(record) < journalHeader || binary.BigEndian.Uint64(record) != xxhash.Sum64(record[8:]) {
 		return nil, errRecord
@@ -46,7 +47,7 @@ func unseal(before uint64, record []byte) ([]byte, error) {
 	return s2.Decode(nil, record[journalHeader:])
 }
 
-// behind is the mark that a sound record leads to.
+// behind returns the mark after a valid record that follows m.
 func behind(m txstate.Mark, record []byte) txstate.Mark {
 	m.Offset += int64(len(record)) + recordCost
 	m.Stamp, m.Txid = binary.BigEndian.Uint64(record), batch.Txid(binary.BigEndian.Uint64(record[16:]))

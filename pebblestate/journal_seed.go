@@ -38,8 +38,9 @@ func CheckSeed(ctx context.Context, o Options) error {
 	})
 }
 
-// checkSeed refuses to initialize a guarded journal from a copy of an earlier one, unless the user has chosen this
-// copy. Another replica may have a later one. A copy that was interrupted while it initialized the journal is exempt.
+// checkSeed refuses to initialize a guarded journal from a copy of a deleted journal, because another replica may have
+// a newer copy. It allows this if the user has created the SEED file, or if this database had already begun to
+// initialize the journal and was interrupted.
 func (db *DB) checkSeed(head txstate.JournalHead) error {
 	if !head.Empty() || !head.Guarded || db.rec.mark.Offset <= firstOffset {
 		return nil
@@ -54,7 +55,7 @@ func (db *DB) checkSeed(head txstate.JournalHead) error {
 			"empty file %s and start this replica first, then the others with empty directories", db.seedPath()))
 }
 
-// removeSeed removes the user's choice once the journal has an image, so that it applies to one deletion only.
+// removeSeed removes the SEED file once the journal has an image, so that the file applies to one deletion only.
 func (db *DB) removeSeed() error {
 	if err := db.opts.FS.Remove(db.seedPath()); !errors.Is(err, fs.ErrNotExist) {
 		return err

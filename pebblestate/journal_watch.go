@@ -126,7 +126,7 @@ func (c *keyCollector) addRange(s *collectedState, from, to []byte) error {
 	return c.db.closed(it, nil)
 }
 
-// addRow takes the key of a row as Pebble has it.
+// addRow collects the key of a row, given its full Pebble key.
 func (s *collectedState) addRow(stored []byte) {
 	key := stored[len(s.prefix)+shardBytes:]
 	s.bytes += len(key) + sliceBytes

@@ -52,7 +52,7 @@ func decodePositionKey(k []byte) (batch.Partition, error) {
 	return p, r.Done()
 }
 
-// txidKey is a key of kindLedger or kindRecorded, and leads those of kindChanges.
+// txidKey returns a key of kindLedger or kindRecorded, or the prefix of a batch's keys of kindChanges.
 func txidKey(kind byte, txid batch.Txid) []byte { return enc.AppendUint64([]byte{kind}, uint64(txid)) }
 
 func decodeTxidKey(k []byte) (batch.Txid, error) {
@@ -73,7 +73,7 @@ func staticRowKey(name string, version uint64, part, chunk int) []byte {
 	return binary.BigEndian.AppendUint32(k, uint32(chunk))
 }
 
-// rowPrefix leads the keys of one state.
+// rowPrefix returns the prefix of all row keys of the state with the given ID.
 func rowPrefix(id uint64) []byte { return enc.AppendUvarint([]byte{kindRow}, id) }
 
 // appendShard appends the shard to a state's prefix.

@@ -100,8 +100,8 @@ func (db *DB) CompactLedger(ctx context.Context) error {
 	})
 }
 
-// background does something with Pebble that no commit waits for. Pebble panics if it is closed meanwhile, which after a
-// failed write happens at any time.
+// background calls f, which uses Pebble without blocking commits. After a failed write, Pebble may be closed at any
+// time, and then panics. background converts that panic to ErrClosed. Like orFailed, it may return before f does.
 func (db *DB) background(f func() error) error {
 	if err := db.Err(); err != nil {
 		return err
@@ -123,8 +123,8 @@ func (db *DB) background(f func() error) error {
 	})
 }
 
-// orFailed calls f, which may wait for ever for what Pebble does in the background: it is left to itself once the database
-// has failed.
+// orFailed calls f in another goroutine and returns its result. If the database fails, f may wait forever for Pebble's
+// background work, so orFailed returns the failure after at most failureGrace and leaves f running.
 func (db *DB) orFailed(f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

@@ -5,7 +5,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// whole returns the value that readers see for a stored one, which may refer to chunks of its lists.
+// whole returns the complete value for a stored one. If that refers to long lists, whole reads and inserts their
+// chunks.
 func (db *DB) whole(v *version, t *table, stored []byte) ([]byte, error) {
 	// The store of a cluster's slot has only the names of its states.
 	if s := &t.schema; !longlist.IsRef(stored) || s.Kind != "aggregate" && len(s.Key) > 0 {

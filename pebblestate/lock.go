@@ -22,7 +22,8 @@ const (
 	lockEvery    = 20 * time.Millisecond
 )
 
-// lockDir takes the lock that one process at a time holds. It fails at once if a writer has it, and waits for a reader.
+// lockDir takes the exclusive lock on the data directory. It fails at once if a writer holds the lock, and waits if a
+// reader does.
 func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 	if o.Lock != nil {
 		return noLock{}, nil
@@ -62,8 +63,8 @@ func inUse(o *Options, who string) error {
 		"stop that process first")
 }
 
-// writerOf returns the process that has a locked directory open for writing. A reader does not write the file that
-// names it, and leaves the file of a writer that was killed.
+// writerOf returns the process that has a locked directory open for writing. ok is false if a reader holds the lock.
+// The owner file is then either missing, or left over from a writer that was killed.
 func writerOf(o *Options) (w owner, ok bool) {
 	b, err := readFile(o.FS, o.FS.PathJoin(o.Dir, ownerName))
 	if err != nil || json.Unmarshal(b, &w) != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/tridentd/tridentd/agg"
 )
 
-// mergerName is stored with every table: a database opens only with the merger that it was written with. A change
-// of what agg.Merge makes of its operands needs a new name and a new format version. A new kind of operand needs only a
-// new semantics version, whose ledger entries older builds refuse.
+// mergerName is stored with every SSTable, and Pebble opens a database only with the merger that wrote it. Any change
+// to the results of agg.Merge needs a new name and a new format version. A new kind of operand needs only a new
+// semantics version, whose ledger entries older builds refuse.
 const mergerName = "tridentd.agg.v1"
 
 // mergeFunc appends to dst the combination of an older and a newer value. It must be associative: Pebble merges
@@ -35,16 +35,16 @@ func newMerger(f mergeFunc) *pebble.Merger {
 	}
 }
 
-// mergers are used again: a compaction needs one for each key that has several operands.
+// mergers is a pool of valueMergers. A compaction needs one for each key that has several operands.
 var mergers sync.Pool
 
-// maxKeptMerger bounds what a merger that waits to be used again holds, in bytes.
+// maxKeptMerger limits the buffers of a pooled merger, in bytes.
 const maxKeptMerger = 64 << 10
 
 // longValue is the size from which a value is not merged with much smaller operands one by one.
 const longValue = 64 << 10
 
-// valueMerger folds operands as they come. acc and spare take turns, as a merge reads the one and writes the other.
+// valueMerger merges operands as they arrive. Each merge reads acc and writes spare, and then swaps the two.
 //
 // A long list is set aside until the operands after it have grown to half its size. Each byte is thus copied a
 // logarithmic number of times.

@@ -15,8 +15,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Migration is what a change of a pipeline does to its store, in one synced write. It is not a batch, but has its own
-// ledger entry and txid. A name is assigned to at most one thing, and is released before it is reassigned.
+// Migration describes how a change to a pipeline alters its store. It takes effect in one synced write. It is not a
+// batch, but has its own ledger entry and txid. No two states or sources may end up with the same name, but one may
+// take a name that another gives up.
 type Migration struct {
 	Entry txstate.Entry
 	Plan  Plan
@@ -28,8 +29,8 @@ type Migration struct {
 	Schemas []state.Schema
 	// Positions replace those of their partitions, by the new names of their sources.
 	Positions []txstate.SavedPosition
-	// Filled lists the states that have only the rows that Fill puts, by their new names. Fill may read the old rows from a
-	// snapshot. Rows that it puts in the order of Snapshot.ScanShard are the cheapest to write.
+	// Filled lists, by their new names, the states whose rows are replaced by those that Fill writes. Fill may read the
+	// old rows from a snapshot. It is fastest if it writes rows in the order of Snapshot.ScanShard.
 	Filled []state.Schema
 	Fill   func(PutWrite) error
 	// Complete, if set, finishes Entry after the rows are written, so that its digests can be computed meanwhile.
@@ -41,12 +42,12 @@ type Migration struct {
 // Migrate applies m. Anything to drop or rename that does not exist is skipped. It panics if the txid of m.Entry does
 // not follow the last committed one, and must not be called while batches are recorded or in flight.
 //
-// The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the store has either all
-// of the migration or nothing but such rows, which DiscardStaged removes.
+// The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the migration is either
+// complete, or has left only those invisible rows, which DiscardStaged removes.
 func (db *DB) Migrate(ctx context.Context, m Migration) error { return migrateStaged(ctx, db, m, nil) }
 
-// migrateStaged is DB.Migrate, and also gives db some states of its staged stores, in place of any with the same names.
-// Those stores must not be written afterwards.
+// migrateStaged is like DB.Migrate, but also moves the given states from their staged stores into db, replacing any
+// states with the same names. Those stores must not be written afterwards.
 func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState) error {
 	if p := db.Placement(); p.Seeded {
 		return p.refuse("migrate", "it cannot be migrated")
@@ -157,7 +158,7 @@ func unusedCaches(before, after map[string]*table) (unused []*cache.Cache) {
 	return unused
 }
 
-// migrateStates drops, renames and redefines, and returns the states as they are then.
+// migrateStates drops and renames states and changes their schemas. It returns the resulting states.
 func (w *writer) migrateStates(m *Migration, states map[string]*table) (map[string]*table, error) {
 	kept := map[string]*table{}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
@@ -196,7 +197,7 @@ func (w *writer) migrateStates(m *Migration, states map[string]*table) (map[stri
 	return kept, nil
 }
 
-// dropState removes a state's rows and its name. Its id isn't given to another.
+// dropState removes a state's rows and its name, and makes sure that its ID is never reused.
 func (w *writer) dropState(t *table, states map[string]*table) error {
 	next, err := w.nextStateID(states)
 	if err != nil {
@@ -211,7 +212,8 @@ func (w *writer) dropState(t *table, states map[string]*table) error {
 	return w.delete(stateKey(t.schema.Name))
 }
 
-// migratePositions gives the positions of renamed sources their new source. Those that an earlier source of that name has left end.
+// migratePositions moves the positions of renamed sources to their new names. It deletes any positions that an earlier
+// source has left under one of the new names.
 func (w *writer) migratePositions(ctx context.Context, sources map[string]string, v *version) error {
 	if len(sources) == 0 {
 		return nil
@@ -246,7 +248,7 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 	if err := w.db.closed(it, err); err != nil {
 		return err
 	}
-	for i := range moved { // behind all deletions: two sources may swap their names
+	for i := range moved { // after all deletions, because two sources may swap their names
 		if err := w.set(positionKey(moved[i].Partition), appendPosition(nil, &moved[i])); err != nil {
 			return err
 		}
@@ -327,7 +329,7 @@ func (w *writer) newStateID(states map[string]*table) (_ uint64, err error) {
 	return w.lastID, err
 }
 
-// nextStateID is an id that no state has had. Those of dropped states are above all others only in keyStates.
+// nextStateID returns an ID that no state has ever had. keyStates covers the IDs of dropped and staged states.
 func (w *writer) nextStateID(states map[string]*table) (uint64, error) {
 	b, err := w.db.value(keyStates)
 	if err != nil {

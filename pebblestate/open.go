@@ -107,7 +107,7 @@ func writeOwner(o *Options) error {
 	}
 	b, err := json.Marshal(self())
 	if err != nil {
-		panic(err) // a number, a string and a time within the calendar
+		panic(err) // its fields can always be encoded
 	}
 	f, err := o.FS.Create(o.FS.PathJoin(o.Dir, ownerName), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -117,8 +117,8 @@ func writeOwner(o *Options) error {
 	return errors.Join(err, f.Close())
 }
 
-// find tells whether there is a database. One that was created whole but misses FORMAT is damaged; what an
-// interrupted creation left isn't one.
+// find reports whether the directory holds a database. The remains of an interrupted creation do not count. It fails if
+// a completely created database has lost its FORMAT file.
 func find(o *Options) (bool, error) {
 	names, err := listDir(o.FS, o.Dir)
 	if err != nil {
@@ -210,7 +210,7 @@ func createError(o *Options, err error) error {
 	return fmt.Errorf("creating the database in %s: %w", o.Dir, err)
 }
 
-// openPebble opens Pebble's part; a panic over what it found there is an error.
+// openPebble opens Pebble. It converts a panic, which corrupt files can cause, to an error.
 func openPebble(dir string, o *pebble.Options) (p *pebble.DB, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -254,7 +254,8 @@ func (db *DB) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Opened for reading first: were something lost, opening for writing would remove what may still be of use.
+	// Check the database read-only first. If data has been lost, opening for writing could delete files that are still
+	// useful for recovery.
 	if err := db.openAs(ctx, true, mark, files); err != nil || o.ReadOnly {
 		return err
 	}
@@ -282,7 +283,7 @@ func (db *DB) open(ctx context.Context) error {
 	return nil
 }
 
-// openAs opens Pebble, loads what writes build on and checks that nothing is missing.
+// openAs opens Pebble, loads db.rec and the states, and checks that no commit is missing.
 func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files manifest) error {
 	malloc.ReturnLarge()
 	db.fence = newFence(&db.opts, db.pebbleDir(), db.fail)
@@ -315,8 +316,8 @@ func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files m
 	return nil
 }
 
-// openOrFail opens Pebble. Where its background work fails meanwhile, Pebble would try again for ever; it is left
-// to that behind the closed fence.
+// openOrFail opens Pebble, but returns early if Pebble's background work fails, which Pebble would retry forever. It
+// then closes the fence, so that the abandoned Pebble cannot change any files.
 func openOrFail(db *DB, po *pebble.Options) (*pebble.DB, error) {
 	type result struct {
 		p   *pebble.DB
@@ -345,16 +346,16 @@ func (db *DB) disown() error {
 	return db.opts.FS.RemoveAll(db.opts.FS.PathJoin(db.opts.Dir, ownerName))
 }
 
-// fatal is where Pebble's Fatalf ends.
+// fatal handles Pebble's calls of Fatalf.
 func (db *DB) fatal(err error) {
 	if db.fence.down.Load() {
-		return // this handle has been given up, and its troubles with it
+		return // the handle has been abandoned, so its errors no longer matter
 	}
 	db.fail(err)
 	db.opts.Fatal(db.failedWrite(err))
 }
 
-// load reads the states and the record.
+// load reads db.rec from Pebble, and returns the states.
 func (db *DB) load() (map[string]*table, error) {
 	f, err := db.loadFormat()
 	if err != nil {
@@ -446,12 +447,12 @@ func (db *DB) each(kind byte, f func(key, value []byte) error) error {
 	return db.closed(it, err)
 }
 
-// checkedEntries is how far back the ledger is checked for gaps: more entries than the memtables can hold whose
-// log could be missing.
+// checkedEntries is how many of the latest ledger entries are checked for gaps. It exceeds what the memtables can hold,
+// so it covers every entry that a missing log could have contained.
 const checkedEntries = 1 << 19
 
-// check finds what was lost without Pebble noticing: commits at the end by the floor, commits in between by gaps in
-// the ledger.
+// check detects lost commits that Pebble has not noticed. The floor reveals the loss of the latest commits, and gaps in
+// the ledger reveal the loss of earlier ones.
 func (db *DB) check(ctx context.Context, mark floorMark, files manifest) error {
 	path := files.path + " or " + db.opts.FS.PathJoin(db.pebbleDir(), "*.log") // a commit is stored in either
 	if files.torn {

@@ -24,7 +24,7 @@ const (
 	DefaultShards        = 256
 	DefaultCacheBytes    = 128 << 20
 	DefaultMemTableBytes = 16 << 20
-	// MemTables is how many of them may wait for their flush before a commit waits.
+	// MemTables is how many memtables may wait for their flush before commits stall.
 	MemTables            = 4
 	DefaultMaxSublevels  = 1000
 	DefaultMaxBatchBytes = 1 << 30
@@ -32,7 +32,7 @@ const (
 
 	// MaxShards is bounded by the two bytes that a shard has in a key.
 	MaxShards = 1 << 16
-	// maxBatchBytes lies below Pebble's own limit of 4 GiB, beyond which it panics.
+	// maxBatchBytes is below Pebble's own limit of 4 GiB, beyond which it panics.
 	maxBatchBytes = 3 << 30
 )
 
@@ -55,7 +55,8 @@ type Options struct {
 	// CreateIfMissing creates a database if the directory is missing or holds none. A corrupt database is never
 	// replaced.
 	CreateIfMissing bool
-	// Lock is that of Dir, if the caller holds it; Close leaves it held. Nil: Open takes it.
+	// Lock is the lock on Dir, if the caller already holds it. Close then does not release it. If Lock is nil, Open
+	// takes the lock.
 	Lock *Lock
 	// AwaitReaders makes Open wait until ctx ends, instead of three seconds, for a process that only reads Dir.
 	AwaitReaders bool
@@ -67,8 +68,8 @@ type Options struct {
 	Remote Remote
 	// CacheBytes is the size of the value cache, and also of the block cache.
 	CacheBytes int64
-	// MaxCacheBytes is the size to which each of them grows with the store, and once a backlog has ended: see
-	// DB.NoteBacklog. If it is less than CacheBytes, they do not grow.
+	// MaxCacheBytes is the size up to which each of the two caches may grow. They grow with the store, and further once
+	// a backlog has ended (see DB.NoteBacklog). If it is less than CacheBytes, they do not grow.
 	MaxCacheBytes int64
 	// ResidentBytes is the memory for complete copies of the shards that are read often, once a backlog has ended.
 	ResidentBytes int64
@@ -89,12 +90,12 @@ type Options struct {
 	Fatal func(error)
 
 	merge          mergeFunc     // nil: agg.Merge
-	passing        bool          // it is soon closed again: no owner is named, so that others wait as for a reader
-	ignoreFloor    bool          // commits that are lost from the end are no error
+	passing        bool          // opened only briefly; no owner file is written, so other processes wait
+	ignoreFloor    bool          // do not fail if the latest commits have been lost
 	compactBytes   int64         // 0: the constant
 	baseLevelBytes int64         // 0: the constant
 	ingestKeys     int64         // 0: the constant
-	streamBytes    int64         // of rows in memory, beyond which a commit is streamed; 0: what the memtables hold
+	streamBytes    int64         // commits with more bytes of rows are streamed; 0: what the memtables hold
 	tableKeys      int64         // 0: streamTableKeys
 	partBytes      int           // 0: the constant
 	host           *DB           // of a staged store
@@ -174,7 +175,8 @@ func (o Options) withDefaults() (Options, error) {
 // of the library doesn't change what older builds can open.
 const pebbleFormat = pebble.FormatValueSeparation
 
-// l0Threshold is twice the depth of level 0 from which it is compacted, unless Options.MaxSublevels is lower.
+// l0Threshold is Pebble's L0CompactionThreshold, unless Options.MaxSublevels is lower. Pebble compacts level 0 when it
+// has half that many sublevels.
 const l0Threshold = 48
 
 // l0FileThreshold is the number of tables in level 0 from which it is compacted, whatever its depth.
@@ -186,8 +188,8 @@ const baseLevelBytes = 512 << 20
 // minSublevels is the least Options.MaxSublevels.
 const minSublevels = 8
 
-// spareSublevels take what is in flight and in memtables when the database falls behind. Beyond them Pebble holds writes and flushes back, and
-// nothing can cut that wait short.
+// spareSublevels is the margin above Options.MaxSublevels for the batches in flight and the memtables. Beyond it,
+// Pebble stalls writes and flushes, and that wait cannot be cancelled.
 const spareSublevels = 32
 
 // pebbleOptions are tuned for few, large, sorted, synced batches. These values differ from Pebble's defaults, which are
@@ -245,8 +247,8 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 	return p
 }
 
-// readahead leaves it to the kernel to recognize scans. Pebble takes the ascending seeks of a batch for one, and then
-// makes further system calls for blocks that are never read.
+// readahead disables Pebble's speculative readahead, and leaves it to the kernel to recognize scans. Pebble mistakes
+// the ascending seeks of a batch for a scan, and then makes system calls for blocks that are never read.
 func readahead() *pebble.ReadaheadConfig {
 	c := objstorageprovider.NewReadaheadConfig()
 	c.Set(c.Informed(), objstorageprovider.NoReadahead)
@@ -282,11 +284,11 @@ func (l logger) Fatalf(format string, args ...any) {
 const throttle = 50 * time.Millisecond
 
 func (db *DB) listener() *pebble.EventListener {
-	var stalled time.Time // when that was told last
+	var stalled time.Time // when the last write stall was logged
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			if errors.Is(err, errFenced) {
-				select {} // the handle has been given up; Pebble would try again for ever
+				select {} // the handle has been abandoned, and Pebble would retry forever
 			}
 			db.opts.Logger.Error("background work of the database failed", "error", err)
 			db.fail(err)
@@ -306,7 +308,7 @@ func (db *DB) listener() *pebble.EventListener {
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			// Under a backlog that is how it is held back, several times a second. Pebble's mutex is held.
+			// During a backlog, stalls occur several times a second, so log them rarely. Pebble's mutex guards stalled.
 			if time.Since(stalled) >= time.Minute {
 				stalled = time.Now()
 				db.opts.Logger.Warn("commits wait for the database's background work", "reason", info.Reason)

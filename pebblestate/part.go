@@ -13,8 +13,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Part is the database of one slot of a cluster. It holds rows, and a note of its owner that changes atomically with
-// them. Its ledger entries have only a txid, by which Open detects a lost write.
+// Part is the database of one slot of a cluster. It holds rows and a note, which is an opaque value that the slot
+// updates atomically with the rows. Its ledger entries have only a txid, by which Open detects a lost write.
 type Part struct{ *DB }
 
 // CreatePart replaces whatever database is in o.Dir with an empty one.
@@ -89,8 +89,8 @@ func PartCommit(txid batch.Txid, sets []*state.WriteSet, note []byte) Commit {
 // shardSet is every step-th shard from first on. The zero value is all shards.
 type shardSet struct{ first, step int }
 
-// OfSlot returns c for the Part of one of several slots. It drops windows only in that slot's shards, because the home
-// of a window's row is the shard of its key. Each further range tombstone would cost memory, and slow down reads.
+// OfSlot returns a copy of c that drops windows only in the shards of the given slot. The slot has no rows of windows
+// in other shards, and range tombstones there would cost memory and slow down reads.
 func (c Commit) OfSlot(slot, slots int) Commit {
 	c.held = shardSet{slot, slots}
 	return c
@@ -116,7 +116,7 @@ func (l *loader) put(name string, rows []Row) (err error) {
 	}
 	db := l.w.db
 	if int64(l.w.b.Len()) >= min(loadBytes, db.opts.MemTableBytes) { // the slots of a worker load at the same time
-		// Nobody sees the rows yet, so they do not end the database's being a copy of a journal.
+		// No reader sees these rows yet, so keep the journal's mark, which syncBatch would remove without a journal.
 		write := func(b *pebble.Batch) error { return applyBatch(db, b) }
 		if db.journal != nil || db.opts.ReadOnly {
 			write = func(b *pebble.Batch) error { return syncBatch(db, b, l.w.txid) }

@@ -62,7 +62,7 @@ type Remote interface {
 // PutRows receives some rows of a state. It does not keep them.
 type PutRows func(name string, rows []Row) error
 
-// remedyWhole says how a placed store becomes whole.
+// remedyWhole tells the user how to get a store that has all its rows again.
 const remedyWhole = "create a savepoint with the pipeline file that the cluster last ran, and restore it with this one"
 
 // Placement returns the store's placement, with its states sorted. It is zero once the database is closed.
@@ -80,8 +80,8 @@ func (s *Snapshot) Placement() Placement {
 	return p
 }
 
-// Place changes the placement in one write. The change to Seeded deletes the rows of the states. After that, only
-// states without rows can be added, and those that p omits remain in the slots. Unplace is the way back.
+// Place changes the placement in one write. Setting Seeded deletes the store's rows of the listed states. After that,
+// only states without rows can be added, and states that p omits remain in the slots. Unplace reverses this.
 func (db *DB) Place(ctx context.Context, p Placement) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()
@@ -121,7 +121,7 @@ func (db *DB) Place(ctx context.Context, p Placement) error {
 	return w.place(p, v.states)
 }
 
-// refuse reports something that needs a whole store.
+// refuse returns the error for an operation that is impossible while the slots hold the rows.
 func (p *Placement) refuse(op, consequence string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op,
 		fmt.Errorf("the store's rows are in the %d slots of a cluster, so %s", p.Slots, consequence), remedyWhole)
@@ -167,8 +167,9 @@ func decodePlacement(b []byte) (p Placement, err error) {
 	return p, err
 }
 
-// Unplace makes a store whole. If it is seeded, fill must provide the rows of all slots as of the store's txid, and
-// must not use db. The store remains placed until the last write, so the call can be repeated after a crash.
+// Unplace moves the rows from the slots back into the store, and removes the placement. If the store is seeded, fill
+// must provide the rows of all slots as of the store's txid, and must not use db. The store remains placed until the
+// last write, so the call can be repeated after a crash.
 func Unplace(ctx context.Context, db *DB, fill func(PutRows) error) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()
@@ -252,7 +253,8 @@ func (r noRemote) LastKey(context.Context, Point, string) ([]byte, error) { retu
 func (r noRemote) Size(context.Context, Point, string) (Size, error)      { return Size{}, r.err }
 func (r noRemote) Copy(context.Context, Point, PutRows) error             { return r.err }
 
-// completeCopy makes dir, a Pebble checkpoint of the snapshot, a whole store that is no copy of a journal.
+// completeCopy turns dir, a Pebble checkpoint of the snapshot, into a standalone store. It adds the rows of the slots,
+// and removes the placement and the journal's mark.
 func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 	o := &s.db.opts
 	p, err := openPebble(dir, pebbleOptions(o, newFence(o, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))

@@ -27,7 +27,7 @@ const (
 	compressedPlanVersion = 2
 )
 
-// appendPlan appends what the key of a plan doesn't hold.
+// appendPlan encodes a plan without its hash, which is part of the key.
 func appendPlan(b []byte, p *Plan) []byte {
 	if len(p.Definition) > maxUncompressedPlan {
 		b = enc.AppendBytes(append(b, compressedPlanVersion), compressPlan(p.Definition))
@@ -37,7 +37,8 @@ func appendPlan(b []byte, p *Plan) []byte {
 	return enc.AppendUint64(b, p.check())
 }
 
-// check covers the key, too: no description passes for that of another plan.
+// check returns the plan's checksum. It also covers Sum, so that one plan's description cannot be mistaken for
+// another's.
 func (p *Plan) check() uint64 {
 	h := xxhash.New()
 	_, _ = h.Write(enc.AppendUint64(nil, p.Sum)) // it never fails

@@ -13,14 +13,14 @@ import (
 // This file finds the plans that are removed with the ledger entries that name them. Base snapshots and savepoints do
 // not need those, because each is a store with its own plans.
 
-// unusedPlans are stored plans that no kept ledger entry before some txid names.
+// unusedPlans holds the keys of the stored plans that none of the ledger entries examined so far names.
 type unusedPlans struct {
 	keys map[string]bool
 	next batch.Txid // the first entry that has not been examined
 }
 
-// plansUnusedFrom returns the plans that no entry from keepFrom on names. It may read the whole ledger, so it holds no
-// lock, and returns none unless the plan changes up to keepFrom.
+// plansUnusedFrom returns the plans that no entry at or after keepFrom names. This may read the whole ledger, so it
+// holds no lock. To save that work, it returns no plans if all entries up to keepFrom name the same one.
 func (db *DB) plansUnusedFrom(ctx context.Context, keepFrom batch.Txid) (*unusedPlans, error) {
 	u := &unusedPlans{next: keepFrom}
 	if first, last := db.Ledger(); keepFrom <= first || keepFrom > last {
@@ -62,7 +62,7 @@ func (db *DB) planKeys(ctx context.Context) (map[string]bool, error) {
 	return keys, db.closed(it, nil)
 }
 
-// examine spares the plans of the entries that have not been examined yet.
+// examine reads the entries from u.next on, and removes the plans that they name from u.
 func (u *unusedPlans) examine(ctx context.Context, db *DB) error {
 	if len(u.keys) == 0 {
 		return nil

@@ -19,7 +19,7 @@ const readsBeforeProbes = 16
 // is most of its cost with a deep level 0. An iterator leaves them open, and only checks their Bloom filters.
 type probes struct {
 	reads      atomic.Int64
-	superseded atomic.Bool // the version is not the current one, whose probes alone are discarded when tables change
+	superseded atomic.Bool // the version is no longer current, so it keeps no iterators
 
 	mu       sync.Mutex
 	idle     map[uint64][]idleProbe // by state
@@ -36,7 +36,7 @@ type idleProbe struct {
 // wanted counts a read, and reports whether it should call probe.
 func (p *probes) wanted() bool { return p.reads.Add(1) > readsBeforeProbes && !p.superseded.Load() }
 
-// discardProbes discards those of a version, and releases a reference to it. It does not wait for Pebble's locks.
+// discardProbes closes the iterators of a version, and releases a reference to it. It does not wait for Pebble's locks.
 func (db *DB) discardProbes(v *version) {
 	if v.probes.reads.Load() <= readsBeforeProbes && v.probes.superseded.Load() { // it has none, and will keep none
 		db.release(v)
@@ -73,7 +73,7 @@ func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, 
 	return value, ok, nil
 }
 
-// take returns an idle iterator or nil, and what put must be given.
+// take returns an idle iterator or nil, and the current count of discards, which the caller passes to put.
 func (p *probes) take(t *table, shard int) (it io.Closer, discards int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,10 +7,11 @@ import (
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 )
 
-// QueueHead returns the committed keys of a state with from <= key < to, in order, and the next key with the prefix, or
-// nil. Both bounds must be at least prefix, and at most its end. The caller must not change the results.
+// QueueHead returns the committed keys of a state with from <= key < to, in order. next is the first key after those
+// that has the prefix, or nil. Both bounds must be within the range of keys with that prefix, or at its end. The caller
+// must not change the results.
 //
-// A commit that has not returned yet may be visible in part, batch by batch.
+// If a call of Commit is in progress, the result may reflect only some of its batches.
 func (db *DB) QueueHead(ctx context.Context, name string, prefix, from, to []byte) (keys [][]byte, next []byte, _ error) {
 	return db.ShortQueueHead(ctx, name, prefix, from, to, math.MaxInt)
 }

@@ -62,7 +62,7 @@ func (r *reader) get(ctx context.Context, key []byte) (value []byte, ok, fetched
 	if found {
 		return value, value != nil, false, nil
 	}
-	// The version may be older than what the cache has seen since; it must not be older than at.
+	// Acquire the version only now, so that it includes every commit that the cache had seen when it returned at.
 	now, err := r.db.acquire()
 	if err != nil {
 		return nil, false, false, err

@@ -40,8 +40,8 @@ func sameStates(a, b map[string]*table) bool {
 // InSlots reports whether the slots of a cluster hold the rows of a state, so that each read is a request to them.
 func InSlots(s *Snapshot, name string) bool { return s.v.placement.remote(name) }
 
-// ScanDetached is Snapshot.Scan without an open iterator while it yields. If ahead is not nil, the scan reads fewer rows
-// in advance, and keeps their size in bytes there.
+// ScanDetached is like Snapshot.Scan, but holds no open iterator while it yields. If ahead is not nil, the scan reads
+// fewer rows in advance, and keeps *ahead set to their size in bytes.
 func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte, ahead *int) iter.Seq2[Row, error] {
 	return s.scan(ctx, name, from, to, true, ahead)
 }
@@ -49,8 +49,8 @@ func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte
 // ReadStored passes the rows of a state that is not InSlots to take, shard by shard, which is several times as fast as
 // a Scan. The arguments of take are valid only during the call, which must not wait.
 //
-// When take returns false, ReadStored returns the position from which another call continues. That is nil at the end,
-// and for the first call. Without its last byte, it is the position of the row for which take has returned false.
+// Pass a nil position to start. When take returns false, ReadStored returns the position from which another call
+// continues. At the end of the state it returns nil. To read the last row again, remove the position's last byte.
 func ReadStored(s *Snapshot, name string, position []byte, take func(key, value []byte) bool) (next []byte, _ error) {
 	t := s.v.states[name]
 	if t == nil {

@@ -106,7 +106,7 @@ func reclaim(ctx context.Context, db *DB) (r stageport.Reclaimed, _ error) {
 	return r, err
 }
 
-// keepNewestBase removes all other bases, and returns its txid. That is 0 if there is none.
+// keepNewestBase removes all bases except the newest, and returns its txid, or 0 if there is none.
 func (db *DB) keepNewestBase() (batch.Txid, error) {
 	bases, err := db.Bases()
 	if err != nil {
@@ -116,7 +116,7 @@ func (db *DB) keepNewestBase() (batch.Txid, error) {
 	if len(bases) > 0 {
 		newest = bases[len(bases)-1].Txid
 	}
-	return newest, db.RemoveBases(newest) // also what a crash has left of one
+	return newest, db.RemoveBases(newest) // also removes partial bases
 }
 
 // renewBase replaces all bases by one that links to the present SSTables, and returns its txid.
@@ -128,8 +128,8 @@ func (db *DB) renewBase(ctx context.Context) (batch.Txid, error) {
 	return b.Txid, db.RemoveBases(b.Txid)
 }
 
-// compactRemoved compacts the keys that belong to no state. At worst that rewrites all other keys, so it needs room for
-// them. storeBytes is the size of all SSTables.
+// compactRemoved compacts the key ranges of removed states. At worst this rewrites all other keys, so it is skipped if
+// the disk has no room for those. storeBytes is the size of all SSTables.
 func (db *DB) compactRemoved(ctx context.Context, storeBytes int64) error {
 	v := db.current.Load()
 	if v == nil {
@@ -182,7 +182,7 @@ func (db *DB) awaitCompactions(ctx context.Context) error {
 	return nil
 }
 
-// spansBetween returns the spans of the rows' keys that none of some states has.
+// spansBetween returns the ranges of row keys that belong to none of the given states.
 func spansBetween(states map[string]*table) (spans [][2][]byte) {
 	prefixes := [][]byte{{kindRow + 1}}
 	for _, t := range states { // order: they are sorted

@@ -14,13 +14,13 @@ import (
 // and only the floor shows the loss. Open refuses it all the same, because a sink or a reader may have seen the lost
 // commits. Repair lowers the floor.
 
-// noFloor is the mark that promises nothing, not even a write-ahead log.
+// noFloor is a mark that sets no lower bound, and does not require a write-ahead log.
 var noFloor = floorMark{phase: opening}
 
 var remedyRepair = phrase.Of("the earlier commits are intact: %s, and the next run processes the lost "+
 	"batches again; or restore a savepoint", cmdline.Repair.Run())
 
-// adviseRepair names Repair in an error of Open if that would help.
+// adviseRepair changes the remedy in an error of Open to a repair, if Repair would succeed.
 func adviseRepair(ctx context.Context, o Options, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || !phrase.Advises(e, remedy.Restore) || o.ignoreFloor {

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
-// loadShards makes the shards resident whose reads have paid for that. It stops when a backlog begins.
+// loadShards loads into memory the shards that are read often enough to justify it. It stops when a backlog begins.
 func (db *DB) loadShards(ctx context.Context) error {
 	v := db.current.Load() // only its states are used, so it needs no reference
 	if v == nil {

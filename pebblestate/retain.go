@@ -9,12 +9,14 @@ import (
 // retention is the arguments of DB.Retain.
 type retention struct{ begin, keep []string }
 
-// Retain says which earlier snapshots stay readable from the next commit on, through Snapshot.Retained. The last
-// snapshot before that commit gets the names in begin. Of those that have names already, only the ones in keep stay.
-// None outlasts the DB. The engine retains the snapshot before a table is suspended, under the table's name.
+// Retain selects the earlier snapshots that stay readable through Snapshot.Retained, starting with the next commit. The
+// last snapshot before that commit is retained under each name in begin. Snapshots that are already retained are
+// released unless their name is in keep. Closing the DB releases them all. The engine uses this to retain the snapshot
+// from before a table was suspended, under the table's name.
 func (db *DB) Retain(begin, keep []string) { db.retaining.Store(&retention{begin, keep}) }
 
-// retainedAfter returns version.retained for the successor of a version, which may be nil.
+// retainedAfter returns the versions that the successor of old must retain, and adds a reference to each. old may be
+// nil.
 func (db *DB) retainedAfter(old *version, txid batch.Txid) map[string]*version {
 	if old == nil {
 		return nil

@@ -18,11 +18,11 @@ import (
 // The cache is still faster for the rows that it has, and for absent keys. So the first reads of each shard go through it,
 // and decide how the others are done.
 const (
-	// sampledReads is the number of those reads, of which minUncached must find a row that is not cached.
+	// A pass begins if at least minUncached of the first sampledReads reads find a row that is not cached.
 	sampledReads = 16
 	minUncached  = 12
-	// maxPassedBytes is the most bytes of tables for each key that is read. It keeps the cost of a pass proportional to
-	// the batch, even if the shard is full of deleted rows.
+	// maxPassedBytes limits the shard's size on disk for each key to be read. It keeps the cost of a pass proportional
+	// to the batch, even if the shard is full of deleted rows.
 	maxPassedBytes = 4 << 10
 )
 

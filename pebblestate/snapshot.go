@@ -88,7 +88,8 @@ func (s *Snapshot) Get(ctx context.Context, name string, key []byte) (value []by
 	return value, ok && err == nil, err
 }
 
-// Scan iterates over the rows of a state with from <= key < to, in key order over all shards; a nil bound is none.
+// Scan iterates over the rows of a state with from <= key < to, in key order across all shards. A nil bound means no
+// limit.
 func (s *Snapshot) Scan(ctx context.Context, name string, from, to []byte) iter.Seq2[Row, error] {
 	return s.scan(ctx, name, from, to, false, nil)
 }
@@ -141,7 +142,8 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 	}
 }
 
-// ScanShard iterates over the rows of one shard of a state with from <= key < to, in key order; a nil bound is none.
+// ScanShard iterates over the rows of one shard of a state with from <= key < to, in key order. A nil bound means no
+// limit.
 func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, to []byte) iter.Seq2[Row, error] {
 	if r, at := s.remote(name); r != nil {
 		return r.Scan(ctx, at, name, shard, from, to)
@@ -176,9 +178,9 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 	}
 }
 
-// merge brings the shards of a state, each sorted by key, into one order. A single iterator of Pebble serves all:
-// it fetches some rows of a shard ahead, the more the further that shard has been read. Of the row after
-// those it keeps only the key, so a large value is not read before its turn.
+// merge merges the sorted shards of a state into one sorted sequence, using a single Pebble iterator. It fetches a few
+// rows of each shard in advance, and doubles that number with each fetch. It also fetches the key of the following row,
+// but not its value, so that a large value is not held before it is needed.
 type merge struct {
 	ctx      context.Context
 	snap     *pebble.Snapshot
@@ -189,12 +191,12 @@ type merge struct {
 	cursors  cursors
 	key      []byte
 
-	rowsAhead, bytesAhead int  // the most that it fetches of one shard
-	held                  *int // the bytes of the cursors
+	rowsAhead, bytesAhead int  // the limits of one fetch
+	held                  *int // the bytes that the cursors hold
 	widest                int  // the longest value that has been left out
 	reader                *quota.Reader
 	memory                quota.Account
-	refused               error // by memory, which is not a failure of the store
+	refused               error // the error of memory.Reserve, which is not a failure of the store
 }
 
 // cursor holds the next rows of a shard; it is never empty while it is in the heap.
@@ -442,8 +444,8 @@ func (db *DB) Digest(ctx context.Context) (uint64, error) {
 	return s.Digest(ctx)
 }
 
-// Fingerprint is a digest of all states in the order in which their rows are stored: a fraction of the work of Digest, and comparable
-// only between databases with the same number of shards. It is never kept.
+// Fingerprint returns a digest of all states, in the order in which their rows are stored. It is much faster than
+// Digest, but is comparable only between databases with the same number of shards. It is never stored.
 func (db *DB) Fingerprint(ctx context.Context) (uint64, error) {
 	if p := db.Placement(); p.Seeded {
 		return 0, p.refuse("read", "they cannot be compared in "+db.opts.Dir)

@@ -21,14 +21,14 @@ const (
 	slowRemovalBytes = 256 << 20
 )
 
-// SpillFile is a temporary file for data that a batch cannot keep in memory. It has no name once it is open, where the
-// system allows that, so it does not outlive a process that is killed. Open removes any that did.
+// SpillFile is a temporary file for data that a batch cannot keep in memory. Where the system allows, it is unlinked as
+// soon as it is open, so that a killed process leaves nothing behind. Otherwise Open removes leftover files.
 type SpillFile struct {
 	file    vfs.File
 	opts    *Options
 	path    string // empty once it has been removed
 	written int64
-	checked int64 // up to where the free space suffices
+	checked int64 // the file size up to which the free space has been checked
 }
 
 var _ io.ReaderAt = (*SpillFile)(nil)

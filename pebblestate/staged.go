@@ -41,8 +41,8 @@ const (
 	compactionPoll = 50 * time.Millisecond
 )
 
-// openStaged returns an empty staged store, with a cache of the given size. It must be closed before its host, which
-// deletes the rows of the states that migrateStaged has not taken. After a crash, DiscardStaged deletes them.
+// openStaged returns an empty staged store, with a cache of the given size. It must be closed before its host. Closing
+// it deletes the rows of the states that migrateStaged has not taken. After a crash, DiscardStaged deletes them.
 //
 // Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
 func openStaged(ctx context.Context, host *DB, cacheBytes int64) (*DB, error) {
@@ -159,7 +159,7 @@ func splitStaged(b, own *pebble.Batch, emit emitFunc) error {
 	return nil
 }
 
-// trimStaged deletes the ledger entry that the one with the given key displaces.
+// trimStaged deletes the ledger entry that is stagedEntries older than the one with the given key.
 func trimStaged(b *pebble.Batch, key []byte) error {
 	txid, err := decodeTxidKey(key)
 	if err != nil || txid <= stagedEntries {
@@ -175,7 +175,7 @@ func addOperation(b *pebble.Batch, kind pebble.InternalKeyKind, key, value []byt
 	return b.AddInternalKey(new(pebble.MakeInternalKey(key, 0, kind)), value, nil)
 }
 
-// ingestInHost writes tables while the host commits, and then has its Pebble take them.
+// ingestInHost builds SSTables without blocking the host's commits, and then ingests them into the host.
 func ingestInHost(h *hosting, rows sections) error {
 	cores := max(runtime.GOMAXPROCS(0)/2, 1) // the others are for the host's batches
 	paths, err := buildTables(h.host, rows, random(), cores)
@@ -238,7 +238,7 @@ func (h *hosting) discard() error {
 	})
 }
 
-// hostedTable returns a state as the host will have it.
+// hostedTable returns the table under which the host will know a state of a staged store.
 func hostedTable(s *takenState) (*table, error) {
 	s.Store.writing.Lock()
 	defer s.Store.writing.Unlock()

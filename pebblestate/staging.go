@@ -40,7 +40,7 @@ func stage(ctx context.Context, db *DB, states []state.Schema, fill func(PutWrit
 	return s, fill(s.put)
 }
 
-// write lets complete add to the next write, and syncs that.
+// write calls complete, which may add operations to s.b, and then applies and syncs s.b.
 func (s *staging) write(complete func(*version) error) error {
 	s.db.writing.Lock()
 	defer s.db.writing.Unlock()
@@ -66,7 +66,7 @@ func (s *staging) writeLocked(complete func(*version) error) error {
 	return syncBatch(s.db, full, v.txid)
 }
 
-// reserve assigns the new ids, so that no release gives them to other states.
+// reserve assigns new IDs to the states. It stores the highest one, so that no release reuses them after a crash.
 func (s *staging) reserve(v *version, states []state.Schema) error {
 	if v.placement.Seeded && len(states) > 0 {
 		return v.placement.refuse("convert", "they cannot be converted")
@@ -84,7 +84,7 @@ func (s *staging) reserve(v *version, states []state.Schema) error {
 	return s.b.Set(keyStates, enc.AppendUvarint(nil, next-1), nil)
 }
 
-// stagingBytes is the size at which a write of a staging is closed.
+// stagingBytes is the size at which put flushes the buffered rows.
 const stagingBytes = 2 << 20
 
 func (s *staging) put(name string, w state.Write) error {
@@ -110,7 +110,8 @@ func (s *staging) flush() error {
 	return s.write(func(*version) error { return nil })
 }
 
-// name adds to b what replaces states by the staged ones, and updates states.
+// name gives the staged states their names, and deletes the rows of the states that they replace. It adds these
+// operations to b, and updates states.
 func (s *staging) name(b *pebble.Batch, states map[string]*table) error {
 	for _, name := range slices.Sorted(maps.Keys(s.staged)) {
 		if old := states[name]; old != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
-// StaticTable is one content of a static table, as it was read when a pipeline started.
+// StaticTable is one version of a static table's content, as it was read when a pipeline started.
 type StaticTable struct {
 	Name    string
 	Version uint64 // 1, 2, …: rises with each change of the content
@@ -21,11 +21,11 @@ type StaticTable struct {
 // StaticPart is the content of one partition of the table's source.
 type StaticPart struct {
 	Partition batch.Partition
-	Fields    []string // column names of a delimited source; nil elsewhere
+	Fields    []string // the column names of a CSV source; nil for other sources
 	Records   []batch.Record
 }
 
-// staticChunk bounds the encoded records under one key, in bytes; a larger record has a chunk of its own.
+// staticChunk is the size in bytes after which a new chunk of records begins. A record is never split.
 const staticChunk = 256 << 10
 
 func (w *writer) putStatic(t *StaticTable) error {
@@ -62,8 +62,8 @@ func (db *DB) StaticWith(ctx context.Context, name string, digest uint64) (t Sta
 	return db.findStatic(ctx, name, func(t *StaticTable) bool { return t.Digest == digest })
 }
 
-// Static returns the content of a static table that the snapshot's last batch used. The rows are omitted if its digest
-// is the one that the caller already knows; pass nil if it knows none.
+// Static returns the content of a static table that the snapshot's last batch used. If known is not nil and equals the
+// table's digest, the records are omitted.
 func (s *Snapshot) Static(ctx context.Context, name string, known *uint64) (t StaticTable, ok bool, err error) {
 	return s.db.findStaticIn(ctx, s.v, name, func(*StaticTable) bool { return true }, known)
 }

@@ -15,18 +15,18 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// record is what writes build on, kept in memory; it never differs from what has been synced.
+// record is the in-memory copy of the metadata that writes need. It always matches what has been synced.
 type record struct {
 	format    format
 	epoch     batch.Epoch
 	committed committed
 	trimmed   batch.Txid      // entries up to here have been trimmed
 	recorded  []txstate.Entry // txids committed+1, …
-	mark      txstate.Mark    // of the journal that the database is a copy of; zero: of none
+	mark      txstate.Mark    // the position in the journal; zero if the database is not a copy of one
 	hasParts  bool            // keys of kindPart may be stored
 	placement Placement
-	budget    *cache.Budget // of the caches; those of earlier loads keep their own
-	// rangeDeletions counts those since limitRangeDeletions last started a flush.
+	budget    *cache.Budget // shared by the caches created since the last load
+	// rangeDeletions counts the range deletions since limitRangeDeletions last started a flush.
 	rangeDeletions atomic.Int64
 }
 
@@ -46,7 +46,7 @@ type store struct{ db *DB }
 
 func (s store) Load(ctx context.Context) (snap txstate.Snapshot, err error) {
 	db := s.db
-	db.writing.Lock() // so that all is of one point
+	db.writing.Lock() // so that db.rec and the version are consistent
 	defer db.writing.Unlock()
 	v, err := db.acquire()
 	if err != nil {
@@ -148,7 +148,8 @@ func (db *DB) ForgetRecorded(ctx context.Context) error {
 	})
 }
 
-// write syncs what build puts into the writer, then calls what build returned.
+// write calls build to fill a Pebble batch, and syncs the batch. It then calls the function that build returned, which
+// may update db.rec, and publishes the result.
 func (s store) write(ctx context.Context, build func(w *writer) (done func(), err error)) error {
 	db := s.db
 	db.writing.Lock()

@@ -15,10 +15,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A commit that has spilled, or is too large to be copied, is streamed: its sections go into tables of a bounded
-// size, which Pebble ingests atomically. With a journal they take the way through journal_parts.go.
+// A commit that has spilled, or is too large to be copied, is streamed: its sections are written to SSTables of a
+// bounded size, which Pebble ingests atomically. journal_parts.go describes how such a commit reaches a journal.
 
-// minStreamBytes is the least size of rows in memory that are streamed.
+// minStreamBytes is the lower bound of the default for Options.streamBytes.
 const minStreamBytes = 16 << 20
 
 func (c *Commit) hasSpilled() bool {

@@ -8,10 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// tableWriteBytes go to the file system at once. Pebble would make a system call for every 4 KiB.
+// tableWriteBytes is the size of an SSTable's write buffer. Without it, Pebble would make a system call for every 4
+// KiB.
 const tableWriteBytes = 256 << 10
 
-// tableFile is a new table, which is written from front to back and read only by opening it again.
+// tableFile buffers the writes to a new SSTable. That is safe because Pebble writes the file sequentially, and reopens
+// it for reading.
 type tableFile struct {
 	vfs.File
 	w     *bufio.Writer // once it has failed, so does every sync
@@ -37,7 +39,7 @@ func (t *tableFile) Close() error { return errors.Join(t.w.Flush(), t.close()) }
 
 func (t *tableFile) flushed(then func() error) error {
 	if err := t.w.Flush(); err != nil {
-		// Pebble doesn't close what it can't sync, and an open file keeps its room on a full device.
+		// Pebble does not close a file whose sync fails, and an open file would keep occupying space on a full device.
 		return errors.Join(err, t.close())
 	}
 	return then()

@@ -4,9 +4,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// maxRangeDeletions is how many range deletions a memtable takes before it is flushed, which is 16 dropped windows.
-// After each new one, the next read sorts all those of the memtable. Those of a table are one block, which every
-// iterator loads, so it must fit in the block cache.
+// maxRangeDeletions is how many range deletions a memtable takes before it is flushed. It corresponds to 16 dropped
+// windows. There are two reasons for the limit. After each new range deletion, the next read sorts all those in the
+// memtable. And those of an SSTable form one block, which every iterator loads, so it must fit in the block cache.
 const maxRangeDeletions = 16 * DefaultShards
 
 // limitRangeDeletions starts a flush if the memtable has no room for the range deletions of b, which is applied next.

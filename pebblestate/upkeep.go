@@ -22,8 +22,9 @@ func (db *DB) startUpkeep() {
 	})
 }
 
-// NoteBacklog says whether the batch that is planned as txid is part of a backlog. A database assumes a backlog until
-// the batches before one that is not have committed. The caller must not make concurrent calls.
+// NoteBacklog notifies the database whether the batch that is planned as txid is part of a backlog. A database starts
+// out in a backlog. The backlog ends once a batch has been planned with backlog set to false, and all earlier batches
+// have committed. The caller must not make concurrent calls.
 func (db *DB) NoteBacklog(txid batch.Txid, backlog bool) {
 	if backlog {
 		db.upkeep.BeginBacklog()
@@ -60,14 +61,14 @@ func (db *DB) Behind(again func()) bool {
 			return nil
 		})
 		if err != nil {
-			return false // the next write tells of it
+			return false // the next write reports the error
 		}
 	}
 	return db.behind.Load() && db.Err() == nil
 }
 
-// reshape notes that tables have come or gone: the answer of Behind and the shape may have changed, and probes may hold
-// obsolete files. Pebble's mutex may be held.
+// reshape is called when SSTables have been added or removed. It invalidates the result of Behind, wakes the upkeep,
+// and discards the probes, which may hold obsolete files. Pebble's mutex may be held.
 func (db *DB) reshape() {
 	db.reshaped.Store(true)
 	db.upkeep.Wake()

@@ -14,10 +14,10 @@ import (
 // Cache keeps committed values of one state, by shard. It is filled by commits, after their sync has returned, and by
 // reads of committed versions. A nil value says that the key is absent.
 //
-// A read that began before a commit must not put back what the commit replaced. Each shard counts the commits that
-// touched it, and a fill that began at another count is dropped. For this to hold a commit publishes its version
-// before it touches the cache. Between the two a read of the version before must not put its value over one that a
-// read of the new version has put and returned: a fill from a version that is no longer current is dropped, too.
+// A read that began before a commit must not cache a value that the commit has replaced. Each shard therefore counts
+// the commits that have touched it, and Fill drops its value if that count has changed since Get. This requires a
+// commit to publish its version before it updates the cache. Between those two steps, a read of the old version could
+// overwrite what a read of the new version has cached, so Fill also drops values from a version that is not current.
 type Cache struct {
 	budget *Budget
 	shards []cacheShard
@@ -87,7 +87,7 @@ func New(b *Budget, shards int) *Cache {
 	return &Cache{budget: b, shards: make([]cacheShard, shards)}
 }
 
-// Get returns the value of key if it is known, or else what Fill must be given.
+// Get returns the cached value of a key. If found is false, the caller reads the store, and passes at to Fill.
 func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64) {
 	s := &c.shards[shard]
 	s.mu.Lock()
@@ -114,9 +114,9 @@ func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64)
 	return value, found, s.commits
 }
 
-// Fill takes the value that a read found, unless a commit has touched the shard since Get, or current reports that the
-// version that was read has been followed by another. If the caller should now build the shard's key filter, Fill
-// returns the most keys that it may scan for that, and otherwise 0.
+// Fill caches the value that a read has found in the store. It does nothing if a commit has touched the shard since
+// Get, or if current reports that the version that was read is outdated. A positive result asks the caller to scan up
+// to that many keys of the shard, and pass them to FillKeys.
 func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() bool) (scan int) {
 	s := &c.shards[shard]
 	s.mu.Lock()
@@ -133,12 +133,13 @@ func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() boo
 	return min(s.keys.missed(c.shardBytes.Load()), int(c.budget.limit.Load()/8))
 }
 
-// NoteSize calls storedBytes, once, for the size of the state on disk. That decides when a key filter pays.
+// NoteSize records the size of the state on disk, which determines when a key filter is worth building. Only the first
+// call invokes storedBytes.
 func (c *Cache) NoteSize(storedBytes func() int64) {
 	c.sized.Do(func() { c.shardBytes.Store(storedBytes() / int64(len(c.shards))) })
 }
 
-// FillKeys is Fill for the hashes of all keys of the shard.
+// FillKeys builds the shard's key filter from the hashes of all its keys. at and current are as for Fill.
 func (c *Cache) FillKeys(shard int, hashes []uint64, at uint64, current func() bool) {
 	s := &c.shards[shard]
 	s.mu.Lock()
@@ -214,7 +215,7 @@ func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes [
 	}
 }
 
-// forget empties the cache after a commit whose writes are not at hand.
+// forget empties the cache, as is needed after a commit whose writes have spilled to disk.
 func (c *Cache) forget() {
 	c.queues.forget()
 	for i := range c.shards {

@@ -11,11 +11,11 @@ type Cursor struct {
 	cache   *Cache
 	version uint64
 	shard   int  // of the last call; -1 before the first
-	absent  bool // that shard is not resident, or not as of the version
+	absent  bool // that shard is not resident, or does not match the version
 	misses  int  // of that shard, not yet reported
 
-	// If placed is set, all rows before place are less than from. A shard that is as of the version has not changed, so
-	// the place stays valid.
+	// If placed is set, place is the result of the last Seek, which was for from. It stays valid because the cursor
+	// uses a shard only while the shard is unchanged.
 	placed bool
 	place  place
 	from   []byte
@@ -28,10 +28,10 @@ func (c *Cache) Cursor(version uint64) Cursor { return Cursor{cache: c, version:
 // Missed counts a seek in the store, in the shard of the last call.
 func (c *Cursor) Missed() { c.misses++ }
 
-// Close adds the seeks that Missed has counted to the reads that pay for loading the shard.
+// Close reports the seeks that Missed has counted, which make the shard more likely to become resident.
 func (c *Cursor) Close() { c.reportMisses() }
 
-// lock returns a shard that is resident as of the cursor's version, which the caller must unlock; or else nil.
+// lock locks and returns a shard if it is resident and matches the cursor's version. Otherwise it returns nil.
 func (c *Cursor) lock(shard int) *cacheShard {
 	if shard != c.shard {
 		c.reportMisses()
@@ -102,7 +102,7 @@ func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, ok bool) {
 	return key, value, true
 }
 
-// keep copies a row of the index, because a commit may change its leaf. It returns nil for any other.
+// keep copies a row, because a commit may change its leaf. It returns nil if the row does not belong to the index.
 func (c *Cursor) keep(key, value []byte) (_, _ []byte) {
 	if len(key) == 0 || key[0] != state.IndexMark {
 		return nil, nil

@@ -26,7 +26,8 @@ func FirstGapAfter(gaps []Gap, key []byte) int {
 	return sort.Search(len(gaps), func(i int) bool { return bytes.Compare(gaps[i].To, key) > 0 })
 }
 
-// WithGap returns a new list in which g has absorbed the gaps that it overlaps. If that is too long, the oldest goes.
+// WithGap returns a new list with g, which is merged with the gaps that it overlaps. If the list would exceed maxGaps,
+// the oldest other gap is dropped.
 func WithGap(gaps []Gap, g Gap) []Gap {
 	first := FirstGapAfter(gaps, g.From)
 	end := first

@@ -3,16 +3,16 @@ package cache
 // keyFilter is a Bloom filter of all stored keys of one shard of a state. It answers most reads of new keys, for which
 // Pebble would open an iterator on a table of each level.
 //
-// A scan builds it once reads of absent keys have cost about as much as the scan will. Commits add their keys. A full
-// filter stays in use, with more and more false positives, until these have paid for the next scan. That builds a larger
-// one if memory allows, without the keys that were deleted meanwhile.
+// The filter is built by a scan, once reads of absent keys have cost about as much as that scan will. Commits add their
+// keys. A full filter stays in use until its false positives have cost as much as another scan. That scan builds a
+// larger filter if memory allows, and leaves out the keys that have been deleted.
 //
 // Invariant: if words is not nil, it covers every key of every commit that has returned (TestKeyFilterHidesNoKey).
 type keyFilter struct {
 	words []uint64
 	keys  int // that have been added, except for false positives
-	// While the filter is absent or full, misses counts the reads of absent keys, and patience is how many it takes
-	// before a scan.
+	// While the filter is absent or full, misses counts the reads of absent keys. A scan is due when it reaches
+	// patience.
 	misses, patience int
 }
 
@@ -22,7 +22,7 @@ const (
 	minFilterWords = 256
 	filterGrowth   = 4  // a new filter has room for this many times its keys
 	scannedPerMiss = 16 // scanning this many keys costs about as much as one read
-	storedKeyBytes = 12 // and scanning this many bytes of tables as much as one key
+	storedKeyBytes = 12 // the assumed size of a key in the SSTables
 	minPatience    = 64 // a scan opens every table of level 0, which a few reads do not pay for
 	// The first scan of a shard comes after smallPatience misses if the state has at most smallShardBytes for each shard.
 	smallPatience, smallShardBytes = 2, 8 << 10

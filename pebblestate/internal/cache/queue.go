@@ -10,19 +10,19 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A state that serves as a priority queue, as timers do, is asked for its first keys by every batch. A scan seeks in
-// each shard and each level for that. So the keys at the head of the queue are cached, and commits keep them current.
+// Some states, such as timers, serve as priority queues, and every batch reads their first keys. Reading those from
+// Pebble takes a seek in each shard and each level. They are therefore cached, and commits keep them up to date.
 
 const (
-	minQueueAhead = 1 << 10  // keys that a scan reads beyond those that are asked for
-	queueAhead    = 4        // or this many for each of them
-	maxQueueAhead = 16 << 10 // but no more
+	minQueueAhead = 1 << 10  // the fewest keys that a scan reads beyond the requested ones
+	queueAhead    = 4        // the extra keys that it reads for each requested key
+	maxQueueAhead = 16 << 10 // the most extra keys
 )
 
 // queues are the cached heads of one state's queues, by prefix.
 //
-// A scan takes about as long as a commit, so it catches up with those that overlap it. It may have seen some of them
-// already; applying these again, in order, changes nothing in the end.
+// Commits often overlap with a scan, so their writes are applied to its result afterwards. The scan may have seen some
+// of them already, but applying them again in order gives the same result.
 type queues struct {
 	mu    sync.Mutex
 	heads map[string]*queueHead
@@ -75,7 +75,7 @@ func (c *Cache) QueueHead(prefix, from, to []byte, limit int, read KeyScan) (key
 	return head.keys[min(head.search(from), stop):stop], next, nil
 }
 
-// scanHead reads the keys from from to to, and some more of those before end.
+// scanHead reads the keys in [from, to), and some of the following keys before end.
 func scanHead(from, to, end []byte, limit int, read KeyScan) (_ *queueHead, cacheable bool, _ error) {
 	head := &queueHead{from: bytes.Clone(from), to: end}
 	asked := 0
@@ -109,7 +109,7 @@ func (h *queueHead) search(key []byte) int {
 	return i
 }
 
-// covers reports whether h has all keys from from to to, and the next one before end.
+// covers reports whether h has all keys in [from, to), and also the next key before end if there is one.
 func (h *queueHead) covers(from, to, end []byte) bool {
 	return bytes.Compare(h.from, from) <= 0 && (bytes.Equal(h.to, end) || h.search(to) < len(h.keys))
 }
@@ -194,7 +194,7 @@ func (h *queueHead) after(changes []state.Write) *queueHead {
 	next, old := *h, h.keys
 	next.keys = make([][]byte, 0, len(old)+len(changes))
 	for _, w := range changes {
-		i, found := 0, len(old) > 0 && bytes.Equal(old[0], w.Key) // as keys leave a queue
+		i, found := 0, len(old) > 0 && bytes.Equal(old[0], w.Key) // the usual case: the first key is removed
 		if !found {
 			i, found = slices.BinarySearchFunc(old, w.Key, bytes.Compare)
 		}

@@ -7,14 +7,13 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A shard of a state is resident if all its rows are in memory. Its reads, also those of absent keys and of ranges,
-// then do without Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has caught
-// up, the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current. A shard
-// is evicted when a commit brings what it cannot take: too much, a large row, dropped windows, or writes that have
-// spilled.
+// A shard of a state is resident if all its rows are in memory. Its reads, including those of absent keys and of
+// ranges, then bypass Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has
+// caught up, the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current.
+// A commit evicts a shard if it exceeds the memory limit, writes a large row, drops windows, or has spilled.
 //
-// Invariant: a resident shard equals that of every version from shardCopy.asOf on, except of the one that
-// residency.updating names (TestResidentShardsEqualPebble).
+// Invariant: a resident shard matches every version from shardCopy.asOf on, except the version in Residency.updating
+// (TestResidentShardsEqualPebble).
 
 // Residency is what the resident shards of a database share.
 type Residency struct {
@@ -22,15 +21,14 @@ type Residency struct {
 	used  atomic.Int64
 	merge MergeFunc
 
-	// updating is the number of the version that a commit has published, or is about to, without having reached all
-	// shards yet; or 0.
+	// updating is the number of the version whose commit has not yet updated all shards, or 0.
 	updating atomic.Uint64
 
 	wanted atomic.Bool // some cache.wanted is set
 	signal func()      // is called when wanted is set
 }
 
-// MergeFunc appends to dst the value that a merge operand makes of an older value.
+// MergeFunc applies the merge operand newer to the value older, and appends the result to dst.
 type MergeFunc = func(dst, older, newer []byte) ([]byte, error)
 
 // NewResidency allows resident shards to take limit bytes. It calls signal, which must not block, when a shard is due
@@ -72,7 +70,7 @@ type shardCopy struct {
 	loading     *missedWrites // while it is being loaded
 }
 
-// minMisses pay for the fixed cost of loading a shard.
+// minMisses is the number of misses that justifies the fixed cost of loading a shard.
 const minMisses = 8
 
 func (s *shardCopy) isDue() bool { return !s.resident && s.misses >= max(s.due, minMisses) }
@@ -93,7 +91,8 @@ func (c *Cache) want() {
 	}
 }
 
-// evict ends the residency or the loading of a shard. Each time, it takes more reads to start another.
+// evict drops the rows of a resident shard, or cancels its loading. Each eviction doubles the misses needed to load the
+// shard again.
 func (s *shardCopy) evict(r *Residency) {
 	if s.loading != nil {
 		s.loading.lost = true
@@ -104,8 +103,8 @@ func (s *shardCopy) evict(r *Residency) {
 	}
 }
 
-// writesPerMiss is how many writes of one commit count as a read, in a shard that has been read. So a backlog, which
-// costs far more than loading what it has written, also pays for the shards that it has seldom read.
+// writesPerMiss is how many writes of one commit count as one miss, in a shard that has been read. Shards that a
+// backlog has mostly written and seldom read are thus loaded too, which costs far less than the backlog did.
 const writesPerMiss = 8
 
 // commitCopy applies the writes of the version with the given number to the copy of a shard, if it has one.
@@ -132,7 +131,7 @@ func (c *Cache) commitCopy(s *cacheShard, number uint64, writes []state.Write) {
 	}
 }
 
-// apply does to the rows what Pebble does with the writes. If it returns false, they are incomplete.
+// apply applies writes to the rows, with the same result as in Pebble. If it returns false, the rows are incomplete.
 func (r *sortedRows) apply(merge MergeFunc, writes []state.Write) bool {
 	for i := range writes {
 		w := &writes[i]
@@ -155,7 +154,7 @@ func (r *sortedRows) apply(merge MergeFunc, writes []state.Write) bool {
 	return true
 }
 
-// merged returns the value that an operand makes of a stored one, which is nil if there is none.
+// merged applies a merge operand to a stored value, and returns the result. stored is nil if the key has no value.
 func merged(merge MergeFunc, stored, operand []byte) (_ []byte, err error) {
 	if stored != nil {
 		if operand, err = merge(nil, stored, operand); err != nil {

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// loadedPerMiss is how many bytes of a shard's tables one read pays for. Loading them takes about as long as a read
-	// that finds nothing in the processor's caches.
+	// loadedPerMiss is how many bytes of a shard may be loaded for each miss. Loading them takes about as long as one
+	// read of data that is not in the processor's caches.
 	loadedPerMiss = 768
-	// failedLoadDelay multiplies the reads after which a shard is tried again, if its rows could not be kept.
+	// failedLoadDelay is the factor by which a shard's misses must grow before a failed load is retried.
 	failedLoadDelay = 8
 	// roundsPerEstimate is how many calls of LoadShards use one estimate of the state's size.
 	roundsPerEstimate = 16
@@ -65,8 +65,8 @@ type Stored interface {
 	HoldCommits() (inUse bool, release func())
 }
 
-// LoadShards makes the shards resident whose reads have paid for that. If interrupted returns true, it leaves the rest
-// to a later call. Calls must not overlap.
+// LoadShards loads the shards whose misses have cost as much as loading them will. If interrupted returns true, it
+// leaves the rest to a later call. Calls must not overlap.
 func (c *Cache) LoadShards(ctx context.Context, from Stored, interrupted func() bool) error {
 	if !c.wanted.Swap(false) {
 		return nil
@@ -119,7 +119,7 @@ func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
 	return nil
 }
 
-// LoadShard reads a shard while commits continue, and then catches up with those.
+// LoadShard makes a shard resident. It reads the shard while commits continue, and then applies those commits.
 func (c *Cache) LoadShard(ctx context.Context, from Stored, shard int) (loaded bool, err error) {
 	s, missed := &c.shards[shard], new(missedWrites)
 	s.mu.Lock()
@@ -135,7 +135,7 @@ func (c *Cache) LoadShard(ctx context.Context, from Stored, shard int) (loaded b
 		return true
 	})
 
-	// Without a commit under way, each one has either been read or been missed.
+	// Once no commit is in progress, every commit is either included in rows or recorded in missed.
 	inUse, release := from.HoldCommits()
 	defer release()
 	s.mu.Lock()

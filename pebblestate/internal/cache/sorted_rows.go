@@ -30,7 +30,7 @@ const (
 	maxLeaves = 32 << 10
 )
 
-// keyHead is the first 16 bytes of a key, padded with zeros. Keys with different heads are in the order of those.
+// keyHead is the first 16 bytes of a key, padded with zeros. If two heads differ, they sort as their keys do.
 type keyHead struct{ high, low uint64 }
 
 func headOf(key []byte) keyHead {
@@ -79,7 +79,7 @@ func (r *sortedRows) find(key []byte) (p place, found bool) {
 			low = middle
 		}
 	}
-	mem.Prefetch(r.leaves[low]) // a scan would wait for each line in turn
+	mem.Prefetch(r.leaves[low]) // otherwise the scan would wait for each cache line in turn
 	return r.scan(place{leaf: low}, key)
 }
 

@@ -46,7 +46,7 @@ func logEntry(log []byte, at int) (flags uint32, key, value []byte, end int) {
 // home returns the slot at which the search for a hash starts.
 func (l *valueLog) home(hash uint64) int { return int(hash >> 32 * uint64(len(l.slots)) >> 32) }
 
-// find returns the slot of a key, and the start of its entry. That is -1 if the slot is empty.
+// find returns the slot of a key, and the start of its entry in the log. at is -1 if the key has no entry.
 func (l *valueLog) find(hash uint64, key []byte) (slot, at int) {
 	if len(l.slots) == 0 {
 		return 0, -1
@@ -78,7 +78,7 @@ func (l *valueLog) get(b *Budget, hash uint64, key []byte) (value []byte, found 
 	if flags&entryAbsent != 0 {
 		value = nil
 	}
-	if l.evicting && at < len(l.log)/4 { // a key that is only read must not be evicted for its age
+	if l.evicting && at < len(l.log)/4 { // moves a value that is in use away from the oldest part of the log
 		l.put(b, hash, key, value)
 	}
 	return value, true
@@ -156,8 +156,9 @@ func (l *valueLog) dropPrefixes(prefixes [][]byte) {
 // liveBytes is what the live entries take with their slots.
 func (l *valueLog) liveBytes() int64 { return int64(l.live + 2*slotBytes*l.count) }
 
-// move starts a new log that is at most half full with the newest entries and a further one of size bytes. It leaves the
-// log as it is if the budget has no room for that one.
+// move replaces the log with a new one, which is at most half full once an entry of size bytes has been added. It
+// evicts the oldest entries if necessary. If the new entry exceeds the whole budget, move does nothing. If it exceeds
+// only this shard's share, move empties the log.
 func (l *valueLog) move(b *Budget, size int) {
 	least := 2 * int64(size-entryHeader+cachedOverhead)
 	if least > min(b.limit.Load(), maxLogBytes) {

@@ -31,8 +31,8 @@ const (
 	minCachePerCore = 4 * (4 << 20)
 )
 
-// NewBlockCache resets the size to least, from which it can grow to most, and returns a block cache that follows it. That
-// has room for extra bytes more. The caller must release it with Unref.
+// NewBlockCache initializes s, which can grow from least to most bytes, and returns a block cache whose usable size is
+// always s plus extra bytes. The caller must release the cache with Unref.
 func NewBlockCache(s *CacheSize, least, most, extra int64) *pebble.Cache {
 	s.most = most
 	s.bytes.Store(min(max(least, minCachePerCore*int64(runtime.GOMAXPROCS(0))), most))
@@ -57,7 +57,7 @@ func (s *CacheSize) grow(storeBytes int64, caughtUp bool) {
 	}
 }
 
-// Set changes the size. While an upkeep runs, only that may call it.
+// Set changes the size. While an upkeep is running, only the upkeep may call it.
 func (s *CacheSize) Set(size int64) {
 	s.bytes.Store(size)
 	s.unreserve()

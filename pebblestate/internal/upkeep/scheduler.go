@@ -15,9 +15,10 @@ func DelayCompactions(o *pebble.Options) (start func()) {
 	return c.start
 }
 
-// compactions lets as many run as Pebble's own scheduler would, but none before start.
+// compactions is a scheduler that allows as many concurrent compactions as Pebble's own, but none until start is
+// called.
 //
-// One that was refused is asked for again by start or by the end of one that runs, so none is forgotten.
+// A refused compaction is not lost, because waiting ones are scheduled by start and whenever a compaction ends.
 type compactions struct {
 	db       pebble.DBForCompaction
 	started  atomic.Bool
@@ -34,7 +35,7 @@ func (c *compactions) room() bool {
 	return c.started.Load() && c.running.Load() < int64(c.db.GetAllowedWithoutPermission())
 }
 
-// grant begins those that wait. REQUIRES: no lock of Pebble's is held.
+// grant starts the waiting compactions. REQUIRES: none of Pebble's locks is held.
 func (c *compactions) grant() {
 	c.granting.Lock()
 	defer c.granting.Unlock()

@@ -27,11 +27,11 @@ type Layout struct {
 type shape struct {
 	size int64 // of all tables
 	cost int64
-	// excess is how many tables fewer a read would consult.
+	// excess is the number of SSTable lookups that the compaction would save each read.
 	excess int64
-	// expected is what reads will waste without the compaction, if there is one more read for each row in level 0, at
-	// the depth at which the row was written. It needs no counts, so it also covers what earlier processes have
-	// written.
+	// expected estimates what future reads will waste without the compaction. It assumes one more read for each row in
+	// level 0, at the depth at which the row was written. It uses no counters, so it also covers what earlier processes
+	// have written.
 	expected int64
 }
 

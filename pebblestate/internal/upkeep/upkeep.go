@@ -1,8 +1,8 @@
 // Package upkeep adapts a store to a pipeline that has caught up (ADR 0042).
 //
-// Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The upkeep
-// compacts level 0 when that costs less than it saves reads, makes shards resident, and lets the caches grow. It runs
-// only after tables have changed, reads have added up, or a backlog has ended.
+// Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The
+// upkeep compacts level 0 when the savings for reads exceed the cost. It also makes shards resident, and lets the
+// caches grow. It runs only after SSTables have changed, reads have added up, or a backlog has ended.
 package upkeep
 
 import (
@@ -39,12 +39,12 @@ type Upkeep struct {
 	backlogEnd atomic.Uint64 // the txid of the last batch of the latest backlog
 	reached    atomic.Uint64 // equals backlogEnd once that batch has committed
 
-	// wasted is what reads have paid for the depth of level 0 since it was last compacted, and due is the amount at
-	// which they have paid for a compaction. excess is that of the current shape.
+	// wasted is the extra cost of reads due to the depth of level 0, since it was last compacted. A compaction is
+	// worthwhile when wasted reaches due. excess is the current shape.excess.
 	wasted, due, excess atomic.Int64
 
-	running atomic.Int64                       // compactions
-	begun   atomic.Pointer[context.CancelFunc] // is called when one begins
+	running atomic.Int64                       // the number of running compactions
+	begun   atomic.Pointer[context.CancelFunc] // called when a compaction begins
 }
 
 // New returns an upkeep that assumes a backlog. It takes events before it is started.

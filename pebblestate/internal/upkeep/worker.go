@@ -108,13 +108,14 @@ func (w *worker) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, 
 	return s.size, true, w.compactLevel0(ctx)
 }
 
-// Between two compactions, Pebble's metrics call for one although none has begun. survey then looks again, a few times.
+// Between two compactions, Pebble's metrics show that one is due although none is running. survey then retries.
 const (
 	surveyAttempts = 8
 	surveyDelay    = time.Millisecond // it doubles each time
 )
 
-// survey returns the shape of the tables, and whether a compaction is changing it. The end of that wakes the upkeep.
+// survey returns the shape of the SSTables, and whether a compaction is changing it. The end of that compaction wakes
+// the upkeep.
 func (w *worker) survey() (_ shape, busy bool, _ error) {
 	type result struct {
 		shape shape
@@ -127,7 +128,7 @@ func (w *worker) survey() (_ shape, busy bool, _ error) {
 			time.Sleep(surveyDelay << i)
 			busy = w.running.Load() > 0
 		}
-		// The tables come last, so that an idle database cannot have the shape from before a compaction.
+		// List the SSTables last. If busy is false, the shape then includes the result of every earlier compaction.
 		levels, err := w.store.Pebble.SSTables()
 		if err != nil {
 			return err
