@@ -45,7 +45,7 @@ func (f *folder) halves(sets []*state.WriteSet, shard int) ([]state.Write, error
 		case order > 0:
 			newer = newer[1:]
 		default:
-			if w, err = f.both(older[0], w); err != nil {
+			if w, err = f.combine(older[0], w); err != nil {
 				return nil, err
 			}
 			older, newer = older[1:], newer[1:]
@@ -56,8 +56,8 @@ func (f *folder) halves(sets []*state.WriteSet, shard int) ([]state.Write, error
 	return f.writes[begin:], nil
 }
 
-// both combines two writes of the same key into one.
-func (f *folder) both(older, newer state.Write) (_ state.Write, err error) {
+// combine combines two writes of the same key into one.
+func (f *folder) combine(older, newer state.Write) (_ state.Write, err error) {
 	switch {
 	case newer.Op != state.Merge:
 		return newer, nil

@@ -51,7 +51,7 @@ func storeBatch(db *DB, b *pebble.Batch, rows *tableRows) error {
 	// Use the log if level 0 is too deep, because Pebble's write stall does not apply to ingestion.
 	large := rows != nil || db.isLarge(int64(b.Count()), int64(b.Len())) || isBulkInput(b)
 	if large && int64(pebbleOf(db).Metrics().Levels[0].Sublevels) < db.opts.MaxSublevels+spareSublevels {
-		if rest, ok := besideRows(b.Reader()); ok {
+		if rest, ok := nonRowOperations(b.Reader()); ok {
 			return ingestBatch(db, rest, b.Reader(), rows)
 		}
 	}
@@ -76,10 +76,10 @@ type operation struct {
 	key, value []byte
 }
 
-// besideRows returns the operations of a batch that do not change rows: the last one for each key, in key order. ok
-// reports whether the batch can be ingested. All keys of an ingested SSTable share one sequence number, so the rows
+// nonRowOperations returns the operations of a batch that do not change rows: the last one for each key, in key order.
+// ok reports whether the batch can be ingested. All keys of an ingested SSTable share one sequence number, so the rows
 // must be sorted and unique, and there must be no range deletions.
-func besideRows(r batchrepr.Reader) (rest []operation, ok bool) {
+func nonRowOperations(r batchrepr.Reader) (rest []operation, ok bool) {
 	last := map[string]operation{}
 	var row []byte
 	for len(r) > 0 {

@@ -169,7 +169,7 @@ func journalBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 func (db *DB) appendRecord(content []byte, txid batch.Txid) (txstate.Mark, error) {
 	j, after := db.journal, db.rec.mark
 	record := seal(after.Stamp, txid, content)
-	to := behind(after, record)
+	to := markAfter(after, record)
 	if err := j.Append(j.open, after, to, record); err != nil {
 		db.journalFailure.Store(&err)
 		return to, unknown(err)
@@ -254,7 +254,7 @@ func imageOf(db *DB, snap *pebble.Snapshot, total *int64) iter.Seq2[[]byte, erro
 		var at txstate.Mark
 		send := func(repr []byte) bool {
 			record := seal(at.Stamp, 0, repr)
-			at = behind(at, record)
+			at = markAfter(at, record)
 			*total += int64(len(record))
 			return yield(record, nil)
 		}

@@ -103,7 +103,7 @@ func loadImage(o *Options, p *pebble.DB, v txstate.JournalView) (format, error) 
 		if err != nil {
 			return format{}, damagedJournal(o, fmt.Errorf("its image: %w", err))
 		}
-		at, whole = behind(at, record), len(repr) == 0
+		at, whole = markAfter(at, record), len(repr) == 0
 		if whole {
 			break
 		}
@@ -161,7 +161,7 @@ func (db *DB) catchUp(v txstate.JournalView, loaded bool, keys *keyCollector, re
 		}
 		before := at
 		setsPlan := hasKey(writes, keyPlan)
-		at = behind(at, record)
+		at = markAfter(at, record)
 		switch {
 		case closing: // the parts must be stored first
 			if err = applyAt(db, b, before); err == nil {

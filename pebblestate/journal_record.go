@@ -47,8 +47,8 @@ func unseal(before uint64, record []byte) ([]byte, error) {
 	return s2.Decode(nil, record[journalHeader:])
 }
 
-// behind returns the mark after a valid record that follows m.
-func behind(m txstate.Mark, record []byte) txstate.Mark {
+// markAfter returns the mark after a valid record that follows m.
+func markAfter(m txstate.Mark, record []byte) txstate.Mark {
 	m.Offset += int64(len(record)) + recordCost
 	m.Stamp, m.Txid = binary.BigEndian.Uint64(record), batch.Txid(binary.BigEndian.Uint64(record[16:]))
 	return m

@@ -21,7 +21,7 @@ func TestASequenceWithoutAValueIsFoldedOnlyWhenNothingCanPrecedeIt(t *testing.T)
 		}
 	}
 	f := folder{merge: agg.Merge}
-	got, err := f.both(state.Write{Op: state.Delete}, state.Write{Op: state.Merge, Value: sequence})
+	got, err := f.combine(state.Write{Op: state.Delete}, state.Write{Op: state.Merge, Value: sequence})
 	if err != nil || got.Op != state.Set || !bytes.Equal(got.Value, delta) {
 		t.Errorf("after a deletion: got %v (%v), want %x", got, err, delta)
 	}

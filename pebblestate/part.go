@@ -149,7 +149,7 @@ func setRows(b *pebble.Batch, t *table, shards int, rows []Row) error {
 // SealRecord returns a compressed and stamped journal record that follows a mark, and the mark after it.
 func SealRecord(after txstate.Mark, txid batch.Txid, body []byte) (record []byte, to txstate.Mark) {
 	record = seal(after.Stamp, txid, body)
-	return record, behind(after, record)
+	return record, markAfter(after, record)
 }
 
 // OpenRecord reverses SealRecord. It fails if the record is corrupt or does not follow the mark. The caller owns body.
@@ -157,5 +157,5 @@ func OpenRecord(after txstate.Mark, record []byte) (body []byte, to txstate.Mark
 	if body, err = unseal(after.Stamp, record); err != nil {
 		return nil, after, err
 	}
-	return body, behind(after, record), nil
+	return body, markAfter(after, record), nil
 }

@@ -178,7 +178,7 @@ func syncStream(db *DB, w *write) error {
 // ingestStream applies a batch without rows, and sections, as one atomic write. It fails before anything is applied, or
 // with ErrUnknownOutcome.
 func ingestStream(db *DB, b *pebble.Batch, rows sections) error {
-	head, ok := besideRows(b.Reader())
+	head, ok := nonRowOperations(b.Reader())
 	if !ok {
 		return errors.New("the head of a streamed write has operations that a table cannot hold")
 	}

@@ -58,11 +58,11 @@ func (t *table) checkHeader(c clues) (assumed bool, _ error) {
 	}
 	var asHeader, asData bool
 	for i, cell := range header.cells {
-		own, alike, unlike := figureOf(cell), 0, 0
+		own, alike, unlike := cellKindOf(cell), 0, 0
 		for _, r := range t.rows[t.header+1:] {
 			switch {
 			case i >= len(r.cells) || len(r.cells[i]) == 0:
-			case figureOf(r.cells[i]) == own:
+			case cellKindOf(r.cells[i]) == own:
 				alike++
 			default:
 				unlike++
@@ -82,7 +82,7 @@ func (t *table) checkHeader(c clues) (assumed bool, _ error) {
 func (r *row) countsUp() bool {
 	count, last := 0, 0
 	for _, cell := range r.cells {
-		if figureOf(cell) == otherText {
+		if cellKindOf(cell) == otherText {
 			continue
 		}
 		n, err := strconv.Atoi(string(cell))
@@ -94,16 +94,16 @@ func (r *row) countsUp() bool {
 	return count > 1
 }
 
-// figure classifies a cell as a number, a time or other text.
-type figure uint8
+// cellKind classifies a cell as a number, a time or other text.
+type cellKind uint8
 
 const (
-	otherText figure = iota
+	otherText cellKind = iota
 	aNumber
 	aTime
 )
 
-func figureOf(cell []byte) figure {
+func cellKindOf(cell []byte) cellKind {
 	switch _, err := strconv.ParseFloat(string(cell), 64); {
 	case !bytes.ContainsAny(cell, "0123456789"):
 	case err == nil || len(bytes.Trim(bytes.TrimLeft(cell, "+-"), "0123456789., ")) == 0:

@@ -95,7 +95,7 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 	}
 	s.assignByContent(ctx)
 	err = s.findBirths(ctx)
-	if ctx.Err() != nil || !s.stillTrue(e) {
+	if ctx.Err() != nil || !s.isStillValid(e) {
 		return false, context.Cause(ctx)
 	}
 	if err != nil {
@@ -305,8 +305,8 @@ func (s *search) isCopy(ctx context.Context, file *logFile, others []*logFile) b
 	})
 }
 
-// stillTrue reports whether no file was renamed, replaced or truncated during the search.
-func (s *search) stillTrue(e *Emitter) bool {
+// isStillValid reports whether no file was renamed, replaced or truncated during the search.
+func (s *search) isStillValid(e *Emitter) bool {
 	files, err := e.expand()
 	now := map[string]os.FileInfo{}
 	for _, file := range e.withRotated(files) {

@@ -56,7 +56,7 @@ func (e *Emitter) read() {
 		case f.cut != c: // Plan went back meanwhile
 			e.closeCutter(c)
 		case b != nil:
-			e.took(f, b)
+			e.acceptBlock(f, b)
 		case context.Cause(e.ctx) == nil:
 			e.stopped(f, err, end)
 		}
@@ -129,8 +129,8 @@ func (e *Emitter) warnOfReading(f *partition) {
 	}
 }
 
-// took accepts the records that a worker has read.
-func (e *Emitter) took(f *partition, b *block) {
+// acceptBlock accepts the records that a worker has read.
+func (e *Emitter) acceptBlock(f *partition, b *block) {
 	e.warnOfReading(f)
 	form := b.form // a pointer into the block would keep it alive
 	f.next, f.form, f.info, f.complete = b.next(), &form, f.cut.info, f.cut.complete

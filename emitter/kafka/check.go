@@ -119,17 +119,17 @@ func (c *checker) check(ctx context.Context) []doctor.Finding {
 	}
 	meta := all[i].meta
 	c.versions = all[i].versions
-	told := c.told(meta, all)
-	c.probeAll(ctx, told)
-	all = append(all, told...)
-	var well []string
+	advertised := c.matchAdvertised(meta, all)
+	c.probeAll(ctx, advertised)
+	all = append(all, advertised...)
+	var reachable []string
 	for _, a := range all {
 		if a.fault == nil && a.seed {
-			well = append(well, a.addr)
+			reachable = append(reachable, a.addr)
 		}
 	}
 	c.close(ctx)
-	if err := c.open(well); err != nil {
+	if err := c.open(reachable); err != nil {
 		return append(c.brokers(all, meta, nil), doctor.Of("kafka", err))
 	}
 
@@ -142,9 +142,9 @@ func (c *checker) check(ctx context.Context) []doctor.Finding {
 	return slices.Concat(c.brokers(all, meta, lead), topics, group)
 }
 
-// told sets the broker ID of each configured address that the metadata lists. It returns the other addresses in the
-// metadata, ordered by broker ID.
-func (c *checker) told(meta *kmsg.MetadataResponse, all []*address) []*address {
+// matchAdvertised sets the broker ID of each configured address that the metadata lists. It returns the other addresses
+// in the metadata, ordered by broker ID.
+func (c *checker) matchAdvertised(meta *kmsg.MetadataResponse, all []*address) []*address {
 	brokers := slices.Clone(meta.Brokers)
 	sorting.Sort(brokers, func(a, b kmsg.MetadataResponseBroker) int { return int(a.NodeID) - int(b.NodeID) })
 	var more []*address
@@ -175,7 +175,7 @@ func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[
 		f := doctor.Finding{Subject: "kafka " + a.addr}
 		switch {
 		case a.fault == nil:
-			f.Text = c.wellText(a, meta)
+			f.Text = c.healthyText(a, meta)
 			if v, ok := a.versions.LookupMaxKeyVersion(kmsg.Metadata.Int16()); !ok || v < minMetadata {
 				f.Level, f.Code = doctor.Warn, doctor.CodeVersion
 				f.Text += "; it has no topic ids, so a deleted and recreated topic is not detected"
@@ -206,7 +206,7 @@ func leads(n int) string {
 	return fmt.Sprintf("it leads %d partitions that are", n)
 }
 
-func (c *checker) wellText(a *address, meta *kmsg.MetadataResponse) string {
+func (c *checker) healthyText(a *address, meta *kmsg.MetadataResponse) string {
 	text := versionText(a.versions)
 	if a.node >= 0 {
 		text += fmt.Sprintf(", id %d", a.node)
@@ -237,7 +237,7 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 	defer cancel()
 	f := doctor.Finding{Subject: "kafka group " + c.opts.Group, Text: "may be read and written"}
 	var members []string
-	err := patiently(ctx, func() (err error) {
+	err := awaitCoordinator(ctx, func() (err error) {
 		if members, err = c.members(ctx); err != nil {
 			return err
 		}
@@ -258,9 +258,9 @@ func (c *checker) group(ctx context.Context) []doctor.Finding {
 	return findings
 }
 
-// patiently calls ask until the coordinator is available or ctx is done. A cluster creates the internal topic for
-// groups or transactions on the first request about one, and has no coordinator until that topic exists.
-func patiently(ctx context.Context, ask func() error) error {
+// awaitCoordinator calls ask until the coordinator is available or ctx is done. A cluster creates the internal topic
+// for groups or transactions on the first request about one, and has no coordinator until that topic exists.
+func awaitCoordinator(ctx context.Context, ask func() error) error {
 	for {
 		err := ask()
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
@@ -310,7 +310,7 @@ func (c *checker) members(ctx context.Context) ([]string, error) {
 		}
 	}
 	if len(members) == 0 {
-		if members, err = c.newMembers(ctx); err != nil {
+		if members, err = c.newProtocolMembers(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -318,9 +318,9 @@ func (c *checker) members(ctx context.Context) ([]string, error) {
 	return slices.Compact(members), nil
 }
 
-// newMembers lists the members that use the newer consumer group protocol (KIP-848). It returns nil if the brokers do
-// not support that protocol.
-func (c *checker) newMembers(ctx context.Context) ([]string, error) {
+// newProtocolMembers lists the members that use the newer consumer group protocol (KIP-848). It returns nil if the
+// brokers do not support that protocol.
+func (c *checker) newProtocolMembers(ctx context.Context) ([]string, error) {
 	if !c.versions.HasKey(kmsg.ConsumerGroupDescribe.Int16()) {
 		return nil, nil
 	}
@@ -346,7 +346,7 @@ func (c *checker) newMembers(ctx context.Context) ([]string, error) {
 // the same permission and changes nothing.
 func (c *checker) mayCommit(ctx context.Context) error {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Group, req.MemberID = c.opts.Group, nobody
+	req.Group, req.MemberID = c.opts.Group, noMember
 	resp, err := req.RequestWith(ctx, c.e.client)
 	if err != nil {
 		return err
@@ -359,8 +359,8 @@ func (c *checker) mayCommit(ctx context.Context) error {
 	}
 }
 
-// nobody is the name of a member that no group has.
-const nobody = "tridentd-doctor-asks"
+// noMember is the name of a member that no group has.
+const noMember = "tridentd-doctor-asks"
 
 // transactions checks the permission to use the transactional ID. It tries to end a transaction of a producer that does
 // not exist, which changes nothing.
@@ -369,7 +369,7 @@ func (c *checker) transactions(ctx context.Context) doctor.Finding {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID = c.opts.TransactionalID
 	req.ProducerID, req.ProducerEpoch = noProducer, 0
-	err := patiently(ctx, func() error {
+	err := awaitCoordinator(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c.e.client)
 		if err != nil {
 			return err

@@ -209,8 +209,8 @@ func (e *Emitter) wakeAll() {
 	}
 }
 
-// know adds a partition. The caller holds e.mu.
-func (e *Emitter) know(p *partition) {
+// addPartition adds a partition. The caller holds e.mu.
+func (e *Emitter) addPartition(p *partition) {
 	e.partitions[p.id] = p
 	i, _ := slices.BinarySearchFunc(e.sorted, p.id, func(q *partition, id batch.Partition) int { return q.id.Compare(id) })
 	e.sorted = slices.Insert(e.sorted, i, p)

@@ -332,7 +332,7 @@ func (f *fetcher) unchanged(w want) bool {
 		return false
 	}
 	p.answered = true
-	p.well()
+	p.clearError()
 	return true
 }
 
@@ -378,7 +378,7 @@ func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) b
 		b.keep(p, len(rp.RecordBatches))
 	}
 	if err == nil && !p.failed {
-		p.well()
+		p.clearError()
 	}
 	e.parseFailed(p, err)
 	return news || moved || err != nil

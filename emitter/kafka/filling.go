@@ -6,12 +6,12 @@ var _ emitter.Filling = (*Emitter)(nil)
 
 // Filling implements emitter.Filling.
 func (e *Emitter) Filling(limit emitter.Limit) bool {
-	return e.filling.Waits(e.role != planning && e.short(limit), e.now(), e.signal)
+	return e.filling.Waits(e.role != planning && e.needsMoreFetches(limit), e.now(), e.signal)
 }
 
-// short reports whether a batch should wait for further fetches. That is the case if some partitions lag, and none of
-// them has buffered enough to reach the limit or its share of the buffer.
-func (e *Emitter) short(limit emitter.Limit) (behind bool) {
+// needsMoreFetches reports whether a batch should wait for further fetches. That is the case if some partitions lag,
+// and none of them has buffered enough to reach the limit or its share of the buffer.
+func (e *Emitter) needsMoreFetches(limit emitter.Limit) (behind bool) {
 	if e.buffered.Load() >= e.maxBuffer() {
 		return false
 	}

@@ -200,13 +200,13 @@ func (e *Emitter) updatePartitions(t *topic, mt *kmsg.MetadataResponseTopic, now
 				start = e.cfg.Start
 			}
 			p = newPartition(id, t, start, e.log)
-			e.know(p)
+			e.addPartition(p)
 			if e.opened {
 				e.log.Info("partition appeared", "topic", t.name, "partition", mp.Partition)
 			}
 		}
 		p.mu.Lock()
-		e.lead(p, &mp, now)
+		e.updateLeader(p, &mp, now)
 		p.mu.Unlock()
 	}
 	e.each(t, func(p *partition) {
@@ -217,8 +217,8 @@ func (e *Emitter) updatePartitions(t *topic, mt *kmsg.MetadataResponseTopic, now
 	})
 }
 
-// lead updates a partition's leader from the metadata. The caller holds e.mu and p.mu.
-func (e *Emitter) lead(p *partition, mp *kmsg.MetadataResponseTopicPartition, now time.Time) {
+// updateLeader updates a partition's leader from the metadata. The caller holds e.mu and p.mu.
+func (e *Emitter) updateLeader(p *partition, mp *kmsg.MetadataResponseTopicPartition, now time.Time) {
 	if mp.LeaderEpoch != batch.NoEpoch && mp.LeaderEpoch < p.leaderEpoch {
 		return // the metadata is stale
 	}
@@ -286,7 +286,7 @@ func (e *Emitter) watch() {
 		if silent {
 			silent = false
 			e.log.Info("the cluster is reachable again", "brokers", e.cfg.Brokers)
-			e.hurry()
+			e.cancelBackoff()
 		}
 		for _, p := range sortedParts(bad) {
 			if e.retire(p, bad[p]) {
@@ -297,8 +297,8 @@ func (e *Emitter) watch() {
 	}
 }
 
-// hurry cancels the backoff of all partitions, so that they are retried now.
-func (e *Emitter) hurry() {
+// cancelBackoff cancels the backoff of all partitions, so that they are retried now.
+func (e *Emitter) cancelBackoff() {
 	defer e.wakeAll()
 	e.mu.RLock()
 	defer e.mu.RUnlock()

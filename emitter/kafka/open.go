@@ -98,7 +98,7 @@ func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map
 				return nil, last
 			}
 		default:
-			last = e.doubt(ctx, m, saved)
+			last = e.validateTopics(ctx, m, saved)
 			if last == nil {
 				return m, nil
 			}
@@ -113,8 +113,8 @@ func (e *Emitter) openMetadata(ctx context.Context, saved []batch.Position) (map
 	}
 }
 
-// doubt returns an error if a topic is missing, cannot be described, or has been recreated.
-func (e *Emitter) doubt(ctx context.Context, m map[string]*kmsg.MetadataResponseTopic, saved []batch.Position) *batch.Error {
+// validateTopics returns an error if a topic is missing, cannot be described, or has been recreated.
+func (e *Emitter) validateTopics(ctx context.Context, m map[string]*kmsg.MetadataResponseTopic, saved []batch.Position) *batch.Error {
 	for _, name := range e.cfg.Topics {
 		if m[name] == nil {
 			return e.topicMissing(name, e.nearest(ctx, name))
@@ -178,7 +178,7 @@ func (e *Emitter) resume(pos batch.Position, id topicID) {
 	p := newPartition(pos.Partition, t, Earliest, e.log)
 	p.state, p.verify = admitted, true
 	p.rewind(pos.Next, pos.LeaderEpoch)
-	e.know(p)
+	e.addPartition(p)
 	e.order = append(e.order, p.id)
 }
 

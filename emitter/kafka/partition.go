@@ -95,8 +95,8 @@ func (p *partition) fail(err *batch.Error, now time.Time) {
 	p.retryAt = now.Add(p.backoff)
 }
 
-// well clears the partition's error and backoff after a successful request. The caller holds p.mu.
-func (p *partition) well() {
+// clearError clears the partition's error and backoff after a successful request. The caller holds p.mu.
+func (p *partition) clearError() {
 	if p.err != nil {
 		p.log.Info("the partition can be read again", "failing_since", p.errSince)
 	}

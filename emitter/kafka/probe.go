@@ -181,16 +181,16 @@ func (c *checker) identify(ctx context.Context, addr string, reply []byte) strin
 	return ""
 }
 
-// asking returns the context for one attempt to identify a listener. The attempt may use the rest of the first half of
-// c.step, but gets at least an eighth of c.step.
-func (c *checker) asking(ctx context.Context) (context.Context, context.CancelFunc) {
+// identifyContext returns the context for one attempt to identify a listener. The attempt may use the rest of the first
+// half of c.step, but gets at least an eighth of c.step.
+func (c *checker) identifyContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	end, _ := ctx.Deadline()
 	return context.WithTimeout(ctx, max(time.Until(end)-c.step/2, c.step/8))
 }
 
 // ask sends a few bytes on a bare connection and returns the beginning of what comes back.
 func (c *checker) ask(ctx context.Context, addr, text string) []byte {
-	ctx, cancel := c.asking(ctx)
+	ctx, cancel := c.identifyContext(ctx)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -210,7 +210,7 @@ func (c *checker) ask(ctx context.Context, addr, text string) []byte {
 
 // handshakes reports whether the listener responds to a TLS handshake.
 func (c *checker) handshakes(ctx context.Context, addr string) bool {
-	ctx, cancel := c.asking(ctx)
+	ctx, cancel := c.identifyContext(ctx)
 	defer cancel()
 	d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // no data is sent
 	conn, err := d.DialContext(ctx, "tcp", addr)

@@ -104,9 +104,9 @@ func (l *leftover) fill(r batch.Range, dec kgo.Decompressor) (bool, error) {
 	return true, nil
 }
 
-// turn waits until the reader of the range before r, if there is one, has finished fetching. The caller must call done
-// when it has finished fetching r, which releases the reader of the next range.
-func (y *replayer) turn(ctx context.Context, r batch.Range) (done func(), err error) {
+// awaitTurn waits until the reader of the range before r, if there is one, has finished fetching. The caller must call
+// done when it has finished fetching r, which releases the reader of the next range.
+func (y *replayer) awaitTurn(ctx context.Context, r batch.Range) (done func(), err error) {
 	start, end := batch.Position{Partition: r.Partition, Next: r.Start}, batch.Position{Partition: r.Partition, Next: r.End}
 	mine := make(chan struct{})
 	y.mu.Lock()
@@ -142,8 +142,8 @@ func (y *replayer) placeOf(r batch.Range) *place {
 	return nil
 }
 
-// found caches the location of a partition. If at is nil, it removes the cached location.
-func (y *replayer) found(p batch.Partition, at *place) {
+// setPlace caches the location of a partition. If at is nil, it removes the cached location.
+func (y *replayer) setPlace(p batch.Partition, at *place) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if at == nil {
@@ -291,7 +291,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 	if err != nil {
 		return err
 	}
-	done, err := y.turn(ctx, r)
+	done, err := y.awaitTurn(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -328,7 +328,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 		}
 		if at == nil {
 			if at, err = y.locate(ctx, r, next); err == nil {
-				y.found(r.Partition, at)
+				y.setPlace(r.Partition, at)
 			}
 		}
 		if at != nil {
@@ -347,7 +347,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 			return unretriable("read", err).At(r.Partition, next)
 		case err != nil:
 			at = nil
-			y.found(r.Partition, nil)
+			y.setPlace(r.Partition, nil)
 		}
 		// No response, or nothing to read at next although the range continues: the broker may lag.
 		if y.e.now().After(deadline) {
@@ -357,7 +357,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 			return transient("read", fmt.Errorf("topic %s partition %d [%d,%d): %w", r.Topic, r.Number, r.Start, r.End, err)).At(r.Partition, next)
 		}
 		if err == nil {
-			if err := y.shortened(ctx, at, r); err != nil {
+			if err := y.checkAvailable(ctx, at, r); err != nil {
 				return err
 			}
 		}
@@ -452,7 +452,7 @@ func (y *replayer) parse(ctx context.Context, at *place, r batch.Range, next int
 	err := kerr.ErrorForCode(rp.ErrorCode)
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		if err := y.shortened(ctx, at, r); err != nil {
+		if err := y.checkAvailable(ctx, at, r); err != nil {
 			return nil, err
 		}
 		return nil, err
@@ -488,8 +488,8 @@ func density(in []byte) int64 {
 	return bytes/max(last-first+1, 1) + 1
 }
 
-// shortened returns an error if the log doesn't hold the whole of r any more.
-func (y *replayer) shortened(ctx context.Context, at *place, r batch.Range) error {
+// checkAvailable returns an error if the log doesn't hold the whole of r any more.
+func (y *replayer) checkAvailable(ctx context.Context, at *place, r batch.Range) error {
 	q := []query{{id: r.Partition, epoch: batch.NoEpoch, ts: tsEarliest}}
 	start, err := y.e.oneOffset(ctx, at.leader, q)
 	if err != nil {

@@ -249,7 +249,7 @@ func (s *SASL) krb5() (*client.Client, error) {
 	}
 	keys, err := keytab.Load(s.KeytabFile)
 	if err != nil {
-		return nil, configError("sasl.keytab_file", "name a readable keytab", "%s: %w", s.KeytabFile, unopened(err))
+		return nil, configError("sasl.keytab_file", "name a readable keytab", "%s: %w", s.KeytabFile, withoutPath(err))
 	}
 	for _, e := range keys.Entries {
 		if e.Principal.Realm == realm && strings.Join(e.Principal.Components, "/") == name {
@@ -286,8 +286,8 @@ func (s *SASL) login(c *client.Client) error {
 		"check the principal, its key, and this machine's clock")
 }
 
-// unopened removes the path from a file error, for messages that already contain it.
-func unopened(err error) error {
+// withoutPath removes the path from a file error, for messages that already contain it.
+func withoutPath(err error) error {
 	if pe, ok := errors.AsType[*os.PathError](err); ok {
 		return pe.Err
 	}

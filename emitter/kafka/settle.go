@@ -199,7 +199,7 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	p := u.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.well()
+	p.clearError()
 	if p.state == admitted {
 		if u.state == admitted && p.leaderEpoch == u.leaderEpoch {
 			p.verify = false
