@@ -2,7 +2,12 @@ package invariant
 
 import "testing"
 
-func TestCheckHolds(t *testing.T) {
+func TestCheckDoesNotPanicIfItsConditionHolds(t *testing.T) {
+	defer func() {
+		if got := recover(); got != nil {
+			t.Fatalf("panic: %v, want none", got)
+		}
+	}()
 	Check(true, "never shown")
 }
 

@@ -410,20 +410,50 @@ func FuzzExpr(f *testing.F) {
 	})
 }
 
-// TestParseConcurrently is for the race detector: tasks are built side by side.
+// TestParseConcurrently checks that goroutines which share a scope get the same results and errors as a single one.
+// scripts/test also runs it with the race detector.
 func TestParseConcurrently(t *testing.T) {
-	var wg sync.WaitGroup
 	scope, _ := fixtureRows(false)
-	for range 8 {
-		wg.Go(func() {
-			for _, src := range []string{`lower(s) + "x"`, `count_if(i > 1)`, `top(s, 3, i)`, `quantile(f, 0.9)`, `$env["odd-name"] ?? sqrt(i)`, `s | split(",")`} {
-				if e, err := Parse(src); err == nil {
-					check(e, scope)
-				}
-			}
-		})
+	evaluate := func(src string) string {
+		e, err := Parse(src)
+		if err != nil {
+			return err.Error()
+		}
+		p, err := compile(e, scope)
+		if err != nil {
+			return err.Error()
+		}
+		_, in := fixtureRows(false)
+		return strings.Join(results(p, in), ", ")
 	}
-	wg.Wait()
+	for _, c := range []struct{ src, want string }{
+		{`lower(s) + "x"`, `"hello worldx"`},
+		{`$env["odd-name"] ?? abs(i)`, "1, !abs() takes no nil, i is nil, 3, 4"},
+		{`sqrt(i)`, "unknown function"},
+		{`s | split(",")`, `["Grüße", " ÄÖ"]`},
+		{`count_if(i > 1)`, "aggregate"},
+		{`top(s, 3, i)`, "aggregate"},
+		{`quantile(f, 0.9)`, "aggregate"},
+		{`(i +`, "ends too early"},
+	} {
+		// The goroutines run first, so that they also race for whatever is initialized on first use.
+		var concurrent [8]string
+		var wg sync.WaitGroup
+		for i := range concurrent {
+			wg.Go(func() { concurrent[i] = evaluate(c.src) })
+		}
+		wg.Wait()
+
+		alone := evaluate(c.src)
+		if !strings.Contains(alone, c.want) {
+			t.Errorf("%s: got %s, which lacks %s", c.src, alone, c.want)
+		}
+		for i, got := range concurrent {
+			if got != alone {
+				t.Errorf("%s: goroutine %d got %s, want %s", c.src, i, got, alone)
+			}
+		}
+	}
 }
 
 // TestWorkIsBounded parses what makes the syntax tree share nodes, or nest as deep as it can.
