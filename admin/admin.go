@@ -105,7 +105,7 @@ func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error
 	return adapt(target.Plan.Speller().Error(err))
 }
 
-// adapt spells an error for Go callers, and gives a code to the mistakes in a request that have none.
+// adapt words an error for Go callers. A usage error without a code gets batch.CodeConfiguration.
 func adapt(err error) error {
 	if _, coded := errors.AsType[*batch.Error](err); !coded && usage.Is(err) {
 		err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")

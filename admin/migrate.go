@@ -15,8 +15,8 @@ import (
 
 // MigrateOptions holds the decisions that a change of the pipeline needs.
 type MigrateOptions struct {
-	// Accept keeps the rows of states although the steps that feed them have changed, and treats what looks renamed as
-	// new.
+	// Accept keeps the rows of states although the steps that feed them have changed. It also treats a state or source
+	// that appears to be renamed as a new one.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
 	// name, prefix it with "state:" or "source:".

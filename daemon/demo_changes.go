@@ -89,7 +89,8 @@ type shopDatabase struct {
 	lastOrder int64
 }
 
-// newShopDatabase returns a database whose next order follows lastOrder, and the snapshot of its other tables.
+// newShopDatabase returns a database whose order IDs start after lastOrder, and the events that load its customers and
+// products.
 func newShopDatabase(lastOrder int64) (db *shopDatabase, snapshot []rowChange) {
 	db = &shopDatabase{lastOrder: lastOrder}
 	op := "r"

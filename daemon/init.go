@@ -145,7 +145,8 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 
 func (f *initFlags) writesNamedFile() bool { return f.output != "" && f.output != "-" }
 
-// write writes the text to standard output or to a new file, and then prints the commands that try that.
+// write writes the text to standard output or to a new file. After writing a file, it prints the commands to try it
+// with.
 func (f *initFlags) write(cmd *cobra.Command, file string, text []byte, commands []string) error {
 	if f.output == "-" {
 		_, err := cmd.OutOrStdout().Write(text)

@@ -48,7 +48,7 @@ func keysOf(ctx context.Context, records []batch.Record, registry *schema.Regist
 	return starter.RecordKeys{Absent: true}
 }
 
-// avroSchemaOf returns the schema whose ID some bytes begin with.
+// avroSchemaOf returns the schema of a key or value that begins with a schema ID.
 func avroSchemaOf(ctx context.Context, tagged []byte, registry *schema.Registry) (*schemacodec.AvroSchema, error) {
 	_, rest, err := schemaid.Cut(tagged)
 	if err != nil {
@@ -57,7 +57,7 @@ func avroSchemaOf(ctx context.Context, tagged []byte, registry *schema.Registry)
 	return registry.AvroOf(ctx, tagged[:len(tagged)-len(rest)])
 }
 
-// avroEvents returns the change events among records in Avro, or nil if the last one is none.
+// avroEvents returns the change events among Avro records. It returns nil if the last record is not a change event.
 func avroEvents(ctx context.Context, records []batch.Record, registry *schema.Registry) (events []starter.Event) {
 	var targets []catalog.Target
 	for _, name := range []string{"op", "before", "after", "source"} {

@@ -25,11 +25,11 @@ func isDatabaseURL(arg string) bool {
 	return strings.HasPrefix(arg, "postgres://") || strings.HasPrefix(arg, "postgresql://")
 }
 
-// allViews is the pattern of a --views that has none.
+// allViews is the pattern that applies when --views has no value.
 const allViews = "*.*"
 
-// takeViewPatterns returns the arguments without the patterns of --views. The flag's value is optional, so the parser
-// takes a pattern for an argument unless = precedes it.
+// takeViewPatterns moves the patterns of --views from args to f.views, and returns the remaining arguments. The flag's
+// value is optional, so the parser treats a pattern as a positional argument unless it is written as --views=PATTERN.
 func (f *initFlags) takeViewPatterns(cmd *cobra.Command, args []string) (rest []string, err error) {
 	if !slices.Contains(f.views, allViews) || !slices.ContainsFunc(args, isDatabaseURL) || len(args) == 1 {
 		return args, nil

@@ -21,7 +21,8 @@ import (
 // maxSampledFiles is how many files init looks at.
 const maxSampledFiles = 8
 
-// sampleFiles completes p for files, directories and patterns.
+// sampleFiles samples the given files, directories and patterns, and sets the connector, the format and the fields of
+// p.
 func sampleFiles(paths []string, p *starter.Pipeline) error {
 	var patterns, files []string
 	for _, path := range paths {
@@ -95,7 +96,8 @@ func matchingFiles(pattern string) []string {
 	})
 }
 
-// addPartitionColumns adds the fields that the paths of all files have, unless the files have them too.
+// addPartitionColumns adds a field for each NAME=VALUE directory that is in the path of every file, unless the files
+// already contain a field of that name.
 func addPartitionColumns(files []string, p *starter.Pipeline) {
 	var paths []hive.Columns
 	for _, name := range files {
@@ -131,7 +133,8 @@ func detect(path string) (file.Sample, error) {
 	return s, err
 }
 
-// nameUnnamed gives each CSV column that has values but no name the one by which a pipeline reads it.
+// nameUnnamed names each CSV column that has values but no header. It uses the name under which a pipeline reads the
+// column.
 func nameUnnamed(s file.Sample) {
 	var rows [][]string
 	for i, written := range s.Columns {
@@ -168,7 +171,7 @@ func describeContainers(samples []file.Sample, p *starter.Pipeline) error {
 	return nil
 }
 
-// relativeTo returns a path as the pipeline file has to spell it.
+// relativeTo makes a relative path relative to the directory of the pipeline file. The result has forward slashes.
 func relativeTo(pipelineFile, path string) string {
 	dir, dirErr := filepath.Abs(filepath.Dir(pipelineFile))
 	abs, err := filepath.Abs(path)
@@ -238,10 +241,11 @@ func numbersOf(d csvscan.Dialect) starter.Numbers {
 	}
 }
 
-// nullSettings returns the settings that say which cells of CSV files are null. nulls are the texts that stand for it.
+// nullSettings returns the settings that say which cells of CSV files are null. nulls lists the texts that mean null.
 //
-// Files with both empty cells and "" mean them as PostgreSQL's COPY does: null, and the empty text. That reading takes
-// no cell in quotes for null, so it does not suit files that quote one of the texts.
+// If the files have both empty cells and "", they are read as by PostgreSQL's COPY: an empty cell is null, and "" is
+// the empty string. In that mode a quoted cell is never null, so it is not used if the files quote one of the texts in
+// nulls.
 func nullSettings(samples []file.Sample, nulls []string) (settings []starter.Setting) {
 	spellings := func(text string) (unquoted, quoted bool) {
 		for _, s := range samples {
@@ -260,7 +264,7 @@ func nullSettings(samples []file.Sample, nulls []string) (settings []starter.Set
 	}
 	if unquoted, quoted := spellings(""); unquoted && quoted && !quotesNull {
 		settings = append(settings, starter.Setting{Name: "nulls", Values: []string{"unquoted"}})
-		if len(values) > 0 { // they take the place of the empty cell
+		if len(values) > 0 { // null_values replaces the default, so it must also list the empty cell
 			values = append(values, "")
 		}
 	}
@@ -270,7 +274,7 @@ func nullSettings(samples []file.Sample, nulls []string) (settings []starter.Set
 	return settings
 }
 
-// columnKey is what the spellings of one column in several files have in common.
+// columnKey normalizes a column's name, so that it matches across files despite case and surrounding spaces.
 func columnKey(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
 
 // columnsOf returns the positions of a sample's columns by columnKey.

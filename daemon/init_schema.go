@@ -24,7 +24,8 @@ type listedSchema interface {
 	Meaning(path string) schemacodec.Meaning
 }
 
-// sampleSchema returns the fields of a schema with their values in the records, which from decodes after the header.
+// sampleSchema returns the fields of a schema, with example values from the records. from provides the decoder, and
+// header is the header of a container file, or nil.
 func sampleSchema(s listedSchema, from schemadecode.Schemas, header []string, records []batch.Record) ([]starter.Column, error) {
 	fields := s.Fields()
 	columns, targets := make([]starter.Column, len(fields)), make([]catalog.Target, len(fields))

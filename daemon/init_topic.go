@@ -27,7 +27,7 @@ import (
 // sampledOffsets is how many offsets of a topic init reads, divided among its partitions.
 const sampledOffsets = 5000
 
-// sampleTopic completes p for a Kafka topic.
+// sampleTopic samples a Kafka topic, and sets the connector, the format and the fields of p.
 func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error {
 	cluster := kafka.New(f.brokers...)
 	connection := []starter.Setting{{Name: "brokers", Values: []string{starter.Literal(strings.Join(f.brokers, ","))}, List: true}}
@@ -42,7 +42,7 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	records, err := firstRecords(ctx, cluster.Topics(f.topic).NoMirror())
-	if e, ok := errors.AsType[*batch.Error](err); ok { // its location would be in a source that does not exist yet
+	if e, ok := errors.AsType[*batch.Error](err); ok { // drop its location, which names a source that does not exist yet
 		err = batch.NewError(e.Kind, e.Code, "", e.Err, e.Remedy)
 	}
 	if err != nil {
@@ -84,7 +84,8 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	return err
 }
 
-// connectionFromEnv returns the settings that refer to those variables of kafka.FromEnv that are set.
+// connectionFromEnv returns connection settings of the form ${NAME}, for the brokers and for each TLS or SASL variable
+// that is set. The variables are those of kafka.FromEnv.
 func connectionFromEnv() []starter.Setting {
 	settings := []starter.Setting{{Name: "brokers", Values: []string{"${KAFKA_BROKERS}"}, List: true}}
 	for _, group := range [][]string{

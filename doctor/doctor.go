@@ -46,8 +46,8 @@ type Finding struct {
 // Env is the input of a check.
 type Env struct {
 	Pipeline string
-	Source   string // the source's id; empty for what isn't a source
-	Sink     string // the sink's name; empty for what isn't a sink
+	Source   string // the source's ID, if a source is checked
+	Sink     string // the sink's name, if a sink is checked
 	Dir      string // base of relative paths; empty: the working directory
 	Locked   bool   // the pipeline runs under a lock, so its offsets are committed in transactions
 	Running  bool   // the pipeline is running, so positions may change

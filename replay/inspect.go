@@ -92,8 +92,8 @@ type Traced = replay.Traced
 //
 // It reads the kept changes if the ledger has them, and otherwise replays from the last copy of the store before
 // o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
-// after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
-// Trace came.
+// after o.From. o.Savepoint should restore the newest savepoint in its range. After an error, the result says which
+// batches were examined.
 //
 // It skips the txids at which the state was incomplete, as while a table was suspended. The next complete txid has their
 // net change.

@@ -83,8 +83,9 @@ type Report struct {
 	// Skipped is a txid below From whose input is gone, so that the replay began at a later base snapshot or savepoint.
 	// It is 0 if there is none.
 	Skipped batch.Txid
-	// Since is the change to the current plan; batches of earlier plans were not run. Behind is the next change, and To
-	// is the last batch before it. Each is nil if there is no such change.
+	// Since is the point at which the ledger changed to the given pipeline's plan; batches of earlier plans were not
+	// run. Behind is the next change of plan after that, in which case To is the last batch before it. Each is nil if
+	// there is no such change.
 	Since, Behind *PlanChange
 }
 
@@ -137,7 +138,8 @@ type Refilling struct {
 	// FromInput reads what the sources still hold, up to the committed positions, without comparing it. Input from
 	// before the ledger's first entry is read in synthetic batches.
 	FromInput bool
-	// Note is called with each way in which that differs from rerunning the original batches. FromInput requires it.
+	// Note is called with each way in which FromInput differs from rerunning the original batches. It is required if
+	// FromInput is set.
 	Note func(text string)
 }
 

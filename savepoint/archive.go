@@ -16,7 +16,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// An archive is a tar in zstd: savepoint.json, then the files of store/ in its order.
+// An archive is a tar file compressed with zstd. It holds savepoint.json, and then the files of store/ in the order in
+// which savepoint.json lists them.
 
 // maxInfo bounds savepoint.json in an archive.
 const maxInfo = 64 << 20
@@ -27,7 +28,7 @@ func (p Place) Export(ctx context.Context, name string, w io.Writer) (Info, erro
 	if err != nil {
 		return info, err
 	}
-	return info, p.whole(ctx, info, func(dir string) error {
+	return info, p.withVerified(ctx, info, func(dir string) error {
 		inside := info
 		inside.Store = ""
 		return writeArchive(ctx, inside, dir, w)
@@ -107,13 +108,13 @@ func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_
 	if err != nil {
 		return Info{}, bad("%s: %w", infoName, err)
 	}
-	if err := p.ours(info, archive); err != nil {
+	if err := p.checkPipeline(info, archive); err != nil {
 		return info, err
 	}
 	if name != "" {
 		info.Name = name
 	}
-	if err := p.free(ctx, info.Name); err != nil {
+	if err := p.checkNameFree(ctx, info.Name); err != nil {
 		return info, err
 	}
 	info.Store = ""
@@ -144,7 +145,7 @@ func (p Place) Import(ctx context.Context, r io.Reader, archive, name string) (_
 	case n > 0:
 		return info, bad("%d unexpected bytes after its end", n)
 	}
-	if err := p.same(ctx, info, dir, archive); err != nil {
+	if err := p.checkStore(ctx, info, dir, archive); err != nil {
 		return info, err
 	}
 	return info, p.storage.put(ctx, info, dir)

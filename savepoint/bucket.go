@@ -26,19 +26,20 @@ import (
 )
 
 const (
-	// atOnce is how many files go to or come from a place at the same time.
-	atOnce = 4
-	// tries bounds the attempts at one object, which take about half a minute in all; a driver tries again by itself, too.
+	// parallelFiles is the number of files that are transferred or deleted concurrently.
+	parallelFiles = 4
+	// tries limits the attempts at one request. The waits between them add up to about 5 seconds. The bucket's driver
+	// may also retry within each attempt.
 	tries     = 7
 	firstWait = 250 * time.Millisecond
 	maxWait   = 15 * time.Second
 )
 
-// objects is a storage in a bucket: <prefix>/<pipeline>/<name>/savepoint.json, and the store's files below
-// <prefix>/<pipeline>/<name>/store-<x>/, of which each making has one of its own.
+// objects stores savepoints in a bucket. The metadata is at <prefix>/<pipeline>/<name>/savepoint.json, and the store's
+// files are below <prefix>/<pipeline>/<name>/store-<x>/. Each attempt to create a savepoint uses a new random <x>.
 type objects struct {
 	bucket bucket.Bucket
-	prefix string // with a slash in the end
+	prefix string // ends with a slash
 	wait   time.Duration
 }
 
@@ -57,8 +58,8 @@ func (o *objects) local(Info) string { return "" }
 
 func (o *objects) scratch(string) (string, func() error, error) { return scratch.Make("", temporary) }
 
-// again calls f until it succeeds or trying again can't help.
-func again[T any](ctx context.Context, wait time.Duration, f func() (T, error)) (T, error) {
+// retry calls f until it succeeds, fails permanently or has used all its tries. wait is the initial backoff.
+func retry[T any](ctx context.Context, wait time.Duration, f func() (T, error)) (T, error) {
 	b := backoff.NewExponentialBackOff()
 	b.InitialInterval, b.MaxInterval = wait, maxWait
 	return backoff.Retry(ctx, func() (T, error) {
@@ -82,10 +83,10 @@ func (o *objects) put(ctx context.Context, info Info, dir string) error {
 		return err
 	}
 	g, each := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
+	g.SetLimit(parallelFiles)
 	for _, f := range info.Files {
 		g.Go(func() error {
-			_, err := again(each, o.wait, func() (struct{}, error) {
+			_, err := retry(each, o.wait, func() (struct{}, error) {
 				return struct{}{}, o.upload(each, o.key(info.Name, info.Store+"/"+f.Path), filepath.Join(dir, filepath.FromSlash(f.Path)))
 			})
 			return err
@@ -94,7 +95,7 @@ func (o *objects) put(ctx context.Context, info Info, dir string) error {
 	if err := g.Wait(); err != nil {
 		return errors.Join(err, o.discard(ctx, o.key(info.Name, info.Store+"/")))
 	}
-	_, err = again(ctx, o.wait, func() (struct{}, error) {
+	_, err = retry(ctx, o.wait, func() (struct{}, error) {
 		return struct{}{}, o.bucket.Create(ctx, o.key(info.Name, infoName), bytes.NewReader(meta))
 	})
 	if errors.Is(err, fs.ErrExist) {
@@ -103,9 +104,9 @@ func (o *objects) put(ctx context.Context, info Info, dir string) error {
 		if bytes.Equal(found, meta) {
 			return nil
 		}
-		return errors.Join(taken(info.Name), lerr, o.discard(ctx, o.key(info.Name, info.Store+"/")))
+		return errors.Join(errNameTaken(info.Name), lerr, o.discard(ctx, o.key(info.Name, info.Store+"/")))
 	}
-	return err // what was written may be there or not, so it isn't deleted: sweep does it
+	return err // even a failed write may have taken effect, so keep the files; sweep removes them if it has not
 }
 
 func (o *objects) upload(ctx context.Context, key, from string) error {
@@ -121,7 +122,7 @@ func (o *objects) upload(ctx context.Context, key, from string) error {
 	return nil
 }
 
-// discard deletes what can be deleted of a part, even if ctx has ended.
+// discard deletes the objects of an incomplete upload, even if ctx has ended.
 func (o *objects) discard(ctx context.Context, prefix string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxWait)
 	defer cancel()
@@ -129,22 +130,22 @@ func (o *objects) discard(ctx context.Context, prefix string) error {
 }
 
 func (o *objects) deleteAll(ctx context.Context, prefix string) error {
-	all, err := again(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
+	all, err := retry(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
 	if err != nil {
 		return err
 	}
 	g, each := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
+	g.SetLimit(parallelFiles)
 	for _, b := range all {
 		g.Go(func() error {
-			_, err := again(each, o.wait, func() (struct{}, error) { return struct{}{}, o.bucket.Delete(each, b.Key) })
+			_, err := retry(each, o.wait, func() (struct{}, error) { return struct{}{}, o.bucket.Delete(each, b.Key) })
 			return err
 		})
 	}
 	return g.Wait()
 }
 
-// names takes one request per page of names, and one more for each that has no savepoint.json.
+// names lists the complete savepoints. It needs one request for each page of names, and one more for each name.
 func (o *objects) names(ctx context.Context) ([]string, error) {
 	all, err := o.folders(ctx)
 	if err != nil {
@@ -152,7 +153,7 @@ func (o *objects) names(ctx context.Context) ([]string, error) {
 	}
 	var names []string
 	for _, name := range all {
-		switch found, err := o.whole(ctx, name); {
+		switch found, err := o.isComplete(ctx, name); {
 		case err != nil:
 			return nil, err
 		case found:
@@ -163,20 +164,20 @@ func (o *objects) names(ctx context.Context) ([]string, error) {
 }
 
 func (o *objects) folders(ctx context.Context) ([]string, error) {
-	all, err := again(ctx, o.wait, func() ([]string, error) { return o.bucket.Folders(ctx, o.prefix) })
+	all, err := retry(ctx, o.wait, func() ([]string, error) { return o.bucket.Folders(ctx, o.prefix) })
 	return slices.DeleteFunc(all, func(name string) bool { return CheckName(name) != nil }), err
 }
 
-// whole tells whether a name has a savepoint.json.
-func (o *objects) whole(ctx context.Context, name string) (bool, error) {
+// isComplete reports whether the named savepoint has its savepoint.json.
+func (o *objects) isComplete(ctx context.Context, name string) (bool, error) {
 	key := o.key(name, infoName)
-	found, err := again(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, key) })
+	found, err := retry(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, key) })
 	return len(found) > 0 && found[0].Key == key, err
 }
 
 func (o *objects) load(ctx context.Context, name string) ([]byte, error) {
 	key := o.key(name, infoName)
-	b, err := again(ctx, o.wait, func() ([]byte, error) {
+	b, err := retry(ctx, o.wait, func() ([]byte, error) {
 		r, err := o.bucket.Open(ctx, key)
 		if err != nil {
 			return nil, err
@@ -192,7 +193,7 @@ func (o *objects) load(ctx context.Context, name string) ([]byte, error) {
 
 func (o *objects) files(ctx context.Context, info Info) ([]File, error) {
 	prefix := o.key(info.Name, info.store()+"/")
-	all, err := again(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
+	all, err := retry(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
 	var files []File
 	for _, b := range all {
 		files = append(files, File{Path: strings.TrimPrefix(b.Key, prefix), Size: b.Size})
@@ -205,7 +206,7 @@ func (o *objects) open(ctx context.Context, info Info, file string) (io.ReadClos
 }
 
 func (o *objects) remove(ctx context.Context, name string) error {
-	found, err := o.whole(ctx, name)
+	found, err := o.isComplete(ctx, name)
 	switch {
 	case err != nil:
 		return err
@@ -213,13 +214,13 @@ func (o *objects) remove(ctx context.Context, name string) error {
 		return errNone
 	}
 	key := o.key(name, infoName)
-	if _, err := again(ctx, o.wait, func() (struct{}, error) { return struct{}{}, o.bucket.Delete(ctx, key) }); err != nil {
+	if _, err := retry(ctx, o.wait, func() (struct{}, error) { return struct{}{}, o.bucket.Delete(ctx, key) }); err != nil {
 		return err
 	}
 	return o.deleteAll(ctx, o.key(name, ""))
 }
 
-// sweep looks below every name, as a savepoint may lie beside the part that another making of its name has left.
+// sweep also looks inside complete savepoints, because a failed attempt with the same name may have left files there.
 func (o *objects) sweep(ctx context.Context, since time.Time) error {
 	names, err := o.folders(ctx)
 	if err != nil {
@@ -235,7 +236,7 @@ func (o *objects) sweep(ctx context.Context, since time.Time) error {
 
 func (o *objects) sweepName(ctx context.Context, name string, since time.Time) error {
 	prefix := o.key(name, "")
-	all, err := again(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
+	all, err := retry(ctx, o.wait, func() ([]bucket.Object, error) { return o.bucket.Objects(ctx, prefix) })
 	if err != nil {
 		return err
 	}
@@ -256,7 +257,7 @@ func (o *objects) sweepName(ctx context.Context, name string, since time.Time) e
 	case !errors.Is(err, errNone):
 		return err
 	}
-	for part, last := range parts { // order: what is deleted is the same in any
+	for part, last := range parts { // order: the deletions are independent
 		if last.Before(since) {
 			if err := o.deleteAll(ctx, prefix+part+"/"); err != nil {
 				return err
@@ -266,7 +267,7 @@ func (o *objects) sweepName(ctx context.Context, name string, since time.Time) e
 	return nil
 }
 
-// temporary begins the names of directories for what doesn't stay on this machine.
+// temporary is the prefix of the local temporary directories that hold a store before an upload or after a download.
 const temporary = "tridentd-savepoint-"
 
 func encode(info Info) ([]byte, error) {

@@ -31,17 +31,17 @@ func SweepCopies(dir string) {
 	scratch.Sweep(dir, copyPrefix)
 	found, _ := filepath.Glob(filepath.Join(dir, copyPrefix+"*"))
 	for _, path := range found {
-		// The lock of one in use is there before it and goes after it.
+		// A copy's lock file is created before the copy and removed after it, so a copy without one is not in use.
 		if strings.HasSuffix(path, scratch.LockSuffix) {
 			continue
 		}
 		if _, err := os.Lstat(path + scratch.LockSuffix); errors.Is(err, fs.ErrNotExist) {
-			os.RemoveAll(path) //nolint:errcheck // the next one tries again
+			os.RemoveAll(path) //nolint:errcheck // the next sweep retries
 		}
 	}
 }
 
-// markName is the file beside a copy that is to become a savepoint. It is empty until the copy's txid is known.
+// markName is the file that marks a copy as a savepoint in progress. It is empty until the copy's txid is known.
 const markName = "savepoint"
 
 // Making describes a savepoint in progress. It may take hours to reach its location, and will then need the ledger
@@ -71,7 +71,7 @@ func InMaking(dir string) ([]Making, error) {
 	for _, c := range copies {
 		b, err := os.ReadFile(filepath.Join(c, markName))
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // a copy for something else, or one of which nothing has been copied yet
+		case errors.Is(err, fs.ErrNotExist): // the copy is not for a savepoint, or has not begun
 			continue
 		case err != nil:
 			return nil, err
@@ -87,7 +87,7 @@ func InMaking(dir string) ([]Making, error) {
 	return all, nil
 }
 
-// mark says that the copy in tmp is to become a savepoint; nil before the copy is made.
+// mark marks the copy in tmp as a savepoint in progress. info is nil before the copy has been made.
 func mark(tmp string, info *Info) error {
 	path := filepath.Join(tmp, markName)
 	if info == nil {

@@ -36,7 +36,7 @@ func copyFile(ctx context.Context, f File, from, to string) error {
 	return nil
 }
 
-// writeFrom writes what fill does to a new file, or over what an attempt before has left.
+// writeFrom creates or truncates a file, calls fill to write its content, and syncs it.
 func writeFrom(path string, fill func(w io.Writer) error) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -65,7 +65,7 @@ func syncTree(dir string) error {
 	})
 }
 
-// makeDir makes a directory and what is missing above it, durably.
+// makeDir creates a directory and its missing parents, and syncs their directory entries.
 func makeDir(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -71,7 +71,7 @@ func (f folder) put(ctx context.Context, info Info, from string) (err error) {
 	to := filepath.Join(f.dir, info.Name)
 	if err := os.Rename(dir, to); err != nil {
 		if _, serr := os.Lstat(to); serr == nil {
-			return taken(info.Name)
+			return errNameTaken(info.Name)
 		}
 		return err
 	}
@@ -170,8 +170,8 @@ func (f folder) sweep(_ context.Context, since time.Time) error {
 	return err
 }
 
-// lastWritten is when something was last written below a directory. Files that were linked there say nothing; what made the links
-// has changed their directory.
+// lastWritten returns the latest modification time in a directory tree. It includes the directories, because a new hard
+// link keeps the old time of its file, and changes only the time of its directory.
 func lastWritten(dir string) (last time.Time, err error) {
 	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -23,16 +23,17 @@ type Place struct {
 	storage  storage
 }
 
-// storage keeps the files of one pipeline's savepoints. A savepoint has a name once its savepoint.json is there, which comes last
-// and goes first.
+// storage keeps the files of one pipeline's savepoints. A savepoint exists as long as its savepoint.json does, so that
+// file is written last and removed first.
 type storage interface {
-	// scratch makes an empty directory for a store that put is to take over. remove gives it up.
+	// scratch creates an empty directory in which to prepare a store for put. remove deletes the directory.
 	scratch(name string) (dir string, remove func() error, err error)
-	// put takes over dir, a store that info describes. REQUIRES: info.Name was free. Of two that put one name at once, one fails.
+	// put saves the store in dir as the savepoint that info describes, and may move dir. If two callers put the same
+	// name concurrently, one fails. REQUIRES: the caller has checked that info.Name is free.
 	put(ctx context.Context, info Info, dir string) error
-	// names are those of savepoints, in order.
+	// names returns the names of the savepoints, sorted.
 	names(ctx context.Context) ([]string, error)
-	// load reads savepoint.json; errNone if there is none.
+	// load returns the content of savepoint.json, or errNone if the savepoint does not exist.
 	load(ctx context.Context, name string) ([]byte, error)
 	// files lists the files of a savepoint's store, sorted by path, without checksums.
 	files(ctx context.Context, info Info) ([]File, error)
@@ -40,14 +41,14 @@ type storage interface {
 	remove(ctx context.Context, name string) error
 	// sweep removes partial savepoints that have not been written to since the given time.
 	sweep(ctx context.Context, since time.Time) error
-	// local is the directory that holds a savepoint's store as it was put; empty if it lies elsewhere.
+	// local returns the directory that holds a savepoint's store, or "" if the store is in a bucket.
 	local(info Info) string
-	// path names a file, or all of a savepoint, for people.
+	// path returns the location of a savepoint's file for messages. If file is empty, it returns that of the savepoint.
 	path(name, file string) string
 	close() error
 }
 
-// errNone is storage's answer for a savepoint that isn't there.
+// errNone is the error that a storage returns for a savepoint that does not exist.
 var errNone = errors.New("no such savepoint")
 
 // At returns the location of a pipeline's savepoints under a directory.
@@ -62,7 +63,7 @@ func In(b bucket.Bucket, prefix, pipeline string) Place {
 // URL's path is the prefix. It fails if the bucket does not exist or denies access.
 func Open(ctx context.Context, where, pipeline string) (Place, error) {
 	if !bucket.IsURL(where) {
-		return At(where, pipeline), outside(where)
+		return At(where, pipeline), checkOutsideStore(where)
 	}
 	b, prefix, err := bucket.Open(ctx, where)
 	if err != nil {
@@ -71,8 +72,8 @@ func Open(ctx context.Context, where, pipeline string) (Place, error) {
 	return In(b, prefix, pipeline), nil
 }
 
-// outside rejects a directory inside a store's directory, where the savepoints would be lost with the store.
-func outside(folder string) error {
+// checkOutsideStore rejects a directory inside a store's directory, where the savepoints would be lost with the store.
+func checkOutsideStore(folder string) error {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return err
@@ -93,18 +94,18 @@ func (p Place) Close() error { return p.storage.close() }
 // String returns the location for display.
 func (p Place) String() string { return p.storage.path("", "") }
 
-// free fails if there is a savepoint of that name.
-func (p Place) free(ctx context.Context, name string) error {
+// checkNameFree fails if there is a savepoint of that name.
+func (p Place) checkNameFree(ctx context.Context, name string) error {
 	switch _, err := p.storage.load(ctx, name); {
 	case err == nil:
-		return taken(name)
+		return errNameTaken(name)
 	case !errors.Is(err, errNone):
 		return err
 	}
 	return nil
 }
 
-func taken(name string) error {
+func errNameTaken(name string) error {
 	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "savepoint write", fmt.Errorf("savepoint %s exists", name),
 		phrase.Of("choose another name (%s), or remove it first", cmdline.Name))
 }
@@ -160,7 +161,7 @@ func (p Place) load(ctx context.Context, name string) (Info, error) {
 	case info.Name != name:
 		return Info{}, damagedFile(path, fmt.Errorf("it is that of savepoint %s", info.Name))
 	}
-	return info, p.ours(info, path)
+	return info, p.checkPipeline(info, path)
 }
 
 func (p Place) missing(ctx context.Context, name string) error {
@@ -171,7 +172,7 @@ func (p Place) missing(ctx context.Context, name string) error {
 	return refuse("load", "name one that is there", "no savepoint %s in %s; %s", name, p, what)
 }
 
-func (p Place) ours(info Info, path string) error {
+func (p Place) checkPipeline(info Info, path string) error {
 	if info.Pipeline != p.pipeline {
 		return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "savepoint", fmt.Errorf("%s belongs to pipeline %s, not to %s", path, info.Pipeline, p.pipeline), "name the right pipeline")
 	}

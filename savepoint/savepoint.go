@@ -41,7 +41,7 @@ const FormatVersion = 1
 const (
 	infoName  = "savepoint.json"
 	storeName = "store"
-	// partial marks what is being made; it is no savepoint.
+	// partial is the suffix of a file or directory that is still being written or removed.
 	partial = ".partial"
 )
 
@@ -125,8 +125,9 @@ func damagedFile(path string, err error) error {
 // Checkpoint copies a store to dir, which doesn't exist.
 type Checkpoint func(ctx context.Context, dir string) error
 
-// Create makes a savepoint from the copy that checkpoint writes to a new directory in beside. beside should be on the
-// store's device, so that the copy is fast while batches wait. An empty name is derived from the txid.
+// Create creates a savepoint and returns its description. It calls checkpoint to copy the store to a new subdirectory
+// of the directory beside. That directory should be on the store's device, because batches wait during the copy. If
+// name is empty, it is derived from the txid.
 func (p Place) Create(ctx context.Context, name, beside string, now time.Time, checkpoint Checkpoint) (Info, error) {
 	if name == "" {
 		return p.create(ctx, ByHand, beside, now, checkpoint, func(info *Info) string { return fmt.Sprintf("txid-%012d", info.Txid) })
@@ -134,7 +135,7 @@ func (p Place) Create(ctx context.Context, name, beside string, now time.Time, c
 	if err := CheckName(name); err != nil {
 		return Info{}, err
 	}
-	if err := p.free(ctx, name); err != nil {
+	if err := p.checkNameFree(ctx, name); err != nil {
 		return Info{}, err
 	}
 	return p.create(ctx, ByHand, beside, now, checkpoint, func(*Info) string { return name })
@@ -155,7 +156,7 @@ func (p Place) BeforeMigration(ctx context.Context, db *pebblestate.DB, beside s
 	}, timed(migratePrefix))
 }
 
-// timed names savepoints by txid and time: those of one txid have several names.
+// timed returns a function that names a savepoint by its txid and time, so that one txid can have several savepoints.
 func timed(prefix string) func(*Info) string {
 	return func(info *Info) string {
 		return fmt.Sprintf("%stxid-%012d-%s", prefix, info.Txid, info.Created.Format("20060102T150405.000Z"))
@@ -168,7 +169,7 @@ func (p Place) create(ctx context.Context, made Reason, beside string, now time.
 		return Info{}, err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	// From here on the ledger is kept for it: see InMaking.
+	// The mark keeps retention from trimming the ledger entries that this savepoint will need. See InMaking.
 	if err := mark(tmp, nil); err != nil {
 		return Info{}, err
 	}
@@ -179,7 +180,7 @@ func (p Place) create(ctx context.Context, made Reason, beside string, now time.
 	info, err := p.inspect(ctx, copied, func(info *Info) error {
 		info.Made, info.Created = made, now.UTC().Truncate(time.Millisecond)
 		info.Name = name(info)
-		return errors.Join(mark(tmp, info), p.free(ctx, info.Name))
+		return errors.Join(mark(tmp, info), p.checkNameFree(ctx, info.Name))
 	})
 	if err != nil {
 		return Info{}, err
@@ -208,7 +209,7 @@ func (p Place) Expire(ctx context.Context, identity string, keep int) (gone []st
 	return gone, err
 }
 
-// inspectCache bounds the memory for reading a store that is looked at once.
+// inspectCache is the size of inspect's cache. It is small, because the store is read only once.
 const inspectCache = 8 << 20
 
 // inspect describes an offline store, except for its files. It calls known as soon as it has the txid and chain,
@@ -285,7 +286,7 @@ func sumOf(ctx context.Context, path string) (File, error) {
 	return File{Size: n, SHA256: hex.EncodeToString(h.Sum(nil))}, err
 }
 
-// reader ends with its context.
+// reader is an io.Reader that fails once its context has ended.
 type reader struct {
 	ctx context.Context
 	r   io.Reader
@@ -336,17 +337,17 @@ func (p Place) Verify(ctx context.Context, name string) (Info, error) {
 	if err != nil {
 		return info, err
 	}
-	return info, p.whole(ctx, info, func(string) error { return nil })
+	return info, p.withVerified(ctx, info, func(string) error { return nil })
 }
 
-// whole verifies a savepoint and passes a directory that holds its store to f, which must not change it.
-func (p Place) whole(ctx context.Context, info Info, f func(dir string) error) (err error) {
+// withVerified verifies a savepoint and passes a directory that holds its store to f, which must not change it.
+func (p Place) withVerified(ctx context.Context, info Info, f func(dir string) error) (err error) {
 	dir := p.storage.local(info)
 	if dir != "" {
-		if err := p.filed(ctx, info); err != nil {
+		if err := p.checkFileList(ctx, info); err != nil {
 			return err
 		}
-		err = p.each(ctx, info, func(ctx context.Context, f File) error { return p.sum(ctx, info, f, io.Discard) })
+		err = p.each(ctx, info, func(ctx context.Context, f File) error { return p.copyVerified(ctx, info, f, io.Discard) })
 	} else {
 		tmp, remove, terr := scratch.Make("", temporary)
 		if terr != nil {
@@ -359,14 +360,15 @@ func (p Place) whole(ctx context.Context, info Info, f func(dir string) error) (
 	if err != nil {
 		return err
 	}
-	if err := p.same(ctx, info, dir, p.storage.path(info.Name, info.store())); err != nil {
+	if err := p.checkStore(ctx, info, dir, p.storage.path(info.Name, info.store())); err != nil {
 		return err
 	}
 	return f(dir)
 }
 
-// same compares what a store holds with what is said of it.
-func (p Place) same(ctx context.Context, info Info, dir, path string) error {
+// checkStore returns an error if the store in dir differs from its description in info. Errors refer to the store as
+// path.
+func (p Place) checkStore(ctx context.Context, info Info, dir, path string) error {
 	found, err := p.inspect(ctx, dir, func(*Info) error { return nil })
 	if err != nil {
 		return err
@@ -386,8 +388,8 @@ func (p Place) same(ctx context.Context, info Info, dir, path string) error {
 	return damagedFile(path, err)
 }
 
-// filed compares the files in a savepoint's store with those that info lists.
-func (p Place) filed(ctx context.Context, info Info) error {
+// checkFileList compares the names and sizes of the files in a savepoint's store with those that info lists.
+func (p Place) checkFileList(ctx context.Context, info Info) error {
 	files, err := p.storage.files(ctx, info)
 	if err != nil {
 		return err
@@ -414,15 +416,15 @@ func (p Place) filed(ctx context.Context, info Info) error {
 // each calls f for every file of a savepoint, a few at once.
 func (p Place) each(ctx context.Context, info Info, f func(ctx context.Context, f File) error) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
+	g.SetLimit(parallelFiles)
 	for _, file := range info.Files {
 		g.Go(func() error { return f(ctx, file) })
 	}
 	return g.Wait()
 }
 
-// sum copies a file of a savepoint to w and compares it with its checksum.
-func (p Place) sum(ctx context.Context, info Info, f File, w io.Writer) error {
+// copyVerified copies a file of a savepoint to w and compares it with its checksum.
+func (p Place) copyVerified(ctx context.Context, info Info, f File, w io.Writer) error {
 	path := p.storage.path(info.Name, info.store()+"/"+f.Path)
 	r, err := p.storage.open(ctx, info, f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -446,7 +448,7 @@ func (p Place) sum(ctx context.Context, info Info, f File, w io.Writer) error {
 // fetch copies a savepoint's store to a new directory. It does not use links, because a savepoint must not share a file
 // that is opened for writing.
 func (p Place) fetch(ctx context.Context, info Info, dir string) error {
-	if err := p.filed(ctx, info); err != nil {
+	if err := p.checkFileList(ctx, info); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -457,8 +459,8 @@ func (p Place) fetch(ctx context.Context, info Info, dir string) error {
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 			return err
 		}
-		_, err := again(ctx, firstWait, func() (struct{}, error) {
-			return struct{}{}, writeFrom(to, func(w io.Writer) error { return p.sum(ctx, info, f, w) })
+		_, err := retry(ctx, firstWait, func() (struct{}, error) {
+			return struct{}{}, writeFrom(to, func(w io.Writer) error { return p.copyVerified(ctx, info, f, w) })
 		})
 		return err
 	})
@@ -487,7 +489,7 @@ func (p Place) Restore(ctx context.Context, name, dir string) (Info, error) {
 	}
 	err = p.fetch(ctx, info, tmp)
 	if err == nil {
-		err = p.same(ctx, info, tmp, p.storage.path(info.Name, info.store()))
+		err = p.checkStore(ctx, info, tmp, p.storage.path(info.Name, info.store()))
 	}
 	if err != nil {
 		return info, errors.Join(err, os.RemoveAll(tmp))

@@ -149,7 +149,7 @@ func (g *guard) refusal(has, needs Role) error {
 		return refuse(http.StatusForbidden, "this operation needs the operator role", "")
 	case open && has == RoleNone:
 		return refuse(http.StatusForbidden, "without a token, only loopback clients are served", "configure a token file")
-	case open: // the release answers 404 here
+	case open: // released versions answer 404 here, so the status must stay
 		return refuse(http.StatusNotFound, "without a token, this operation is served only on the data directory's socket",
 			"run the command without --server, or start the daemon with --token-file")
 	case has == RoleNone:

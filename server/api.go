@@ -95,7 +95,7 @@ func (s *Server) currentStatus(ctx context.Context) Status {
 	if s.postgres != nil {
 		st.Postgres = new(s.postgres.Status())
 	}
-	if r, ok := s.backend.(Reloader); ok { // probes do without it, because it reads the disk
+	if r, ok := s.backend.(Reloader); ok { // probes skip this, because it reads the disk
 		st.File = r.File()
 	}
 	if st.InFlight == nil {
@@ -215,10 +215,10 @@ func (s *Server) writeJSON(w http.ResponseWriter, code int, v any) {
 	}
 }
 
-// failure is the body of an answer that is an error.
+// failure is the JSON body of an error response.
 type failure struct {
 	Error *ErrorStatus `json:"error"`
-	// Positions are those of the mistakes in an ad hoc query.
+	// Positions locates the mistakes in the text of an ad hoc query.
 	Positions []position `json:"positions,omitempty"`
 }
 
@@ -230,7 +230,7 @@ type position struct {
 // positioned is an error about places in a text.
 type positioned interface {
 	error
-	// Positions yields the line and the column of each, from 1.
+	// Positions yields the line and the column of each mistake. Both start at 1.
 	Positions() iter.Seq2[int, int]
 }
 
@@ -244,7 +244,7 @@ func failureOf(err error) failure {
 	return f
 }
 
-// spelled returns an error in the terms of the pipeline, which the client may not know.
+// spelled words an error for the pipeline's language (SQL, YAML or Go), which the client may not know.
 func (s *Server) spelled(err error) error {
 	if b, ok := s.backend.(interface{ Speller() phrase.Speller }); ok {
 		return b.Speller().Error(err)
@@ -280,7 +280,7 @@ type jsonList struct {
 	n int
 }
 
-// next goes before each element.
+// next writes the opening bracket or a comma. Call it before each element.
 func (l *jsonList) next() error {
 	lead := ","
 	if l.n == 0 {

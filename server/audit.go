@@ -27,7 +27,7 @@ type Auditor interface {
 	EntryWith(ctx context.Context, in PartitionFilter, offset int64) (*txstate.Entry, error)
 	// Records rereads a batch's records in the selected partitions, from an offset on.
 	Records(ctx context.Context, txid batch.Txid, in PartitionFilter, offset int64, limit int) (Records, error)
-	// Rejected and DeadLetters return the rows of one kind, or of all kinds if that is empty.
+	// Rejected and DeadLetters return the rows of one kind, or of all kinds if kind is empty.
 	Rejected(ctx context.Context, kind string, cursor RowID, limit int) (RejectedRows, error)
 	DeadLetters(ctx context.Context, kind string, limit int) (DeadLetters, error)
 }
@@ -263,9 +263,9 @@ func deadLetters(ctx context.Context, a Auditor, p *params) (any, error) {
 	return a.DeadLetters(ctx, kind, limit)
 }
 
-// DeadLetters returns the newest dead letters of one kind, or of all kinds if that is empty.
+// DeadLetters returns the newest dead letters of one kind, or of all kinds if kind is empty.
 func (c *Client) DeadLetters(ctx context.Context, kind string, limit int) (dead DeadLetters, err error) {
 	q := url.Values{"kind": {kind}, "limit": {strconv.Itoa(limit)}}
-	err = c.patient().getJSON(ctx, "/api/v1/dead-letters?"+q.Encode(), &dead)
+	err = c.withoutTimeout().getJSON(ctx, "/api/v1/dead-letters?"+q.Encode(), &dead)
 	return dead, err
 }

@@ -92,9 +92,10 @@ type Status struct {
 
 	Partitions []PartitionStatus `json:"partitions"` // in batch.Partition order
 
-	// Databases lists those whose tables the pipeline replicates. Only the process that runs the batches has them.
+	// Databases lists the databases whose tables the pipeline replicates. Only the process that runs the batches
+	// reports them.
 	Databases []DatabaseStatus `json:"databases,omitempty"`
-	// Drift describes each view and function that a database has changed or dropped, and the pipeline's file has not.
+	// Drift describes each view and function that was changed or dropped in a database, but not in the pipeline's file.
 	Drift []string `json:"drift,omitempty"`
 
 	// Mirrors are the external copies of the committed positions. Only a mirror that stalls blocks batches, and Reasons
@@ -182,7 +183,7 @@ type PartitionStatus struct {
 	Committed int64  `json:"committed"` // the next offset to be processed
 	End       int64  `json:"end"`       // the offset after the last record that can be read
 	LogEnd    int64  `json:"log_end"`   // above End while an open transaction holds the partition back
-	Lag       int64  `json:"lag"`       // offsets from Committed to End: see LagOf
+	Lag       int64  `json:"lag"`       // the number of offsets from Committed to End
 	// Oldest is the timestamp of the oldest record that was fetched and isn't processed yet.
 	Oldest time.Time `json:"oldest,omitzero"`
 	// Error is what keeps the partition from being read.
@@ -203,10 +204,10 @@ type MirrorStatus struct {
 // SavepointStatus is the status of a pipeline's scheduled savepoints.
 type SavepointStatus struct {
 	Place string     `json:"place"`
-	Name  string     `json:"name,omitempty"` // of the last
+	Name  string     `json:"name,omitempty"` // of the last savepoint
 	Txid  batch.Txid `json:"txid"`
 	Bytes int64      `json:"bytes"`
-	// Seconds is how long the last took; absent if an earlier process made it.
+	// Seconds is how long the last savepoint took. It is absent if an earlier process created it.
 	Seconds float64 `json:"seconds,omitzero"`
 	// Covered is the latest time at which the last savepoint contained every commit.
 	Covered  time.Time    `json:"covered,omitzero"`
@@ -215,7 +216,7 @@ type SavepointStatus struct {
 	Error    *ErrorStatus `json:"error,omitempty"`
 }
 
-// LedgerStatus is what the ledger holds.
+// LedgerStatus describes the range of txids in the ledger, and its size.
 type LedgerStatus struct {
 	First batch.Txid `json:"first_txid"`
 	// Base is the txid after which the earliest replay can begin; 0 while nothing is trimmed.
@@ -257,7 +258,7 @@ func (s *ErrorStatus) Err() error {
 	if s.Kind == batch.Permanent.String() {
 		kind = batch.Permanent
 	}
-	// The message names the place already, so it isn't put into the fields again.
+	// The message already includes the operation and the txid, so the error's fields for them stay empty.
 	return batch.NewError(kind, s.Code, "", errors.New(s.Message), s.Remedy)
 }
 

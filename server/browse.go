@@ -76,7 +76,7 @@ func (c Cells) Size() (n int) {
 	return n
 }
 
-// MaxResultBytes is the size of rows at which a response ends before its limit on rows.
+// MaxResultBytes limits the size of a response. Once its rows exceed this size, it ends, even if more were requested.
 const MaxResultBytes = 8 << 20
 
 // Row is one row of a state.
@@ -104,7 +104,7 @@ type ChangeFeed interface {
 	Close()
 }
 
-// Changes lead from the previous Changes' txid to Txid.
+// Changes lists how the selected rows have changed between the txid of the previous Changes and Txid.
 type Changes struct {
 	Txid    batch.Txid `json:"txid"`
 	Reset   bool       `json:"reset"`

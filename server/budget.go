@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// budgeted makes each request of a route a reader in the backend's memory budget, if it has one.
+// budgeted charges the memory of each request to the backend's budget for readers, if the backend has one.
 func (s *Server) budgeted(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		b, ok := s.backend.(interface{ Budget() *quota.Pool })

@@ -39,7 +39,7 @@ func Dial(dir string) (*Client, error) {
 	if err == nil {
 		var conn net.Conn
 		if conn, err = dialSocket(context.Background(), path); err == nil {
-			conn.Close() //nolint:errcheck // it was a question only
+			conn.Close() //nolint:errcheck // nothing was sent
 			return newClient(dir, path), nil
 		}
 	}
@@ -91,8 +91,9 @@ func (c *Client) use(t *http.Transport) {
 	c.http = &http.Client{Transport: t, CheckRedirect: noRedirect}
 }
 
-// patient returns c for an operation whose time the daemon limits.
-func (c *Client) patient() *Client {
+// withoutTimeout returns a copy of c that waits indefinitely for a response. Use it where the daemon enforces a
+// timeout.
+func (c *Client) withoutTimeout() *Client {
 	p := *c
 	p.http = c.slow
 	return &p

@@ -17,11 +17,12 @@ type DatabaseStatus struct {
 	ExpectedRows int64  `json:"expected_rows,omitempty"`
 	// Suspended says why tables are suspended, by source.
 	Suspended map[string]string `json:"suspended,omitempty"`
-	// Adopted has the line of the file to update for each column that has adopted the database's type.
+	// Adopted lists the lines of the pipeline's file that need an update, one for each column that has adopted the
+	// database's type.
 	Adopted []string `json:"adopted,omitempty"`
 	// Warnings says why readers can get other rows than from the database, such as for another time zone.
 	Warnings []string `json:"warnings,omitempty"`
-	// Measured is when the server was last asked for the following. Until then they are Unknown.
+	// Measured is when the server was last queried for the fields below. They are Unknown before the first query.
 	Measured time.Time `json:"measured,omitzero"`
 	// LagBytes is the size of the server's log that has not been received. It includes that of other tables and databases.
 	LagBytes int64 `json:"lag_bytes"`

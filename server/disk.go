@@ -54,6 +54,6 @@ func (c *Client) DiskUsage(ctx context.Context) (usage DiskUsage, err error) {
 // Reclaim makes the daemon free the space of removed views, and waits for that. The daemon replaces its base snapshots by
 // one of the present txid, so earlier txids may then need a savepoint to be replayed or queried.
 func (c *Client) Reclaim(ctx context.Context) (result Reclaimed, err error) {
-	err = c.patient().callJSON(ctx, http.MethodPost, "/api/v1/reclaim", &result)
+	err = c.withoutTimeout().callJSON(ctx, http.MethodPost, "/api/v1/reclaim", &result)
 	return result, err
 }

@@ -26,8 +26,8 @@ type eventStream struct {
 	begun bool
 }
 
-// streamEvents calls f, whose context also ends with until. An error of f is the response if f has sent nothing, and
-// otherwise the last event.
+// streamEvents responds with the events that f sends. The context of f ends when the request or until does. If f fails
+// before it has sent anything, the client gets an error response. Otherwise it gets the error as the last event.
 func (s *Server) streamEvents(until context.Context, w http.ResponseWriter, r *http.Request,
 	f func(context.Context, *eventStream) error,
 ) {
@@ -77,7 +77,7 @@ func (e *eventStream) write(text string) error {
 	return http.NewResponseController(e.w).Flush()
 }
 
-// statusFeed composes the events of one client of the route events.
+// statusFeed composes the events for one client of /api/v1/events.
 type statusFeed struct {
 	s          *Server
 	partitions bool

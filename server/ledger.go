@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// LedgerEntry is a ledger entry as it is shown. Digests, seed and chain are 16 hexadecimal digits: as numbers they
-// would lose bits in readers that keep numbers as floats.
+// LedgerEntry is a ledger entry as the API returns it. Digests, seed and chain are strings of 16 hexadecimal digits,
+// because clients that parse JSON numbers as floats would lose bits.
 type LedgerEntry struct {
 	Txid      batch.Txid    `json:"txid"`
 	Attempt   string        `json:"attempt"` // epoch.n
@@ -21,24 +21,25 @@ type LedgerEntry struct {
 	Seed      string        `json:"seed"`
 	Records   int64         `json:"records"`
 	Bytes     int64         `json:"bytes"`    // of keys, values and headers read
-	Filtered  *int64        `json:"filtered"` // null: made by a build that didn't count them
+	Filtered  *int64        `json:"filtered"` // null if the build that ran the batch did not count them
 	Rejected  int64         `json:"rejected"`
 	Late      int64         `json:"late"`
 	Future    int64         `json:"future"`
-	Dead      int64         `json:"dead"` // of those three: what became dead letters
+	Dead      int64         `json:"dead"` // how many rejected, late and future rows became dead letters
 	Ranges    []LedgerRange `json:"ranges"`
-	// Joined are partitions that were admitted with this batch, Idle those that held no watermark back.
+	// Joined lists the partitions that were admitted with this batch. Idle lists those that did not hold back the
+	// watermark.
 	Joined     []LedgerPosition  `json:"joined,omitempty"`
 	Idle       []LedgerPartition `json:"idle,omitempty"`
 	Watermarks []LedgerWatermark `json:"watermarks,omitempty"` // after the batch
-	Drain      []LedgerWatermark `json:"drain,omitempty"`      // to which it raised them to close open windows
-	Statics    []LedgerStatic    `json:"statics,omitempty"`    // contents of static tables that it was the first to use
+	Drain      []LedgerWatermark `json:"drain,omitempty"`      // the watermarks that a drain raised to close open windows
+	Statics    []LedgerStatic    `json:"statics,omitempty"`    // the versions of static tables that this batch used first
 	States     []LedgerState     `json:"states"`
-	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // that the batch had records for
+	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // the sinks that the batch had records for
 	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
 	Chain      string            `json:"chain"`
 	Reset      bool              `json:"reset,omitempty"`      // made by offsets reset or import
-	Imported   string            `json:"imported,omitempty"`   // where from, by offsets import
+	Imported   string            `json:"imported,omitempty"`   // where offsets import took the positions from
 	Migrated   []string          `json:"migrated,omitempty"`   // what migrate did
 	Corrected  []string          `json:"corrected,omitempty"`  // corrections under which a later release finished the batch
 	HeldSinks  []string          `json:"held_sinks,omitempty"` // sinks whose changes a later batch writes
@@ -51,18 +52,18 @@ type LedgerEntry struct {
 	Took             PhaseSeconds      `json:"took_seconds"`
 }
 
-// LedgerRange is one partition's part.
+// LedgerRange is the range of offsets that a batch read from one partition.
 type LedgerRange struct {
 	Source    string `json:"source"`
 	Topic     string `json:"topic"`
-	TopicID   string `json:"topic_id"` // whose offsets these are: Kafka's id of the topic, a file's of its content; empty where there is none
+	TopicID   string `json:"topic_id"` // Kafka's topic ID or the ID of a file's content; may be empty
 	Partition int32  `json:"partition"`
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"` // exclusive
 	Records   int64  `json:"records"`
 	Bytes     int64  `json:"bytes"`
 	Digest    string `json:"digest"`
-	// EventTime is the largest seen in the partition so far; null if none was.
+	// EventTime is the latest event time in the partition so far, or null if there has been none.
 	EventTime *time.Time `json:"event_time"`
 }
 
@@ -73,12 +74,12 @@ type LedgerPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// String is the partition as batch.Partition writes it.
+// String formats the partition in the same way as batch.Partition.
 func (p LedgerPartition) String() string {
 	return batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition}.String()
 }
 
-// LedgerPosition is where a partition began.
+// LedgerPosition is the offset at which the pipeline began to read a partition.
 type LedgerPosition struct {
 	LedgerPartition
 	TopicID string `json:"topic_id"`
@@ -173,7 +174,7 @@ func ledgerPartition(p batch.Partition) LedgerPartition {
 	return LedgerPartition{p.Source, p.Topic, p.Number}
 }
 
-// eventTime is a time in nanoseconds since 1970, or nil for none.
+// eventTime converts nanoseconds since 1970 to a time. It returns nil for txstate.NoTime.
 func eventTime(ns int64) *time.Time {
 	if ns == txstate.NoTime {
 		return nil
@@ -182,7 +183,7 @@ func eventTime(ns int64) *time.Time {
 	return &t
 }
 
-// archOf is the architecture that a build's description ends in, behind revision and Go version.
+// archOf returns the architecture in a build's description, where it follows the revision and the Go version.
 func archOf(build string) string {
 	_, rest, _ := strings.Cut(build, " ")
 	version, arch, _ := strings.Cut(rest, " ")

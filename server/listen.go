@@ -120,7 +120,7 @@ func listen(flag, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// listenFrom binds the first free one of several ports, which begin with that of addr.
+// listenFrom tries consecutive ports, starting with the port of addr, and binds the first that is free.
 func listenFrom(addr string, ports uint16) (l net.Listener, err error) {
 	ap := netip.MustParseAddrPort(addr)
 	for i := range ports {

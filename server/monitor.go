@@ -74,7 +74,8 @@ type Edge struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 	Flow
-	// Uncombined counts the rows and retractions that go to an operator, of which Flow counts the combined changes.
+	// Uncombined counts the rows and retractions that go to an operator before they are combined. Flow counts them
+	// afterwards.
 	Uncombined *Flow `json:"uncombined,omitempty"`
 }
 

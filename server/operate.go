@@ -154,8 +154,8 @@ func (c *Client) Savepoints(ctx context.Context) (all Savepoints, err error) {
 	return all, err
 }
 
-// CreateSavepoint makes the daemon create a savepoint there. An empty name means txid-N.
+// CreateSavepoint makes the daemon create a savepoint in the pipeline's savepoint location. An empty name means txid-N.
 func (c *Client) CreateSavepoint(ctx context.Context, name string) (made Savepoint, err error) {
-	err = c.patient().callJSON(ctx, http.MethodPost, "/api/v1/savepoints?name="+url.QueryEscape(name), &made)
+	err = c.withoutTimeout().callJSON(ctx, http.MethodPost, "/api/v1/savepoints?name="+url.QueryEscape(name), &made)
 	return made, err
 }

@@ -18,8 +18,8 @@ type OperatorStats struct {
 	// for them. Both are empty unless the pipeline is in SQL.
 	Serves string `json:"serves,omitempty"`
 	Role   string `json:"role,omitempty"`
-	// Owners are the tables, views and sinks that are charged for it, in equal parts: those that need it, unless they
-	// only read another one that does. It is empty unless the pipeline is in SQL.
+	// Owners lists the tables, views and sinks that share the operator's cost in equal parts. One that needs the
+	// operator only through another table or view is not an owner. The list is empty unless the pipeline is in SQL.
 	Owners []string `json:"owners,omitempty"`
 	// RowsIn is the number of records read, or of rows received.
 	RowsIn int64 `json:"rows_in"`

@@ -112,7 +112,7 @@ func (t *diffTable) Row(values []value.Value) error {
 	return nil
 }
 
-// diff sends a table in JSON, or all rows to a Client.
+// diff sends the first rows of a diff as JSON. If the request accepts rowsType, as Client's does, it streams all rows.
 func (s *Server) diff(h Historian, w http.ResponseWriter, r *http.Request) {
 	p := paramsOf(r)
 	table := &diffTable{From: p.txid("from"), limit: p.limit(), textRequest: textRequest{wanted: p.wantsText()}}
@@ -147,7 +147,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 	if to != nil {
 		q.Set("to", to.String())
 	}
-	resp, err := c.patient().getRows(ctx, statePath(name, "diff", q), w)
+	resp, err := c.withoutTimeout().getRows(ctx, statePath(name, "diff", q), w)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 
 // Explain returns the history of one row.
 func (c *Client) Explain(ctx context.Context, q ExplainQuery) (x Explanation, err error) {
-	err = c.patient().getJSON(ctx, statePath(q.State, "explain", url.Values{
+	err = c.withoutTimeout().getJSON(ctx, statePath(q.State, "explain", url.Values{
 		"key": q.Keys, "id": {fmt.Sprintf("%x", []byte(q.ID))}, "from": {q.From.String()},
 		"limit": {strconv.Itoa(q.Limit)}, "timeout": {q.Timeout.String()}, "text": {strconv.FormatBool(q.Text)},
 	}), &x)

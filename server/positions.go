@@ -36,7 +36,7 @@ type Position struct {
 	LeaderEpoch int32      `json:"leader_epoch"`
 }
 
-// PositionsOf converts what a store holds.
+// PositionsOf returns the positions in a store's snapshot, in the form that the API uses.
 func PositionsOf(pipeline string, snap *txstate.Snapshot) Positions {
 	out := Positions{Pipeline: pipeline, Txid: snap.Txid, Epoch: snap.Epoch, Positions: make([]Position, len(snap.Positions))}
 	for i, p := range snap.Positions {
@@ -47,7 +47,7 @@ func PositionsOf(pipeline string, snap *txstate.Snapshot) Positions {
 	return out
 }
 
-// Saved converts a position back, as far as it is shown.
+// Saved converts p back to the store's form. The result has no event time, because the API omits it.
 func (p *Position) Saved() txstate.SavedPosition {
 	return txstate.SavedPosition{
 		Position: batch.Position{

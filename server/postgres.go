@@ -44,8 +44,8 @@ func (c Config) checkPostgres(g *guard) error {
 	return nil
 }
 
-// listenPostgres returns nil if the protocol is not served. Nobody has asked for the default address, so it is no error
-// if that cannot be had.
+// listenPostgres binds the address for PostgreSQL's clients, or returns nil if they are not served. Failing to bind the
+// default address is only a warning, because the user has not requested it.
 func (s *Server) listenPostgres(cfg Config) (net.Listener, error) {
 	switch {
 	case cfg.PostgresListen == ListenOff:
@@ -74,7 +74,7 @@ func (s *Server) servePostgres(cfg Config) error {
 	}
 	if g.certificates != nil {
 		port.TLS = func() *tls.Config {
-			config, _ := g.certificates.forClient(nil) // it keeps the last valid one
+			config, _ := g.certificates.forClient(nil) // it never fails, because it keeps the last valid configuration
 			return config
 		}
 	}

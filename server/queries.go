@@ -31,13 +31,13 @@ type QueryInfo struct {
 	Name    string         `json:"name"`
 	Params  []state.Column `json:"params"`  // the arguments
 	Columns []state.Column `json:"columns"` // of the answer
-	States  []string       `json:"states"`  // that it reads
+	States  []string       `json:"states"`  // the states that the query reads
 }
 
 // QueryCall is one call of a query.
 type QueryCall struct {
 	Name string
-	// Args is a JSON object with the arguments as fields; nil if they are Texts.
+	// Args is a JSON object with the arguments as fields. If it is nil, Texts holds the arguments.
 	Args  []byte
 	Texts url.Values
 	// AtLeast is the txid that must have committed before the query is answered.

@@ -12,8 +12,8 @@ import (
 type Reloader interface {
 	// File compares the file with the version that runs. It returns nil if the pipeline has no file.
 	File() *FileStatus
-	// Reload reads the file again, and returns when the pipeline runs as that says. After an error, the previous version
-	// keeps running. The reload continues if ctx ends.
+	// Reload rereads the file, and returns once the new version runs. After an error, the previous version keeps
+	// running. The reload continues if ctx ends.
 	Reload(ctx context.Context) (Reload, error)
 }
 
@@ -67,6 +67,6 @@ func reload(ctx context.Context, r Reloader, p *params) (any, error) {
 // Reload makes the daemon read its pipeline's file again, and returns when the new version runs. Status shows the
 // progress meanwhile. After an error, the previous version keeps running.
 func (c *Client) Reload(ctx context.Context) (result Reload, err error) {
-	err = c.patient().callJSON(ctx, http.MethodPost, "/api/v1/reload", &result)
+	err = c.withoutTimeout().callJSON(ctx, http.MethodPost, "/api/v1/reload", &result)
 	return result, err
 }

@@ -87,13 +87,13 @@ func acquire(slots chan struct{}) (release func(), err error) {
 	}
 }
 
-// extendWriteDeadline gives a handler time before it writes.
+// extendWriteDeadline moves the write deadline, so that a handler can work for d and still has writeTimeout to respond.
 func extendWriteDeadline(w http.ResponseWriter, d time.Duration) {
 	// Not every ResponseWriter has deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d + writeTimeout))
 }
 
-// within calls f within the bounds of c.
+// within calls f under the concurrency limit and the time limit of c.
 func (s *Server) within(c cost, w http.ResponseWriter, r *http.Request, f func(context.Context) error) error {
 	release, err := acquire(c.slots)
 	if err != nil {
@@ -133,7 +133,7 @@ func endingWith(ctx, other context.Context) (context.Context, context.CancelFunc
 }
 
 // needs adapts a handler that needs a backend of type B. A process whose pipeline has failed to start has only the
-// plain Backend. Its answer has batch.CodeUnavailable, on which the commands read the data directory themselves.
+// plain Backend. It responds with batch.CodeUnavailable, which makes the commands read the data directory themselves.
 func needs[B any](s *Server, handle func(B, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if b, ok := s.backend.(B); ok {

@@ -66,6 +66,6 @@ func compareTables(ctx context.Context, c TableComparer, p *params) (any, error)
 // CompareTables makes the daemon compare the named tables with their database, or all if none is named. It waits for the
 // result, which takes as long as a copy.
 func (c *Client) CompareTables(ctx context.Context, tables []string) (result []TableComparison, err error) {
-	err = c.patient().callJSON(ctx, http.MethodPost, "/api/v1/resync/dry-run?"+url.Values{"table": tables}.Encode(), &result)
+	err = c.withoutTimeout().callJSON(ctx, http.MethodPost, "/api/v1/resync/dry-run?"+url.Values{"table": tables}.Encode(), &result)
 	return result, err
 }

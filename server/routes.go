@@ -175,7 +175,7 @@ func (s *Server) authorized(rt route) http.HandlerFunc {
 // recheckEvery is how often a running request is authenticated again.
 const recheckEvery = time.Second
 
-// stillHas returns the refusal for a running request that has lost a role.
+// stillHas authenticates a running request again, and returns an error if it no longer has the role that it needs.
 func (s *Server) stillHas(r *http.Request, needs Role) error {
 	if role := s.role(r); role < needs {
 		return s.guard.refusal(role, needs)

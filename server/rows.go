@@ -15,8 +15,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// rowsType is the form in which Client asks for rows. It keeps every value as it is, which JSON doesn't: a decimal
-// stays a decimal. It is a sequence of frames, each a kind (one byte), a length (uvarint) and as many bytes:
+// rowsType is the media type in which Client requests rows. Unlike JSON, it preserves the type of every value, such as
+// a decimal. A response is a sequence of frames, each with a kind (one byte), a length (uvarint) and a body of that
+// length:
 //
 //	h  once, first: rowsHead as JSON
 //	r  one row: its values one after the other, as value.AppendBinary writes them
@@ -31,7 +32,7 @@ const (
 	frameEnd   = '.'
 )
 
-// maxFrame bounds what a reader believes of a frame's length.
+// maxFrame is the greatest frame length that a reader accepts, so that a corrupt length cannot exhaust its memory.
 const maxFrame = 256 << 20
 
 type rowsHead struct {
@@ -41,7 +42,7 @@ type rowsHead struct {
 	SQLTypes []string `json:"sql_types,omitempty"`
 }
 
-// rowEncoder writes the answer to a query in one form.
+// rowEncoder writes the result of a query in one format.
 type rowEncoder interface {
 	RowWriter
 	Warner
@@ -96,7 +97,7 @@ func (j *jsonRows) Row(values []value.Value) error {
 
 func (j *jsonRows) end() { j.list.end() }
 
-// fail has no place in an array of rows to tell the error.
+// fail breaks the connection, because a JSON array of rows has no way to report an error.
 func (j *jsonRows) fail(error) { j.abort() }
 
 // binaryRows writes frames: see rowsType.
@@ -126,7 +127,7 @@ func (b *binaryRows) Row(values []value.Value) error {
 }
 
 func (b *binaryRows) end() {
-	// An error stays with the buffer until the flush, which means that the reader has gone.
+	// The buffer remembers a write error, and stream.end handles it when it flushes.
 	_ = b.frame(frameEnd, nil)
 	b.stream.end()
 }

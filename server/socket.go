@@ -19,10 +19,11 @@ import (
 const (
 	// SocketName is the socket's file in the pipeline's data directory.
 	SocketName = "tridentd.sock"
-	// socketPathName is the file that holds the socket's path where that can't be in the data directory.
+	// socketPathName is the file that holds the socket's path if the data directory's path is too long for a socket.
 	socketPathName = SocketName + ".path"
 
-	// maxSocketPath is what a unix address holds on every system we run on (Linux 107 bytes, macOS and the BSDs 103).
+	// maxSocketPath is the longest socket path that all supported systems accept. Linux allows 107 bytes, macOS and the
+	// BSDs 103.
 	maxSocketPath = 103
 
 	dialTimeout = 5 * time.Second
@@ -46,7 +47,7 @@ func listenSocket(dir string, replace bool) (*socket, error) {
 		return nil, socketError(err)
 	}
 	defer lockSocket(dir)()
-	if err := makeRoom(dir, replace); err != nil {
+	if err := removeOldSocket(dir, replace); err != nil {
 		return nil, err
 	}
 	s := &socket{dir: dir, path: filepath.Join(dir, SocketName)}
@@ -56,8 +57,8 @@ func listenSocket(dir string, replace bool) (*socket, error) {
 	return s, nil
 }
 
-// lockSocket keeps other processes from creating or removing the socket of dir until unlock is called. It goes without
-// the lock where directories cannot be locked, or if the holder is suspended.
+// lockSocket keeps other processes from creating or removing the socket of dir until unlock is called. It returns
+// without the lock if directories cannot be locked, or if the holder does not release it within dialTimeout.
 func lockSocket(dir string) (unlock func()) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -71,8 +72,8 @@ func lockSocket(dir string) (unlock func()) {
 	return func() { f.Close() } //nolint:errcheck // nothing was written
 }
 
-// makeRoom removes the socket that another process has created in dir, if there is one.
-func makeRoom(dir string, replace bool) error {
+// removeOldSocket removes the socket that another process has created in dir, if there is one.
+func removeOldSocket(dir string, replace bool) error {
 	path, err := socketPath(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -167,7 +168,7 @@ func removeFiles(paths []string) error {
 	return errors.Join(errs...)
 }
 
-// socketPath tells where the socket of a data directory is; fs.ErrNotExist if there is none.
+// socketPath returns the path of a data directory's socket, or fs.ErrNotExist if there is none.
 func socketPath(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, socketPathName))
 	if len(b) > 0 { // a crash may have left the file empty
@@ -176,7 +177,7 @@ func socketPath(dir string) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	// One name for one place: a relative path could fit where the absolute one doesn't.
+	// Use the absolute path, as listenSocket does, so that callers can compare the two.
 	path, err := filepath.Abs(filepath.Join(dir, SocketName))
 	if err != nil {
 		return "", err

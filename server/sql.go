@@ -158,7 +158,7 @@ func (c *Client) askRows(req *http.Request, atLeast batch.Txid, timeout time.Dur
 	req.Header.Set("Accept", rowsType)
 	req.Header.Set(AtLeastHeader, strconv.FormatUint(uint64(atLeast), 10))
 	req.Header.Set(TimeoutHeader, timeout.String())
-	resp, err := c.patient().send(req) // the server enforces the timeout
+	resp, err := c.withoutTimeout().send(req) // the server enforces the timeout
 	if err != nil {
 		return err
 	}

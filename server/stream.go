@@ -37,7 +37,8 @@ type stream struct {
 	writing bool       // a part is being sent
 }
 
-// reading begins a response that is read from the store. The owner of the socket has no limit on slots or time.
+// reading begins a response that is read from the store. Requests on the Unix socket need no slot and have no time
+// limit.
 func (s *Server) reading(w http.ResponseWriter, r *http.Request) (out *stream, done func()) {
 	ctx, cancel := endingWith(r.Context(), s.untilClosed())
 	out = &stream{s: s, w: w, r: r, ctx: ctx, memory: quota.Open(ctx)}

@@ -63,7 +63,7 @@ func serveEndless(t *testing.T, a *Access, adjust func(*Server)) (*Server, *Clie
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return s, c.patient()
+	return s, c.withoutTimeout()
 }
 
 // drain returns the error with which a download ends. between runs after the response has begun.

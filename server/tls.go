@@ -21,7 +21,7 @@ type certificates struct {
 	log   hclog.Logger
 
 	mu       sync.Mutex // guards the fields below
-	contents [][]byte   // last read, as paths
+	contents [][]byte   // of each file in paths, when it was last loaded
 	config   *tls.Config
 	failure  string // last logged
 }

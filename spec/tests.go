@@ -59,7 +59,7 @@ func LoadTests(path string, opts Options) (*Pipeline, []*Test, error) {
 	return p, append(tests, more...), err
 }
 
-// exists reports whether there may be a file. Reading it reports any other problem.
+// exists returns false only if the file is certainly missing. Any other error is reported when the file is read.
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)

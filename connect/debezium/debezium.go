@@ -82,7 +82,8 @@ func newFormat[V any](name string, newReader debezium.NewReader) Format[V] {
 	return f
 }
 
-// kindOf returns the kind of value that a field takes, or that its elements do if they are decimals or times.
+// kindOf returns the kind of value that a field of type t holds. For a slice of decimals or times, it returns the kind
+// of the elements.
 func kindOf(t reflect.Type) vec.Kind {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[decimal.Decimal]():

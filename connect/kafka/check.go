@@ -39,8 +39,8 @@ func Check(ctx context.Context, cfg kafka.Config, mirrored bool, env doctor.Env)
 		return findings
 	}
 	for _, f := range findings {
-		if f.Subject == groupSubject(opts.Group) && f.Level == doctor.OK { // it can be asked
-			return append(findings, checkShown(ctx, cfg, opts.Group, env)...)
+		if f.Subject == groupSubject(opts.Group) && f.Level == doctor.OK { // the group can be queried
+			return append(findings, checkGroup(ctx, cfg, opts.Group, env)...)
 		}
 	}
 	return findings
@@ -48,14 +48,14 @@ func Check(ctx context.Context, cfg kafka.Config, mirrored bool, env doctor.Env)
 
 func groupSubject(group string) string { return "kafka group " + group }
 
-// checkShown compares the group's offsets with the store's. It ignores differences that the next run fixes
+// checkGroup compares the group's offsets with the store's. It ignores differences that the next run fixes
 // automatically.
-func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.Env) []doctor.Finding {
+func checkGroup(ctx context.Context, cfg kafka.Config, group string, env doctor.Env) []doctor.Finding {
 	m, err := NewMirror(cfg, env.Pipeline, env.Source, emitter.Env{})
 	if err != nil {
 		return []doctor.Finding{doctor.Of(groupSubject(group), err)}
 	}
-	defer m.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it has been told nothing
+	defer m.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing was written
 	shown, err := m.(txstate.Showing).Shown(ctx)
 	if err != nil {
 		f := doctor.Of(groupSubject(group), phrase.FromContext(ctx).Error(err))
@@ -70,7 +70,7 @@ func checkShown(ctx context.Context, cfg kafka.Config, group string, env doctor.
 	add := func(level doctor.Level, code batch.Code, remedy, format string, args ...any) {
 		for _, f := range findings {
 			if f.Code == code {
-				return // one partition is named for all
+				return // report only the first partition with this problem
 			}
 		}
 		findings = append(findings, doctor.Finding{Level: level, Subject: groupSubject(group), Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy})

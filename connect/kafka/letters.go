@@ -81,7 +81,8 @@ func ReadLetters(ctx context.Context, cluster kafka.Config, topic string, env em
 	return nil
 }
 
-// readLetters reads the partition that the client consumes to before an offset.
+// readLetters yields the pipeline's dead letters from the partition that cl consumes, up to but excluding the offset
+// end.
 func readLetters(ctx context.Context, cl *kgo.Client, end int64, pipeline string, yield func(*deadletter.Letter) error) error {
 	for {
 		fs := cl.PollFetches(ctx)
@@ -113,7 +114,7 @@ func letterOf(r *kgo.Record, pipeline string, yield func(*deadletter.Letter) err
 	l, err := deadletter.Parse(r.Key, r.Value, headers)
 	switch {
 	case errors.Is(err, deadletter.ErrNoLetter):
-		return nil // others may write there, too
+		return nil // other producers may share the topic
 	case err != nil:
 		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "reading dead letters", err, "find out which client modifies the records").At(batch.Partition{Topic: r.Topic, Number: r.Partition}, r.Offset)
 	case l.Pipeline != pipeline:

@@ -65,7 +65,7 @@ func Encoded[T, K any](c *Cluster, topic string, key func(T) K, format codec.Enc
 	return encoding(t, key, enc)
 }
 
-// encoding gives a target its keys and values.
+// encoding returns t with the functions that encode its keys and values.
 func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[T] {
 	t.cfg.Keyless = key == nil
 	keyed, err := codec.EncodeText[K]()
@@ -193,7 +193,8 @@ func (t Target[T]) Encode(v T, r *sink.Record) error {
 			return fmt.Errorf("key: %w", err)
 		}
 	}
-	// A tombstone's value need not be encodable, but the function of Records also sets the key.
+	// Skip the encoding of a tombstone's value, which might fail. A target from Records is the exception, because its
+	// encode function also sets the key.
 	tombstone := t.deleteIf != nil && t.deleteIf(v)
 	if !tombstone || t.key == nil {
 		if err := t.encode(v, r); err != nil {
@@ -268,7 +269,7 @@ func SinkTransactions(cluster kafka.Config, cfg kafkasink.Config, pipeline, name
 	return kafkasink.Transactions(cfg)
 }
 
-// sinkConfig completes a sink's settings by those of its cluster.
+// sinkConfig adds the names and the cluster's client settings to a sink's settings.
 func sinkConfig(cluster kafka.Config, cfg kafkasink.Config, pipeline, name string, log hclog.Logger) (kafkasink.Config, error) {
 	if len(cluster.Brokers) == 0 {
 		return cfg, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", phrase.SettingErrorf("brokers", "none are given"), "name the cluster's brokers as host:port")

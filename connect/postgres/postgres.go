@@ -67,14 +67,15 @@ func (table) TypeOf(column state.Column) receiver.Declared {
 	return decode.PostgresType(nil, column.Name, vec.Type{Kind: types.Named(column.Type)})
 }
 
-// Declaration returns the table of the named source, with only what the Database's settings say of it.
+// Declaration returns the declaration of the named source's table. It sets only the fields that follow from the
+// Database's settings.
 func (t table) Declaration(source string) receiver.Table {
 	server, _ := t.Received()
 	db := server.(pgsource.Database)
 	return receiver.Table{Source: source, Follows: db.Follow, IgnoresRowSecurity: db.IgnoreRowSecurity}
 }
 
-// IsWrittenAt reports whether the table is the one that a sink names with a URL.
+// IsWrittenAt reports whether a sink with the given URL and table name writes to this table.
 func (t table) IsWrittenAt(url, name string) bool {
 	db, own := t.Received()
 	return db.(pgsource.Database).IsTable(own, url, name)

@@ -29,13 +29,14 @@ type Format[T any] struct {
 // read decodes the data of one record.
 type read[T any] func(data []byte, into *T) error
 
-// form is what differs between Avro and Protobuf.
+// form holds the operations that differ between Avro and Protobuf.
 type form[T any] interface {
 	// indexed reports whether a message index follows the schema ID.
 	indexed() bool
-	// reader decodes records without schema IDs. header is that of a container file, or nil.
+	// reader returns the decoder for records without schema IDs. header is the header of a container file, or nil.
 	reader(header []string) (read[T], error)
-	// readerOf decodes the records with a schema ID and message index. lasts reports whether the result can be kept.
+	// readerOf returns the decoder for records whose schema ID and message index are tag. lasts reports whether the
+	// result can be cached.
 	readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool)
 	encode(dst []byte, v T) ([]byte, error)
 	subject(r *Registry, name string, register bool) (*Subject, error)

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
-// Avro returns the format of an Avro schema in JSON, such as a file that go:embed has read. Without a registry it is the
-// schema that the records were written with. With one, or for the records of a container file, they are resolved to it:
+// Avro returns the format for an Avro schema, whose text is JSON. Without a registry, the records must have been
+// written with this schema. With a registry, or in a container file, each record's own schema is resolved to this one:
 // fields match by name or alias, and those that a record lacks take their defaults.
 //
 // T is mapped by github.com/twmb/avro: fields by the tag `avro:"name"`, a pointer for a nullable type, time.Time for

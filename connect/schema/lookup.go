@@ -28,7 +28,8 @@ const (
 	maxUnknown = 4096
 )
 
-// Lasts reports whether the result of looking up a schema, with this error or none, can be kept indefinitely.
+// Lasts reports whether the result of a schema lookup can be cached indefinitely. err is the lookup's error, and may be
+// nil.
 func Lasts(err error) bool {
 	_, failed := errors.AsType[*batch.Error](err)
 	return !failed && !errors.Is(err, ErrUnknown)
@@ -70,8 +71,8 @@ func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*schemacodec.Prot
 // Expect returns an error if the records with a tag are not a version of the Protobuf message want. The encoding does
 // not reveal that: a Refund decodes as an Order. lasts reports whether the result can be kept indefinitely.
 //
-// While the registry does not know the ID, the message index decides, so that records outlive a deleted schema. That
-// result does not last, because the registry may only lag.
+// If the registry does not know the ID, Expect compares only the message index, so that records stay readable after
+// their schema is deleted. That result must not be cached, because the registry may only be lagging.
 //
 // Expect is for this module's own use.
 func (r *Registry) Expect(ctx context.Context, tag []byte, want *schemacodec.ProtoMessage) (lasts bool, err error) {
@@ -195,7 +196,7 @@ func (c *references) follow(ctx context.Context, id schemaid.ID, refs []sr.Schem
 		if _, ok := c.texts[ref.Name]; ok {
 			continue
 		}
-		// Old records outlive the soft deletion of their schemas.
+		// Include soft-deleted schemas, because old records may still refer to them.
 		sub, err := c.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
 		if err != nil {
 			op := fmt.Sprintf("schema %s refers to version %d of %s", id, ref.Version, ref.Subject)

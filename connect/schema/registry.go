@@ -45,7 +45,7 @@ type Config struct {
 
 const defaultTimeout = 10 * time.Second
 
-// maxAnswer bounds what a registry's answer may hold, in bytes.
+// maxAnswer limits the size of a registry's response, in bytes.
 const maxAnswer = 16 << 20
 
 // Registry is a caching client of a schema registry. It is safe for concurrent use.

@@ -83,7 +83,7 @@ func (s *Subject) id(ctx context.Context, register bool) (int, error) {
 	return id, nil
 }
 
-// failure tells what an error of the client means for a schema that is to be written by.
+// failure classifies an error from looking up or registering the writer schema, and adds a remedy.
 func (s *Subject) failure(err error) error {
 	wrong := func(cause error, remedy string) *batch.Error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry: "+s.op(), cause, remedy)

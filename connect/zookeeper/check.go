@@ -47,7 +47,7 @@ func checkEnsemble(ctx context.Context, cfg zkconn.Config, store zkstore.Config,
 	}
 	cfg.ConnectTimeout = min(cfg.ConnectTimeout, max(checkConnect, left/5))
 	cfg.CallTimeout = min(cfg.CallTimeout, max(checkCall, left/4))
-	cfg.Chroot = "" // it is checked whether it is there
+	cfg.Chroot = "" // connect without it, so that zkstore.Check can report a missing chroot
 	report, err := zkconn.Diagnose(ctx, cfg)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(checkSubject, err)}
@@ -79,7 +79,7 @@ func checkEnsemble(ctx context.Context, cfg zkconn.Config, store zkstore.Config,
 	}()
 	nodes := zkstore.Check(ctx, conn, store)
 	if slices.ContainsFunc(nodes, func(f doctor.Finding) bool { return f.Code == batch.CodeZKMixedEnsembles }) {
-		// What the servers say about the size of their ensembles is void.
+		// The servers belong to different ensembles, so the findings about the ensemble's size are meaningless.
 		findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Subject == "zookeeper ensemble" })
 	}
 	return slices.Concat(findings, nodes, checkSize(ctx, conn, store, positions))

@@ -28,7 +28,7 @@ func (k *Keeper) NewLock(pipeline string, env emitter.Env) (txstate.Lock, error)
 	return l, nil
 }
 
-// lockConn tells of a session what a lock asks.
+// lockConn adapts a connection to the interface that zkstore.NewLock takes.
 type lockConn struct{ *zkconn.Conn }
 
 func (c lockConn) Session() zkstore.Session {

@@ -16,7 +16,8 @@ import (
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )
 
-// acquire opens the session, unless the run's other part has; release gives it up.
+// acquire returns the session that a run's lock and status record share, and opens it on first use. The session closes
+// when its last user calls release.
 func (k *Keeper) acquire(s *settings, env emitter.Env) (conn *zkconn.Conn, release func(context.Context) error, err error) {
 	k.shared.mu.Lock()
 	defer k.shared.mu.Unlock()
@@ -96,7 +97,7 @@ func (k *Keeper) connConfig(s *settings, env emitter.Env) (zkconn.Config, error)
 		if _, err := load(); err != nil {
 			return cfg, configError("tls.cert_file", "name a PEM certificate and its key", "%w", err)
 		}
-		// Read at each handshake, so that a renewed certificate is taken up.
+		// Reread the files at each handshake, so that a renewed certificate takes effect.
 		cfg.TLS.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
 	}
 	return cfg, nil

@@ -158,7 +158,7 @@ func (k *Keeper) Validate(pipeline string) error {
 	return err
 }
 
-// settings are what the packages below are given.
+// settings is a validated Config, converted for the packages zkstore and zkconn.
 type settings struct {
 	store zkstore.Config
 	conn  zkconn.Config // without TLS, password file and logger

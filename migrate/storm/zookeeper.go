@@ -45,7 +45,8 @@ func (e *Ensemble) Children(ctx context.Context, path string) (names []string, o
 	return names, err == nil, withFlags(err)
 }
 
-// remedies replaces those that name the settings of a pipeline, because an import has flags for them.
+// remedies holds the remedies for an import. They name its flags, whereas the usual remedies name a pipeline's
+// settings.
 var remedies = map[batch.Code]string{
 	batch.CodeZKRefused:        "start ZooKeeper, or correct --servers",
 	batch.CodeZKNotZK:          "correct host and port in --servers; an import does not use TLS",

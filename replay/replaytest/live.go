@@ -41,7 +41,7 @@ const (
 	DefaultTimeout      = time.Minute
 )
 
-// retryAfter is the pause after a failure of a source that may pass.
+// retryAfter is the pause after a transient failure of a source.
 const retryAfter = 100 * time.Millisecond
 
 func (l Live) withDefaults() Live {
@@ -85,10 +85,10 @@ func (l Live) verify(ctx context.Context, build func() *engine.Pipeline) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	return verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.again})
+	return verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.reopen})
 }
 
-// recording is what has been read of live sources.
+// recording holds the records and batches that were read from live sources.
 type recording struct {
 	plan  *plan.Plan
 	in    *scripted.Input
@@ -135,7 +135,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 		return nil, err
 	}
 	if len(rec.in.Batches) == 0 {
-		return nil, nothing("the sources of pipeline " + pl.Name + " hold no records")
+		return nil, errNoInput("the sources of pipeline " + pl.Name + " hold no records")
 	}
 	_, rec.saved = x.Committed()
 	return rec, nil
@@ -143,7 +143,8 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 
 const closeTimeout = 10 * time.Second
 
-// run begins batches until enough has been read, or all that there was at the start.
+// run runs batches until it has read l.Records records, or has reached the end offsets that the sources had at its
+// start.
 func (l Live) run(ctx context.Context, x *exec.Executor) error {
 	var ends map[batch.Partition]int64
 	err := retry(ctx, func() (err error) {
@@ -165,7 +166,7 @@ func (l Live) run(ctx context.Context, x *exec.Executor) error {
 			next.Attempt.N++
 			b = &next
 			b.Ranges, b.Idle, b.Joined = nil, nil, nil
-			if err := plans(ctx, x, b); err != nil {
+			if err := planBatch(ctx, x, b); err != nil {
 				return err
 			}
 			err := x.Process(ctx, b)
@@ -188,8 +189,8 @@ func (l Live) run(ctx context.Context, x *exec.Executor) error {
 	return nil
 }
 
-// plans waits until there is something for b.
-func plans(ctx context.Context, x *exec.Executor, b *batch.Batch) error {
+// planBatch plans the ranges of b, and waits for input if there is none yet.
+func planBatch(ctx context.Context, x *exec.Executor, b *batch.Batch) error {
 	for {
 		ok, err := x.Plan(ctx, b, false)
 		if err != nil || ok {
@@ -227,7 +228,7 @@ func (r *recording) open(id string) (emitter.Emitter, error) {
 	return r.plan.Sources[i].Open(plan.Env{})
 }
 
-// tee opens a source so that what is read of it is kept.
+// tee opens a source, and adds the records that are read from it to the recording.
 func (r *recording) tee(id string) (emitter.Emitter, error) {
 	em, err := r.open(id)
 	if err != nil {
@@ -238,8 +239,8 @@ func (r *recording) tee(id string) (emitter.Emitter, error) {
 	return &tee{Emitter: em, s: s}, nil
 }
 
-// again opens a source to read what has been recorded of it once more.
-func (r *recording) again(id string) (emitter.Emitter, error) {
+// reopen opens a source to reread the recorded ranges.
+func (r *recording) reopen(id string) (emitter.Emitter, error) {
 	em, err := r.open(id)
 	if err != nil {
 		return nil, err
@@ -257,7 +258,7 @@ func (r *recording) again(id string) (emitter.Emitter, error) {
 	return s, nil
 }
 
-// tee keeps what is read of an emitter.
+// tee is an emitter that keeps a copy of the records that it reads.
 type tee struct {
 	emitter.Emitter
 	mu sync.Mutex
@@ -291,7 +292,7 @@ func (e *tee) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) 
 	})
 }
 
-// keep adds what hasn't been read before: an attempt, or a check, reads a range again.
+// keep stores the records of a chunk. It skips those that it already has, because a retry or a check rereads a range.
 func (e *tee) keep(p batch.Partition, c *batch.Chunk) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -312,7 +313,8 @@ type reread struct {
 	saved, starts []batch.Position
 }
 
-// Open checks the source against the end of what was read; where the batches begin, they say.
+// Open validates the source against the positions at which the recording ended. It returns the recorded start positions
+// of the partitions that are not in have.
 func (s *reread) Open(ctx context.Context, have []batch.Position, _ bool) ([]batch.Position, error) {
 	if _, err := s.Emitter.Open(ctx, s.saved, false); err != nil {
 		return nil, err

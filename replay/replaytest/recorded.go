@@ -41,7 +41,7 @@ type Recorded string
 const (
 	batchesFile = "batches.jsonl"
 	recordsExt  = ".jsonl"
-	cutRecords  = 100 // of a partition in a batch, where the recording doesn't say
+	cutRecords  = 100 // records per partition and batch, if there is no batchesFile
 )
 
 func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
@@ -60,7 +60,7 @@ func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) (
 	return verify(ctx, build, in)
 }
 
-// payload is a key or a value: text, or bytes that are none.
+// payload is a key or a value. Its JSON is a string if it is valid UTF-8, and otherwise a base64Payload.
 type payload []byte
 
 type base64Payload struct {
@@ -144,12 +144,12 @@ type batchLine struct {
 	Drain map[string]int64 `json:"drain,omitempty"`
 }
 
-// write makes a recording of in.
+// write saves the records and batches of in as a recording in dir.
 func write(dir string, in *scripted.Input) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
-	for id, s := range in.Sources { // order: each file by itself
+	for id, s := range in.Sources { // order: each source has its own file
 		var lines []any
 		if s.Fields != nil {
 			lines = append(lines, map[string]any{"fields": s.Fields})
@@ -232,7 +232,7 @@ func read(dir string, sources []string) (*scripted.Input, error) {
 		}
 	}
 	if len(in.Batches) == 0 {
-		return nil, nothing("the recording in " + dir + " has no records")
+		return nil, errNoInput("the recording in " + dir + " has no records")
 	}
 	return in, nil
 }
@@ -241,7 +241,8 @@ func configuration(err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "read a recording", err, "record it again with replaytest.Record, or fix the file")
 }
 
-// eachLine decodes the lines of a file, and completes what each has to say of one with its place.
+// eachLine decodes every non-empty line of a file as JSON and passes it to each. It adds the path and the line to any
+// error.
 func eachLine[T any](path string, b []byte, each func(l *T) error) error {
 	n := 0
 	for len(b) > 0 {
@@ -306,7 +307,7 @@ func parseRecords(id, path string, b []byte) (*memsource.Source, error) {
 	return s, err
 }
 
-// maxOffset leaves room for an end behind it.
+// maxOffset is the greatest offset in a recording. It is low enough that the end of a range cannot overflow.
 const maxOffset = 1<<62 - 1
 
 // parseBatches reads batches, each of which must start where the previous one ended.

@@ -31,7 +31,7 @@ import (
 
 // Input is where the records come from: Live, Recorded or Ledger.
 type Input interface {
-	// verify returns what differs.
+	// verify runs the pipeline on the input, and returns a message for each difference.
 	verify(ctx context.Context, build func() *engine.Pipeline) (differences []string, err error)
 }
 
@@ -71,7 +71,7 @@ func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (di
 		return nil, err
 	}
 	if snap.Txid == 0 {
-		return nil, nothing(fmt.Sprintf("the ledger in %s has no batch", string(dir)))
+		return nil, errNoInput(fmt.Sprintf("the ledger in %s has no batch", string(dir)))
 	}
 	for _, procs := range []int{1, 2, 16} {
 		_, err := replay.Verify(ctx, build(), replay.Options{Store: db, Procs: procs, Pending: procs})
@@ -85,8 +85,8 @@ func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (di
 	return nil, nil
 }
 
-// nothing is the error of an input that proves nothing.
-func nothing(what string) error {
+// errNoInput returns the error for an empty input, with which a test would pass without checking anything.
+func errNoInput(what string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "verify", errors.New(what), "give the test input that has records: without any, nothing is proved")
 }
 

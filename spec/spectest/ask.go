@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// checkCalls reports calls of queries that the pipeline hasn't got, and rows that no answer to them can have. What is wrong with arguments is for
-// the query to say, as it may be what a test is about.
+// checkCalls returns an error if the test calls an unknown query, or expects a column that the query does not return.
+// It does not check the arguments, because a test may expect the query to reject them.
 func (r *run) checkCalls() error {
 	for _, b := range r.test.Batches {
 		for i := range b.Expect.Calls {
@@ -35,7 +35,7 @@ func (r *run) checkCalls() error {
 	return nil
 }
 
-// ask calls the queries of a batch over what it has left, and returns what differs from the answers that are expected.
+// ask runs a batch's query calls on the snapshot after that batch, and returns a message for each unexpected result.
 func (r *run) ask(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, clock time.Time) (failures []string, err error) {
 	txid := snap.Txid()
 	for i := range r.test.Batches[txid-1].Expect.Calls {
@@ -55,7 +55,7 @@ func (r *run) ask(ctx context.Context, answers *query.Answers, snap *pebblestate
 	return failures, nil
 }
 
-// call asks a query as an HTTP client would: with a document.
+// call runs a query with its arguments as a JSON document, as an HTTP client would, and returns a copy of the rows.
 func call(ctx context.Context, answers *query.Answers, q *plan.Query, given *spec.Literal, snap *pebblestate.Snapshot, clock time.Time) (rows [][]value.Value, err error) {
 	doc := []byte("{}")
 	if given != nil {
@@ -80,18 +80,18 @@ func call(ctx context.Context, answers *query.Answers, q *plan.Query, given *spe
 	return rows, err
 }
 
-// compareAnswer holds what a call came to against what is expected.
+// compareAnswer compares the rows or the error of a call with the expected result. It returns a failure message, or "".
 func (r *run) compareAnswer(txid batch.Txid, c *spec.TestCall, q *plan.Query, rows [][]value.Value, err error) string {
 	switch {
 	case c.Error == nil && err != nil:
 		return fmt.Sprintf("%s: after batch %d query %s failed: %v", r.test.PlaceOf(c.Query), txid, q.Name, err)
 	case c.Error == nil:
 		d := difference{cols: q.Columns}
-		partners := inOrder(rows, q.Columns, c.Answer.List)
+		matches := inOrder(rows, q.Columns, c.Answer.List)
 		if !q.Sorted {
-			partners = inAnyOrder(rows, q.Columns, c.Answer.List)
+			matches = inAnyOrder(rows, q.Columns, c.Answer.List)
 		}
-		d.unmatched(rows, c.Answer.List, partners)
+		d.unmatched(rows, c.Answer.List, matches)
 		return d.text(fmt.Sprintf("%s: after batch %d the answer of query %s isn't as expected", r.test.PlaceOf(c.Query), txid, q.Name))
 	case err == nil:
 		return fmt.Sprintf("%s: after batch %d query %s succeeded; it was expected to fail with %q", r.test.PlaceOf(c.Query), txid, q.Name, c.Error.Text)
@@ -101,10 +101,11 @@ func (r *run) compareAnswer(txid batch.Txid, c *spec.TestCall, q *plan.Query, ro
 	return ""
 }
 
-// unmatched adds the rows that have no partner: partners has, by number of an expected row, that of the row that is there; -1 for none.
-func (d *difference) unmatched(rows [][]value.Value, want []*spec.Literal, partners []int) {
+// unmatched adds the expected and actual rows that have no match. matches[i] is the index of the actual row that
+// matches want[i], or -1.
+func (d *difference) unmatched(rows [][]value.Value, want []*spec.Literal, matches []int) {
 	matched := make([]bool, len(rows))
-	for i, k := range partners {
+	for i, k := range matches {
 		if k < 0 {
 			d.want(want[i])
 		} else {
@@ -118,24 +119,25 @@ func (d *difference) unmatched(rows [][]value.Value, want []*spec.Literal, partn
 	}
 }
 
-// inOrder matches the first row with the first, and so on.
+// inOrder matches rows by position. For each expected row, it returns the index of the matching actual row, or -1.
 func inOrder(rows [][]value.Value, cols []state.Column, want []*spec.Literal) []int {
-	partners := make([]int, len(want))
+	matches := make([]int, len(want))
 	for i := range want {
-		partners[i] = i
+		matches[i] = i
 		if i >= len(rows) || !equalAll(rows[i], cols, want[i]) {
-			partners[i] = -1
+			matches[i] = -1
 		}
 	}
-	return partners
+	return matches
 }
 
-// inAnyOrder matches as many rows as can be. An expected row that names few fields may be equal to several that are there: where another has
-// taken the only one that is left for it, that one looks for a new partner.
+// inAnyOrder is like inOrder, but ignores the order and matches as many rows as possible. An expected row that omits
+// fields can equal several actual rows, so this is a maximum bipartite matching: if an actual row is already taken, the
+// expected row that took it tries to find another.
 func inAnyOrder(rows [][]value.Value, cols []state.Column, want []*spec.Literal) []int {
-	partners, takenBy := make([]int, len(want)), make([]int, len(rows))
-	for i := range partners {
-		partners[i] = -1
+	matches, takenBy := make([]int, len(want)), make([]int, len(rows))
+	for i := range matches {
+		matches[i] = -1
 	}
 	for k := range takenBy {
 		takenBy[k] = -1
@@ -148,7 +150,7 @@ func inAnyOrder(rows [][]value.Value, cols []state.Column, want []*spec.Literal)
 			}
 			tried[k] = true
 			if takenBy[k] < 0 || match(takenBy[k], tried) {
-				partners[i], takenBy[k] = k, i
+				matches[i], takenBy[k] = k, i
 				return true
 			}
 		}
@@ -157,5 +159,5 @@ func inAnyOrder(rows [][]value.Value, cols []state.Column, want []*spec.Literal)
 	for i := range want {
 		match(i, make([]bool, len(rows)))
 	}
-	return partners
+	return matches
 }

@@ -25,7 +25,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// compare holds what batch txid left against what is expected of it, and returns what differs.
+// compare compares the states, the sink output and the rejected rows after batch txid with the expected ones. It
+// returns a message for each that differs.
 func (r *run) compare(ctx context.Context, txid batch.Txid, snap *pebblestate.Snapshot) (failures []string, err error) {
 	want := &r.test.Batches[txid-1].Expect
 	for _, name := range want.Names {
@@ -66,7 +67,7 @@ func (r *run) compareState(ctx context.Context, txid batch.Txid, snap *pebblesta
 	d := difference{cols: cols}
 	found := make([]bool, len(want.List))
 	err = table.Rows(ctx, nil, func(row []value.Value) error {
-		i := partner(row, len(schema.Key), cols, want.List, found)
+		i := findExpected(row, len(schema.Key), cols, want.List, found)
 		if i < 0 {
 			d.got(row)
 			return nil
@@ -86,9 +87,10 @@ func (r *run) compareState(ctx context.Context, txid batch.Txid, snap *pebblesta
 	return d.text(fmt.Sprintf("%s: after batch %d state %s isn't as expected", r.test.PlaceOf(want), txid, name)), err
 }
 
-// partner returns which of the expected rows that have found none yet has the key of a row; -1: none. There may be several, as a key
-// without a declared type tells 1 from 1.0, and a test doesn't: then one that is equal as a whole comes first.
-func partner(row []value.Value, key int, cols []state.Column, want []*spec.Literal, found []bool) int {
+// findExpected returns the index of an expected row that is not yet found and has the same key as row, or -1. There can
+// be several, because 1 and 1.0 are different values of an untyped key, but are equal in a test. In that case it
+// prefers a row whose other columns match too.
+func findExpected(row []value.Value, key int, cols []state.Column, want []*spec.Literal, found []bool) int {
 	first := -1
 	for i, l := range want {
 		if found[i] || !equalAll(row[:key], cols, l) {
@@ -127,7 +129,7 @@ func (r *run) checkRows(want *spec.Literal, what string, cols, key []state.Colum
 	return nil
 }
 
-// checkColumns reports fields of expected rows that aren't there.
+// checkColumns returns an error if an expected row has a field that is not in cols.
 func (r *run) checkColumns(want *spec.Literal, what string, cols []state.Column) error {
 	for _, l := range want.List {
 		for _, k := range l.Keys {
@@ -150,7 +152,7 @@ func names(cols []state.Column) string {
 // rejectedRows is the name of a batch's rejected rows in messages.
 const rejectedRows = "rejected"
 
-// partOfText is the type of columns of which a test may give a part.
+// partOfText is the type of columns that match if they contain the expected text.
 const partOfText = "part of a text"
 
 // rejectedColumns are the columns of a rejected row that a test can check.
@@ -166,7 +168,8 @@ var rejectedColumns = []state.Column{
 	{Name: "dead", Type: "bool"},
 }
 
-// compareRejected compares the rows one by one, in the order in which they are kept.
+// compareRejected compares a batch's rejected rows and dead letters with the expected rows, in the order of source,
+// partition and offset.
 func (r *run) compareRejected(ctx context.Context, txid batch.Txid, snap *pebblestate.Snapshot, want *spec.Literal) (string, error) {
 	schema, err := query.Schema(snap, compute.RejectedState)
 	if err != nil {
@@ -221,7 +224,7 @@ func (r *run) compareRejected(ctx context.Context, txid batch.Txid, snap *pebble
 	return d.text(fmt.Sprintf("%s: batch %d did not reject the expected rows", place, txid)), nil
 }
 
-// letters are the rows that became dead letters in a batch, with rejectedColumns.
+// letters returns the dead letters of a batch, as rows with rejectedColumns.
 func (r *run) letters(txid batch.Txid) (rows [][]value.Value, err error) {
 	for _, rec := range r.outputs[plan.DeadLettersSink][txid] {
 		l, err := deadletter.Read(rec.Key, rec.Value, rec.Headers)
@@ -243,7 +246,7 @@ func textOrNull(b []byte) value.Value {
 	return value.StringOf(string(b))
 }
 
-// equalAll tells whether a row has the values that are expected of its columns.
+// equalAll reports whether a row has the expected value in every column that want lists.
 func equalAll(row []value.Value, cols []state.Column, want *spec.Literal) bool {
 	for i, v := range row {
 		l := want.Fields[cols[i].Name]
@@ -254,7 +257,7 @@ func equalAll(row []value.Value, cols []state.Column, want *spec.Literal) bool {
 	return true
 }
 
-// equal tells whether a value is what a test says. In a column without a declared type "1" isn't 1.
+// equal reports whether a value matches an expected literal. In a column without a declared type, "1" differs from 1.
 func equal(v value.Value, l *spec.Literal, typ string) bool {
 	switch {
 	case v.IsNull() || l.Kind == spec.LiteralNull:
@@ -296,7 +299,8 @@ func equalNumbers(a, b string) bool {
 	return err == nil && x.Cmp(y) == 0
 }
 
-// equalJSON tells whether two documents say the same: numbers by their values, fields in any order.
+// equalJSON reports whether two JSON documents are equal. It compares numbers by value, and ignores the order of
+// fields.
 func equalJSON(a, b []byte) bool {
 	var docs [2]any
 	for i, text := range [][]byte{a, b} {
@@ -310,7 +314,7 @@ func equalJSON(a, b []byte) bool {
 	return reflect.DeepEqual(docs[0], docs[1])
 }
 
-// canonical writes numbers in one way.
+// canonical replaces each number in a decoded document by its canonical text.
 func canonical(doc any) any {
 	switch d := doc.(type) {
 	case json.Number:
@@ -322,7 +326,7 @@ func canonical(doc any) any {
 			d[i] = canonical(d[i])
 		}
 	case map[string]any:
-		for k := range d { // order: each field by itself
+		for k := range d { // order: the fields are independent
 			d[k] = canonical(d[k])
 		}
 	}

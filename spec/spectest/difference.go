@@ -9,25 +9,26 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// difference is a table of the rows in which two tables differ: those that were expected, marked -, and those that are there, +.
+// difference collects the rows that differ, for a failure message. Expected rows are marked with -, and actual rows
+// with +.
 type difference struct {
 	cols  []state.Column
 	lines [][]string // mark, then the cells
 	more  int
 }
 
-// mostLines bounds what is shown.
-const mostLines = 40
+// maxLines limits the number of rows in a message.
+const maxLines = 40
 
 func (d *difference) add(line []string) {
-	if len(d.lines) == mostLines {
+	if len(d.lines) == maxLines {
 		d.more++
 		return
 	}
 	d.lines = append(d.lines, line)
 }
 
-// want adds a row that was expected. What it says nothing of is left empty.
+// want adds an expected row. The columns that it omits stay empty.
 func (d *difference) want(l *spec.Literal) {
 	line := []string{"-"}
 	for _, c := range d.cols {
@@ -44,7 +45,7 @@ func (d *difference) want(l *spec.Literal) {
 	d.add(line)
 }
 
-// got adds a row that is there.
+// got adds an actual row.
 func (d *difference) got(row []value.Value) {
 	line := []string{"+"}
 	for _, v := range row {
@@ -60,12 +61,12 @@ func (d *difference) got(row []value.Value) {
 	d.add(line)
 }
 
-// cell keeps a text from breaking the table.
+// cell escapes the control characters that would break the table's layout.
 func cell(s string) string {
 	return strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`, "\x1b", `\x1b`).Replace(s)
 }
 
-// text is the table behind a title; empty if nothing differs. Columns in which no row has anything are left out.
+// text returns the title followed by the table, or "" if nothing differs. It omits columns that are empty in every row.
 func (d *difference) text(title string) string {
 	if len(d.lines) == 0 {
 		return ""

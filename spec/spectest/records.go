@@ -20,15 +20,15 @@ const (
 
 var properties = []string{keyProperty, timestampProperty, headersProperty, valueProperty}
 
-// writer turns what a test says into the records of one source, or of one static table.
+// writer encodes the literals of a test as the records of one source or static table.
 type writer struct {
 	test  *spec.Test
 	what  string
 	shape spec.Shape
 }
 
-// see takes note of the columns that rows have, where no header line tells them.
-func (w *writer) see(rows []*spec.Literal) {
+// addColumns adds the fields of the rows to the CSV columns, unless the columns came from a header line.
+func (w *writer) addColumns(rows []*spec.Literal) {
 	if w.shape.Decode != "csv" || w.shape.Exact {
 		return
 	}
@@ -44,7 +44,7 @@ func (w *writer) see(rows []*spec.Literal) {
 	}
 }
 
-// columns are those of a delimited source; nil elsewhere.
+// columns returns the columns of a CSV source, or nil for any other format.
 func (w *writer) columns() []string {
 	if w.shape.Decode != "csv" {
 		return nil
@@ -52,8 +52,8 @@ func (w *writer) columns() []string {
 	return w.shape.Columns
 }
 
-// record writes one record. Fields of a mapping that begin with _ are the record's own properties; the others are its value, unless that
-// is given by _value.
+// record converts a literal to a record. The fields _key, _timestamp and _headers set the record's properties. Its
+// value is the field _value if there is one, and otherwise consists of the remaining fields.
 func (w *writer) record(l *spec.Literal) (r batch.Record, err error) {
 	if !slices.ContainsFunc(l.Keys, func(k string) bool { return slices.Contains(properties, k) }) {
 		r.Value, err = w.value(l)
@@ -102,7 +102,7 @@ func (w *writer) record(l *spec.Literal) (r batch.Record, err error) {
 	return r, err
 }
 
-// text is what a scalar says; null is nil.
+// text returns the text of a scalar, or nil for null.
 func (w *writer) text(l *spec.Literal, what string) ([]byte, error) {
 	switch l.Kind {
 	case spec.LiteralNull:
@@ -114,7 +114,7 @@ func (w *writer) text(l *spec.Literal, what string) ([]byte, error) {
 	}
 }
 
-// value writes a record's value as the source decodes it. A text is the value as it is.
+// value encodes a record's value in the format of the source. A string is used unchanged.
 func (w *writer) value(l *spec.Literal) ([]byte, error) {
 	switch {
 	case l.Kind == spec.LiteralNull:
@@ -129,7 +129,7 @@ func (w *writer) value(l *spec.Literal) ([]byte, error) {
 	return w.text(l, "a record of decode: "+w.shape.Decode)
 }
 
-// csv writes a line of the columns in a mapping; those that it lacks are null.
+// csv encodes a mapping as a CSV line. The columns that the mapping omits are null.
 func (w *writer) csv(l *spec.Literal) ([]byte, error) {
 	if l.Kind != spec.LiteralMap {
 		return nil, w.test.ProblemAt(l, "", "%s: a csv record must be a line or a mapping, not %s", w.what, l.Kind)

@@ -18,15 +18,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// run is one test on its way.
+// run holds the state of one running test.
 type run struct {
 	p      *spec.Pipeline
 	test   *spec.Test
 	plan   *plan.Plan
 	script *scripted.Script
 	tables map[string]func(plan.Env) (emitter.Emitter, error)
-	fails  bool // the last batch is expected to
-	// outputs is what the batches have for sinks.
+	fails  bool // the last batch is expected to fail
+	// outputs holds the records that each batch produced for each sink.
 	outputs scripted.Outputs
 	answers *query.Answers // reads the states and the streams
 }
@@ -38,13 +38,13 @@ func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 		return nil, err
 	}
 	r.plan = pl
-	for name, rows := range test.Tables { // order: each table by itself
+	for name, rows := range test.Tables { // order: the tables are independent
 		shape, ok := p.TableShape(name)
 		if !ok {
 			return nil, test.ProblemAt(nil, "", "tables: the pipeline has no static table %s", name)
 		}
 		w := &writer{test: test, what: "table " + name, shape: shape}
-		w.see(rows)
+		w.addColumns(rows)
 		var records []batch.Record
 		for _, row := range rows {
 			rec, err := w.record(row)
@@ -64,7 +64,7 @@ func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 	return r, r.checkCalls()
 }
 
-// newScript writes the test's records.
+// newScript converts the test's batches to a script of encoded records.
 func (r *run) newScript() (*scripted.Script, error) {
 	writers := map[string]*writer{}
 	place := func(text string) (p batch.Partition, w *writer, err error) {
@@ -85,7 +85,7 @@ func (r *run) newScript() (*scripted.Script, error) {
 			if err != nil {
 				return nil, err
 			}
-			w.see(b.Records[key])
+			w.addColumns(b.Records[key])
 		}
 		r.fails = b.Expect.Error != nil
 	}
@@ -108,7 +108,7 @@ func (r *run) newScript() (*scripted.Script, error) {
 		steps = append(steps, step)
 	}
 	fields := map[string][]string{}
-	for id, w := range writers { // order: each source by itself
+	for id, w := range writers { // order: the sources are independent
 		fields[id] = w.columns()
 	}
 	script, err := scripted.NewScript(r.plan, r.test.Name, fields, steps)
@@ -118,7 +118,7 @@ func (r *run) newScript() (*scripted.Script, error) {
 	return script, nil
 }
 
-// build is the pipeline's plan over the test's tables and times.
+// build returns a new plan of the pipeline that uses the test's static tables and times.
 func (r *run) build() (*plan.Plan, error) {
 	pl, err := released.Unwrap(r.p.Plan())
 	if err != nil {
@@ -138,7 +138,7 @@ func (r *run) verify(ctx context.Context) ([]string, error) {
 	return r.script.Input().Verify(ctx, r.build, scripted.Options{})
 }
 
-// run runs the batches and notes in out what isn't as expected.
+// run runs the batches, and adds each unmet expectation to out.Failures.
 func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 	pl, err := r.build()
 	if err != nil {
@@ -192,14 +192,15 @@ func (r *run) run(ctx context.Context, out *Outcome) (err error) {
 		}
 		out.Failures = append(out.Failures, failures...)
 	}
-	if f := r.stop(len(snaps), stopped); f != "" {
+	if f := r.compareStop(len(snaps), stopped); f != "" {
 		out.Failures = append(out.Failures, f)
 	}
 	return nil
 }
 
-// stop holds against what is expected that the pipeline has stopped behind so many batches, or that it hasn't.
-func (r *run) stop(committed int, err error) string {
+// compareStop checks that the pipeline stopped with an error if, and only if, the test expects that. committed is the
+// number of committed batches, and err is the run's error. It returns a failure message, or "".
+func (r *run) compareStop(committed int, err error) string {
 	n := len(r.test.Batches)
 	want := r.test.Batches[n-1].Expect.Error
 	switch {
@@ -215,7 +216,7 @@ func (r *run) stop(committed int, err error) string {
 	return ""
 }
 
-// states are the names of the states and streams that tests may look at.
+// states returns the names of the states and streams that a test can check.
 func (r *run) states() []string {
 	var all []string
 	for _, e := range r.plan.Exchanges {
@@ -237,7 +238,7 @@ func (r *run) states() []string {
 	return all
 }
 
-// checkStates reports expected rows of states, and of sinks, that the pipeline hasn't got.
+// checkStates returns an error if the test expects rows of an unknown state or sink.
 func (r *run) checkStates() error {
 	have := r.states()
 	for _, b := range r.test.Batches {

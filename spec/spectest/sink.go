@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// compareSink compares what a batch has for a sink one by one, in order.
+// compareSink compares a batch's output for a sink with the expected rows, in order. It returns a failure message, or
+// "".
 func (r *run) compareSink(txid batch.Txid, name string, want *spec.Literal) string {
 	have := slices.Clone(r.outputs[name][txid])
 	for i := range have {
@@ -59,7 +60,7 @@ func (r *run) compareSink(txid batch.Txid, name string, want *spec.Literal) stri
 	return d.text(fmt.Sprintf("%s: the output of batch %d for sink %s isn't as expected", r.test.PlaceOf(want), txid, name))
 }
 
-// rowOf is a record for a sink as a row: its key, then the fields of its value; null where there is none.
+// rowOf converts a sink's record to a row with its key and the fields of its value. Missing fields are null.
 func rowOf(rec *sink.Record, cols []state.Column) []value.Value {
 	row := make([]value.Value, len(cols))
 	fields := members(rec.Value)
@@ -83,7 +84,7 @@ type member struct {
 	value value.Value
 }
 
-// members are the fields of a value, in order; what is no object is the field _value.
+// members returns the fields of a JSON object, in order. Any other value is returned as the single field _value.
 func members(doc []byte) []member {
 	if doc == nil {
 		return nil
@@ -107,7 +108,8 @@ func members(doc []byte) []member {
 	return all
 }
 
-// scalarOf is a JSON value: a text, null, or what else it is as JSON. What is no JSON is a text.
+// scalarOf converts a JSON string or null to that value, and keeps any other JSON as it is. Invalid JSON becomes a
+// string.
 func scalarOf(doc []byte) value.Value {
 	var text *string
 	switch err := json.Unmarshal(doc, &text); {

@@ -33,7 +33,7 @@ type Server struct {
 
 	mu      sync.Mutex
 	objects map[string][]byte
-	uploads map[string]map[int][]byte // by id: the parts of what isn't complete
+	uploads map[string]map[int][]byte // the parts of each incomplete upload, by upload ID
 	asked   int
 }
 
@@ -110,7 +110,7 @@ type s3Copy struct {
 	ETag, LastModified string
 }
 
-// written is when all objects were, as S3 writes it.
+// written is the modification time of every object, in S3's format.
 var written = time.Unix(1_790_000_000, 0).UTC().Format(time.RFC3339)
 
 func answer(w http.ResponseWriter, v any) {
@@ -207,7 +207,7 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	prefix, delimiter, after := q.Get("prefix"), q.Get("delimiter"), q.Get("continuation-token")
 	var keys []string
-	for k := range s.objects { // order: sorted behind
+	for k := range s.objects { // order: sorted below
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)
@@ -240,7 +240,7 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 	answer(w, page)
 }
 
-// bodyOf reads what is uploaded, in signed chunks or as it is.
+// bodyOf returns the content of an upload, and decodes it if it was sent in chunks.
 func bodyOf(r *http.Request) ([]byte, error) {
 	if !strings.Contains(r.Header.Get("Content-Encoding"), "aws-chunked") && !strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING-") {
 		return io.ReadAll(r.Body)

@@ -18,9 +18,9 @@ type Registry struct {
 	URL string
 
 	mu       sync.Mutex
-	schemas  []entry // by id - first
+	schemas  []entry // the index is the ID minus first
 	subjects map[string][]int
-	fail     int // the status that everything is answered with; 0: none
+	fail     int // the HTTP status with which all requests fail, or 0
 	user     string
 	password string
 	token    string
@@ -41,7 +41,8 @@ type Reference struct {
 	Version int    `json:"version"`
 }
 
-// first is the id of the first schema: none that a forgotten conversion would hit.
+// first is the ID of the first schema. It is large, so that tests notice code that truncates an ID or uses it as an
+// index.
 const first = 70_001
 
 // New starts a local fake registry that stops when the test ends.
@@ -75,7 +76,7 @@ func New(t testing.TB) *Registry {
 
 func reply(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/vnd.schemaregistry.v1+json")
-	_ = json.NewEncoder(w).Encode(v) // the client that went away is the test's own
+	_ = json.NewEncoder(w).Encode(v) // an error means that the test's client has disconnected
 }
 
 func refuse(w http.ResponseWriter, status, code int, message string) {
@@ -137,7 +138,7 @@ func (r *Registry) Add(subject, typ, schema string, refs ...Reference) int {
 	return r.add(subject, entry{schema, typ, refs})
 }
 
-// add gives a subject another version. It is called with the lock held.
+// add adds a version to a subject and returns its schema ID. The caller holds r.mu.
 func (r *Registry) add(subject string, e entry) int {
 	r.schemas = append(r.schemas, e)
 	id := first + len(r.schemas) - 1
@@ -145,7 +146,7 @@ func (r *Registry) add(subject string, e entry) int {
 	return id
 }
 
-// find returns the version of a subject that holds a schema's very text, and its id; 0 if none does.
+// find returns the version and the ID of the subject's schema that has exactly the text and type of e, or zeros.
 func (r *Registry) find(subject string, e entry) (version, id int) {
 	for i, id := range r.subjects[subject] {
 		if have := r.schemas[id-first]; have.Schema == e.Schema && have.Type == e.Type {
@@ -185,7 +186,7 @@ func (r *Registry) lookUp(w http.ResponseWriter, req *http.Request) {
 	r.describe(w, subject, version, id)
 }
 
-// register gives a subject another version, unless one holds the schema already.
+// register adds a version to a subject, unless the subject already has the schema.
 func (r *Registry) register(w http.ResponseWriter, req *http.Request) {
 	e, ok := posted(w, req)
 	if !ok {

@@ -81,9 +81,9 @@ func (b *Bucket) failed(op, key string, err error) error {
 	}
 }
 
-// failedOn is failed for a request about an existing object. S3 can answer "access denied" instead of "not found" to a
-// user who may list only a part of the bucket, and SeaweedFS calls the missing source of a copy an invalid argument. A
-// listing decides which it is.
+// failedOn is like failed, for a request that needs the object to exist. It lists the key to find out whether the
+// object is missing, because some errors are ambiguous. S3 can answer "access denied" instead of "not found" to a user
+// who may list only a part of the bucket, and SeaweedFS reports the missing source of a copy as an invalid argument.
 func (b *Bucket) failedOn(ctx context.Context, op, key string, err error) error {
 	if cause := b.cause(err); cause != Denied && cause != Misdirected {
 		return b.failed(op, key, err)

@@ -33,7 +33,7 @@ type Driver interface {
 	Open(ctx context.Context, key string) (io.ReadCloser, error)
 	// Create writes an object unless it exists. It writes nothing if r fails.
 	Create(ctx context.Context, key string, r io.Reader) error
-	// Copy replaces the object to with the object from.
+	// Copy copies an object within the bucket, and replaces the destination if it exists.
 	Copy(ctx context.Context, to, from string) error
 	// Delete removes an object.
 	Delete(ctx context.Context, key string) error
@@ -199,8 +199,9 @@ func (b *Bucket) Create(ctx context.Context, key string, r io.Reader) error {
 	return nil
 }
 
-// source keeps the error of an upload's input, which is not the bucket's. The client gets errSource instead, because
-// clients take io.ErrUnexpectedEOF for the regular end of the last part and would store a truncated object.
+// source wraps the input of an upload and remembers its read error, so that Create does not blame the bucket. The
+// client gets errSource instead, because clients treat io.ErrUnexpectedEOF as the regular end of the last part and
+// would store a truncated object.
 type source struct {
 	r   io.Reader
 	err error
