@@ -105,6 +105,23 @@ func TestTextKeyDeletesTheNumberSQLite(t *testing.T) {
 	}
 }
 
+func TestNoColumnIsMistakenForAWordOfTheStatementsSQLite(t *testing.T) {
+	for _, name := range []string{"ord", "nth", "gone", "key", "value", "r", "t", "excluded", "a.b"} {
+		t.Run(name, func(t *testing.T) {
+			p := sqliteFile(t)
+			p.exec(t, fmt.Sprintf("CREATE TABLE t (k integer NOT NULL PRIMARY KEY, %q integer); INSERT INTO t VALUES (3, 0)", name))
+			row := func(k, v int) string { return fmt.Sprintf(`{"k":%d,%q:%d}`, k, name, v) }
+			screen(t, claimed(t, p, "t", []string{"k"}, "k", name), row(1, 90), row(1, 70), `delete 3`)
+			p.expect(t, fmt.Sprintf("SELECT k || '=' || %q FROM t", name), "1=70")
+
+			p = sqliteFile(t)
+			p.exec(t, fmt.Sprintf("CREATE TABLE t (k integer, %q integer)", name))
+			screen(t, claimed(t, p, "t", nil, "k", name), row(1, 90), row(2, 70))
+			p.expect(t, "SELECT group_concat(k ORDER BY rowid) FROM t", "1,2")
+		})
+	}
+}
+
 func stateRefusesAMergingKey(t *testing.T, p place, column string) {
 	p.exec(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (k "+column+" NOT NULL PRIMARY KEY, v bigint)")
 	s := p.opened(t, asState)

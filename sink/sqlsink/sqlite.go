@@ -119,12 +119,15 @@ func (sqlite) Statements(cfg *Config, columns []sqldb.Column) Statements {
 	if len(cfg.Key) == 0 {
 		return Statements{Write: insert + list(cfg.Columns, sqliteField) + " FROM json_each(?1) WHERE key < ?2 ORDER BY key"}
 	}
-	records := "(SELECT " + sqliteFields(cfg, columns) + ", " + sqliteField(Deleted) + " AS gone, key AS ord, " +
-		"row_number() OVER (PARTITION BY " + sqliteKey(cfg, columns) + " ORDER BY key DESC) AS nth FROM json_each(?1))"
+	// These names stand next to the user's columns, and SQLite would silently take the first of two equal ones.
+	const fromLast = `"tridentd from last"`
+	deleted := sqldb.QuoteColumn(Deleted)
+	records := "(SELECT " + sqliteFields(cfg, columns) + ", " + sqliteField(Deleted) + " AS " + deleted + ", key AS " + position +
+		", row_number() OVER (PARTITION BY " + sqliteKey(cfg, columns) + " ORDER BY key DESC) AS " + fromLast + " FROM json_each(?1))"
+	lastOfEachKey := " FROM " + records + " AS r WHERE " + fromLast + " = 1 AND " + position + " < ?2"
 	return Statements{
-		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1 FROM " + records + " AS r WHERE nth = 1" +
-			" AND gone AND ord < ?2 AND " + same(cfg, columns) + ")",
-		Write: insert + names + " FROM " + records + " WHERE nth = 1 AND gone IS NULL AND ord < ?2 ORDER BY ord" + conflict(cfg, columns),
+		Remove: "DELETE FROM " + table + " AS t WHERE EXISTS (SELECT 1" + lastOfEachKey + " AND " + deleted + " AND " + same(cfg, columns) + ")",
+		Write:  insert + names + lastOfEachKey + " AND " + deleted + " IS NULL ORDER BY " + position + conflict(cfg, columns),
 	}
 }
 
