@@ -142,7 +142,8 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 			"stop the consumers that use group "+group)
 
 	case kerr.TopicAuthorizationFailed:
-		return denied(sent, "this user may not write to the topic", "grant the user Write and Describe on the topic "+topic)
+		return denied(sent, "this user may not write to the topic, or commit the sink's progress for it",
+			"grant the user Write, Read and Describe on the topic "+topic)
 	case kerr.GroupAuthorizationFailed:
 		return denied(sent, "this user may not commit the sink's progress", "grant the user Read on group "+group)
 	case kerr.TransactionalIDAuthorizationFailed:
