@@ -6,8 +6,8 @@
 // another open transaction precedes them in their partitions, the transaction joins the batch. Transactions join in the
 // order of the transaction topic.
 //
-// Any other record is free, and passes when it is first in its partition: a snapshot's row, a tombstone, a record that
-// cannot be decoded, and a repetition of something that has been applied.
+// Any other record is called free. It joins a batch as soon as it is the first in its partition. Such records are a
+// snapshot's rows, tombstones, records that cannot be decoded, and duplicates of records that have been applied.
 //
 // Only the choice of ranges depends on this package. The ledger records them, so a replay does not use it.
 package align

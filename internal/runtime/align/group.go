@@ -25,8 +25,8 @@ type Config struct {
 	Emitters []emitter.Emitter // of all the pipeline's sources
 	// Cursor returns the offset at which a partition's next range starts.
 	Cursor func(batch.Partition) int64
-	// Tables are, by source, the database tables that earlier runs have seen. Under the source of the commits, it
-	// has the names of the servers instead. Learn makes another one durable.
+	// Tables lists, by source, the database tables that earlier runs have seen. For the source of the commits, it lists
+	// the names of the servers instead. Learn durably adds the nth name to a source's list.
 	Tables map[string][]string
 	Learn  func(ctx context.Context, source string, n int, table string) error
 	// MaxBytes bounds the records of one transaction, which are all in memory at once.
@@ -56,7 +56,7 @@ type Group struct {
 	wait *wait      // nil unless the last Choose has found nothing to do, although there are records
 }
 
-// NewGroup returns a group, which is stale.
+// NewGroup returns a new group. It is stale, so Reset must be called before Choose.
 func NewGroup(cfg Config) *Group {
 	g := &Group{cfg: cfg}
 	g.servers.topics = map[stream]string{}
@@ -85,8 +85,8 @@ func NewGroup(cfg Config) *Group {
 	return g
 }
 
-// LeaveOut makes the group continue as if the pipeline lacked some of its sources. It reads nothing if that leaves it
-// without the commits, or with nothing else. A change makes it stale.
+// LeaveOut makes the group ignore the paused sources. The group reads nothing if the source of the commits is paused,
+// or if all others are. It becomes stale when the set of sources changes.
 func (g *Group) LeaveOut(paused func(source string) bool) {
 	read := slices.DeleteFunc(slices.Clone(g.members), func(s *source) bool { return paused(s.ID()) })
 	if len(read) < 2 || !read[len(read)-1].commits {
@@ -224,7 +224,8 @@ func (g *Group) advance(limit emitter.Limit) {
 	}
 }
 
-// isComplete reports whether all of a transaction that the pipeline reads has been seen.
+// isComplete reports whether the group has seen a transaction's commit and all its events for the tables that the
+// pipeline reads.
 func (g *Group) isComplete(t *transaction) bool {
 	for range t.missing(g.sources) {
 		return false
@@ -239,8 +240,8 @@ func (g *Group) hasUnknownTable(t *transaction) bool {
 	})
 }
 
-// absent returns a source that may get events of a transaction for an unknown table in a topic or a file that does not
-// exist yet, or nil.
+// absent returns a source that has no topic or file yet and no known tables, if t has changed an unknown table. Such a
+// source may still get events of t. Otherwise it returns nil.
 func (g *Group) absent(t *transaction) *source {
 	for _, s := range g.sources {
 		if !s.commits && len(s.partitions)+len(s.declared)+len(s.seen) == 0 && g.hasUnknownTable(t) {
@@ -273,7 +274,8 @@ func (g *Group) finish(t *transaction) {
 	}
 }
 
-// cut returns the ranges of what has been taken. It fails while an emitter cannot plan those of a transaction.
+// cut returns the ranges of the records that have been taken. ok is false if an emitter cannot yet plan a range that
+// has records of a transaction.
 func (g *Group) cut() (ranges []batch.Range, ok bool) {
 	for p := range g.all() {
 		if p.next() == p.from {
@@ -350,7 +352,8 @@ func (g *Group) stall() (gaveUp bool, _ error) {
 	return gaveUp, nil
 }
 
-// check returns why to give up on a transaction, or "" to wait for it. It fails if the user has not allowed that.
+// check returns the reason to give up on a transaction, or "" to keep waiting. If the transaction cannot be applied
+// whole and the user has set no timeout, it returns an error.
 func (g *Group) check(t *transaction) (cause string, _ error) {
 	cause, code, remedy := g.hopeless(t), batch.CodeIncompleteTransaction, remedyIncomplete
 	if g.isTooLarge(t) {
@@ -387,8 +390,9 @@ func (g *Group) isTooLarge(t *transaction) bool {
 	return t.bytes > g.cfg.MaxBytes
 }
 
-// hopeless says why a transaction can never be complete, or returns "". With one partition of commits, t is the next to
-// commit, so no more of it can follow another open transaction in a partition.
+// hopeless says why a transaction can never be complete, or returns "". It can tell only if there is one partition of
+// commits. Then t is the next to commit, so none of its events can follow those of another open transaction in a
+// partition.
 func (g *Group) hopeless(t *transaction) string {
 	if !t.ended || len(g.commits()) != 1 {
 		return ""

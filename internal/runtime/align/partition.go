@@ -57,15 +57,15 @@ type partition struct {
 	server string // of a partition of commits: see servers.ofTopic
 
 	from              int64 // the cursor
-	taken, takenBytes int64 // the records after it that the next range has
-	bound             bool  // these include some of a transaction
+	taken, takenBytes int64 // the records after the cursor that the next range will contain
+	bound             bool  // some of the taken records belong to a transaction
 
-	queue   []record     // the records after those
+	queue   []record     // the records that have been read ahead, but not taken
 	queued  int64        // their bytes
-	scanned int64        // the offset after them
+	scanned int64        // the offset after the queue
 	latest  *transaction // of the last record that belongs to one
-	full    bool         // the last scan has not looked for more
-	atEnd   bool         // there was no more
+	full    bool         // the last scan skipped the partition, because its queue was full
+	atEnd   bool         // the last scan reached the end of the partition
 }
 
 // hasKnownTables reports whether the partition cannot have events of a table that its source is not known to read.

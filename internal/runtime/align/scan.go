@@ -55,7 +55,8 @@ func (g *Group) noteStatus(s *source) {
 	}
 }
 
-// needsMore reports whether a partition has only records of a transaction that is next, and that lacks some.
+// needsMore reports whether a partition must be read beyond the usual limit, because its queue has only records of the
+// next transaction to commit, and that transaction is incomplete.
 func (g *Group) needsMore(p *partition) bool {
 	t := p.first()
 	return t != nil && p.otherThan(t) == nil && !g.isComplete(t) && p.queued <= g.cfg.MaxBytes &&

@@ -24,7 +24,7 @@ type servers struct {
 	localIDs   bool     // an event has had an ID that another server can use too
 	changed    bool     // since the last Reset, so records may have been assigned to the wrong server
 
-	topics map[stream]string // the first one of each in this run
+	topics map[stream]string // the first topic in which this run has seen each stream
 	warned bool              // by noteTopic
 }
 
@@ -108,7 +108,7 @@ func (g *Group) noteTopic(of stream, topic string) {
 	})
 }
 
-// noteTopicsOfCommits calls noteTopic for them, except for those whose server has had no event yet.
+// noteTopicsOfCommits calls noteTopic for each topic of commits, except for those whose server has had no event yet.
 func (g *Group) noteTopicsOfCommits() {
 	for _, p := range g.commits() {
 		if g.servers.localIDs && (p.server != "" || !g.servers.haveTopics) {

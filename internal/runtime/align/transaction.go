@@ -45,7 +45,8 @@ type part struct {
 	last int64
 }
 
-// add counts an event and returns true, unless it is a repetition. table must not refer to a record.
+// add counts an event and returns true, unless it is a duplicate. table is retained, so it must not share memory with a
+// record.
 func (t *transaction) add(p *partition, offset int64, table string, order int64) bool {
 	if order > 0 {
 		at, bit := numbered{p.source, order / 64}, uint64(1)<<(order%64)

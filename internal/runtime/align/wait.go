@@ -15,7 +15,7 @@ type wait struct {
 	partitions map[batch.Partition]progress
 }
 
-// recheckAfter is needed because an emitter does not signal that a partition is at its end.
+// recheckAfter is how often a waiting group checks whether a partition is at its end. Emitters do not signal that.
 const recheckAfter = 50 * time.Millisecond
 
 // progress is how far a partition has been planned and read.
@@ -74,8 +74,8 @@ func (g *Group) Due() time.Time {
 	return time.Time{}
 }
 
-// Reachable returns the offsets that a bounded run can reach. They are the given ends, unless the group waits for
-// something that is not before them.
+// Reachable returns the offsets that a bounded run can reach. These are the given ends, unless the group waits for
+// records that come after them.
 func (g *Group) Reachable(ends map[batch.Partition]int64) map[batch.Partition]int64 {
 	w := g.waiting()
 	if w == nil || g.timeout > 0 || !w.recheck.IsZero() {

@@ -34,8 +34,8 @@ type baseListing struct {
 	Files []string
 }
 
-// based is the part of a pebblestate.DB that holds bases.
-type based interface {
+// baseStore is the part of a pebblestate.DB that holds bases.
+type baseStore interface {
 	Bases() ([]pebblestate.Base, error)
 	RemoveBases(below batch.Txid) error
 	Ledger() (first, last batch.Txid)
@@ -46,7 +46,7 @@ func (w *Worker) baseDir(txid batch.Txid) string {
 }
 
 // serveBase answers a baseRequest. A page that is shorter than basePageBytes is the file's last.
-func (w *Worker) serveBase(db based, request []byte) ([]byte, error) {
+func (w *Worker) serveBase(db baseStore, request []byte) ([]byte, error) {
 	var q baseRequest
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (w *Worker) serveBase(db based, request []byte) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, q.Offset, basePageBytes))
 }
 
-func (w *Worker) listBases(db based) ([]byte, error) {
+func (w *Worker) listBases(db baseStore) ([]byte, error) {
 	bases, err := db.Bases()
 	if err != nil {
 		return nil, err
@@ -84,9 +84,9 @@ func (w *Worker) listBases(db based) ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// FetchBases copies the bases of a master in another process that db lacks, and removes those that the ledger no longer
-// continues. db is the worker's copy of the master's store. It does nothing if no such master is known.
-func (w *Worker) FetchBases(ctx context.Context, db based) error {
+// FetchBases copies the base snapshots that db lacks from a master in another process, and removes those from before
+// the start of the ledger. db is the worker's copy of the master's store. It does nothing if no such master is known.
+func (w *Worker) FetchBases(ctx context.Context, db baseStore) error {
 	if v, _ := w.bulletin.view(); v.Master == "" {
 		return nil
 	}
@@ -139,7 +139,7 @@ func (w *Worker) fetchBase(ctx context.Context, l baseListing) (err error) {
 			return err
 		}
 	}
-	if err := os.RemoveAll(dir); err != nil { // it is of another history
+	if err := os.RemoveAll(dir); err != nil { // an existing base of this txid belongs to another history
 		return err
 	}
 	return os.Rename(partial, dir)

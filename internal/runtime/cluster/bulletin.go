@@ -26,7 +26,8 @@ type masterView struct {
 	Summary   json.RawMessage `json:",omitempty"` // see Worker.MasterSummary
 }
 
-// bulletin holds the master's view, on both sides.
+// bulletin holds the master's view. The master uses it to publish the view, and other workers to keep the last one that
+// they received.
 type bulletin struct {
 	doubted chan struct{} // receives when the master may have changed
 	urgent  chan struct{} // receives when the view must be sent at once
@@ -150,7 +151,7 @@ func (w *Worker) hear(body []byte) {
 	switch same := v.Term == b.heard.Term; {
 	case b.term != 0, v.Term == 0:
 	case v.Master == "" && same:
-		b.heard.Master = "" // Seq stays, so that an answer that was overtaken is ignored
+		b.heard.Master = "" // Seq is kept, so that a delayed older answer is ignored
 		signal(b.doubted)   // the views of a fenced master may have displaced its successor's
 	case v.Master == "", same && (v.Seq < b.heard.Seq || b.heard.Master == ""):
 	default:

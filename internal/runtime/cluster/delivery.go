@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
 
-// openTargets gives the slot's executor the targets for the rows of a generation. Those of an earlier one are idle.
+// openTargets gives the slot's executor new targets for a generation, and closes the previous ones, which must be idle.
 func (t *tenure) openTargets(ctx context.Context, generation uint64) {
 	s := t.share.Load()
 	targets := deliver.NewSlot(deliver.SlotConfig{

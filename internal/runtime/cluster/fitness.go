@@ -127,11 +127,11 @@ func isOfDisk(err error) bool {
 	return ofFile || batch.CodeOf(err) == batch.CodeStoreDamaged
 }
 
-// forgive lets the worker try again, unless its disk is still broken. The streaks remain, so that a task that has made it
-// unfit does so again with its next failure.
+// forgive clears the worker's faults so that it can try again, unless its disk is still broken. The streaks remain, so
+// a task that has made the worker unfit does so again with its next failure.
 //
-// A worker that has kept its slots in an outage is trying already. Forgiving it would let it pass for healthy, and draw
-// the slots of the others.
+// A shared fault remains if the worker has kept its slots during an outage, because it is already retrying. Otherwise
+// it would appear healthy and be given the slots of the other workers.
 func (w *Worker) forgive() {
 	err, trying := w.cfg.CheckDisk(), w.hasSlots()
 	f := &w.fitness
@@ -186,8 +186,8 @@ func (w *Worker) WatchLedger() (done func()) {
 	return w.watchWrite("a write to the master's store")
 }
 
-// watchWrite is watch for a write to a store. A large one shows its progress by reading a temporary file. With a batch
-// timeout that proves nothing, because the later batches are retried meanwhile.
+// watchWrite detects a write to a store that hangs. A large write shows its progress by reading a temporary file. With
+// a batch timeout a fixed limit applies instead, because later batches are retried meanwhile and access such files too.
 func (w *Worker) watchWrite(operation string) (done func()) {
 	if timeout := w.cfg.Plan.Batch.Timeout; timeout > 0 {
 		_, done = w.watch(operation, max(timeout, hangLimit))

@@ -29,11 +29,12 @@ const (
 
 // MasterConfig configures a Master.
 type MasterConfig struct {
-	// Plan is the one that continues the store. It can have other states than the worker's, which suits a new store.
+	// Plan is the plan as compiled for the existing store. It can have other states than the worker's plan, which is
+	// compiled for a new store.
 	Plan *plan.Plan
 	// DB returns the master's store, whose journal's lock the caller holds.
 	DB func() (*pebblestate.DB, error)
-	// ServeTable is the executor's.
+	// ServeTable is exec.Executor.ServeTable.
 	ServeTable func(request []byte) ([]byte, error)
 	// Conflict is called regularly while a slot holds data that the ledger does not know. If the caller still has the
 	// lock, the error is permanent.
@@ -60,7 +61,7 @@ type Master struct {
 	attempts map[batch.Txid]batch.Attempt
 	calls    map[protocol.Run]chan protocol.Completion
 	last     batch.Txid    // committed
-	awaited  []time.Time   // since when each slot owes a report; zero if it does not
+	awaited  []time.Time   // by slot: when it was sent its first unanswered probe, or zero
 	reported chan struct{} // receives after each report
 }
 

@@ -85,7 +85,7 @@ func (o *owner) run(previous *owner) {
 	}
 }
 
-// retriable makes the errors transient that only mean that another process has, or just had, the slot.
+// retriable returns err as a transient error if it only means that another process has, or just had, the slot.
 func retriable(err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || e.Code != batch.CodeLockLost && e.Code != batch.CodeStoreInUse {

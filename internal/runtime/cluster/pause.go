@@ -13,7 +13,8 @@ import (
 
 // Pause is the state of a paused master.
 type Pause struct {
-	// Batches are the last committed batch and those in flight. The pause is complete for a worker whose ledger has all.
+	// Batches are the last committed batch and those in flight. A worker sees the pause as complete once its ledger has
+	// all of them.
 	Batches []Batch
 }
 

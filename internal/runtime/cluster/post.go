@@ -86,7 +86,8 @@ type answer struct {
 	err  error
 }
 
-// newPost keeps the first inbox for answers free for broadcasts, unless it is the only one.
+// newPost returns a post that is not open yet. It picks a random inbox for its answers. The first such inbox is
+// reserved for broadcasts, unless it is the only one.
 func newPost(o fabric.Options, hear func(broadcast []byte)) *post {
 	return &post{
 		slots: o.Slots, answers: o.Inboxes() - 1 - rand.IntN(max(o.Slots-1, 1)), log: o.Logger,

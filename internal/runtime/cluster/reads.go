@@ -43,7 +43,8 @@ func (w *Worker) home(name string, key []byte) int {
 const (
 	// slowRead is the time after which a client's read checks whether its slot has an owner.
 	slowRead = 250 * time.Millisecond
-	// handoverGrace is for how long it then waits for one. That covers one repetition of the request.
+	// handoverGrace is how long such a read waits for the slot to get an owner. It is long enough to repeat the request
+	// once.
 	handoverGrace = askAgain + time.Second
 )
 

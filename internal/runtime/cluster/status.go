@@ -85,7 +85,7 @@ func (w *Worker) waits() bool {
 	return s != fabric.Running && s != fabric.Leaving
 }
 
-// Warnings returns what people should know of a worker that may be ready.
+// Warnings returns notices for operators that do not make the worker unready.
 func (w *Worker) Warnings() []string {
 	if w.waits() {
 		return []string{waitingNote}
@@ -106,7 +106,8 @@ func (w *Worker) Unready() (reasons []string) {
 	if _, err := member.Assigned(); err != nil {
 		reasons = append(reasons, "not in the cluster's group: "+err.Error())
 	}
-	// A rollout stops an old worker when a new one is ready. That must wait if the new one completes its version.
+	// A rollout stops an old worker as soon as a new one is ready. If the new one gives its version enough workers to
+	// take over, the rollout must wait for the handover.
 	if s := w.Standing(); s == fabric.Uncounted {
 		reasons = append(reasons, "the pipeline is being compared with the stored one")
 	} else if s == fabric.Next {

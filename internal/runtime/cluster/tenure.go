@@ -137,7 +137,7 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		t.tasks.Wait()
 		t.courier.Close()
 		t.exec.Close()
-		err = cmp.Or(t.damage(), err) // whichever operation has failed of it
+		err = cmp.Or(t.damage(), err) // corruption comes first, because it may have caused err
 		if s := t.share.Swap(nil); s != nil {
 			if err := s.Close(); err != nil {
 				t.log.Warn("closing the slot's store failed", "error", err)
@@ -161,7 +161,7 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		t.events = nil
 		t.mu.Unlock()
 		for _, event := range events {
-			if ctx.Err() != nil { // the master must not take a step that was cancelled for one that has failed
+			if ctx.Err() != nil { // the master must not mistake a cancelled step for a failed one
 				return context.Cause(ctx)
 			}
 			if err := event(); err != nil {
@@ -189,7 +189,8 @@ func (t *tenure) restore(ctx context.Context) {
 	began := time.Now()
 	cfg := share.Config{Slot: t.slot, Slots: t.worker.slots, Journal: t.journal, Store: t.worker.cfg.Store(t.slot)}
 	var reports atomic.Int64
-	// It reads nothing from the journal while it applies a large batch from a file.
+	// File accesses count as progress, because a restore reads nothing from the journal while it applies a large batch
+	// from a file.
 	done := t.worker.watchProgress(t.named("the restore"), func() int64 { return reports.Load() + t.worker.fileAccesses.Load() })
 	cfg.WrapFile = t.worker.watchFile
 	cfg.Progress = func(p protocol.Progress) {
@@ -288,7 +289,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	var failure error
 	t.start(func() error {
 		done := t.worker.watchStep(t.named("a step of a batch"))
-		if x.Call.Kind == protocol.Offer { // it waits for sinks, which a restart does not bring back
+		if x.Call.Kind == protocol.Offer { // it may wait for sinks, and restarting the worker would not help
 			done()
 		}
 		reply, frames, failure = step(ctx)

@@ -32,7 +32,7 @@ import (
 // Config configures a Worker.
 type Config struct {
 	Plan *plan.Plan
-	Name string // of the worker, for people
+	Name string // of the worker, for logs and status
 	// Build and Revision are part of the pipeline's version.
 	Build, Revision string
 	Dir             string // of the pipeline's store
@@ -92,7 +92,7 @@ func version(cfg *Config) string {
 	for _, o := range p.ExternalStates {
 		outside = append(outside, o.Schema.Name)
 	}
-	var migration string // it may be all that shows that a function has changed
+	var migration string // its name may be the only sign that a function has changed
 	if p.Migration != nil {
 		migration = p.Migration.Name
 	}
@@ -264,7 +264,7 @@ func tick(d time.Duration) <-chan time.Time {
 	return time.After(now.Truncate(d).Add(d).Sub(now))
 }
 
-// nextTick is like pause, but waits for tick.
+// nextTick waits for the next multiple of d. It returns false if ctx ends first.
 func nextTick(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-tick(d):

@@ -2,10 +2,11 @@ package compute
 
 import "github.com/tridentd/tridentd/state"
 
-// arena makes many byte slices from one allocation. They stay where they are.
+// arena allocates many byte slices from shared pages. A slice never moves once it has been returned.
 type arena struct {
 	page []byte
-	size int // of the copies; the owner may reset it, and add what else it holds
+	// size is the number of bytes copied. The owner may reset it, or add other memory that it holds.
+	size int
 }
 
 // Pages begin small, as most batches of a pipeline that has caught up are.

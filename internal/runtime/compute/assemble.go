@@ -14,12 +14,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Span is one batch's run of an exchange or a persist: its duration, and where its tasks are in the batch's.
+// Span describes how one exchange or persist ran in a batch: its duration, and the range of its tasks in Result.Tasks.
 type Span struct {
 	Stage        int // an index in Plan.Exchanges, followed by Plan.Persists
 	First, Tasks int
 	Took         time.Duration
-	Helped       time.Duration // that further goroutines have worked meanwhile, added up
+	Helped       time.Duration // the total working time of additional goroutines
 	// Reads counts the keys that it and the steps after it have looked up, and the scans of an index that they have
 	// begun. It does not matter whether a cache or the store has answered.
 	Reads int64
@@ -32,8 +32,8 @@ type Result struct {
 	Spans   []Span // of the stages that have run, in that order
 	Writes         // with the write sets sorted by state
 	Counts  txstate.Counts
-	Outputs []*sink.Output // as Plan.Sinks; nil where the batch has nothing
-	Changes []*sink.Output // as Plan.ExternalStates, if they are delivered; without epoch and chain
+	Outputs []*sink.Output // indexed like Plan.Sinks; nil if the batch has no output for the sink
+	Changes []*sink.Output // one for each delivered external state; without epoch and chain
 	Carry   Carry
 	// Schemas are those of the states that the batch writes although SchemasOf does not list them.
 	Schemas []state.Schema
@@ -104,7 +104,7 @@ func (p *Program) assertSorted(sets []*state.WriteSet) {
 	}
 }
 
-// SourceTasks returns the tasks of the source stage, as the batch's ranges.
+// SourceTasks returns the tasks of the source stage, one for each of the batch's ranges and in the same order.
 func (r *Result) SourceTasks() []Task { return r.Tasks[:len(r.Job.Ranges)] }
 
 // EntryOf returns the ledger entry of a result, without its chain, build, plan hash, commit time and durations.

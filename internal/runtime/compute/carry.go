@@ -21,7 +21,7 @@ import (
 type Carry struct {
 	Times   *watermark.Times
 	windows windowSet
-	Given   []Given   // as Plan.Sinks
+	Given   []Given   // indexed like Plan.Sinks
 	tally   deadTally // of dead letters
 	Wakes   Wakes
 	// Failing has the rows of those failure states that hold a sink, by name. It is nil until the executor has read them.
@@ -31,8 +31,8 @@ type Carry struct {
 	// hasTotals says that an earlier batch of the run has visited every plan.Total, so that their rows exist. It is not
 	// stored.
 	hasTotals bool
-	// Amendments counts those that the carry reflects. It is not stored. A batch in flight whose count differs from the
-	// committed one was computed from an outdated result (Stages.Rebase).
+	// Amendments is the number of amendments that the carry reflects. It is not stored. If a batch in flight has a
+	// different number than the last committed batch, it was computed from an outdated result (see Stages.Rebase).
 	Amendments int
 }
 
@@ -79,12 +79,13 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 		return c, err
 	}
 	c.Suspended = suspended.In(p.plan)
-	c.Wakes = p.silence(nil, c.Suspended)
+	c.Wakes = p.withoutSuspended(nil, c.Suspended)
 	c.Given, err = LoadGiven(ctx, p.plan, db)
 	return c, err
 }
 
-// FirstEnd is the earliest end of an open window of st that will be emitted when it closes, or never.
+// FirstEnd returns the earliest end of an open window of st. It returns Never if no window is open, or if st does not
+// emit its windows when they close.
 func (c Carry) FirstEnd(st *plan.State) int64 {
 	if st.Emit&plan.EmitCloses == 0 {
 		return Never

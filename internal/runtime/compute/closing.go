@@ -41,7 +41,7 @@ func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts 
 	return all
 }
 
-// addStarts adds the encoded window starts that lead the keys of deltas for a state to starts.
+// addStarts adds the encoded window start at the beginning of each key in d to starts. name is the name of the state.
 func addStarts(starts map[string]struct{}, name string, d *plan.Deltas) {
 	if d.Len() == 0 {
 		return
@@ -59,7 +59,8 @@ func addStarts(starts map[string]struct{}, name string, d *plan.Deltas) {
 	}
 }
 
-// noteStart adds the start that leads a key to starts, and returns it. last is that of the previous key, or nil.
+// noteStart adds the encoded window start at the beginning of key to starts, and returns it. last is the window start
+// of the previous key, or nil.
 func noteStart(starts map[string]struct{}, name string, key, last []byte) []byte {
 	if last == nil || !bytes.HasPrefix(key, last) {
 		last = leadingTime(name, key)
@@ -126,15 +127,15 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 		} else {
 			out.closed = append(out.closed, rows...)
 		}
-		if err := w.relieve(out); err != nil || next == nil {
+		if err := w.spillIfNeeded(out); err != nil || next == nil {
 			return err
 		}
 		keys.From = next
 	}
 }
 
-// committedRows returns the stored rows of closing windows among some keys of a shard, up to a piece of them. next is the
-// key of the first row that it leaves out, or nil.
+// committedRows returns the stored rows of closing windows in one span of a shard's keys. It stops once they reach the
+// size of spill.Space.Piece. next is the key of the first row that it leaves out, or nil.
 func (w *shardWorker) committedRows(ctx context.Context, shard int, keys KeySpan) (rows []state.Write, next []byte, _ error) {
 	room := w.job.Space.Piece()
 	for _, span := range w.in.ClosingSpans {
@@ -158,8 +159,9 @@ func (w *shardWorker) committedRows(ctx context.Context, shard int, keys KeySpan
 	return rows, nil, nil
 }
 
-// uncommitted returns a state's overlays of the batches between txids committed and current, newest first. before are
-// those of the batches before current, some of which may have committed since. An operand must not be merged twice.
+// uncommitted returns the overlays of a state from the batches after committed and before current, newest first. before
+// has the overlays of the batches that precede current. Some of those may have committed since, and are left out so
+// that no operand is merged twice.
 func uncommitted(before []Overlays, name string, current, committed batch.Txid) (all []*overlay) {
 	for i, b := range before {
 		if o := b[name]; o != nil && committed+batch.Txid(i)+1 < current {
@@ -212,8 +214,8 @@ func (w *shardWorker) applyToClosing(rows, writes []state.Write) (_ []state.Writ
 	return rows, nil
 }
 
-// resolveOperands replaces the merge operands among the writes with the values that they make of their rows. All three
-// are in key order.
+// resolveOperands returns the given writes, with each merge operand replaced by the result of merging it into its row.
+// Both arguments and the result are in key order.
 func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.Write, err error) {
 	values := make([]state.Write, len(operands))
 	for i, op := range operands {
@@ -264,9 +266,10 @@ func (w *shardWorker) takeClosed(out *shardOutput) (rows pieces) {
 // minClosedRows is the least number of rows that is worth a task of its own.
 const minClosedRows = 64
 
-// EmitClosed runs the next stage over the rows of closing windows that the shards have collected. A window's start
-// leads its keys, so the windows of one key are spread over all shards. The rows are therefore sorted and cut into
-// consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch boundaries.
+// emitClosed runs the next stage over the rows of closing windows that the shards have collected. Each stored key
+// begins with its window's start, so the windows of one group are spread over all shards. The rows are therefore sorted
+// and cut into consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch
+// boundaries.
 func (s *Stages) emitClosed(ctx context.Context, meter *effort.Meter, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
 	if !emitsCloses(in.exchange) {
 		return nil, nil

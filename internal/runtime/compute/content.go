@@ -15,10 +15,10 @@ import (
 // TableVersion is the content of a static table from some batch on.
 type TableVersion struct {
 	Table pebblestate.StaticTable
-	Built any // what Static.Build made of it; nil until a batch uses it
+	Built any // the result of Static.Build; nil until a batch uses it
 }
 
-// Build sets built, unless that is set.
+// Build sets c.Built from the table's rows, unless it is already set.
 func (c *TableVersion) Build(s *plan.Static) (err error) {
 	if c.Built == nil {
 		c.Built, err = s.Build(PartsOf(&c.Table))

@@ -37,7 +37,7 @@ func DeadSchema() state.Schema {
 	}
 }
 
-// loadTally reads what the last committed batch has left.
+// loadTally reads the dead-letter counts as of the last committed batch.
 func loadTally(ctx context.Context, db Store) (deadTally, error) {
 	snap, err := db.Snapshot()
 	if err != nil {

@@ -17,7 +17,7 @@ type delegatingTask interface {
 }
 
 const (
-	// minDelegatedRange is the number of offsets from which a range repays the setup of its jobs.
+	// minDelegatedRange is the minimum number of offsets in a range for which delegating is worth its setup cost.
 	minDelegatedRange = 8192
 	// jobsPerProc keeps the cores busy while the task itself spills.
 	jobsPerProc = 4
@@ -25,8 +25,8 @@ const (
 	jobBytes = 1 << 20
 )
 
-// jobsFor returns how many chunks of a range may be delegated at a time. Their memory is in no account, so the ranges of
-// a batch share one limit, in proportion to their lengths.
+// jobsFor returns how many chunks of a range may be delegated at a time. No spill.Account tracks their memory, so the
+// ranges of a batch share one limit, in proportion to their lengths.
 func (s *Stages) jobsFor(j *Job, r batch.Range) int {
 	own := r.End - r.Start
 	if s.cfg.Procs == 1 || own < minDelegatedRange {

@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/index"
 )
 
-// minLoadBytes is the size of an exchange's deltas from which its tasks may ask whether an index is empty. For fewer, the
-// answer would cost more than it can save.
+// minLoadBytes is the minimum size of an exchange's deltas at which its tasks may check whether an index is empty. For
+// smaller input, the check would cost more than it can save.
 const minLoadBytes = 64 << 10
 
 // emptyIndexes returns the plan.TaskContext.WasEmpty of the tasks after an exchange. The store must have all shards.

@@ -7,32 +7,32 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// patience is the number of attempts in which a transient failure cancels the other tasks. In later attempts they run
-// to their end, so that a lasting transient failure cannot hide a permanent one.
-const patience = 3
+// cancellingAttempts is the number of attempts in which a transient failure cancels the other tasks. In later
+// attempts they run to their end, so that a lasting transient failure cannot hide a permanent one.
+const cancellingAttempts = 3
 
-// firstFailure keeps, of the failures of concurrent parts, that of the first part in their order. To make the reported
-// failure independent of timing, a part's permanent failure may cancel later parts but must let earlier ones finish. A
-// transient failure cancels all parts: the next attempt finds any other failure.
+// firstFailure collects the failures of numbered parts that run concurrently, and keeps the one with the lowest number.
+// To make the reported failure independent of timing, a part's permanent failure may cancel later parts but must let
+// earlier ones finish. A transient failure cancels all parts, because the next attempt will find any other failure.
 //
 // If whole is set, a transient failure cancels no other part, and is reported only if there is no permanent one.
 type firstFailure struct {
 	whole bool
 
 	mu   sync.Mutex
-	at   int // math.MaxInt: none yet
+	at   int // the number of the failed part, or math.MaxInt
 	err  error
 	kind batch.Kind // of err
-	over bool       // a transient failure has ended all
+	over bool       // a transient failure has cancelled all parts
 }
 
 // newFirstFailure returns a firstFailure without a failure.
 func newFirstFailure() *firstFailure { return &firstFailure{at: math.MaxInt} }
 
-// firstFailureOf is for the parts of an attempt of a batch.
+// firstFailureOf returns a firstFailure for the current attempt of a batch.
 func firstFailureOf(b *batch.Batch) *firstFailure {
 	f := newFirstFailure()
-	f.whole = b.Attempt.N > patience
+	f.whole = b.Attempt.N > cancellingAttempts
 	return f
 }
 
@@ -46,7 +46,7 @@ func (f *firstFailure) Note(i int, err error) (from int) {
 	if f.whole && f.err != nil && kind != f.kind {
 		ahead = kind == batch.Permanent
 	}
-	if f.over || !ahead { // it may have failed for being cut off
+	if f.over || !ahead { // the part may have failed only because it was cancelled
 		return math.MaxInt
 	}
 	f.at, f.err, f.kind = i, err, kind

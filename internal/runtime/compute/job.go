@@ -19,10 +19,10 @@ type Job struct {
 	HeldSinks []string        // as in txstate.Entry
 	Suspended *runaway.Set    // the operators that it skips
 	Tables    []any           // the static tables, as Plan.Statics
-	Versions  []*TableVersion // what they are built from
+	Versions  []*TableVersion // the versions from which Tables were built
 	Contents  []*TableVersion // the table versions that this batch is the first to use
 	Peeks     *PeekLog        // nil if peeks are not shown
-	Amending  bool            // record has refusals that are not durable yet
+	Amending  bool            // Record has refusals that are not durable yet
 	Runner    Runner          // runs its tasks; nil for this process
 	Space     *spill.Space    // takes what does not fit in memory; nil without a limit
 

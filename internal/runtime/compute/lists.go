@@ -35,8 +35,8 @@ func (w *shardWorker) readUnlessLong(
 	case !ok || err != nil:
 		return nil, false, err
 	case appends && len(row) >= longRow:
-		// An operand of other cells than the row's would make it unreadable, so a run tries its first one. The caller
-		// meets the error again.
+		// An operand whose cells differ from the row's would make the row unreadable, so the first operand is tested
+		// against the row. If that fails, the caller gets the same error when it updates the row.
 		if _, _, err := st.Update(nil, row, delta); err != nil {
 			return row, false, nil
 		}
@@ -78,7 +78,7 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 	return row, nil
 }
 
-// appended is grew for a row that gets a merge operand of the given size.
+// appended checks the size of a row that gets a merge operand of added bytes. See grew.
 func (w *shardWorker) appended(ctx context.Context, st *plan.State, key []byte, added int) error {
 	return w.grew(key, added, func() (int, error) {
 		rows, err := w.stages.cfg.Store().State(st.Schema.Name)
@@ -108,7 +108,7 @@ func (s *Stages) wholeRows(st *plan.State) bool {
 	return st == nil || !st.Appends || s.plan.Ledger.Changes || s.cfg.WholeRows
 }
 
-// replaceWrites puts the stored forms of rows in the place of those that a set has digested.
+// replaceWrites replaces writes in a set with their stored forms. The set's digest must have been computed already.
 func replaceWrites(set *state.WriteSet, stored []state.Write) {
 	for _, w := range stored {
 		writes := set.Shards[state.ShardOf(w.Key, len(set.Shards))]

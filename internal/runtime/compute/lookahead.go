@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// lookaheadBytes is the size of a batch's deltas from which further goroutines pay.
+	// lookaheadBytes is the minimum size of a batch's deltas at which additional goroutines are worth their cost.
 	lookaheadBytes = 1 << 20
 	// lookaheadWindow is the number of exchanges after the current one that may start early. It bounds the cost of
 	// looking for one.
@@ -34,7 +34,7 @@ type lookahead struct {
 	current  Step        // of the exchange whose turn it is
 	overlays Overlays    // of the exchanges before that
 	agenda   agenda      // with the work that early runs have caused
-	early    []*earlyRun // as Plan.Exchanges; nil for those that have not started early
+	early    []*earlyRun // indexed like Plan.Exchanges; nil if not started early
 	running  int
 }
 

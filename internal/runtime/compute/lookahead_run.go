@@ -87,7 +87,8 @@ func (r *earlyRun) discard() bool {
 	return true
 }
 
-// accept makes the run that of the exchange's turn, unless it must be repeated, and reports whether it did.
+// accept makes this run count as the exchange's regular run, and returns true. It returns false if the run must be
+// repeated.
 func (r *earlyRun) accept() bool {
 	r.deciding.Lock()
 	defer r.deciding.Unlock()

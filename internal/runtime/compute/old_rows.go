@@ -2,7 +2,7 @@ package compute
 
 import "github.com/tridentd/tridentd/internal/base/stageport"
 
-// minBulkKeys is the number of keys in a shard from which the store may read their rows in one pass.
+// minBulkKeys is the minimum number of keys in a shard for which the store may read the rows in one pass.
 const minBulkKeys = 64
 
 // oldRows reads an exchange's states as they were before the batch, for one shard.

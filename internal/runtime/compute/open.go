@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// OpenState counts the open windows of a state, or what its operator waits with.
+// OpenState counts the open windows of a state, or the pending items of its operator (see plan.Waiting).
 type OpenState struct {
 	*plan.State
 	Name, Kind string
@@ -65,7 +65,8 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 	return slices.DeleteFunc(all, func(o OpenState) bool { return o.Count == 0 }), nil
 }
 
-// scan adds what the values of the state's keys wait with. directories are those of its packed keys, if it can have any.
+// scan counts the pending items in each value of the state. directories has the keys of the state's packing
+// directories, and is nil if its keys are never packed.
 func (o *OpenState) scan(ctx context.Context, db Store, op plan.Waiting, directories [][]byte) error {
 	snap, err := db.Snapshot()
 	if err != nil {

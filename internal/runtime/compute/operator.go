@@ -36,7 +36,7 @@ type keyBatch struct {
 	// The current shard.
 	out   *shardOutput
 	runs  packing.Directory
-	packs bool   // it gets a new run
+	packs bool   // short-lived keys are packed into a new run
 	sweep *sweep // nil unless the operator has asked for one
 
 	// The current key.
@@ -118,7 +118,7 @@ func (k *keyWorker) putNode(key, value []byte) {
 	w := k.worker
 	k.out.nodes = append(k.out.nodes, writeOf(w.mem.copy(key), bytes.Clone(value)))
 	w.mem.size += len(value)
-	k.deferError(w.relieve(k.out))
+	k.deferError(w.spillIfNeeded(k.out))
 }
 
 // runProcess gives the operator the keys of one shard that have deltas or are due, in key order.
@@ -191,8 +191,9 @@ func (w *shardWorker) operatorError(key []byte, err error) error {
 	return w.fail("operate", key, err)
 }
 
-// eachKey works on the keys that have deltas, are due or have left their runs. It keeps the current one in k.key.
-// shardTimer, unless it is nil, is the key of a timer that belongs to the whole shard.
+// eachKey calls the operator for each key that has deltas, has a timer that is due, or has been taken out of a packed
+// run. It keeps the current key in k.key. shardTimer, unless it is nil, is the key of a timer that belongs to the whole
+// shard.
 func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 	w := k.worker
 	due := w.in.due.Queue(w.job.Space, k.out.shard, shardTimer)
@@ -273,7 +274,8 @@ func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err er
 	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), c.Shared.Err(), err)
 }
 
-// allDeltas returns the deltas of a key that continues, for an operator that needs all of them at once.
+// allDeltas returns all deltas of a key, including those beyond the loaded piece, for an operator that needs them at
+// once.
 func (k *keyWorker) allDeltas(key []byte) ([][]byte, error) {
 	w := k.worker
 	const perDelta = 8
@@ -288,7 +290,8 @@ func (k *keyWorker) allDeltas(key []byte) ([][]byte, error) {
 	return deltas, w.job.Space.Err()
 }
 
-// work gives the operator one key with k.deltas. from is nil unless the key has left a run.
+// work calls the operator for one key with k.deltas, and records the new value and timer. from is nil unless the key
+// has been taken out of a packed run.
 func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (err error) {
 	w, out := k.worker, k.out
 	var old []byte
@@ -336,9 +339,9 @@ func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (er
 	case !keep && hasRow:
 		val = w.write(key, nil, false, out)
 	default:
-		return w.relieve(out) // it stays as it is
+		return w.spillIfNeeded(out) // it stays as it is
 	}
 	out.digest = out.digest.bytes(key).nullable(val)
 	out.changes++
-	return w.relieve(out)
+	return w.spillIfNeeded(out)
 }

@@ -41,7 +41,7 @@ func (o *operatorOutput) write(key, value []byte) {
 	if !w.growth.Fits(len(value)) {
 		k.deferError(w.pin(k.key, len(value)))
 	}
-	k.deferError(w.relieve(k.out))
+	k.deferError(w.spillIfNeeded(k.out))
 }
 
 func (o *operatorOutput) Extend(key []byte, deltas [][]byte) ([]byte, error) {

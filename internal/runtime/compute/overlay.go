@@ -56,7 +56,7 @@ func between(writes []state.Write, from, to []byte) []state.Write {
 	return writes[firstFrom(writes, from):firstFrom(writes, to)]
 }
 
-// within is between for a to that may be nil, which is no bound.
+// within is like between, except that a nil to means that there is no upper bound.
 func within(writes []state.Write, from, to []byte) []state.Write {
 	if to == nil {
 		return writes[firstFrom(writes, from):]
@@ -64,7 +64,8 @@ func within(writes []state.Write, from, to []byte) []state.Write {
 	return between(writes, from, to)
 }
 
-// applyWrites returns what the rows are after the writes. All three are in key order. The result may be rows itself.
+// applyWrites returns the rows that result from applying the writes. Both arguments and the result are in key order.
+// The result may be rows itself.
 func applyWrites(rows, writes []state.Write) []state.Write {
 	if len(writes) == 0 {
 		return rows
@@ -158,7 +159,7 @@ func (s *Stages) readers(batches []Overlays, reads *int64) func(name string) sta
 	}
 }
 
-// failedReader is a state of a closed database.
+// failedReader returns an error from every read. It stands in for a state of a closed database.
 type failedReader struct{ err error }
 
 func (r failedReader) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, r.err }
@@ -217,8 +218,8 @@ func byState(a, b *state.WriteSet) int { return strings.Compare(a.State, b.State
 
 func byKey(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) }
 
-// rowLog collects writes to one state by shard, where nothing reads them before they are complete. The zero value is
-// empty.
+// rowLog collects writes to one state by shard. It suits writes that are not read until all have been added. The zero
+// value is empty.
 type rowLog [][]state.Write
 
 // put keeps key and val. A nil val is a deletion.
@@ -376,7 +377,7 @@ func (w *Writes) include(more *state.WriteSet) {
 	set.Digest += more.Digest // only summed digests get here
 }
 
-// DropWindows removes all rows of the windows with the given encoded starts from a state.
+// dropWindows removes all rows of the windows with the given encoded starts from a state.
 func (w *Writes) dropWindows(name string, starts [][]byte, readable bool, shards int) {
 	set := w.SetOf(name)
 	if set == nil {

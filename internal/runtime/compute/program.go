@@ -32,7 +32,8 @@ type Program struct {
 	FixedClocks map[string]int64
 }
 
-// NewProgram panics if the plan is inconsistent, which is a bug in the front end that compiled it.
+// NewProgram validates a plan and returns its program. It panics if the plan is inconsistent, which is a bug in the
+// front end that compiled it.
 func NewProgram(pl *plan.Plan, shards int) *Program {
 	checkStages(pl)
 	checkTargets(pl)
@@ -85,8 +86,8 @@ func StatesOf(e *plan.Exchange) []*plan.State {
 	return slices.DeleteFunc(all, func(st *plan.State) bool { return st == nil })
 }
 
-// stageAfter returns plan.TaskContext.Stage for the stage after exchange i, or after all if i is their number. It
-// leaves room for the persists before the exchange.
+// stageAfter returns plan.TaskContext.Stage for the stage after exchange i. If i is the number of exchanges, the stage
+// follows all of them. The numbering leaves room for the persists before each exchange.
 func (p *Program) stageAfter(i int) int { return (i + 1) * (len(p.plan.Persists) + 1) }
 
 // Located adds the pipeline and txid to an error, and words it as the pipeline's file does. It adds nothing to a wrapped

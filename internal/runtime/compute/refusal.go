@@ -28,7 +28,8 @@ func (j *Job) Refusals() []txstate.Refusal {
 }
 
 // heedsRefusals reports whether refusals apply under a policy. A batch that stops on a refusal never records it, so a
-// recorded one meets Stop only in a replay with a changed policy. That must not fail on what a database once said.
+// recorded refusal occurs under Stop only in a replay with a changed policy. Such a replay must not fail because a
+// database refused a row in the past.
 func (j *Job) heedsRefusals(policy plan.OnBad) bool { return policy != plan.Stop || j.Amending }
 
 // RecordDigest identifies a sink's record in a refusal.

@@ -2,12 +2,13 @@ package compute
 
 import "github.com/tridentd/tridentd/internal/plan"
 
-// retractions runs a shardWorker's task of plan.Exchange.Retract. It adds to the deltas of the shard's own task, and all
-// else but their count is dropped: a row that a step rejects or filters out was counted when it was inserted.
+// retractions runs the task of plan.Exchange.Retract for a shardWorker. The task adds its deltas and its count of sent
+// rows to the shard's main task. Its other output is dropped, because a row that a step rejects or filters out was
+// already counted when it was inserted.
 type retractions struct {
 	stage   plan.StageTask // nil if the exchange has none
 	context plan.TaskContext
-	own     *plan.TaskContext // of the shard, once begun
+	own     *plan.TaskContext // the context of the shard's main task; nil before the first retraction
 }
 
 // begin starts the task at the first retraction of a shard, whose own task has the given context.

@@ -15,21 +15,22 @@ import (
 
 // reuse is what all copies of a Stages share.
 type reuse struct {
-	// pools is replaced to drop its content. What batches in flight still hold then returns to the old one.
+	// pools is replaced with a new value to free its content. Batches in flight return their tasks and buffers to the
+	// old value.
 	pools atomic.Pointer[pools]
 	usage pool.Usage
 }
 
 // pools holds the idle tasks and buffers of a plan.
 type pools struct {
-	sources   []sourcePool   // as Plan.Sources
-	exchanges []exchangePool // as Plan.Exchanges
-	persists  []persistPool  // as Plan.Persists
+	sources   []sourcePool   // indexed like Plan.Sources
+	exchanges []exchangePool // indexed like Plan.Exchanges
+	persists  []persistPool  // indexed like Plan.Persists
 	outboxes  pool.List[*plan.Outbox]
 	outputs   pool.List[[]shardOutput] // empty and zeroed
 	reading   pace                     // of the source stage
 	tasks     atomic.Int64             // how many the next batch is expected to have
-	borrowed  atomic.Int64             // of the reserveLoad, by idle workers
+	borrowed  atomic.Int64             // how much of reserveLoad the idle workers use
 }
 
 type sourcePool struct {
@@ -95,20 +96,21 @@ func (s *Stages) Recycle(txid batch.Txid, tasks []Task) {
 }
 
 const (
-	// rowLoad is what a row counts towards shardWorker.load besides its bytes.
+	// rowLoad is the overhead that each row adds to shardWorker.load, in addition to its bytes.
 	rowLoad = 64
 	// maxKeptLoad is the load beyond which building a worker's tasks takes little time compared with their work.
 	maxKeptLoad = 512 << 10
 	// oftenHelped is how many small batches must have used further goroutines for a stage before their tasks are kept.
 	oftenHelped = 8
-	// minHelperLoad is the least that such tasks count, so that the reserve also bounds their number.
+	// minHelperLoad is the minimum load that is charged for keeping the tasks of such a goroutine, so that the reserve
+	// also limits their number.
 	minHelperLoad = 32 << 10
 	// bytesPerLoad is about how much memory the buffers of a task take for each byte of its load.
 	bytesPerLoad = 8
 )
 
-// keptLoad returns the load up to which the tasks of any stage are kept for the next batch. The buffers of an
-// idle worker are in no account, so those of all exchanges together get only a part of the memory budget.
+// keptLoad returns the load up to which the tasks of any stage are kept for the next batch. No spill.Account tracks the
+// buffers of an idle worker, so those of all exchanges together get only a part of the memory budget.
 func (s *Stages) keptLoad(space *spill.Space) int {
 	return min(maxKeptLoad, space.Quarter()/bytesPerLoad/(len(s.plan.Exchanges)+len(s.plan.Persists)))
 }

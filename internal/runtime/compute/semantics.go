@@ -24,8 +24,8 @@ func (p *Program) Semantics() txstate.Semantics {
 // Legacy returns the old behaviours that the job reproduces.
 func (j *Job) Legacy() plan.Legacy { return plan.LegacyOf(j.Semantics) }
 
-// nullLeadingEmpties reproduces a fault of the initial semantics in one task's output for a sink: empty keys, values and
-// header values are null until the first one that is not empty. It reports whether there is no such one.
+// nullLeadingEmpties reproduces a fault of the initial semantics in one task's output for a sink: empty keys, values
+// and header values are null until the first one that is not empty. It reports whether all of them were empty.
 func nullLeadingEmpties(records []sink.Record) (all bool) {
 	nulled := func(b *[]byte) bool {
 		if len(*b) == 0 {

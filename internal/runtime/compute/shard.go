@@ -36,7 +36,7 @@ type shardInput struct {
 
 	committed   *pebblestate.Snapshot // for the rows of closing windows
 	uncommitted []*overlay            // what earlier batches add to that, newest first
-	closed      []pieces              // set for the second pass, which emits those rows: see EmitClosed
+	closed      []pieces              // set for the second pass, which emits those rows: see emitClosed
 
 	due exchange.Due // the keys whose timers fire, or that of a total
 
@@ -93,7 +93,8 @@ func (in *shardInput) busyShards(n int, spare []shardOutput) (shards []shardOutp
 	return shards
 }
 
-// withUnfed adds the shards that have work without deltas in memory to those that have such deltas.
+// withUnfed extends fed, the shards that have deltas in memory, by the shards that have other work: closing windows,
+// timers that are due, or spilled deltas.
 func (in *shardInput) withUnfed(fed []exchange.ShardSenders, n int) (all []exchange.ShardSenders) {
 	for i := range n {
 		switch {
@@ -403,7 +404,7 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 			if err != nil {
 				return err
 			}
-			if err := w.relieve(out); err != nil {
+			if err := w.spillIfNeeded(out); err != nil {
 				return err
 			}
 			row = value
@@ -425,8 +426,8 @@ func (w *shardWorker) nextPiece() error {
 	return err
 }
 
-// combine returns the combination of a key's deltas, which are those from i to j and any that continue them. For a
-// divisible shuffle, it sends all but the last part on.
+// combine merges the deltas of a key: those from i to j, and any that follow in later pieces. For a divisible shuffle,
+// it emits a large result in parts and returns only the last part.
 func (w *shardWorker) combine(m *merging, key []byte, i, j int) ([]byte, error) {
 	delta := w.sorted.Delta(i)
 	if m.merge == nil {

@@ -97,8 +97,8 @@ func deltaBytes(all []*plan.Deltas) (n int) {
 	return n
 }
 
-// recruit starts the further goroutines, unless the work is still small or runs before its turn.
-func (r *shardRun) recruit(ctx context.Context) {
+// startHelpers starts the further goroutines, unless the work is still small or runs before its turn.
+func (r *shardRun) startHelpers(ctx context.Context) {
 	if r.reserve <= 0 || r.stint.staysAlone() || r.in.job.early.awaitsTurn() {
 		return
 	}
@@ -110,7 +110,7 @@ func (r *shardRun) recruit(ctx context.Context) {
 	r.reserve = 0
 }
 
-// work runs shards until none is left. leads says that this is the calling goroutine.
+// work runs shards until none is left. leads is true in the goroutine that called runShards.
 func (r *shardRun) work(ctx context.Context, w *shardWorker, leads bool) {
 	s := r.stages
 	if err := s.shardSlots.Acquire(ctx); err != nil {
@@ -143,7 +143,7 @@ func (r *shardRun) runClaims(ctx context.Context, w *shardWorker, leads bool) {
 			return
 		}
 		if leads {
-			r.recruit(ctx)
+			r.startHelpers(ctx)
 		}
 		err := r.runShard(ctx, w, &r.shards[i])
 		following := k + 1

@@ -7,15 +7,14 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// A batch of some hundred changes has two or three in each shard. Beginning and ending a task for each then costs more
-// than the rows do, and so do the many small outputs. Where the plan allows it, consecutive shards therefore share a
-// task of the next stage. Which ones do depends on the schedule, and reaches no result.
+// A batch of a few hundred changes has two or three in each shard. Beginning and ending a task for each shard then
+// costs more than the rows do, and so do the many small outputs. Where the plan allows it, consecutive shards therefore
+// share a task of the next stage. The schedule decides which shards share one, but no result depends on that.
 
 const (
 	// smallShardBytes is the mean size of a shard's deltas up to which shards share tasks.
 	smallShardBytes = 16 << 10
-	// claimsPerProc is into how many claims the shards are divided for each core, so that all finish at about the
-	// same time.
+	// claimsPerProc is the number of groups of shards per core. With several, all cores finish at about the same time.
 	claimsPerProc = 4
 	// noShard is the plan.TaskContext.Shard of a shared task.
 	noShard = -1
@@ -71,7 +70,7 @@ func anyRejects(shards []shardOutput) bool {
 	return false
 }
 
-// discard makes the output as it was before its shard ran.
+// discard resets the output to its state before the shard ran.
 func (out *shardOutput) discard() {
 	out.account.Release()
 	*out = shardOutput{shard: out.shard, senders: out.senders}

@@ -67,7 +67,7 @@ func (s *Share) RunRanges(ctx context.Context, ranges []batch.Range, input Range
 }
 
 // RunShards runs those shards of an exchange that the share owns. deltas are in task order. It also returns the rows of
-// closing windows, which one share must pass to EmitClosed for all.
+// closing windows. The caller collects these from all shares and passes them to EmitClosed of a single share.
 func (s *Share) RunShards(
 	ctx context.Context, b Bounds, deltas []*plan.Deltas, owns func(shard int) bool,
 ) (_ ShareOutput, closed []iter.Seq2[[]state.Write, error], _ error) {

@@ -20,7 +20,7 @@ import (
 // committed.
 const SinksState = "_sinks"
 
-// SinksSchema describes it.
+// SinksSchema describes SinksState.
 func SinksSchema() state.Schema {
 	return state.Schema{
 		Name: SinksState, Kind: "rows",
@@ -35,7 +35,7 @@ func SinksSchema() state.Schema {
 
 // Given sums up the output of one sink up to some batch.
 type Given struct {
-	Txid    batch.Txid // the last that had something for it; 0: none had
+	Txid    batch.Txid // the last batch that had output for the sink, or 0
 	Records int64
 	Chain   uint64
 }

@@ -12,9 +12,9 @@ import (
 // This file moves the writes of a shard to disk when memory is short, and makes write sets of them that have the same
 // content and digests as those in memory. See docs/internals/spilling.md.
 
-// spilledOutput is what has left a shardOutput.
+// spilledOutput is the part of a shardOutput that has been moved to disk.
 type spilledOutput struct {
-	writes, closed      *spill.Writer // in key order; the part of closed is 0
+	writes, closed      *spill.Writer // in key order; closed writes only to part 0
 	rows, nodes, timers []*spill.Run  // sorted by shard and key, oldest first
 	ordered             orderedRows   // they precede rows
 	firstWake           int64
@@ -27,7 +27,7 @@ const tagStored = 0x80
 
 var expiredKeys = spill.Content{Op: "expire", What: "the keys of an external state that expire in one batch"}
 
-// expiredBytes is the memory that such a key of some length takes.
+// expiredBytes estimates the memory that an expired key of the given length takes.
 func expiredBytes(length int) int { return 128 + 2*length }
 
 // Spilled reports whether a part of the batch is on disk. The next batch must then not read its overlays.
@@ -40,8 +40,8 @@ func (w *shardWorker) outputBytes(out *shardOutput) int {
 		perItem*(len(out.rows)+len(out.expired)+len(out.stored)+len(out.nodes)+2*len(out.timers)+len(out.closed))
 }
 
-// relieve spills the current shard's output if memory is short.
-func (w *shardWorker) relieve(out *shardOutput) error {
+// spillIfNeeded spills the current shard's output if memory is short.
+func (w *shardWorker) spillIfNeeded(out *shardOutput) error {
 	if !out.account.Over(w.outputBytes(out)) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (out *stateOutput) timerSet(shards int) *state.WriteSet {
 	if out.timerRuns == nil {
 		return out.timers.writeSet(TimersState, out.summed)
 	}
-	held := out.space.NewSorter() // of other exchanges, so their keys are others
+	held := out.space.NewSorter() // for timers of other exchanges, whose keys are not in timerRuns
 	for shard, writes := range out.timers {
 		for _, w := range writes {
 			held.Add(shard, spill.WriteEntry(w))

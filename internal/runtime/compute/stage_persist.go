@@ -22,7 +22,8 @@ type persistWriter struct {
 // persistedBytes is about the memory of a write of n bytes, in the map and in the write set.
 func persistedBytes(n int) int { return 2*n + 128 }
 
-// hold counts a write or an emitted value. The batch's space has the error if they are too many.
+// hold accounts for the memory of a write or an emitted value, and reports whether it fits. If it does not, the batch's
+// spill.Space records the error.
 func (w *persistWriter) hold(bytes int) bool {
 	w.size += persistedBytes(bytes)
 	return w.account.Pin(w.size, &w.content) == nil && w.account.Space().Err() == nil
@@ -40,7 +41,7 @@ func (w *persistWriter) Delete(key []byte) {
 	}
 }
 
-// replace is hold for a write that takes the place of any earlier one of its key.
+// replace accounts for a write like hold, but first subtracts any earlier write to the same key.
 func (w *persistWriter) replace(key []byte, size int) bool {
 	if old, ok := w.RowWriter[state.ShardOf(key, len(w.RowWriter))][string(key)]; ok {
 		w.size -= persistedBytes(len(key) + len(old))

@@ -25,7 +25,7 @@ import (
 
 // SourceOutput is the outcome of a batch's source stage.
 type SourceOutput struct {
-	Tasks []Task           // as the batch's ranges
+	Tasks []Task           // one for each of the batch's ranges
 	Times *watermark.Times // as the batch leaves them
 }
 
@@ -86,7 +86,7 @@ type rangeRun struct {
 	job    *Job
 	ranges []batch.Range
 	before *watermark.Times
-	tasks  []Task          // as ranges
+	tasks  []Task          // indexed like ranges
 	peeked [][]plan.Peeked // likewise
 	failed *firstFailure
 }
@@ -114,8 +114,8 @@ func (s *Stages) runRanges(ctx context.Context, j *Job, ranges []batch.Range, be
 	return r.tasks, r.failed.Err()
 }
 
-// isSmall reports whether the ranges are few records that the sources have at hand. Those of a retried or a recorded
-// batch may have to be fetched again.
+// isSmall reports whether the ranges have few records, which the sources have already fetched. The records of a retried
+// or a recorded batch may have to be fetched again.
 func (r *rangeRun) isSmall() bool {
 	var offsets int64
 	for i := range r.ranges {
@@ -124,8 +124,8 @@ func (r *rangeRun) isSmall() bool {
 	return offsets <= aloneOffsets && r.job.Attempt.N <= 1 && r.job.Record == nil
 }
 
-// runTogether runs the ranges from position first of the schedule on in parallel. A failure cancels those that no
-// longer matter.
+// runTogether runs the remaining ranges in parallel, starting at position first of the schedule. A failure cancels the
+// ranges that no longer matter.
 func (r *rangeRun) runTogether(ctx context.Context, at func(int) int, first int) {
 	n := len(r.ranges)
 	ctxs, cancels := make([]context.Context, n), make([]context.CancelFunc, n)

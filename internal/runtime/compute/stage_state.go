@@ -17,7 +17,7 @@ import (
 
 // stateOutput is what the exchanges and persists of a batch have produced so far.
 type stateOutput struct {
-	// tasks are in task order: the source tasks as the batch's ranges, then each later stage by shard.
+	// tasks are in task order: the source tasks in the order of the batch's ranges, then each later stage by shard.
 	tasks []Task
 	times *watermark.Times // as the batch leaves them
 	Writes

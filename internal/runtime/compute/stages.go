@@ -38,8 +38,8 @@ type Stages struct {
 // RangeReader reads a range from the source with the given index in Plan.Sources.
 type RangeReader func(ctx context.Context, source int, r batch.Range, yield func(*batch.Chunk) error) error
 
-// Runner runs the tasks of a batch. stages is the runner of a single process, and package remote has that of a cluster.
-// The calls for one batch come one after the other: the sources, then each exchange in the plan's order.
+// Runner runs the tasks of a batch. Stages implements it for a single process, and package remote for a cluster. The
+// calls for one batch come one after the other: the sources, then each exchange in the plan's order.
 type Runner interface {
 	// RunSources runs a task for each of the job's ranges, and returns them in that order. before holds the previous
 	// batch's event times.
@@ -113,12 +113,13 @@ type Task struct {
 	// buffers are the deltas as the task wrote them. Write sets may refer to their memory, so they belong to the batch
 	// until it has committed or has been aborted.
 	buffers plan.Outgoing
-	spares  *plan.Spares  // where they go then
+	spares  *plan.Spares  // the pool that buffers return to
 	Took    time.Duration // of a source task
-	// spilled holds, as Plan.Sinks, the output that is on disk instead of in Sinks. It is nil if there is none.
+	// spilled holds the output that is on disk instead of in Sinks. It is indexed like Plan.Sinks, and is nil if
+	// nothing has spilled.
 	spilled []*spill.Run
 
-	// In a cluster the deltas stay with the slots. feeds describes them, as Plan.Exchanges.
+	// In a cluster the deltas stay with the slots. Feeds describes them, and is indexed like Plan.Exchanges.
 	ID    TaskID
 	Feeds []DeltaSummary
 }

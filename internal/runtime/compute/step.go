@@ -80,7 +80,8 @@ type Change struct {
 	Expired []string // see Writes.Expired; only with the rows
 }
 
-// PinExpired counts the expired keys of a change that the master has received. The space has any refusal.
+// PinExpired accounts for the memory of the expired keys in a change that the master has received. If they do not fit,
+// space records the error.
 func (c *Change) PinExpired(space *spill.Space) {
 	account, size := space.Account(), 0
 	for _, key := range c.Expired {

@@ -13,8 +13,8 @@ func (p *Program) skips(j *Job, exchange int) bool {
 	return j.Suspended.Skips(name) || p.plan.Skipped[name]
 }
 
-// silence removes the timer hints of suspended operators, so that their timers start no batch.
-func (p *Program) silence(wakes Wakes, suspended *runaway.Set) Wakes {
+// withoutSuspended removes the timer hints of suspended operators, so that their timers start no batch.
+func (p *Program) withoutSuspended(wakes Wakes, suspended *runaway.Set) Wakes {
 	if suspended == nil {
 		return wakes
 	}
@@ -40,5 +40,5 @@ func (p *Program) assembleSuspended(res *Result) {
 	res.add(rows.writeSet(runaway.State, false))
 	res.Schemas = []state.Schema{runaway.Schema()}
 	res.Carry.Suspended = now
-	res.Carry.Wakes = p.silence(res.Carry.Wakes, now)
+	res.Carry.Wakes = p.withoutSuspended(res.Carry.Wakes, now)
 }

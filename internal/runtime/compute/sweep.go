@@ -47,7 +47,8 @@ func (k *keyWorker) endSweep() {
 	}
 }
 
-// sweepTo gives the operator the swept keys before the one that it gets next, or all if that is nil.
+// sweepTo calls the operator for the remaining keys of the sweep that are less than next, or for all of them if next is
+// nil.
 func (k *keyWorker) sweepTo(ctx context.Context, next []byte) error {
 	for {
 		key := k.sweep.first()

@@ -23,7 +23,7 @@ import (
 // and changes in the same commits: a key has one row if Operator.Wake returns a time for its value, and none otherwise.
 const TimersState = "_timers"
 
-// TimersSchema describes it. There are no values.
+// TimersSchema describes TimersState. Its rows have only keys.
 func TimersSchema() state.Schema {
 	return state.Schema{
 		Name: TimersState, Kind: "opaque",
@@ -99,7 +99,7 @@ func (s *Stages) dueTimers(
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
 	limit := j.Space.Quarter()
 	if j.early != nil {
-		limit /= s.maxEarlyRuns() // the keys are in no account
+		limit /= s.maxEarlyRuns() // no spill.Account tracks these keys
 	}
 	// first is the earliest timer after now, which may have been deleted since.
 	committed, first, err := s.cfg.Store().ShortQueueHead(ctx, TimersState, lead, from, later, limit)
@@ -176,8 +176,8 @@ func (s *Stages) sortTimers(ctx context.Context, prior Past, lead []byte, due Ke
 	return nil, nil
 }
 
-// keysOfTimers returns the sorted keys that the rows of timers name, by shard; nil if there are none. lead is the length
-// of timersOf.
+// keysOfTimers extracts the operator's keys from rows of TimersState, and returns them sorted and by shard, or nil if
+// there are none. lead is the length of the prefix that timersOf returns.
 func keysOfTimers(timers [][]state.Write, lead int) (byShard [][][]byte, _ error) {
 	for _, rows := range timers {
 		for _, row := range rows {

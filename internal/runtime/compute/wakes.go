@@ -52,7 +52,8 @@ type WakeEditor struct {
 	copied bool
 }
 
-// EditWakes returns an editor that starts with the given hints. If they are unknown, it starts with the earliest.
+// EditWakes returns an editor that starts with the given hints. If they are unknown, every operator starts with the
+// earliest possible time.
 func (p *Program) EditWakes(from Wakes) WakeEditor {
 	if from != nil {
 		return WakeEditor{Wakes: from}
@@ -85,7 +86,8 @@ func (e *WakeEditor) lower(name string, wake int64) {
 	e.Set(name, min(was, wake))
 }
 
-// Finished returns the hints in a map of their own size. A map never shrinks, and iterating costs what it once held.
+// Finished returns the hints. If they have changed, it copies them to a map of the right size, because a map never
+// shrinks and the cost of iterating over it depends on its largest size.
 func (e *WakeEditor) Finished() Wakes {
 	if !e.copied {
 		return e.Wakes

@@ -21,7 +21,7 @@ import (
 // windowsState is the state that remembers each windowed state's windows: when they closed, in batch time.
 const windowsState = "_windows"
 
-// WindowsSchema describes it.
+// WindowsSchema describes the state _windows.
 func WindowsSchema() state.Schema {
 	return state.Schema{
 		Name: windowsState, Kind: "opaque",
@@ -200,7 +200,7 @@ func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]
 	return closedAt
 }
 
-// startsOf lists the encoded window starts that lead the keys of a write set.
+// startsOf returns the encoded window starts with which the keys of a write set begin.
 func startsOf(set *state.WriteSet) map[string]struct{} {
 	starts := map[string]struct{}{}
 	if set == nil {
@@ -229,7 +229,7 @@ func endOf(w *state.Window, name, start string) int64 {
 	return w.End(v.Nanos())
 }
 
-// leadingTime is the encoded time that leads a key.
+// leadingTime returns the encoded time at the beginning of a key.
 func leadingTime(name string, key []byte) []byte {
 	_, rest, err := value.DecodeKey(key)
 	if err != nil {

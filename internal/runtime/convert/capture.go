@@ -12,8 +12,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// A table of change events had a single key, whose tree held all but the table's rows. Its states were named like those
-// of a table with history. The new operator has other states, and needs no settings, so the store's schemas suffice.
+// Under format version 1, the operator for a table of change events had a single key, whose tree held everything except
+// the table's rows. Its states were named like those of a table with history. The new operator has other states, and
+// needs no settings, so the store's schemas are enough to convert it.
 
 // capturedTables returns the schemas of the tables of change events that have the old states.
 func capturedTables(all []state.Schema) (tables []state.Schema) {

@@ -200,7 +200,8 @@ func (w *worker) forestOf(nodes string, key []byte) *forest {
 	}}
 }
 
-// copyTimers copies the timers of all states but the given ones, if there are any of those.
+// copyTimers copies the timers of all states except the given ones. It does nothing if except is empty, because the
+// timers are then not rewritten.
 func (w *worker) copyTimers(except []string) error {
 	if len(except) == 0 {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// stepBytes bounds the old rows whose new form is held in memory. Each counts rowBytes more than its length.
+// stepBytes limits the size of the old rows that are converted in memory before a flush. Each row counts as its length
+// plus rowBytes.
 const stepBytes, rowBytes = 256 << 10, 64
 
 // keyWriter converts the keys of one exchange, one at a time. The index that it writes shows only the writes of the
@@ -98,7 +99,8 @@ func (k *keyWriter) tree(root []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// feed gives the operator a row as if it were new, and discards the results. fed returns the value that this leaves.
+// feed passes a row to the operator as if it were new, and discards what the operator emits. Rows are buffered: call
+// fed to process the rest and get the key's new value.
 func (k *keyWriter) feed(c plan.Change) {
 	k.changes = c.Append(k.changes)
 	if len(k.changes) >= stepBytes/4 {

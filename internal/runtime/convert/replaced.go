@@ -54,8 +54,9 @@ func Reformed(p *plan.Plan) map[string]bool {
 	return names
 }
 
-// Rearranged returns the states of a plan whose rows the release that recorded a batch may have divided otherwise among
-// layouts that are all still read. A replay of that batch then leaves other bytes, although nothing was converted.
+// Rearranged returns the states of a plan for which the release that recorded a batch may have chosen a different
+// layout than this one would. All those layouts can still be read, so nothing is converted, but a replay of the batch
+// writes different bytes.
 func Rearranged(e *txstate.Entry, p *plan.Plan) map[string]bool {
 	names := map[string]bool{}
 	if !plan.Predates(e.Semantics, txstate.Semantics4) {

@@ -17,7 +17,7 @@ import (
 // Asked is the progress that a target reports, and whether it fits a store.
 type Asked struct {
 	Sink     string
-	State    string // whose table the target is; empty for a sink
+	State    string // the name of the external state; empty for a sink
 	Progress sink.Progress
 	Err      error // why a run of the store would be refused, or why the target could not be asked
 }

@@ -19,10 +19,11 @@ import (
 
 // This file holds the master's side of the sinks that slots deliver (ADR 0031).
 //
-// The master keeps the sink's own progress. Before each batch commits, it sets that to the batch's txid with a *divided*
-// chain, which says that the slots of one generation are responsible for the output. When it starts or stops, it waits for
-// them and *settles* the sink: it writes the true chain. Only a store whose slots are of that generation accepts a divided
-// progress, so nothing else can lose or repeat their output.
+// The master keeps the sink's own progress. Before each batch commits, it sets that progress to the batch's txid with a
+// special chain, called divided, which says that the slots of one generation are responsible for the output. When the
+// master starts or stops, it waits for the slots and then settles the sink, which means that it writes the true chain.
+// Only a store whose slots are of that generation accepts a divided progress, so nothing else can lose or repeat their
+// output.
 
 // The first 40 bits of a divided chain spell "slots", and the rest is the generation.
 const (
@@ -57,7 +58,8 @@ func (t *target) undelivered() error {
 			"lost, give the sink another name, and check the destination for the rows of that txid", cmdline.Pause.Run())))
 }
 
-// agreesDivided is agrees for a divided progress. The batch that it names may have been repeated without output.
+// agreesDivided validates a divided progress for agrees. If handled is false, the usual checks apply. The progress may
+// name a later batch than g, because that batch may have been rerun without output.
 func (t *target) agreesDivided(g compute.Given, snap *txstate.Snapshot, generation uint64) (handled bool, _ error) {
 	p := t.progress
 	switch {

@@ -29,7 +29,8 @@ type Edit struct {
 	Columns []sinkport.Column
 	// Reconnects says that only its settings change, which include its address.
 	Reconnects bool
-	// Head is that of the store. It is nil if batches may run meanwhile, so that the destination may be ahead.
+	// Head is the store's last commit. It is nil if batches may run during the check, because the destination may then
+	// be ahead.
 	Head *txstate.Snapshot
 }
 
@@ -86,7 +87,8 @@ func (e *Edit) RehearseSample(ctx context.Context, db Store) error {
 	return err
 }
 
-// sample returns the rows for RehearseSample. There are none if the table may have refused some, or may have later ones.
+// sample returns the rows for RehearseSample. It returns none if the table may have refused some rows, or may hold rows
+// of a batch that has not committed.
 func (e *Edit) sample(ctx context.Context, db Store) (*sink.Output, error) {
 	out, stored := new(sink.Output), e.Plan.StoredSinks()
 	i := slices.IndexFunc(stored, func(s plan.QuerySink) bool { return s.Name == e.Sink.Name && s.Upserts })

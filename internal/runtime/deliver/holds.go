@@ -40,8 +40,9 @@ func hasState(p *plan.Plan, sink string) bool {
 	return def != nil && def.State != ""
 }
 
-// Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. No sink
-// may hold it. One that is at least once may have a part of it, unless a later change would have to take those rows back.
+// Untouched reports whether a batch of a pipeline in SQL can be replaced by another after its delivery has failed. That
+// requires that no sink has committed the batch. An at-least-once sink may have received a part of it, but only if its
+// rows never change, so that none would have to be retracted.
 func (c *Targets) Untouched(ctx context.Context, txid batch.Txid, res *compute.Result) (bool, error) {
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
@@ -65,7 +66,7 @@ func (c *Targets) Untouched(ctx context.Context, txid batch.Txid, res *compute.R
 // Withdrawn says that the recorded batches have been discarded, so that new ones will have their txids.
 func (c *Targets) Withdrawn() { c.recovered = 0 }
 
-// Recheck has the destinations of some sinks checked in the next batch that does not hold them.
+// Recheck schedules a check of each named sink's destination, for the next batch that does not hold the sink.
 func (c *Targets) Recheck(sinks []string) {
 	for _, t := range c.sinks {
 		if slices.Contains(sinks, t.name) {
@@ -74,8 +75,9 @@ func (c *Targets) Recheck(sinks []string) {
 	}
 }
 
-// Suspect names sinks whose destinations have failed, so that somebody may replace their tables. Only for those does an
-// empty table prove a loss: otherwise its readers may delete the rows that they have processed.
+// Suspect marks sinks whose destinations have failed, and whose tables may therefore get replaced. An empty table
+// counts as data loss only for those sinks, because a table's readers may also delete the rows that they have
+// processed.
 func (c *Targets) Suspect(sinks ...string) {
 	for _, t := range c.sinks {
 		if slices.Contains(sinks, t.name) {

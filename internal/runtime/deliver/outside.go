@@ -32,8 +32,8 @@ type table struct {
 	target
 	rows sink.Table // the target's Sink
 	of   *plan.ExternalState
-	// stands is the point at which the table was found or left. It has been validated against the ledger.
-	stands sink.Progress
+	// validated is the progress at which the table was last found or left. It has been validated against the ledger.
+	validated sink.Progress
 }
 
 // openTables opens the tables and returns the highest epoch that one of them holds.
@@ -126,7 +126,7 @@ func askTable(ctx context.Context, o *plan.ExternalState, db Store, snap *txstat
 	if t.progress, err = t.Progress(ctx); err != nil {
 		return t.progress, t.blame(err)
 	}
-	if t.progress.Txid > 0 { // otherwise it may not have been made yet, and is the same to every store
+	if t.progress.Txid > 0 { // otherwise the table may not exist yet, and any store would match it
 		_, err = t.compare(ctx, db, point{snap.Txid, snap.Chain}, t.pending(snap))
 	}
 	return t.progress, err
@@ -143,7 +143,7 @@ func (c *Targets) align(ctx context.Context, t *table, at compute.Head, pending 
 		c.cfg.Logger.Warn("the state's table is filled from the store", "state", t.of.Schema.Name, "why", v.refill, "txid", uint64(at.Txid), "was", uint64(t.progress.Txid))
 		return c.refill(ctx, t, at)
 	}
-	t.stands = t.progress
+	t.validated = t.progress
 	return nil
 }
 
@@ -272,7 +272,7 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	if err := t.rows.Refill(ctx, r); err != nil {
 		return t.blame(err)
 	}
-	t.claimed, t.progress, t.stands = true, r.Progress, r.Progress
+	t.claimed, t.progress, t.validated = true, r.Progress, r.Progress
 	return nil
 }
 
@@ -384,20 +384,21 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 		switch p := t.progress; {
 		case next.is(p):
 			c.cfg.Logger.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
-			t.stands = p
+			t.validated = p
 			continue
 		case p.Txid == res.Job.Txid:
-			// It was given the batch as it was before: read from other ranges, or made by another pipeline. That never committed.
+			// The table has an earlier attempt of the batch, which read other ranges or came from another pipeline.
+			// That attempt never committed.
 			c.cfg.Logger.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return nil, err
 			}
-		case p.Txid != t.stands.Txid || p.Chain != t.stands.Chain:
+		case p.Txid != t.validated.Txid || p.Chain != t.validated.Chain:
 			if err := c.align(ctx, t, at, false); err != nil {
 				return nil, err
 			}
 		}
-		changes := *res.Changes[i] // a repeated commit begins with the same
+		changes := *res.Changes[i] // a copy, so that a retried commit starts from the same changes
 		changes.Epoch, changes.Chain = c.epoch, chain
 		out, err := c.withDrops(ctx, res, t.of, &changes)
 		if err == nil {

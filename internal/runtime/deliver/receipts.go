@@ -69,8 +69,8 @@ func (r Receipts) Of(sinkName string) batch.Txid {
 	return 0
 }
 
-// Then adds the receipts of the next batch. It drops the sinks that the slots no longer deliver, because nothing keeps
-// their progress from expiring.
+// Then returns the receipts after the next batch, whose own receipts are next. It drops the sinks that the slots no
+// longer deliver, because nothing keeps their progress from expiring.
 func (r Receipts) Then(next Receipts) Receipts {
 	var b []byte
 	for name, txid := range next.all() {
@@ -130,7 +130,8 @@ func (s *Slot) checkMaster(ctx context.Context, i int, check func(sink.Progress)
 	return inspect(ctx, own, check)
 }
 
-// claimedBy requires the destination that the master of an epoch has claimed. A master does that before its first batch.
+// claimedBy returns a check that the master of the given epoch has claimed the destination. A master does that before
+// its first batch.
 func claimedBy(master batch.Epoch) func(sink.Progress) error {
 	return func(p sink.Progress) error {
 		switch {
@@ -144,7 +145,8 @@ func claimedBy(master batch.Epoch) func(sink.Progress) error {
 	}
 }
 
-// markedAt requires the destination that the master has marked before it committed a txid.
+// markedAt returns a check that the master's progress in the destination has reached txid. The master writes that
+// progress before it commits the txid.
 func markedAt(txid batch.Txid) func(sink.Progress) error {
 	return func(p sink.Progress) error {
 		if p.Txid < txid {

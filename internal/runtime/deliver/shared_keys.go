@@ -44,7 +44,7 @@ func columnKeys(key []byte, from, to []state.Column) ([][]byte, error) {
 	return [][]byte{slices.Concat(parts...)}, nil
 }
 
-// asType returns the number or string of a column's type that has the text of v. If there is none, it returns v.
+// asType converts v to the number or string of a column's type that has the same text. If there is none, it returns v.
 func asType(v value.Value, columnType string) value.Value {
 	text := string(value.AppendText(nil, v))
 	switch columnType {

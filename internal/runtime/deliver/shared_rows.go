@@ -20,7 +20,8 @@ import (
 // looked up in the states of the others. The transaction gets the rows that they still have, and treats each like a row
 // that moves between sinks. Those rows are not output of the batch, so no digest depends on them.
 
-// addSharedRows adds those rows to a transaction. It fails if they belong to a sink that cannot take part in it.
+// addSharedRows adds to a transaction the rows that one of its sinks deletes and another sink still has. It fails if
+// that other sink cannot take part in the transaction.
 func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compute.Result) error {
 	for i, t := range c.sinks {
 		if c.cfg.Plan.SinkTraits[t.name].SharedRows == "" {

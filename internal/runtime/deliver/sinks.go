@@ -37,7 +37,8 @@ type target struct {
 	external bool
 	// divisible is set if slots can deliver its output.
 	divisible bool
-	// inherited is the output that the sink has written elsewhere, if it has had none since it got this destination.
+	// inherited is the output that the sink wrote to its previous destination. It is set only if the sink has had no
+	// output since it moved.
 	inherited compute.Given
 }
 
@@ -214,7 +215,7 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 		}
 		return fail(batch.CodeSinkBehind, advice, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
 	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
-		return nil // settled when the batch comes again
+		return nil // the output is compared when the batch is retried
 	case p.Txid > snap.Txid:
 		return fail(batch.CodeSinkAhead, aheadRemedy, "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
 	}

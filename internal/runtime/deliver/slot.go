@@ -31,7 +31,7 @@ type SlotConfig struct {
 	Memory     spill.Limits // of the worker
 	// Room has the size Memory.Ceiling, and is shared by the slots of the worker. Without a ceiling it may be nil.
 	Room *semaphore.Weighted
-	// Receipts returns those of the batches that the slot has applied.
+	// Receipts returns the receipts of the batches that the slot has applied.
 	Receipts func() Receipts
 	// Confirm fails unless the caller is still the slot's latest owner.
 	Confirm func(context.Context) error
@@ -45,10 +45,10 @@ type SlotConfig struct {
 // a txid commits only once in a generation.
 type Slot struct {
 	cfg   SlotConfig
-	epoch batch.Epoch // at the targets
+	epoch batch.Epoch // with which it claims the targets: see ownerBits
 
 	mu      sync.Mutex    // guards the fields below; held during I/O
-	targets []*slotTarget // as Plan.Sinks; nil until it is needed
+	targets []*slotTarget // indexed like Plan.Sinks; each is nil until it is needed
 	closed  bool
 }
 
@@ -60,8 +60,9 @@ type slotTarget struct {
 	master    batch.Epoch // the last one that is known to have claimed the same destination
 }
 
-// ownerBits is the room for the owner's epoch within that of a target. Owners count from 1 again when the slots' topic is
-// replaced, but the generation exceeds the epoch of every earlier master of the sink.
+// ownerBits is the number of low bits of a target's epoch that hold the owner's epoch. The generation is in the bits
+// above. Owners count from 1 again when the slots' topic is replaced, but the target's epoch still grows, because the
+// generation exceeds the epoch of every earlier master of the sink.
 const ownerBits = 28
 
 // NewSlot returns a slot whose targets are not open yet.
@@ -73,7 +74,8 @@ func NewSlot(cfg SlotConfig) *Slot {
 // ErrFenced is wrapped by the errors of a Slot whose owner has a successor. The caller must give the slot up.
 var ErrFenced = errors.New("the slot has a later owner")
 
-// failure returns the error to report for a sink. What an owner with a successor has seen is no reason to stop the pipeline.
+// failure returns the error to report for a sink. A permanent error becomes transient if the slot has a later owner,
+// because a fenced owner must not stop the pipeline.
 func (s *Slot) failure(ctx context.Context, name string, err error) error {
 	if batch.KindOf(err) != batch.Permanent {
 		return sinkError(name, err)
@@ -91,7 +93,7 @@ func (s *Slot) failure(ctx context.Context, name string, err error) error {
 	return sinkError(name, err)
 }
 
-// hasTwoForms reports whether the connector of a sink depends on plan.Choices, which only a batch brings.
+// hasTwoForms reports whether the connector of a sink depends on plan.Choices. The slot learns those only from a batch.
 func (s *Slot) hasTwoForms(i int) bool {
 	p := s.cfg.Plan
 	return slices.ContainsFunc(p.SinkCorrections(), func(c plan.SinkCorrection) bool {
@@ -165,9 +167,10 @@ func (s *Slot) Claim(ctx context.Context) {
 	}
 }
 
-// Offer has the targets prepare the slot's part of a job. pieces is as Plan.Sinks, with nil for a sink without output.
-// They must stay readable until the batch is delivered or withdrawn. Offer returns the accepted output for the journal,
-// in the job's space, and the refused rows, whose indices are those of the pieces.
+// Offer has the targets prepare the slot's part of a job. pieces is indexed like Plan.Sinks, with nil for a sink
+// without output. The pieces must stay readable until the batch is delivered or withdrawn. Offer returns the accepted
+// output, encoded for the journal in the job's space. It also returns the refused rows, each with its position in its
+// task's output.
 func (s *Slot) Offer(
 	ctx context.Context, j *compute.Job, c plan.Choices, pieces []Pieces,
 ) (_ *spill.Blocks, refused []txstate.Refusal, _ error) {
@@ -309,7 +312,8 @@ func (s *Slot) Deliver(ctx context.Context, txid batch.Txid, kept *spill.Blocks)
 	return nil
 }
 
-// deliver commits what is prepared. Failing that, it sends the kept output unless the progress shows that it is there.
+// deliver commits the prepared output. If there is none or the commit fails, it sends the output from the journal,
+// unless the target's progress shows that it already has the batch.
 func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput) error {
 	if t := s.targets[i]; t != nil && t.prepared != nil {
 		err := t.commit(ctx)

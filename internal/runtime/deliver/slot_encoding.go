@@ -169,7 +169,8 @@ func (k keptOutput) parts(yield func(sink.Part) bool) error {
 	})
 }
 
-// unreadableKept is an internal error, because the journal's records have checksums.
+// unreadableKept returns the error for output that cannot be decoded. The journal's records have checksums, so this is
+// an internal error and not corruption.
 func unreadableKept(err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeInternal, "deliver", fmt.Errorf("the output in a slot's journal: %w", err), "")
 }

@@ -13,7 +13,7 @@ import (
 // Piece is some records of one task that go to one slot, in order.
 type Piece struct {
 	sink.Part
-	// Indices has the position of each record in the task's output. It is nil if the piece is all of that.
+	// Indices has the position of each record in the task's output. It is nil if the piece is the task's whole output.
 	Indices []int64
 }
 
@@ -79,8 +79,8 @@ func (all Pieces) without(refused []sink.Refusal) Pieces {
 	}
 }
 
-// outputFor returns an output like out with the records of read. A target that takes no stream gets them all in memory,
-// which is pinned in whole.
+// outputFor returns a copy of out with the records that read yields. A target that takes no stream gets them all in
+// memory, and that memory is charged to the account whole.
 func (s *Slot) outputFor(t *slotTarget, out sink.Output, read source, whole *spill.Account) (*sink.Output, error) {
 	if !sink.Streams(t.Sink) {
 		return withRecords(out, pinning(read, whole), 0, nil)

@@ -23,7 +23,8 @@ type Options struct {
 	Deliver bool
 	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
 	Fresh bool
-	// Abandons says that nothing will be delivered, so that a sink may have lost its last batches.
+	// Abandons says that the run only abandons recorded batches and delivers nothing. It then tolerates a sink that has
+	// lost its last batches.
 	Abandons bool
 	// Refill names the external states whose tables are overwritten with the local state at the start.
 	Refill []string
@@ -56,8 +57,8 @@ type Config struct {
 type Targets struct {
 	cfg     Config
 	epoch   batch.Epoch
-	sinks   []*target // as Plan.Sinks
-	outside []*table  // as Plan.ExternalStates
+	sinks   []*target // indexed like Plan.Sinks
+	outside []*table  // indexed like Plan.ExternalStates
 	rekeys  bool
 	first   []string // see PutFirst
 	failed  string   // see Failed

@@ -117,7 +117,7 @@ func (tx *transaction) commit(ctx context.Context) error {
 	for _, d := range tx.deliveries {
 		d.progress = sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain}
 		if d.table != nil {
-			d.table.stands = d.progress
+			d.table.validated = d.progress
 		}
 	}
 	return nil

@@ -13,8 +13,8 @@ type ShardSenders struct {
 	count int // of Tasks, before they are listed
 }
 
-// Senders returns the shards for which tasks have deltas in memory, in order. It costs nothing for a shard without
-// deltas, or for a task that has none for a shard: after a stage of many tasks, each has deltas for few.
+// Senders returns the shards for which tasks have deltas in memory, in order. Its cost depends on the pairs of task and
+// shard that have deltas. That matters after a stage of many tasks, each of which has deltas for only a few shards.
 func Senders(tasks []*plan.Deltas, shards int) []ShardSenders {
 	// A group describes 64 shards.
 	type group struct {

@@ -35,7 +35,7 @@ type ref struct {
 	task int32
 }
 
-// Load makes g the deltas that tasks have in memory for a shard.
+// Load fills g with the deltas that tasks have in memory for a shard.
 func (g *Shard) Load(from []*plan.Deltas, shard int) {
 	g.spilled = nil
 	g.pieceBytes = 0

@@ -32,8 +32,8 @@ type spilled struct {
 	ahead  bool // the cursor is at a delta that has not been taken
 }
 
-// LoadSpilled makes g the first piece of a shard's deltas in the result of Runs. If they are more than one piece, it
-// sorts them on disk. The runs must be the same in all calls until Release.
+// LoadSpilled fills g with the first piece of a shard's deltas. runs is the result of Runs, and must be the same in all
+// calls until Release. If the deltas are larger than one piece, it sorts them on disk.
 func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) error {
 	if g.parts == nil {
 		g.parts = space.NewPartReader(runs)
@@ -65,7 +65,8 @@ func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) er
 // More reports whether another piece follows.
 func (g *Shard) More() bool { return g.spilled != nil && g.spilled.ahead }
 
-// Next loads the next piece into new memory. If the last key Continues, the caller has taken its Rest.
+// Next loads the next piece into new memory. If Continues is true for the last key, the caller must have consumed Rest
+// first.
 func (g *Shard) Next() error {
 	s, piece := g.spilled, new(plan.Deltas)
 	piece.Reset(1)
@@ -88,7 +89,8 @@ func (g *Shard) Continues(end int) bool {
 	return end == len(g.order) && g.More() && bytes.Equal(g.spilled.cursor.Key, g.Key(end-1))
 }
 
-// Rest yields those further deltas, once. If it ends early for an error, the space has failed.
+// Rest yields the deltas of the piece's last key that follow the piece. They can be read only once. If an error ends
+// the sequence early, the spill.Space records it.
 func (g *Shard) Rest() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for s := g.spilled; g.Continues(len(g.order)); {
@@ -173,7 +175,7 @@ func (d *Due) Queue(space *spill.Space, shard int, except []byte) Queue {
 	return q
 }
 
-// Queue hands out sorted keys. If it ends early for an error, the space has failed.
+// Queue yields sorted keys one at a time. If an error ends it early, the spill.Space records that error.
 type Queue struct {
 	Head []byte
 	Ok   bool // there is a head

@@ -24,12 +24,12 @@ import (
 const (
 	// largeBatches is the number of large batches in flight.
 	largeBatches = 2
-	// minDelivered is the number of rows per batch from which their delivery is worth saving.
+	// minDelivered is the minimum number of delivered rows per batch at which larger batches save enough work.
 	minDelivered = 1024
 	// minCombining is the least number of input records for each row, and of input bytes for each byte of deltas.
 	minCombining = 4
-	// minStored is the number of rows per batch from which the number of the store's tables matters, and minShrinking the
-	// least number of bytes of a record for each byte of its row then.
+	// minStored is the minimum number of written rows per batch at which the number of SSTables matters. Such batches
+	// are enlarged only if a record is at least minShrinking times as large as its deltas.
 	minStored, minShrinking = 4 << 10, 3
 )
 

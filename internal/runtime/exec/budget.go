@@ -14,16 +14,16 @@ import (
 )
 
 // Budget divides a memory limit, in bytes. Cached values, cached table blocks, memtables, prefetched records and raw
-// records in flight each get a sixteenth, but no more than their defaults. Only the caches grow beyond theirs, to the
-// whole sixteenth. At worst, a record in flight is in memory about seven times: as a row, a delta and a value, and in
-// the store's batches and log.
+// records in flight each get a sixteenth, but no more than their defaults. Only the caches can grow beyond their
+// defaults, up to the whole sixteenth. At worst, a record in flight is in memory about seven times: as a row, a delta
+// and a value, and in the store's batches and log.
 //
-// Two more shares limit numbers instead of sizes: a quarter for records in flight, and an eighth for tables that wait
-// for compaction. What batches make of their records spills to disk beyond a fifth. Resident shards get an
-// eighth of what exceeds smallLimit.
+// Two more fractions limit numbers instead of sizes: a quarter for records in flight, and an eighth for SSTables that
+// wait for compaction. The intermediate results of batches spill to disk once they exceed a fifth. Resident shards get
+// an eighth of the amount by which the limit exceeds smallLimit.
 type Budget struct {
-	Limit     int64 // 0: none; all others are the defaults then
-	Cache     int64 // of values, and once more of blocks
+	Limit     int64 // 0 means no limit, and the other fields have their defaults
+	Cache     int64 // the size of the value cache, and also of the block cache
 	MaxCache  int64 // see pebblestate.Options.MaxCacheBytes
 	Resident  int64 // see pebblestate.Options.ResidentBytes
 	MemTable  int64
@@ -33,15 +33,15 @@ type Budget struct {
 	Backlog   int64 // see Limits.BacklogBytes
 	Records   int64 // in flight; 0: no bound
 	Spill     spill.Limits
-	live      int64 // live heap from which on batches wait for each other
+	live      int64 // the size of the live heap above which batches wait for each other
 }
 
 const (
 	defaultCache  = 48 << 20  // holds about half a million small values
-	smallLimit    = 512 << 20 // up to which batches need all that the caches leave
-	minMemTable   = 64 << 10  // that a store accepts
-	rowBytes      = 512       // of a record in flight, beyond its own bytes and their copies
-	sublevelBytes = 128 << 10 // of a compaction's buffers, and of the index of level 0
+	smallLimit    = 512 << 20 // up to this limit, batches need all memory that the caches leave
+	minMemTable   = 64 << 10  // the smallest memtable that a store accepts
+	rowBytes      = 512       // the overhead of a record in flight, beyond its own bytes and their copies
+	sublevelBytes = 128 << 10 // the memory per sublevel for compaction buffers and the index of level 0
 )
 
 // NewBudget divides a limit. cache and inFlight are the requested sizes, or 0 for the defaults.
@@ -80,8 +80,8 @@ func (b Budget) BoundStore(o pebblestate.Options) pebblestate.Options {
 	return o
 }
 
-// OfSlot returns Cache and MemTable for the store of one of a cluster's slots. A worker usually has a few slots, so each
-// gets a large part, but the limit must hold if it has all.
+// OfSlot returns Cache and MemTable for the store of one of a cluster's slots. A worker usually runs only a few slots,
+// so each gets a large part. But the limit must also hold if one worker runs all slots.
 func (b Budget) OfSlot(slots int) (cache, memTable int64) {
 	const usualSlots, least = 3, 1 << 20
 	n := int64(slots)

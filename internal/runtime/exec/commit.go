@@ -58,7 +58,7 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 	return nil
 }
 
-// write reports a write to the store to Hooks.OnStore.
+// write calls f, which writes to the store, and reports its start and end to Hooks.OnStore.
 func (c *committer) write(f func() error) error {
 	if c.cfg.Hooks.OnStore != nil {
 		defer c.cfg.Hooks.OnStore()()

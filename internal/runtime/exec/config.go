@@ -86,7 +86,8 @@ type Limits struct {
 	MaxRecords int64
 	// Fetched limits the bytes that all sources together prefetch.
 	Fetched int64
-	// Spill bounds what batches make of their records. Tests force small budgets with it. A cluster uses only its Ceiling.
+	// Spill limits the memory for the intermediate results of batches. Tests force small budgets with it. In a cluster,
+	// the executor uses the memory pool of its worker instead, and only Ceiling applies.
 	Spill spill.Limits
 	// Pressed reports that memory is short. The next batch then waits until none is in flight, and is small.
 	Pressed func() bool
@@ -94,8 +95,9 @@ type Limits struct {
 
 // Hooks observe an executor. Each may be nil, and none may block.
 type Hooks struct {
-	// OnWaiting is called when sources have no batch, perhaps because they wait for the rest of a source transaction, and
-	// once the sinks that failing rows hold are known. Reached may then have changed.
+	// OnWaiting is called when the result of Reached may have changed without a commit. That happens when sources yield
+	// no batch, perhaps because they wait for the rest of a source transaction, and when the executor has learned which
+	// sinks are held because of failing rows.
 	OnWaiting func()
 	// OnPutOff is called when backpressure delays a batch.
 	OnPutOff func()

@@ -30,7 +30,7 @@ func Settle(ctx context.Context, x *Executor, opening bool, await deliver.Await)
 // reviveUnlessPlanning reopens a store that has failed, because settling writes to it and no batch follows that would
 // reopen it. The first write after an idle time fails if Kafka has expired the ledger's transactional id.
 func (x *Executor) reviveUnlessPlanning(ctx context.Context) error {
-	if !x.planning.TryLock() { // Plan does it
+	if !x.planning.TryLock() { // Plan is running, and reopens the store itself
 		return nil
 	}
 	defer x.planning.Unlock()
@@ -54,7 +54,8 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 	}
 }
 
-// postponeRekey leaves the next batch to the master too, if the one that was to change the keys of a sink may hold it.
+// postponeRekey makes the master deliver the next batch too, if j was supposed to change the keys of a sink but holds
+// some sinks. That sink may be among them.
 func (p *planner) postponeRekey(j *compute.Job) {
 	if j.Txid == p.rekeyAt && len(j.HeldSinks) > 0 {
 		p.rekeyAt++

@@ -39,14 +39,15 @@ type DriveOptions struct {
 	Adopted func(batch.Txid)
 	// Rejected, if set, reads RejectedState of the recorded store. The rejected rows of such a batch are compared with it.
 	Rejected state.Reader
-	// Together is how many batches may share a commit, as far as memory allows; 0: none do.
+	// Together is the maximum number of batches that share a commit, if memory allows. With 0, each commits alone.
 	Together int
-	// From is the first batch whose outcome must be as recorded. That of those before is compared, too, and told; the input of
-	// all must be.
+	// From is the first batch whose results must match its entry. Earlier batches are compared too, but a difference is
+	// only reported. The input of every batch must match.
 	From batch.Txid
-	// AnyInput takes what the ranges hold now, whatever the entries say that they held. No entry has a chain then.
+	// AnyInput accepts the records that the ranges hold now, even if they differ from the recorded input. The entries
+	// then have no chain.
 	AnyInput bool
-	// Kept returns what a batch had written, if that was kept, as pebblestate.DB.Changes does; nil if nothing was.
+	// Kept returns the stored write sets of a batch, as pebblestate.DB.Changes does. It is nil if no changes were kept.
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
 
@@ -63,7 +64,7 @@ func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entr
 		dropped = append(dropped, r.b)
 	}
 	x.Abort(dropped)
-	// What came out equal is committed, whatever became of the batches behind it.
+	// The batches that matched their entries are committed, even if later ones have failed.
 	if cerr := d.commit(ctx); cerr != nil {
 		slices.Reverse(d.equal)
 		x.Abort(d.equal)
@@ -81,7 +82,7 @@ type driver struct {
 
 	flying []*driven // being computed, or not compared yet
 	raw    int64     // bytes of their records
-	// equal lie before those, and wait for their commit.
+	// equal holds the batches that have matched their entries and wait for their commit. They precede flying.
 	equal  []*batch.Batch
 	memory int64 // bytes that they hold
 	failed error // of a commit
@@ -101,7 +102,7 @@ type driven struct {
 func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error]) error {
 	var was uint64
 	for e, err := range entries {
-		for err == nil && len(d.flying) > 0 && (e.Reset || len(d.flying) >= d.o.Pending || d.crowded(d.raw, &e)) {
+		for err == nil && len(d.flying) > 0 && (e.Reset || len(d.flying) >= d.o.Pending || d.mustWait(d.raw, &e)) {
 			err = d.compare(ctx)
 		}
 		switch {
@@ -195,7 +196,7 @@ func (d *driver) compare(ctx context.Context) error {
 	switch {
 	case diff != nil && r.kept != nil:
 		diff.Keys = r.kept.Keys
-	case diff == nil && d.before == nil: // else the values are made of others
+	case diff == nil && d.before == nil: // after an earlier difference, the written values are expected to differ
 		diff = r.kept
 	}
 	if err := d.ends(diff); err != nil {
@@ -210,8 +211,9 @@ func (d *driver) compare(ctx context.Context) error {
 	d.flying, d.raw = d.flying[1:], d.raw-d.weight(r.e)
 	d.equal = append(d.equal, r.b)
 	d.memory += x.program.MemoryOf(r.res)
-	// An entry without a chain leaves the next one only the committed chain to go by. One that has spilled makes it wait.
-	if len(d.equal) < d.o.Together && !r.res.Spilled() && (r.e.Chain != 0 || d.o.AnyInput) && !d.crowded(d.memory, r.e) {
+	// Two kinds of batch commit at once: one whose entry has no chain, because the next batch then needs the committed
+	// chain, and one that has spilled, because the next batch waits for its commit.
+	if len(d.equal) < d.o.Together && !r.res.Spilled() && (r.e.Chain != 0 || d.o.AnyInput) && !d.mustWait(d.memory, r.e) {
 		return nil
 	}
 	return d.commit(ctx)
@@ -233,7 +235,8 @@ func (d *driver) commit(ctx context.Context) error {
 	return nil
 }
 
-// chain is what a batch is chained to: the recorded chain, so that a difference shows in the batch where it arises.
+// chain returns the chain that a batch extends. It prefers the recorded chain was to the committed one, so that a
+// difference shows only in the batch where it arises.
 func (d *driver) chain(was uint64) uint64 {
 	if was != 0 {
 		return was
@@ -242,7 +245,8 @@ func (d *driver) chain(was uint64) uint64 {
 	return head.Chain
 }
 
-// ends returns a difference that ends the drive, and remembers the first one that does not.
+// ends returns diff as an error if it is at or after DriveOptions.From. Otherwise it remembers the first difference and
+// returns nil.
 func (d *driver) ends(diff *verify.Difference) error {
 	if diff != nil && diff.Txid >= d.o.From {
 		return diff
@@ -251,14 +255,14 @@ func (d *driver) ends(diff *verify.Difference) error {
 	return nil
 }
 
-// crowded reports whether the next batch must wait for those in flight, which hold raw bytes.
-func (d *driver) crowded(raw int64, next *txstate.Entry) bool {
+// mustWait reports whether the next batch must wait for those in flight, which hold raw bytes.
+func (d *driver) mustWait(raw int64, next *txstate.Entry) bool {
 	cfg := &d.x.cfg
 	return cfg.Limits.MaxBytes > 0 && raw+d.weight(next) > cfg.Limits.MaxBytes || cfg.Limits.Pressed != nil && cfg.Limits.Pressed()
 }
 
-// weight is what a batch takes of Limits.MaxBytes: its bytes, or as large a share as it has of Limits.MaxRecords, if
-// that is more.
+// weight returns how much of Limits.MaxBytes a batch uses. That is the larger of its size in bytes and its fraction of
+// Limits.MaxRecords, scaled to bytes.
 func (d *driver) weight(e *txstate.Entry) int64 {
 	cfg := &d.x.cfg
 	var n, records int64

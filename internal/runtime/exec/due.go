@@ -17,7 +17,8 @@ import (
 // atOnce is a due time that has always passed.
 var atOnce = time.UnixMilli(1)
 
-// nextDue returns when to plan such a batch, or the zero time. Batches in flight may do the work, so they come first.
+// nextDue returns when to plan a batch without data, or the zero time if none is needed. None is needed while batches
+// are in flight, because they may do the work.
 func (p *planner) nextDue() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,8 +135,8 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 	return due, nil
 }
 
-// compute.FirstTimer is the earliest committed timer of an operator's state. The master of a cluster assumes that it is
-// due, since a batch without data costs less than a scan of all slots, and renews the hint.
+// firstTimer returns the earliest committed timer of an operator's state. The master of a cluster assumes that a timer
+// is due, because a batch without data costs less than a scan of all slots, and also renews the hint.
 func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 	if p.remote != nil {
 		return txstate.NoTime, nil
@@ -143,8 +144,9 @@ func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
 	return compute.FirstTimer(ctx, p.db(), name)
 }
 
-// reached implements Executor.Reached. Windows and later timers on batch time do not count, because that never stops.
-// Those of an operator that follows the clock count up to the moment at which the ends were reached.
+// reached implements Executor.Reached. It does not wait for windows and future timers in batch time, because batch time
+// never stops. The timers of an operator that follows the clock count up to the moment at which the end offsets were
+// reached.
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	last, _ := p.line.state()
 	wakesAtOnce := func(st *plan.State) bool {

@@ -15,8 +15,8 @@ import (
 )
 
 // Under fail_view, a sink is held while its query fails on a row, because the query's results lack that row. Holds are
-// decided before a batch runs, so the batch in which the first row fails runs again. The sink is corrected by the batch
-// after the one that removes the last.
+// decided before a batch runs, so the batch in which the first row fails runs again. Once a batch has removed the last
+// failing row, the next batch corrects the sink.
 //
 // Invariant: a recorded batch holds every sink for which it leaves a failing row.
 
@@ -30,7 +30,8 @@ func (p *planner) loadFailures(ctx context.Context) error {
 	}
 	all := map[string]*failing.Error{}
 	for last, err := range p.db().Store().Entries(ctx, head.Txid, head.Txid) {
-		// By the invariant no row fails after any other batch, so the slots need not be asked.
+		// By the invariant, an ordinary batch of this plan that held no sink has left no failing row, so there is
+		// nothing to read.
 		if err == nil && (len(last.HeldSinks)+len(last.Migrated) > 0 || last.Reset || last.Plan != p.cfg.PlanSum) {
 			err = p.readFailures(ctx, all)
 		}
@@ -101,8 +102,8 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 	return nil
 }
 
-// isHeldByFailure reports whether the query of a sink fails after some batch, is suspended or has an outlived plan, or
-// that of a sink which is tied to it.
+// isHeldByFailure reports whether a sink, or one that is tied to it, must be held after a batch because its query
+// fails, is suspended or has an outlived plan.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
 	return slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
 		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil || after.Suspended.Of(tied) != nil

@@ -97,7 +97,7 @@ func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 		return false
 	}
 	for _, em := range p.sources.emitters {
-		if p.sources.inboxes.emitter(em.ID()) != nil { // the batch has its load
+		if p.sources.inboxes.emitter(em.ID()) != nil { // the batch already includes the table's initial copy
 			continue
 		}
 		if !p.waitsForLoading(em.ID()) && !p.hasFetched(em) && p.mayHaveInput(ctx, em) {

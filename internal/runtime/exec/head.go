@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// How much of the ledger's tail is compared with the saved positions at a start.
+// At startup, at most this many of the newest ledger entries and ranges are compared with the saved positions.
 const (
 	headEntries = 64
 	headRanges  = 1 << 12

@@ -16,7 +16,7 @@ import (
 // lifecycle.Sinks decides which sinks a batch holds, and the ledger records that. The state of a held sink keeps the
 // changes (plan.HeldClock), and the first batch that does not hold it writes the net result.
 
-// sinkHolds shares that machine among the goroutines of a run.
+// sinkHolds shares the lifecycle.Sinks state machine among the goroutines of a run.
 type sinkHolds struct {
 	// These are fixed once open has returned. The maps are by the name of the sink.
 	sinks    []plan.QuerySink    // those that can be held
@@ -89,7 +89,8 @@ func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error
 	return nil
 }
 
-// updateTies tells the machine of the ties of a table that was missing at the start.
+// updateTies passes the current ties between sinks to the state machine. They can change when a table that was missing
+// at the start has been claimed.
 func (x *Executor) updateTies() { x.planner.holds.step(lifecycle.Tying(x.committer.targets.Ties())) }
 
 // findCauses reports what is wrong with the sinks and their tables after a batch with the given ranges.

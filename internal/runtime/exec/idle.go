@@ -98,7 +98,7 @@ func (p *planner) unread() (all []quiet) {
 type quiet struct {
 	source    int
 	partition batch.Partition
-	from      time.Time // when it is idle
+	from      time.Time // when it becomes idle
 }
 
 // idleDue returns the time at which enough partitions will be idle for the watermark to close a window or fire a timer,
@@ -158,10 +158,10 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 	return again
 }
 
-// limitsOf returns, for each source, the event time that bounds its watermark while none of its quiet partitions is
-// idle, then once the first is, and so on. Once all are, that is the largest time of all. It is txstate.NoTime while a
-// partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the sources whose partitions
-// are all quiet.
+// limitsOf returns a list of event times for each source. Element n bounds the source's watermark once its first n
+// quiet partitions are idle. If all its partitions are idle, the bound is their largest event time. A bound is
+// txstate.NoTime while a partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the
+// sources whose partitions are all quiet.
 func (p *planner) limitsOf(t *watermark.Times, all []quiet) (limits map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
 	left, most := map[int]int64{}, map[int]int64{}
@@ -200,7 +200,7 @@ func (p *planner) limitsOf(t *watermark.Times, all []quiet) (limits map[int][]in
 	for i, parts := range order { // order: each source by itself
 		least, ok := left[i]
 		steps := []int64{least}
-		if !ok { // all of the source's are quiet
+		if !ok { // all partitions of the source are quiet
 			least = math.MaxInt64
 			steps[0], silent[i] = most[i]
 			if !silent[i] {

@@ -69,8 +69,8 @@ func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok 
 	return ranges, true
 }
 
-// inputOf returns the kept input that is written with the entry of a batch. before has that of the previous batch of
-// the same write, which is left out.
+// inputOf returns the kept input that is written with the entry of a batch. If several batches share a write, before
+// tracks how far the earlier ones have read each log, so that their segments are left out. It may be nil.
 func (all inboxes) inputOf(b *batch.Batch, before map[string]uint64) (input []pebblestate.Input) {
 	for _, in := range all {
 		own, ok := in.InputOf(b.Ranges)

@@ -54,8 +54,9 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 	return nil
 }
 
-// isAdded reports whether a source in SQL is new to a pipeline that has run, or its loading has begun, and whether that
-// matters to a sink or to a trial. The copy of a database's table is applied at once, so that does not count.
+// isAdded reports whether a source in SQL must be loaded as an added one. That requires that it is new to a pipeline
+// that has run, or that its loading has begun, and that a sink or a trial depends on it. A database's table never
+// counts, because its copy is applied in one batch.
 func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 	head, _ := p.line.state()
 	matters := p.feedsSink(s.ID) || p.plan.IsSQL() && !p.cfg.Bounded && p.cfg.Delivery.Deliver
@@ -79,15 +80,16 @@ func (p *planner) feedsSink(source string) bool {
 
 func isEndMark(p batch.Partition) bool { return isMarker(p) && p.Number >= firstEndMark }
 
-// firstEndMark is the number of the first of the markers that hold the ends of a loading: Next is the end of the partition that
-// Identity names.
+// firstEndMark is the number of the first marker that stores an end offset for loading. In each such marker, Identity
+// names a partition and Next is its end offset.
 const firstEndMark = 2
 
 // endOfLoading names a partition without its source, which may be renamed.
 func endOfLoading(at batch.Partition) string { return fmt.Sprintf("%s-%d", at.Topic, at.Number) }
 
-// firstEnds returns the ends that a source had when its loading began; if it begins now, it makes the present ones durable. Nothing
-// is waited for that the source has lost since.
+// firstEnds returns the end offsets that a source had when its loading began. If loading begins now, it stores the
+// current ones. The result never exceeds the current offsets, so nothing waits for records that the source has lost
+// since.
 func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Partition]int64, saved []txstate.SavedPosition) (map[batch.Partition]int64, error) {
 	recorded := map[string]int64{}
 	for _, at := range saved {
@@ -102,7 +104,7 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 				ends[at] = min(was, end)
 			}
 		}
-		if len(ends) == 0 { // it is another input by now
+		if len(ends) == 0 { // none of the recorded partitions exists any more
 			return now, nil
 		}
 		return ends, nil
@@ -115,7 +117,7 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 	return now, p.db().Store().Admit(ctx, marks)
 }
 
-// finishLoading remembers the sources that have been loaded by what has committed.
+// finishLoading durably marks the sources as loaded whose end offsets have been committed.
 func (p *planner) finishLoading(ctx context.Context) error {
 	if len(p.loading)+len(p.added) == 0 {
 		return nil

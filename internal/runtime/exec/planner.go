@@ -30,7 +30,7 @@ type planner struct {
 	*env
 	line    *timeline
 	sources *sources
-	groups  []*align.Group // as Plan.Transactions; fixed once open has returned
+	groups  []*align.Group // indexed like Plan.Transactions; fixed once open has returned
 	backlog backlog
 	holds   sinkHolds
 	// overflows limits the ranges of a cluster.
@@ -316,7 +316,8 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 const (
 	// pressedShare divides the size of a batch while memory is short.
 	pressedShare = 4
-	// deltaCopies is how often a delta is in memory until it commits: as itself, as a write and in Pebble's batch.
+	// deltaCopies is the number of copies of a delta in memory until it commits: the delta itself, its write and
+	// Pebble's batch.
 	deltaCopies = 3
 )
 
@@ -329,8 +330,9 @@ func (p *planner) backpressure(pressed, large bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, n := p.line.state()
-	wait := behind || pressed && n > 0 || large && n >= largeBatches ||
-		n > 1 && int64(n+1)*deltaCopies*p.backlog.deltaBytes.Load() > p.maxBytes()
+	tooManyBatches := pressed && n > 0 || large && n >= largeBatches
+	tooManyDeltas := n > 1 && int64(n+1)*deltaCopies*p.backlog.deltaBytes.Load() > p.maxBytes()
+	wait := behind || tooManyBatches || tooManyDeltas
 	if wait && !p.waiting && p.cfg.Hooks.OnPutOff != nil {
 		p.cfg.Hooks.OnPutOff()
 	}

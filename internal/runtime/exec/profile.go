@@ -16,10 +16,10 @@ type Profile struct {
 	Plan                              *plan.Plan
 	Batches, Records, Bytes, Rejected int64
 	Took                              txstate.Durations
-	// Stages are as Plan.Sources, then Plan.Exchanges, then Plan.Persists.
+	// Stages has an element for each of Plan.Sources, then of Plan.Exchanges, then of Plan.Persists.
 	Stages []StageProfile
-	// Worked has the time that each stage has taken on all threads together. In a cluster, that of an exchange is the time
-	// that the master has waited for it.
+	// Worked has the time that each stage has taken on all threads together. In a cluster, the time of an exchange is
+	// how long the master has waited for it.
 	Worked []time.Duration
 	Writes map[string]int64 // by state
 	Output map[string]int64 // by sink
@@ -27,18 +27,21 @@ type Profile struct {
 
 // StageProfile is the part of a Profile for one source, exchange or persist, with the steps that follow it.
 type StageProfile struct {
-	// Took is elapsed time. Sources run concurrently, so they share their stage's time in proportion to their tasks'.
+	// Took is elapsed time. Sources run concurrently, so the time of the source stage is divided among them in
+	// proportion to the time that their tasks took.
 	Took    time.Duration
 	Records int64 // that a source has read
 	Reads   int64 // of keys: see compute.Span
-	// What the stage has sent: deltas as Plan.Exchanges, records as Plan.Sinks, and groups of rows as Plan.Persists.
+	// These count what the stage has sent: deltas for each of Plan.Exchanges, records for each of Plan.Sinks, and
+	// groups of rows for each of Plan.Persists.
 	Deltas, Output, Persisted []int64
-	// Sent is what the stage has sent before it was combined, as Plan.Exchanges and then Plan.Persists.
+	// Sent counts the rows that the stage has sent, before they were combined. It has an element for each of
+	// Plan.Exchanges and then of Plan.Persists.
 	Sent                        []plan.SentRows
 	Emitted, Filtered, Rejected int64 // see plan.TaskContext
 }
 
-// NewProfile returns the profile of no batches. Its stages share their lists, which must not be modified.
+// NewProfile returns an empty profile. Its stages share their lists, which must not be modified.
 func NewProfile(p *plan.Plan) Profile {
 	none := StageProfile{
 		Deltas: make([]int64, len(p.Exchanges)), Output: make([]int64, len(p.Sinks)), Persisted: make([]int64, len(p.Persists)),
@@ -65,7 +68,7 @@ func (s StageProfile) Clone() StageProfile {
 type profiler struct {
 	mu    sync.Mutex // guards the fields below; a leaf
 	total Profile
-	owned []bool // as total.Stages: nothing shares the stage's lists
+	owned []bool // for each of total.Stages, whether no copy shares its lists
 }
 
 // newProfiler returns a profiler that has counted no batch.

@@ -97,7 +97,7 @@ func (p *planner) finishReset(e *txstate.Entry, c compute.Carry, moved []txstate
 	p.line.advance(e, c, moved)
 }
 
-// reimport does again what an import brought into states, from the copies that the store in question keeps.
+// reimport repeats an import of rows into states, from the copies that the original store keeps as static tables.
 func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.Commit, entry *txstate.Entry) error {
 	fail := func(format string, args ...any) error {
 		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "plan", fmt.Errorf(format, args...), "start from a savepoint made after the import")

@@ -13,13 +13,14 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A batch in which a view runs away is dropped before it is recorded, and planned again without that view's operator. All
-// later batches of the executor skip the operator too. Only a migration ends that, and another executor follows it.
+// A batch in which a view runs away is dropped before it is recorded, and planned again without that view's operator.
+// All later batches of the executor skip the operator too. Only a migration ends the suspension, and a new executor
+// runs after it.
 
 var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 
-// newGuard returns nil if the executor suspends nothing. Replays follow the ledger, and a bounded run is to leave all its
-// views complete.
+// newGuard returns the guard that detects runaway views, or nil if the executor never suspends one. Replays follow the
+// ledger instead, and a bounded run must leave all its views complete.
 func (e *env) newGuard() *runaway.Guard {
 	if !e.plan.ViewTimeouts.IsSet() || !e.cfg.Delivery.Deliver || e.cfg.Bounded || e.remote != nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 
 // sources owns the open emitters and merges their ready signals. The list is fixed once Open has returned.
 type sources struct {
-	emitters []emitter.Emitter // as Plan.Sources
-	inboxes  inboxes           // of those that are received
+	emitters []emitter.Emitter // indexed like Plan.Sources
+	inboxes  inboxes           // for the sources that have a receiver
 	// misses counts, for each source, the plannings that have found nothing since it last signalled or had a range.
 	misses []atomic.Int32
 	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.
@@ -27,9 +27,9 @@ type sources struct {
 	pumps    sync.WaitGroup
 }
 
-// restAfter is the number of misses after which a source is left alone until it signals. A batch then costs no more for
-// the many tables that rarely change. One that often does is still asked, so its data does not depend on a goroutine to
-// get into the next batch.
+// restAfter is the number of misses after which the planner skips a source until it signals, so that tables which
+// rarely change add nothing to the cost of a batch. A source that often changes is still polled, so its data gets into
+// the next batch without waiting for the goroutine that forwards its signal.
 const restAfter = 64
 
 func newSources(n int) *sources {
@@ -144,8 +144,9 @@ func (s *sources) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// ListedAt returns the latest time up to now at which the status of the source with the given index had all partitions
-// that it had discovered. Only planning admits new ones, and that may be paused.
+// ListedAt returns the latest time, up to now, at which a source's status listed every partition that the source had
+// discovered. source is its index. The time can be in the past, because only planning admits new partitions, and
+// planning may be paused.
 func (x *Executor) ListedAt(source int, now time.Time) time.Time {
 	if at := x.sources.unheeded[source].Load(); at != 0 && at < now.UnixNano() {
 		return time.Unix(0, at)

@@ -16,7 +16,7 @@ import (
 // StaticReader reads the static tables of a pipeline. They stay in memory, as records and in the form that lookups use.
 type StaticReader struct {
 	Logger hclog.Logger
-	// Ceiling is how much memory all tables may take; 0: any.
+	// Ceiling is how much memory all tables may take. Zero means no limit.
 	Ceiling int64
 
 	used int64

@@ -11,11 +11,11 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
-// While a table is suspended, the others advance. What is computed from both is then no state that the database was in,
-// so it must neither leave the process nor stop it.
+// While a table is suspended, the others advance. A result that combines them then reflects a state that the database
+// was never in, so it must neither be sent to an external system nor stop the pipeline.
 
-// essentialSources names the tables whose suspension blocks all batches, because they may meet another source on the way
-// to an external system that cannot be corrected afterwards.
+// essentialSources names the tables whose suspension blocks all batches. Their rows may be combined with another source
+// and then sent to an external system that cannot be corrected afterwards.
 func essentialSources(p *plan.Plan) (sources []string) {
 	if p.IsSQL() {
 		for _, s := range p.Definition.Sinks {

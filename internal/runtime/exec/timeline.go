@@ -162,8 +162,8 @@ func (l *timeline) setFailing(rows map[string]*failing.Error) {
 	l.head.Failing = rows
 }
 
-// reset sets the timeline to what the store holds. Batches that did commit stay in flight until Success. It returns
-// the first batch that did not, or nil, and the spaces of all those.
+// reset sets the timeline to what the store holds. Batches that did commit stay in flight until Success. It returns the
+// first batch that did not commit, or nil, and the spill spaces of all batches that did not.
 func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record) (lost *flight, spaces []*spill.Space) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,7 +21,7 @@ type Aligner struct{ *planner }
 
 func (p *planner) aligner() Aligner { return Aligner{p} }
 
-// transactionBatches is how many times the bytes in flight one source transaction may have.
+// transactionBatches limits the size of one source transaction, as a multiple of the limit on bytes in flight.
 const transactionBatches = 8
 
 // tableMark is the position whose Identity names the nth database table that a source has had events of. For a
@@ -134,7 +134,7 @@ func (p Aligner) reachable(ends map[batch.Partition]int64) map[batch.Partition]i
 	return ends
 }
 
-// timeoutDue returns the earlier of a due time and those of the groups. The zero time is none.
+// timeoutDue returns the earliest of at and the due times of the groups. The zero time means that nothing is due.
 func (p Aligner) timeoutDue(at time.Time) time.Time {
 	for _, g := range p.groups {
 		if t := g.Due(); !t.IsZero() && (at.IsZero() || t.Before(at)) {
@@ -147,7 +147,7 @@ func (p Aligner) timeoutDue(at time.Time) time.Time {
 // usualWait is for how long a source transaction may be incomplete before the status reports it.
 const usualWait = time.Second
 
-// status is em.Status, in which a partition whose records a group holds back is not at its end.
+// status returns em.Status, except that a partition is not at its end while a group holds back its records.
 func (p Aligner) status(em emitter.Emitter) []emitter.Status {
 	all := em.Status()
 	for _, g := range p.groups {

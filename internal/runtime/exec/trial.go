@@ -117,7 +117,7 @@ func (x *Executor) encodingSink(failure error) string {
 		owns := func(e *plan.Exchange) bool { return e.OwnState() != nil && e.OwnState().Schema.Name == s.State }
 		last := slices.IndexFunc(x.plan.Exchanges, owns)
 		if !s.Upserts {
-			last++ // it puts the deletes before the inserts
+			last++ // the following exchange, which puts the deletes before the inserts
 		}
 		if x.plan.Exchanges[last].Name == e.Partition.Source {
 			return s.Name
@@ -126,8 +126,9 @@ func (x *Executor) encodingSink(failure error) string {
 	return ""
 }
 
-// deliveryFailed returns the error for a batch that a sink has not taken. If the batch can do without those rows, and no
-// destination has any of its output, it discards the batch's record, and those that an earlier run has left after it.
+// deliveryFailed returns the error for a batch that a sink has not accepted. If the batch can run without the failing
+// rows, and no destination has any of its output, it discards the batch's record so that the batch is planned again. It
+// also discards the records of later batches that an earlier run has left.
 func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, failure error) error {
 	txid, targets := f.job.Txid, x.committer.targets
 	if !x.canAvoid(f, sink, failure) {
@@ -155,7 +156,8 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 	return x.runAgain(txid, coordinator.ErrWithdrawn)
 }
 
-// runAgain returns the error that has a batch planned again at once. how is one of the coordinator's errors for that.
+// runAgain returns the error that makes the coordinator plan a batch again at once. how is coordinator.ErrInterrupted
+// or coordinator.ErrWithdrawn.
 func (x *Executor) runAgain(txid batch.Txid, how error) error {
 	x.planner.holds.step(lifecycle.Dropped{Txid: txid})
 	return batch.NewError(batch.Transient, batch.CodeBadRecord, "", how, "")

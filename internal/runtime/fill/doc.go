@@ -1,4 +1,4 @@
-// Package fill computes states from stored rows, while batches go on changing those rows.
+// Package fill computes states from stored rows, while batches continue to change those rows.
 //
 // A fill works in rounds. The first reads all rows of a snapshot. Each later one takes another snapshot, retracts the old
 // row of each key that has changed in between, and inserts the new one. After a round, the results belong to the txid of

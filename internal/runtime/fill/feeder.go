@@ -21,12 +21,13 @@ type feeder struct {
 	env      *Env
 	db       *pebblestate.DB
 	x        *exec.Executor
-	queues   []*queue   // as the plan's sources
+	queues   []*queue   // indexed like the plan's sources
 	last     batch.Txid // of the last piece
 	rejected int64      // rows, in all pieces
 	meter    *meter     // counts the rows of the pieces that have been written; may be nil
 
-	// limit is the number of rows at which a piece ends. It follows from the pieces after probed.
+	// limit is the number of rows at which a piece ends. It is adjusted to the speed of the pieces whose txid is
+	// greater than probed.
 	limit  int
 	probed batch.Txid
 

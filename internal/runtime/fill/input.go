@@ -137,8 +137,8 @@ func (f *follower) close() {
 // isFirst reports whether the current round reads all rows.
 func (f *follower) isFirst() bool { return f.was == nil }
 
-// read passes on the changes that the current round has for one input. After any number of them, no key of the input's
-// rows occurs twice.
+// read passes the changes that the current round has for one input to take. They are ordered so that no key has two
+// rows at any point.
 func (f *follower) read(ctx context.Context, input int, take takeChange) error {
 	in := &f.inputs[input]
 	take = converting(in.Convert, take)
@@ -180,7 +180,8 @@ func converting(convert func([]byte) ([]byte, error), take takeChange) takeChang
 	}
 }
 
-// readAll inserts all rows of a state. It renews its iterator regularly, because that keeps Pebble from freeing memory.
+// readAll passes each row of a state to take as an insert. It renews its iterator regularly, because an open iterator
+// keeps Pebble from freeing memory.
 func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take takeChange) error {
 	var position []byte
 	for {

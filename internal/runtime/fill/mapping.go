@@ -29,7 +29,8 @@ type Mapping struct {
 	rows, bytes int
 }
 
-// NewMapping returns the step that fills the named state of a staged store. subject says for people what that is.
+// NewMapping returns the step that fills the named state of a staged store. subject names that state in progress
+// messages.
 func NewMapping(env *Env, from Input, convert MapRow, into *pebblestate.DB, name, subject string) *Mapping {
 	return &Mapping{
 		env: env, follower: newFollower(from), subject: subject, convert: convert, db: into, name: name,

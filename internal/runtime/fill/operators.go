@@ -19,8 +19,8 @@ type Operators struct {
 	followers []*follower // one for each store
 }
 
-// NewOperators returns the step for a plan. inputOf locates the state of each of its sources. subject says for people
-// what is filled.
+// NewOperators returns the step for a plan. inputOf locates the state of each of its sources. subject names what is
+// filled in progress messages.
 func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, inputOf func(state string) Input) (_ *Operators, err error) {
 	o := &Operators{plan: p, subject: subject, clocks: map[string]int64{}}
 	if o.feeder, err = newFeeder(ctx, env, p, o.clocks); err != nil {

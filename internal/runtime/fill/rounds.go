@@ -12,11 +12,12 @@ import (
 const (
 	// shortRound is the duration of a round after which another would gain little.
 	shortRound = 25 * time.Millisecond
-	// tolerableRound is the longest that batches wait for, rather than being slowed down.
+	// tolerableRound is the longest final round that batches may have to wait for. If rounds stay longer, the batches
+	// are slowed down.
 	tolerableRound = 250 * time.Millisecond
 	// maxSlowdown limits how often the time of the batches is halved. The rounds may be long for another reason.
 	maxSlowdown = 3
-	// turn is for how long batches that are slowed down run at a time.
+	// turn is how long batches run between two pauses while they are slowed down.
 	turn = 50 * time.Millisecond
 )
 

@@ -10,10 +10,11 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// wideKey is the number of results above which comparing all of them for one changed row costs a round too much.
+// wideKey is the number of results above which a key is too expensive for a round, which compares all results of a key
+// when one row changes.
 const wideKey = 100
 
-// HasWideKey reports whether an operator has that many results for any of its keys.
+// HasWideKey reports whether an operator has more than wideKey results for any of its keys.
 func HasWideKey(ctx context.Context, db *pebblestate.DB, e *plan.Exchange) (bool, error) {
 	snap, err := db.Snapshot()
 	if err != nil {

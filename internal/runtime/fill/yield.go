@@ -2,9 +2,9 @@ package fill
 
 import "time"
 
-// A fill reads, computes and causes compactions at the same time, and Go has no priorities. On few cores, each of a
-// batch's many short stages then waits for its turn, and the next batch is the larger for it. So the fill stops reading
-// while a batch is late.
+// A fill reads, computes and causes compactions at the same time, and goroutines have no priorities. On few cores, each
+// of a batch's many short stages then waits to be scheduled, and the delay makes the next batch larger. So the fill
+// stops reading while a batch is late.
 
 const (
 	// lateBatch is the age at which a batch in flight is late.
@@ -20,7 +20,7 @@ const (
 
 // Yielder makes a fill wait for late batches. It is for one goroutine.
 type Yielder struct {
-	// BatchAge returns that of the oldest batch in flight, or 0.
+	// BatchAge returns the age of the oldest batch in flight, or 0 if there is none.
 	BatchAge func() time.Duration
 
 	rows    int

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// This file is the side of the inbox that the executor plans and commits batches with.
+// This file has the methods that the executor calls to plan and commit batches.
 
 // span is what a batch reads of one lane.
 type span struct {
@@ -19,8 +19,8 @@ type span struct {
 }
 
 // Choose returns the ranges of the next batch, which start at the given cursors. They end at the first consistent
-// checkpoint that reaches the limit, or else at the last. ok is false if the batch must not run, because it could not
-// load all tables that need it, or end a suspension that blocks the batches.
+// checkpoint that reaches the limit, or else at the last one. ok is false if no batch may run yet, because the log
+// still lacks the load of a table, or the end of a suspension that blocks the batches.
 //
 // A batch also ends where a table is suspended, so that the suspension commits even if no later batch can.
 func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limit) (ranges []batch.Range, ok bool) {
@@ -76,9 +76,9 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	return ranges, true
 }
 
-// uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes of which they have
-// records that have not committed. ok is false, and there are no lanes, if they lack the load of a table, or
-// while a suspension blocks the batches.
+// uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes that have uncommitted
+// records in those segments. ok is false, and there are no lanes, if those segments lack the load of a table, or while
+// a suspension blocks the batches.
 func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -174,8 +174,8 @@ func (in *Inbox) Committed(ranges []batch.Range) {
 	signal(in.room)
 }
 
-// appliedPosition returns a position at which the server's tables were as the committed batches have left them, or 0 if
-// none is known.
+// appliedPosition returns a position in the server's log at which its tables matched the committed rows, or 0 if none
+// is known.
 func (in *Inbox) appliedPosition() uint64 {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -203,7 +203,7 @@ func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	if err := in.sync(ctx); err != nil {
 		return nil, err
 	}
-	if in.cfg.Bounded { // the run may be too short for the receiver to save a position that no batch has
+	if in.cfg.Bounded { // a short run may end before the receiver saves a position that no batch has stored
 		if err := in.writeAhead(ctx, nil); err != nil {
 			return nil, err
 		}
@@ -225,8 +225,9 @@ func (in *Inbox) endOf(table int) int64 {
 	return in.lanes[table].consistent + in.tail.tables[table].count
 }
 
-// inMemory returns a pending segment, or nil if it is to be read from the store. lacks says that it is known to have no
-// records of a partition. The range of a table can span the whole copies of others.
+// inMemory returns the data of a pending segment, or nil if it must be read from the store. lacks is true if the
+// segment is known to have no records of the partition. That saves many reads, because the range of one table can span
+// the whole copies of others.
 func (in *Inbox) inMemory(number uint64, of batch.Partition) (data []byte, lacks bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

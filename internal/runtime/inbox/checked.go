@@ -9,16 +9,16 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A replay does not write notes, so a rebuilt store has those of its base. This file lets readers of history find
-// where the wait of AwaitsCheck has ended.
+// A replay does not write notes, so a rebuilt store still has the notes of its base snapshot. This file lets readers of
+// history find the batch after which AwaitsCheck should be false, and update the note.
 
-// EndsCheck reports whether a batch with some ranges ends the wait of a source. No batch reads such a source without
-// its new copy.
+// EndsCheck reports whether a batch with the given ranges completes the check that a source awaits. That is any batch
+// that reads the source, because none reads it without its new copy.
 func EndsCheck(ranges []txstate.RangeEntry, s *plan.Received) bool {
 	return slices.ContainsFunc(ranges, func(r txstate.RangeEntry) bool { return r.Partition == s.Partition() })
 }
 
-// MarkChecked ends the wait of a source in a rebuilt store, which no run will open.
+// MarkChecked makes AwaitsCheck false for a source. It is only for a rebuilt store, which no run will open.
 func MarkChecked(ctx context.Context, db *pebblestate.DB, s *plan.Received) error {
 	notes, err := notesOf(ctx, db)
 	if err != nil {

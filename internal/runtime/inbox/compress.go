@@ -37,8 +37,8 @@ var decoder = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-// isBulk reports whether a segment is a full one of a copy or a large transaction, with the records of one table. A
-// segment of several tables would be decompressed once for each.
+// isBulk reports whether a segment is from the middle of a copy or a large transaction, and has the records of only one
+// table. Only such segments are compressed, because one with several tables would be decompressed once for each.
 func (s *segment) isBulk() bool { return s.ending == withinTransaction && len(s.parts) == 1 }
 
 // compress returns the compressed form of an encoded segment, or the segment itself if that is no larger.

@@ -42,8 +42,9 @@ func declarationOf(s *plan.Received, since int64) declared {
 	return d
 }
 
-// suits reports whether a source can use the rows that were copied for a declaration. A generated column is not stored, but
-// only a copy checks that the database's values are those that another type gives.
+// suits reports whether a source can use the rows that were copied for declaration d. It cannot if a generated column
+// has changed its type. Such a column is not stored, but only a new copy can check that the values computed with the
+// new type equal the database's.
 func (d declared) suits(s *plan.Received) bool {
 	return d.Layout == layoutOf(s) && !slices.ContainsFunc(s.Table.Generated, d.isRetyped)
 }
@@ -65,7 +66,8 @@ func (d declared) narrowsTo(s *plan.Received) bool {
 
 func tableIdentity(s *plan.Received) string { return fmt.Sprintf("%q %q", s.Table.Name, s.Table.Key) }
 
-// conversionOf returns a text that two types share if they give a generated column the same values, as far as those fit.
+// conversionOf returns a name that is the same for all types that give a generated column the same values, provided
+// that the values fit the type.
 func conversionOf(t sqltype.Type) string {
 	switch {
 	case t.IsInt():

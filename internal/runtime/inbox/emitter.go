@@ -16,8 +16,8 @@ import (
 // Snapshots returns a snapshot of the store that has the kept input, like pebblestate.DB.Snapshot.
 type Snapshots = func() (*pebblestate.Snapshot, error)
 
-// OpenForReading returns an emitter with which the recorded ranges of any source can be read again. One that is
-// received reads from the store, and never contacts its server.
+// OpenForReading returns an emitter that can reread the recorded ranges of any source. For a source with a receiver,
+// the emitter reads from the store and never contacts the server.
 func OpenForReading(s *plan.Source, env plan.Env, store Snapshots) (emitter.Emitter, error) {
 	if s.Received == nil {
 		return s.Open(env)
@@ -43,7 +43,7 @@ func (*reader) Status() []emitter.Status        { return nil }
 func (*reader) Err() error                      { return nil }
 func (*reader) Close(context.Context) error     { return nil }
 
-// Ends reports none. Inbox.Ends has those of all tables.
+// Ends returns no offsets. Inbox.Ends returns them for all tables together.
 func (*reader) Ends(context.Context) (map[batch.Partition]int64, error) {
 	return map[batch.Partition]int64{}, nil
 }

@@ -42,7 +42,7 @@ func (in *Inbox) startFork(sources []*plan.Received) (*fork, error) {
 	return in.startForkOf(sources, plan.TablesOf(sources))
 }
 
-// startForkOf is startFork for the sources' tables with ranges.
+// startForkOf is like startFork, but takes the sources' tables separately, so that they can be limited to ranges.
 func (in *Inbox) startForkOf(sources []*plan.Received, tables []receiver.Table) (*fork, error) {
 	spool, err := in.newSpool()
 	if err != nil {
@@ -83,7 +83,7 @@ func (f *fork) awaitCopies(ctx context.Context) error {
 	}
 }
 
-// incomplete returns the tables of which the records lack a range, by source.
+// incomplete returns, by source, the tables for which the fork has missed a range of rows.
 func (f *fork) incomplete() (map[string]receiver.Suspension, error) {
 	return f.receiver.Incomplete(f.Saved().State)
 }
@@ -99,8 +99,8 @@ func (f *fork) catchUp(ctx context.Context) error {
 var errForkLags = batch.NewError(batch.Transient, batch.CodeTimeout, "copy",
 	errors.New("the changes that follow the copy do not catch up with those of the other tables"), "try again")
 
-// briefly limits the time for which batches wait for a fork that had already caught up.
-func briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+// withForkTimeout limits the time for which batches wait for a fork that had already caught up.
+func withForkTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, 30*time.Second, errForkLags)
 }
 
@@ -124,14 +124,14 @@ func (f *fork) changesUpTo(ctx context.Context, from int64, position uint64) (ex
 	return f.spool.upTo(ctx, all, position)
 }
 
-// join makes the inbox's receiver, which must not be running, follow the tables of a fork. In one transaction it logs
-// the records that first passes, the fork's changes from an offset on, and the end of the tables' suspension. The
-// receiver takes over at its own position, or at the given one if that is later.
+// join hands the tables of a fork over to the inbox's receiver, which must not be running. It logs one transaction with
+// three parts: the records that the function first adds, the fork's changes after the spool offset from, and a record
+// that ends each table's suspension. The receiver takes over at its own position, or at the given one if that is later.
 func (in *Inbox) join(ctx context.Context, f *fork, from int64, position uint64, first func(add recordFunc) error) error {
 	w := writer{in}
 	saved := w.Saved()
 	position = max(position, saved.Position)
-	waiting, cancel := briefly(ctx)
+	waiting, cancel := withForkTimeout(ctx)
 	defer cancel()
 	changes, err := f.changesUpTo(waiting, from, position)
 	if err != nil {

@@ -53,7 +53,7 @@ type Inbox struct {
 	cfg      Config
 	name     string
 	receiver receiver.Receiver
-	lanes    []*lane // as Config.Sources
+	lanes    []*lane // indexed like Config.Sources
 	byPart   map[batch.Partition]*lane
 
 	stop     context.CancelFunc
@@ -65,8 +65,8 @@ type Inbox struct {
 
 	// open has the latest records of the current transaction. Only the receiver's writing goroutine uses it.
 	open draft
-	// background gets the result of the write that Append has last started. It is nil once that has been taken. The same
-	// goroutine uses it.
+	// background receives the result of the last write that Append has started. It is nil once that result has been
+	// read. Only the receiver's writing goroutine uses it.
 	background chan error
 	// writing is held during a write of the note. It is taken before mu.
 	writing sync.Mutex
@@ -86,7 +86,7 @@ type Inbox struct {
 	bytes        int64  // of pending
 	aheadBytes   int64  // of the segments in memory that no batch can read yet, and no write has taken
 	note         note   // as the store has it
-	durable      uint64 // a position
+	durable      uint64 // the position of the last checkpoint that the store has
 	durableAt    uint64 // the number of segments up to it
 	room         chan struct{}
 	failure      error // why the receiver does not receive at present
@@ -99,15 +99,15 @@ type Inbox struct {
 	tables        lifecycle.Tables
 }
 
-// lane is one table's share of the log.
+// lane tracks the records of one table in the log.
 type lane struct {
 	*lifecycle.Table
 	source *plan.Received
-	// These are the offsets of the ends of the segments that are counted by Inbox.consistent and Inbox.segments.
+	// These are the table's end offsets at the last consistent checkpoint, and after the last closed segment.
 	consistent, end int64
 }
 
-// closed is a segment that is pending.
+// closed is a finished segment that no committed batch has read yet.
 type closed struct {
 	segment // without the records
 	number  uint64
@@ -212,7 +212,8 @@ func (in *Inbox) declare(ctx context.Context, snap *pebblestate.Snapshot) error 
 			return err
 		}
 		was := in.note.Tables[table.Source]
-		// A migration can empty a table whose pending records only continue it, as they do after the copy of a fill.
+		// A migration can empty a table whose pending records are only changes, without a load. That is the case after
+		// a fill has copied the table.
 		emptied := len(unloaded) > 0 && (l.Committed > was.Since || l.ContinuesFrom(was.Since))
 		// The user may have asked for the copy to get past a pending record on which a batch fails.
 		superseded := slices.Contains(in.note.Load, table.Source) && l.end > l.Committed

@@ -17,12 +17,12 @@ import (
 
 // note is what the store has for an inbox besides its segments. No result depends on it.
 type note struct {
-	// State, Load and Restored are those of receiver.Saved.
+	// State, Load and Restored store the fields of receiver.Saved with the same names.
 	State    []byte   `json:"state,omitempty"`
 	Load     []string `json:"load,omitempty"`
 	Restored bool     `json:"restored,omitempty"`
-	// Position is that of the last checkpoint when the log had the given number of whole segments. A later segment
-	// supersedes it.
+	// Position is the position of the last checkpoint when the note was written, and Segments is the number of segments
+	// up to it. A checkpoint in a later segment supersedes it.
 	Position uint64 `json:"position"`
 	Segments uint64 `json:"segments"`
 	// Tables has the sources of the last run.
@@ -35,7 +35,7 @@ type note struct {
 	Answer markAnswer `json:"answer,omitzero"`
 }
 
-// declared says since which offset a source has had its table and its columns.
+// declared records how a source's table and columns are declared, and the offset since which that has applied.
 type declared struct {
 	Layout string `json:"layout"`
 	Since  int64  `json:"since"`
@@ -73,7 +73,7 @@ func corrupt(name string, err error) error {
 
 // Loading is what a store has noted about the copying of tables.
 type Loading struct {
-	// Progress is the last description of it, and may be empty.
+	// Progress is the latest description of the copy's progress. It may be empty.
 	Progress string
 	// Begun says that the store has had an inbox.
 	Begun bool
@@ -81,7 +81,7 @@ type Loading struct {
 	Supplied bool
 }
 
-// LoadingOf returns that of a snapshot.
+// LoadingOf returns what a snapshot's notes say about the copying of tables.
 func LoadingOf(ctx context.Context, snap *pebblestate.Snapshot) (l Loading, _ error) {
 	notes, err := readNotes(ctx, snap)
 	for _, n := range notes { // order: maxima
@@ -159,7 +159,7 @@ func RequestLoad(ctx context.Context, db *pebblestate.DB, sources []string) erro
 	return editNotes(ctx, db, func(_ string, n *note) bool { return n.requestLoad(sources) })
 }
 
-// requestLoad adds those of some sources that the inbox has to n.Load, and reports whether that has changed.
+// requestLoad adds the given sources to n.Load, except those of other inboxes, and reports whether it has added any.
 func (n *note) requestLoad(sources []string) bool {
 	before := len(n.Load)
 	for _, source := range sources {

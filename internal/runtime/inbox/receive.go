@@ -96,7 +96,7 @@ func (in *Inbox) discardOpen(ctx context.Context) {
 func (in *Inbox) Err() error {
 	select {
 	case <-in.fatal:
-		return in.failure // which no longer changes
+		return in.failure // it no longer changes once fatal is closed
 	default:
 		return nil
 	}
@@ -222,7 +222,7 @@ func (in *Inbox) closeTail() {
 	}
 }
 
-// closeDraft makes the next segment of a draft, and empties that. The caller holds in.mu.
+// closeDraft turns a draft into the next segment, and empties the draft. The caller holds in.mu.
 func (in *Inbox) closeDraft(d *draft, end ending) {
 	s := segment{ending: end, position: in.position}
 	for _, table := range d.used {
@@ -304,7 +304,7 @@ func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
 	return nil
 }
 
-// segmentsToWrite returns those of some segments that the store may lack. The caller holds Inbox.mu.
+// segmentsToWrite returns those of the given segments that the store may lack. The caller holds Inbox.mu.
 func segmentsToWrite(all []*closed) (segments []pebblestate.InputSegment) {
 	for _, c := range all {
 		if c.data != nil {
@@ -314,8 +314,9 @@ func segmentsToWrite(all []*closed) (segments []pebblestate.InputSegment) {
 	return segments
 }
 
-// noteDurable notes that the store has a checkpoint that follows a number of segments. Among checkpoints that follow
-// the same segments, that of a note is the later. The caller holds in.mu.
+// noteDurable records that the store has the checkpoint at position, which follows the given number of segments. ofNote
+// says that the position comes from a note. It then replaces a position with the same number of segments, because it is
+// the later one. The caller holds in.mu.
 func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
 	if segments > in.durableAt || ofNote && segments == in.durableAt {
 		in.durable, in.durableAt = position, segments

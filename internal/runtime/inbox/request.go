@@ -45,7 +45,7 @@ func (in *Inbox) RequestLoad(ctx context.Context, sources []string) error {
 	})
 }
 
-// lanesOf returns the lanes of those of some sources that the inbox has.
+// lanesOf returns the lanes of the given sources. It ignores the sources of other inboxes.
 func (in *Inbox) lanesOf(sources []string) []*lane {
 	return slices.DeleteFunc(slices.Clone(in.lanes), func(l *lane) bool { return !slices.Contains(sources, l.Name) })
 }
@@ -67,8 +67,8 @@ var errClosed = batch.NewError(batch.Transient, batch.CodeUnavailable, "copy", e
 
 func (in *Inbox) closedError() error { return cmp.Or[error](in.Err(), errClosed) }
 
-// interruptibly calls f with a context that a request ends. It serves the request after f has returned, and the result
-// is then nil.
+// interruptibly calls f with a context that is cancelled if a request arrives. In that case it serves the request after
+// f has returned, and returns nil.
 func (in *Inbox) interruptibly(ctx context.Context, f func(context.Context) error) error {
 	running, interrupt := context.WithCancel(ctx)
 	taken := make(chan *request, 1)
@@ -101,7 +101,8 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// await calls holds until it returns true or an error. It is for rare waits, which need not end at once.
+// await polls the function holds until that returns true or an error. It is for rare waits, where the delay of polling
+// does not matter.
 func await(ctx context.Context, holds func() (bool, error)) error {
 	const pause = 10 * time.Millisecond
 	for {

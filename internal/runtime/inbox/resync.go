@@ -13,11 +13,12 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// resync is one attempt to end the suspension of some tables. Their stored rows do not change meanwhile. So it can
-// compare them with a copy at leisure, and then log the differences, followed by the changes since the copy.
+// resync is one attempt to end the suspension of some tables. Their stored rows do not change while they are suspended,
+// so it can compare them with a copy in the background. It then logs the differences, followed by the changes since the
+// copy.
 type resync struct {
 	lanes  []*lane
-	ranges []string // as lanes: see receiver.Suspension
+	ranges []string // one for each lane: see receiver.Suspension
 	cancel context.CancelCauseFunc
 	fork   *fork // nil until it has started; guarded by Inbox.mu
 }
@@ -136,7 +137,8 @@ func sourcesOf(lanes []*lane) (sources []*plan.Received) {
 	return sources
 }
 
-// findRepairs adds the records that make a stored table equal to its copy to a spool. within may be nil.
+// findRepairs compares a stored table with its copy, and adds the records that make them equal to repairs. within
+// limits the comparison to a range, and may be nil.
 func (in *Inbox) findRepairs(ctx context.Context, f *fork, table int, l *lane, within *receiver.Range, repairs *spool) error {
 	settled, err := in.awaitSettled(ctx, l, within != nil)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
-// spool keeps records and checkpoints in a scratch file. A frame begins with a uvarint. For a record that is one more
-// than its table, and the record follows with its length. For a checkpoint it is 0, and the position follows.
+// spool keeps records and checkpoints as frames in a scratch file. A record's frame is its table's index plus one as a
+// uvarint, followed by the length-prefixed record. A checkpoint's frame is a 0, followed by the position.
 //
 // One goroutine at a time may write. What has been flushed can be read concurrently.
 type spool struct {

@@ -36,8 +36,9 @@ const (
 	stagedRetry    = time.Second
 )
 
-// Stage begins to copy those of the next version's sources of this server that need it. It returns nil if none does, or
-// if no batch can run at present. The next version then loads them itself.
+// Stage begins to copy the tables that the next version of the pipeline needs. sources are all of that version's
+// sources for this server. It returns nil if no table needs a copy, if no batch can run at present, or if the server
+// has changed. The next version then loads its tables itself.
 func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, error) {
 	snap, err := in.cfg.DB().Snapshot()
 	if err != nil {
@@ -45,7 +46,7 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
-		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error it has all columns
+		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error, all columns count as lost
 		return in.hasRowsFor(s) && len(lost) == 0
 	})
 	if len(copied) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
@@ -83,9 +84,9 @@ func (s *Staged) Sources() (names []string) {
 // Status returns the progress of the copy.
 func (s *Staged) Status() receiver.Status { return s.fork.Load().receiver.Status() }
 
-// Read passes the records that it has not passed yet, up to the position of the committed batches. A chunk is valid only
-// during the call. Until the copies are finished and the batches have passed them, it passes nothing and returns false.
-// Once the inbox is closed, the records give the tables exactly the rows that belong to the last txid.
+// Read passes new records to yield, up to the position of the committed batches. A chunk is valid only during the call.
+// Read yields nothing and returns false until the copies are finished and the batches have reached their position. Once
+// the inbox is closed, the records give the tables exactly the rows that belong to the last txid.
 func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Chunk) error) (aligned bool, _ error) {
 	f := s.fork.Load()
 	if err := context.Cause(f.running); err != nil {
@@ -93,7 +94,7 @@ func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Ch
 	}
 	if isClosed(s.in.stopped) {
 		var cancel context.CancelFunc
-		ctx, cancel = briefly(ctx)
+		ctx, cancel = withForkTimeout(ctx)
 		defer cancel()
 	}
 	if !isClosed(f.copied) {
@@ -142,7 +143,8 @@ func (s *Staged) suspendIncomplete(f *fork, yield func(string, *batch.Chunk) err
 	return nil
 }
 
-// committedPosition also asks the store, which may have a batch that the inbox has not been notified of.
+// committedPosition returns the server position that the committed batches have reached. It also checks the store,
+// which may have a batch that the inbox has not been notified of.
 func (s *Staged) committedPosition(ctx context.Context) (uint64, error) {
 	snap, err := s.in.cfg.DB().Snapshot()
 	if err != nil {
@@ -221,7 +223,7 @@ func (s *Staged) Finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := briefly(ctx) // no executor would reopen a store that fails
+	ctx, cancel := withForkTimeout(ctx) // no executor would reopen a store that fails
 	defer cancel()
 	return next.join(ctx, s.fork.Load(), s.read, s.position, func(recordFunc) error { return nil })
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
 
-// findMarks reports the records of a part that begin or end a suspension. The caller holds Inbox.mu.
+// findMarks notes the records of a part that begin or end a suspension in the lane's lifecycle.Table. The caller holds
+// Inbox.mu.
 func (l *lane) findMarks(p *part) {
 	r := enc.NewReader(p.records)
 	for offset := p.start; offset < p.end(); offset++ {

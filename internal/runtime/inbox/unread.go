@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// SlotWarnings returns a line for people about each server that a store is attached to, and that p no longer reads.
+// SlotWarnings returns a warning for each server that a store is attached to, but that p no longer reads.
 func SlotWarnings(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (warnings []string, _ error) {
 	attached, err := Attached(ctx, db)
 	for _, server := range attached {

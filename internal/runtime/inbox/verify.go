@@ -38,7 +38,7 @@ type comparison struct {
 	within receiver.RangeFilter // nil for all rows
 }
 
-// newComparison sorts in db's directory. budget is as Config.Spill.
+// newComparison returns a comparison that sorts in db's directory. budget limits its memory, and 0 selects a default.
 func newComparison(db *pebblestate.DB, snap *pebblestate.Snapshot, source *plan.Received, budget int64) *comparison {
 	const defaultBudget = 128 << 20
 	pool := spill.NewPool(spill.Limits{Budget: cmp.Or(budget, defaultBudget)}, 1, func() (spill.File, error) {
@@ -180,7 +180,8 @@ func (in *Inbox) Verify(ctx context.Context, sources []string) ([]Verified, erro
 	return all, nil
 }
 
-// areCurrent reports whether none of some tables is suspended. It fails if waiting for that may be in vain.
+// areCurrent reports whether none of the given tables is suspended. It returns an error if a suspension may never end,
+// because the table has a fault or its resync has failed.
 func (in *Inbox) areCurrent(lanes []*lane) (bool, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -208,7 +209,7 @@ func checkCurrent(ctx context.Context, snap *pebblestate.Snapshot, source *plan.
 		errors.New("table "+source.Table.Source+" was suspended during the comparison: "+s.Cause), "try again")
 }
 
-// readTable passes the copy of a table to add, and then its records among some changes.
+// readTable passes the copy of a table to add, followed by that table's records in changes.
 func (f *fork) readTable(ctx context.Context, table int, changes extent, add func(record []byte) error) error {
 	own := func(of int, record []byte) error {
 		if of != table {
@@ -222,8 +223,8 @@ func (f *fork) readTable(ctx context.Context, table int, changes extent, add fun
 	return f.spool.records(ctx, changes, own)
 }
 
-// snapshotAfter waits until the batches have passed the copies of a fork. It returns a snapshot, and the position at
-// which the server's tables were as that has them.
+// snapshotAfter waits until the batches have reached the position of a fork's copies. It returns a snapshot, and the
+// server position that corresponds to the snapshot's rows.
 func (in *Inbox) snapshotAfter(ctx context.Context, f *fork) (_ *pebblestate.Snapshot, position uint64, _ error) {
 	err := await(ctx, func() (bool, error) { return in.appliedPosition() >= f.point, context.Cause(f.running) })
 	if err != nil {

@@ -51,7 +51,8 @@ func Horizon(legacy plan.Legacy, before, after int64) int64 {
 	}
 }
 
-// Prefix leads the keys of directories and runs. It is a whole key of the state and one more column.
+// Prefix returns the common prefix of the keys of directories and runs. It has one column more than the state's own
+// keys.
 func Prefix(s *state.Schema) (prefix []byte) {
 	for range s.Key {
 		prefix = value.AppendKeyNull(prefix)
@@ -187,7 +188,7 @@ func (d *Directory) Note(deltas *exchange.Shard) (keys int, err error) {
 	return keys, err
 }
 
-// Take moves out of their runs the keys that are due, too old, or may have deltas.
+// Take moves keys from their runs to d.Taken if their timers are due, if they are too old, or if they may have deltas.
 func (d *Directory) Take(ctx context.Context, get Getter, now int64) error {
 	for i := range d.runs {
 		r := &d.runs[i]

@@ -23,7 +23,8 @@ func DirectoryOf(s *state.Schema, key []byte) []byte {
 	return bytes.Clone(key[:len(key)-len(id)])
 }
 
-// Rewrite returns the row of a run with other values for its live entries. The other entries are never read again.
+// Rewrite returns the row of a run with the value of each live entry replaced by the result of f. The other entries
+// stay as they are, because they are never read again.
 func Rewrite(ctx context.Context, get Getter, directory, key, row []byte, f func(key, val []byte) ([]byte, error)) ([]byte, error) {
 	var d Directory
 	if err := d.Load(ctx, get, directory); err != nil {

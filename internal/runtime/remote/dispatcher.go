@@ -42,13 +42,13 @@ type Run interface {
 	End()
 }
 
-// Dispatcher has the slots compute the batches in flight. A nil remote, that of a single process, does nothing.
+// Dispatcher has the slots compute the batches in flight. A single process has a nil Dispatcher, which does nothing.
 type Dispatcher struct {
 	cluster  Cluster
 	plan     *plan.Plan
 	program  *compute.Program
 	limits   Limits
-	heavy    atomic.Bool // see isHeavy; of the batch that was read last
+	heavy    atomic.Bool // the result of isHeavy for the batch that was read last
 	sizer    sizer
 	byMaster atomic.Uint64 // see LeaveToMaster
 
@@ -63,7 +63,7 @@ type Limits struct {
 	Batches int64 // the most parts that the limits are divided into
 }
 
-// NewDispatcher returns the remote of an executor that leads a cluster.
+// NewDispatcher returns the dispatcher for an executor that leads a cluster.
 func NewDispatcher(c Cluster, pl *plan.Plan, p *compute.Program, limits Limits) *Dispatcher {
 	return &Dispatcher{cluster: c, plan: pl, program: p, limits: limits, jobs: map[*batch.Batch]*compute.Job{}}
 }

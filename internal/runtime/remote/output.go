@@ -52,7 +52,8 @@ func (r *jobRun) lastKind(ctx context.Context, tasks []compute.Task) (protocol.K
 	return kind, nil
 }
 
-// takeRefusals reads the replies to an Offer. A slot counts a task's rows without those that the job's record refuses.
+// takeRefusals reads the refused rows from the replies to an Offer. A slot numbers a task's rows without the ones that
+// the job's record already refuses, so their indices are adjusted here.
 func (r *jobRun) takeRefusals(j *compute.Job, replies []*spill.Blocks) error {
 	earlier := compute.ByOutlet(j.Refusals())
 	for _, reply := range replies {

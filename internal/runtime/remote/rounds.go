@@ -13,9 +13,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The master runs a batch's exchanges in rounds. A round is one call, and costs a round trip through Kafka. It has every
-// exchange whose input is complete, and goes only to the slots that have some of that input. It also has the exchanges whose
-// remaining input comes from the same round under the same key: each slot completes that by itself, and continues.
+// The master runs a batch's exchanges in rounds. A round is one call, and costs a round trip through Kafka. It includes
+// every exchange whose input is complete, and goes only to the slots that have some of that input. It also includes the
+// exchanges whose remaining input is produced in the same round under the same key. Such input never leaves its slot,
+// so each slot can continue without waiting for the others.
 //
 // The state stage still asks for the exchanges in the plan's order, so their tasks keep that order.
 
@@ -78,8 +79,9 @@ func (r *jobRun) schedule(current *compute.Step) {
 			total = state.ShardOf(e.Total.Key, r.master.program.Shards) % slots
 		}
 		for slot := range slots {
-			if len(step.Closing) > 0 || step.TimersDue && (total < 0 || slot == total) ||
-				slices.ContainsFunc(running, func(p *progress) bool { return p.slots[slot] }) {
+			mayHaveTimers := step.TimersDue && (total < 0 || slot == total)
+			runsOnSlot := func(p *progress) bool { return p.slots[slot] }
+			if len(step.Closing) > 0 || mayHaveTimers || slices.ContainsFunc(running, runsOnSlot) {
 				x.add(slot, slots)
 			}
 		}

@@ -21,7 +21,8 @@ const (
 	smallTime    = 200 * time.Millisecond
 )
 
-// leastShare divides a limit for all batches in flight into less than one of n ranges gets, if the last batch had as many.
+// leastShare returns a conservative estimate of the part of limit that one of a batch's n ranges gets. limit applies to
+// all batches in flight. The estimate assumes that the previous batch also had n ranges.
 func (r *Dispatcher) leastShare(limit int64, n int) int64 {
 	return limit / (2 * r.limits.Batches * int64(n))
 }
@@ -40,8 +41,9 @@ func (r *Dispatcher) isHeavy(tasks []compute.Task) bool {
 	return bytes > smallBytes || took > smallTime
 }
 
-// IsSmall reports whether a planned batch is a small batch of a cluster. One that may have been cut short by a limit is
-// part of a backlog, and is not. The size and cost of its records are not known yet, so those of the last batch count.
+// IsSmall reports whether a planned batch is a small batch of a cluster. A batch that a limit may have cut short is
+// part of a backlog, and is never small. The size and cost of its records are not known yet, so they are estimated from
+// the last batch.
 func (r *Dispatcher) IsSmall(b *batch.Batch) bool {
 	if r == nil || len(b.Ranges) > smallRanges || r.heavy.Load() {
 		return false
@@ -70,7 +72,7 @@ type jobRun struct {
 
 	rangeBytes int64 // see Dispatcher.Begin
 
-	exchanges []progress     // as Plan.Exchanges
+	exchanges []progress     // indexed like Plan.Exchanges
 	tasks     []compute.Task // that have finished, in no order
 
 	bySlots []int             // the sinks whose output the slots deliver

@@ -23,7 +23,7 @@ type sizer struct {
 // sample is the size of a partition's records from an offset on.
 type sample struct {
 	offset, recordBytes int64
-	// If a range has exceeded its limit at offset: its start, and the number of its records before offset.
+	// If a range has exceeded its limit at offset, these are its start and the number of its records before offset.
 	start, fitting int64
 	awaited        bool // that range has not been read again yet, so later ones must not replace the sample
 }

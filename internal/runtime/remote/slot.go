@@ -155,7 +155,7 @@ func (s *Slot) Step(x protocol.Execute) StepFunc {
 		if !stop() {
 			return nil, nil, context.Cause(ctx)
 		}
-		if err = cmp.Or(r.space.Err(), err); err != nil { // other errors may only follow from that of the space
+		if err = cmp.Or(r.space.Err(), err); err != nil { // the space's error may have caused err
 			return nil, nil, err
 		}
 		return reply, frames, nil

@@ -97,7 +97,7 @@ func eachDelta(d *plan.Deltas, take func(shard int, key, val []byte)) {
 	}
 }
 
-// takeFrames files the frames that a call has waited for.
+// takeFrames calls takeFrame for each frame that a call has waited for.
 func (r *slotRun) takeFrames(x protocol.Execute) error {
 	for i, frame := range x.Frames {
 		if err := r.takeFrame(x.Call.Needs[i].From, frame); err != nil {
@@ -107,7 +107,8 @@ func (r *slotRun) takeFrames(x protocol.Execute) error {
 	return nil
 }
 
-// takeFrame files the sections of a frame, which may be nil. Its deltas stay where they are.
+// takeFrame adds the sections of a frame, which may be nil, to the inboxes of their exchanges. Deltas are not copied,
+// and stay in the frame.
 func (r *slotRun) takeFrame(from int, blocks *spill.Blocks) error {
 	if blocks == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The deltas of a lookup stay with their slot. It asks the slots that hold the rows of their keys, which serve these in
-// the next round. The lookup runs in the round after that.
+// The deltas of a lookup stay on the slot that has produced them. That slot requests the rows for their keys from the
+// slots that hold them, which reply in the next round. The lookup runs in the round after that.
 
 // ask sends each key among the deltas of a lookup to the slot that holds its row, once.
 func (r *slotRun) ask(exchange int, all []taskDeltas) {

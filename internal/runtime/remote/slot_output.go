@@ -19,7 +19,7 @@ type slotOutput struct {
 	sinks    []int // their indices
 	delivers bool  // the run may commit; otherwise only the digests are needed
 
-	routers  []sink.Router  // as Plan.Sinks; each is nil until it is needed
+	routers  []sink.Router  // indexed like Plan.Sinks; each is nil until it is needed
 	outbound []outputWriter // for each slot, this one included
 	own      outputInbox
 	kept     *spill.Blocks // after the Offer: the accepted output, for the journal
@@ -123,7 +123,7 @@ func (r *slotRun) sendOutput() {
 	}
 }
 
-// takeOutput files a block of another slot's output.
+// takeOutput adds a block of encoded output to the records that this slot delivers.
 func (r *slotRun) takeOutput(block []byte) error {
 	return r.output.own.addBlock(r.job.Space, block, len(r.plan.Sinks))
 }

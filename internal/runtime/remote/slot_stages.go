@@ -120,8 +120,8 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (_ *spill.Blo
 	return body.take(), frames, nil
 }
 
-// finishStep routes the output of a step's tasks, and adds its reply to the body. What is for this slot is there for the
-// next step of the same call.
+// finishStep routes the output of a step's tasks, and adds its reply to the body. Output for this slot goes straight to
+// its inboxes, so that the next step of the same call can use it.
 func (r *slotRun) finishStep(reply *stepReply, body *messageWriter) error {
 	for i := range reply.Tasks {
 		r.program.Summarize(&reply.Tasks[i])
@@ -149,7 +149,7 @@ func (r *slotRun) finishStep(reply *stepReply, body *messageWriter) error {
 
 // takeJob reads the job, and loads its static tables.
 func (r *slotRun) takeJob(ctx context.Context, in *enc.Reader) error {
-	readChoices(in) // Step has followed them
+	readChoices(in) // skip them: Step has already applied them
 	j, before, digests := readJob(in, r.worker.cfg.Logger)
 	j.Space = r.space
 	r.job = j
@@ -254,7 +254,7 @@ func (r *slotRun) sendClosed(req *exchangeRequest, shards []iter.Seq2[[]state.Wr
 	return n, nil
 }
 
-// DropWindows completes the write sets with the windows that the master has dropped.
+// dropWindows completes the write sets with the windows that the master has dropped.
 func (r *slotRun) dropWindows(in *enc.Reader) error {
 	for range in.Count(2) {
 		name, starts := in.String(), readByteLists(in)

@@ -51,7 +51,8 @@ func (r *Dispatcher) ServeTable(request []byte) ([]byte, error) {
 	return appendPart(enc.AppendBool(nil, last), page), malformed(in.Done())
 }
 
-// table returns what Static.Build makes of a version of a static table.
+// table returns the result of Static.Build for a version of a static table. It fetches the version from the master
+// unless it is cached.
 func (w *Worker) table(ctx context.Context, index int, digest uint64) (any, error) {
 	if err := w.loading.Acquire(ctx); err != nil {
 		return nil, err

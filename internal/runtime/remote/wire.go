@@ -18,9 +18,9 @@ import (
 
 // This file encodes the master's calls to the slots, and reply.go their replies. They are never stored.
 
-// WireVersion changes with whatever workers of different builds exchange or share, and then prevents a rolling upgrade:
-// workers of different wire versions do not join one cluster. The calls and replies may change without it,
-// because they carry the pipeline's version, which covers the build, and those of other versions are dropped.
+// WireVersion must be raised when anything changes that workers of different builds exchange or share. That prevents a
+// rolling upgrade, because workers of different wire versions do not join one cluster. Calls and replies can change
+// without it: they carry the pipeline's version, which covers the build, and workers drop those of other versions.
 const WireVersion = 5
 
 // The first byte of a step. A call has one step, or one for each exchange of a round; its reply has a stepReply for each.

@@ -17,7 +17,7 @@ type Send struct{ Envelope }
 // Execute runs one step. [Slot.Executed] answers it, even after Cancel.
 type Execute struct {
 	Call   Call
-	Frames []*spill.Blocks // as Call.Needs
+	Frames []*spill.Blocks // one for each of Call.Needs
 	// Over lists the runs whose write sets lie between the store and this run, oldest first.
 	Over []Run
 }

@@ -53,8 +53,8 @@ func (s *Slot) withdrawDead() {
 	}
 }
 
-// undelivered reports whether a write set may have output that the targets lack. For a restored one, only they and the
-// master can tell.
+// undelivered reports whether a write set may have output that the targets lack. For a write set that was restored from
+// the journal, it assumes so unless the master has announced its delivery.
 func (s *Slot) undelivered(p Prepared[*work]) bool {
 	return p.Txid > s.delivery.done && (p.Value == nil && p.Txid > s.decision.Delivered || p.Value != nil && p.Value.offers)
 }
@@ -72,5 +72,5 @@ func (m *Master) Delivered(txid batch.Txid) bool {
 	return !slices.ContainsFunc(m.furthest, func(r Report) bool { return r.Applied < txid })
 }
 
-// Receipts returns the receipts of a slot's report that Delivered goes by.
+// Receipts returns the receipts from a slot's report with the highest applied txid, which Delivered also uses.
 func (m *Master) Receipts(slot int) string { return m.furthest[slot].Receipts }

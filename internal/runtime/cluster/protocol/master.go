@@ -56,7 +56,7 @@ type run struct {
 }
 
 // NewMaster returns the master of an epoch. The caller must have fenced all earlier masters and read the ledger to its
-// end, which is committed.
+// end. committed is the ledger's last entry.
 func NewMaster(epoch batch.Epoch, slots int, committed Ref, p Placement) *Master {
 	m := &Master{epoch: epoch, placement: p, committed: committed, reports: make([]Report, slots)}
 	m.furthest = make([]Report, slots)

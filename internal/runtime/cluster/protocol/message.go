@@ -31,7 +31,8 @@ type Placement struct {
 	Generation uint64
 	// Seeded is set once every slot has its rows in its journal. Batches run only then.
 	Seeded bool
-	// Delivered is a txid up to which all slots have delivered their output. A journal cannot say so of its last record.
+	// Delivered is a txid up to which all slots have delivered their output. Slots need it because a journal cannot
+	// show whether its last record was delivered.
 	Delivered batch.Txid
 }
 
@@ -41,7 +42,7 @@ const ToMaster = -1
 // Envelope is a message with its recipient.
 type Envelope struct {
 	To int // a slot, or ToMaster
-	// Epoch is that of the recipient. If it is 0, the message is for every process that believes to have that role.
+	// Epoch is the recipient's epoch. If it is 0, the message is for every process that believes it has that role.
 	Epoch   batch.Epoch
 	Message Message
 }
@@ -184,7 +185,7 @@ type Ack struct {
 type Failure struct {
 	Run   Run
 	Slot  int
-	Cause []byte // as the body of a failed reply
+	Cause []byte // encoded like the body of a failed reply
 }
 
 // Error makes a Failure the error of its run.

@@ -23,7 +23,7 @@ type Slot struct {
 	work []*work // in the order of arrival
 	// pending follows the store without a gap. The work of a restored write set is nil.
 	pending   Pending[*work]
-	committed batch.Txid // pending leads there
+	committed batch.Txid // the last txid known to be committed; the store and pending cover it
 	sealed    Run        // the last that was added to pending
 	appends   []*work    // waiting for the journal; the first is in progress
 	applying  bool
@@ -241,8 +241,8 @@ func (s *Slot) Executed(r Run, body *spill.Blocks, frames []*spill.Blocks, faile
 	s.advance()
 }
 
-// seal adds a run's write sets to those that are pending. It skips a run that has been overtaken, which the master has
-// therefore ended.
+// seal adds a run's write sets to those that are pending. It skips a run that a later one has overtaken, because the
+// master must have ended it.
 func (s *Slot) seal(w *work, previous Ref) {
 	if _, ok := s.between(previous); !ok || w.run.Compare(s.sealed) < 0 || w.ref.Txid <= s.committed {
 		return

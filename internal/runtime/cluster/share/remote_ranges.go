@@ -75,7 +75,7 @@ type merge struct {
 	read    stageport.SlotRead // with the ranges that have not been assigned to the streams
 	streams []stream           // by slot
 	memory  quota.Account
-	held    time.Time // when the slots were last reminded of the snapshot
+	held    time.Time // when the slots were last asked to keep the snapshot
 }
 
 // stream is one slot's part of a merge.
@@ -142,8 +142,8 @@ func inOneShardOfIndex(keys stageport.Range) bool {
 	return state.IsIndexKey(keys.From) && bytes.HasPrefix(keys.To, keys.From[:shardBytes])
 }
 
-// refill fetches more rows. Slots run out of them at about the same time, so all that have few left are asked together.
-// The others are reminded of the snapshot in time, also for the reads that follow this one.
+// refill fetches more rows. Slots run out of rows at about the same time, so it fetches from all that have few left
+// together. It also regularly asks all slots to keep the snapshot, for this read and for the ones that follow.
 func (m *merge) refill(ctx context.Context) error {
 	hold := time.Since(m.held) > keepSuperseded/4
 	if hold {
@@ -204,7 +204,7 @@ func (m *merge) fetchPage(ctx context.Context, slot int) error {
 	return nil
 }
 
-// rangesFrom removes what is read before a key from some ranges, one of which has that key.
+// rangesFrom trims ranges so that the read resumes at key. One of the ranges must contain that key.
 func (m *merge) rangesFrom(ranges []stageport.Range, key []byte) []stageport.Range {
 	next := stageport.Range{From: key, To: append(slices.Clip(key), 0)}
 	for len(ranges) > 1 && m.precedes(ranges[0], next) {

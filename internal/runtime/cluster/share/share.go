@@ -3,8 +3,9 @@
 // A slot's journal is authoritative. It holds an image of the rows at a committed txid, and then the write sets of each
 // batch that the slot has prepared, whether or not the batch committed. The local database holds committed write sets
 // only, and the journal's mark after the last of them. All write sets that can still commit follow that mark, so a
-// restore continues there, and an image is taken there. A record also holds the output that the slot delivers, which
-// the caller does before it applies the record. The receipts for that output outlast the record, with the mark.
+// restore continues there, and an image is taken there. A record also holds the slot's output, which the caller
+// delivers before it applies the record. The receipts for that output are stored with the mark, so they remain after
+// the record has been trimmed.
 //
 // docs/internals/format.md describes the records.
 package share
@@ -43,7 +44,7 @@ const (
 // Config describes a slot.
 type Config struct {
 	Slot, Slots int
-	// Journal is the slot's. The caller holds its lease, and closes it.
+	// Journal is the slot's journal. The caller holds its lease, and closes it.
 	Journal txstate.Journal
 	// Store configures the local database, in a directory of its own. The number of shards comes from the master's store.
 	Store pebblestate.Options
@@ -74,7 +75,7 @@ type Restored struct {
 }
 
 // Share is the data of one slot. Append, Apply, Compact and Serve may run concurrently with each other, but only Serve
-// with itself. After an error of Append, Apply or Seed, the caller must close it.
+// allows several calls at once. After an error from Append, Apply or Seed, the caller must close the share.
 type Share struct {
 	cfg     Config
 	db      atomic.Pointer[pebblestate.DB]
@@ -186,7 +187,7 @@ func (s *Share) Output(ref protocol.Ref) *spill.Blocks {
 	return s.pending[i].Value.output
 }
 
-// Receipts returns those of the batches that are applied.
+// Receipts returns the receipts of the batches that have been applied.
 func (s *Share) Receipts() deliver.Receipts {
 	s.mu.Lock()
 	defer s.mu.Unlock()
