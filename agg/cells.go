@@ -4,8 +4,9 @@
 // # Cells
 //
 // A state's value is a row of cells, one per aggregate. Each cell is a tag and a payload that can be read without a
-// schema (see docs/internals/values.md). A batch's deltas have the same form. Merge combines two deltas, or a value and
-// a later delta, without knowing the pipeline, so a store can merge at any time. Results returns what queries show.
+// schema (see internal/base/value/README.md). A batch's deltas have the same form. Merge combines two deltas, or a
+// value and a later delta, without knowing the pipeline, so a store can merge at any time. Results returns what queries
+// show.
 //
 // Merge is exactly associative for the cells that Exact lists: any grouping of the same sequence of deltas gives the
 // same bytes. It also cannot fail on stored data, because counts and integer sums have 128 bits and the terms of

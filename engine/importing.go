@@ -26,7 +26,7 @@ type Import struct {
 //	Rows   []ImportedRow  each key once, in any order
 type ImportedState = compute.ImportedState
 
-// ImportedRow is a row in the store's encoding (docs/internals/values.md), as a pebblestate.Snapshot returns it:
+// ImportedRow is a row in the store's encoding (internal/base/value/README.md), as a pebblestate.Snapshot returns it:
 //
 //	Key, Value []byte
 type ImportedRow = compute.ImportedRow

@@ -8,7 +8,7 @@
 // exits. DB's methods are safe for concurrent use, and writes are serialised. After an error that wraps
 // ErrUnknownOutcome the handle is unusable: close it, reopen the database and read the txid.
 //
-// The byte layout is described in docs/internals/format.md.
+// The byte layout is described in README.md.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Only
 // the [DB] and [Snapshot] values that supported packages take and return are supported.

@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// FormatVersion is the version of everything that docs/internals/format.md describes.
+// FormatVersion is the version of the store's layout. docs/internals/format.md says which changes raise it.
 const FormatVersion = 2
 
 // The names in the data directory.

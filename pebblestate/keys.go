@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
-// The first byte of every key. docs/internals/format.md describes what follows.
+// The first byte of every key. README.md describes what follows.
 const (
 	kindInput     = 0x00 // see input.go
 	kindMeta      = 0x01 // name

@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/replay"
 )
 
-// Where things lie in the store, as docs/internals/format.md says.
+// Where things lie in the store, as pebblestate/README.md says.
 const (
 	kindChangesKey = 0x08
 	kindRowKey     = 0x10

@@ -4,7 +4,7 @@
 //	p := engine.New("words", engine.KeptBy(zk))
 //
 // The record in ZooKeeper is never ahead of the pipeline's store, and losing it loses no data: see package
-// txstate/zkstore. docs/internals/zookeeper.md describes the znodes.
+// txstate/zkstore, whose README.md describes the znodes.
 package zookeeper
 
 import (

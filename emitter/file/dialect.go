@@ -124,7 +124,7 @@ func parseFingerprint(s string) (f fingerprint, ok bool) {
 }
 
 // identity is the parsed form of batch.Position.Identity. It identifies the bytes before a position, and records how
-// they were read. docs/internals/format.md describes its text.
+// they were read. README.md describes its text.
 type identity struct {
 	at fingerprint // zero for a position that is known by its offset alone
 	dialect

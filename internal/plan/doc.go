@@ -38,7 +38,7 @@
 // internal/op with an Operator and an Install function, which sets the Kind of an exchange to a Process. Package
 // internal/op/dedup is a small example. Package vecop and package engine each call Install. They also encode the deltas
 // that their tasks send to the operator, and set Exchange.Next to a StageTask that decodes what it emits.
-// docs/internals/architecture.md lists the steps in the compiler and in the languages.
+// internal/op/README.md lists the steps in the compiler and in the languages.
 //
 // # Adding a source or a sink
 //

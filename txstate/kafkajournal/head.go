@@ -6,7 +6,7 @@ import (
 )
 
 // The topic is a sequence of units. A unit is one transaction: the chunks of at most one record of the store, then a
-// head. These are the keys of the Kafka records; docs/internals/format.md describes them.
+// head. These are the keys of the Kafka records; pebblestate/README.md describes them.
 const (
 	keyWrite   = "write"   // a chunk of an appended record
 	keyImage   = "image"   // a chunk of a record of an image

@@ -1,6 +1,6 @@
 // Package zkstore keeps a pipeline's record and lock in ZooKeeper, below <path>/<id>. The record holds the committed
 // txid and every partition's position as JSON. It is a txstate.Recorder, which is called only after a commit has been
-// synced, so it never leads the store. docs/internals/zookeeper.md describes the znodes and the order of writes.
+// synced, so it never leads the store. README.md describes the znodes and the order of writes.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md).
 // Configure ZooKeeper with package connect/zookeeper.

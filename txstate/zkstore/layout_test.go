@@ -42,7 +42,7 @@ func saved(source, topic string, number int32, next int64, txid batch.Txid) txst
 	}
 }
 
-// TestLayout compares every kind of node with the files that docs/internals/zookeeper.md refers to.
+// TestLayout compares every kind of node with the files that README.md refers to.
 func TestLayout(t *testing.T) {
 	at := txstate.Point{
 		Txid: 12, Epoch: 3, Time: time.Date(2026, 12, 1, 10, 0, 1, 500e6, time.UTC), Chain: 0x9f31c2,

@@ -5,7 +5,7 @@
 // and on timing, so a buffer must give the same result whenever, and however often, it is spilled.
 //
 // A space remembers its first failure, and writers discard their input after it. The owner of the space must therefore
-// check [Space.Err] before it uses a result. docs/internals/spilling.md describes the users of this package.
+// check [Space.Err] before it uses a result. README.md describes the users of this package.
 package spill
 
 import (

@@ -2,7 +2,7 @@
 // values do, and every encoding can be read without knowing what it holds. No decoder panics on garbage.
 //
 // Three encodings: keys (AppendKey: order preserving, self-delimiting), binary (AppendBinary: compact) and text
-// (AppendJSON, AppendText: for people and other programs). The bytes are described in docs/internals/values.md;
+// (AppendJSON, AppendText: for people and other programs). The bytes are described in README.md;
 // they are stored in databases, so a change of them is a change of the storage format. Codec and Row apply the
 // first two to Go types.
 //

@@ -22,7 +22,7 @@
 //
 // A value of an Interval is the key's rows by time. Each is a byte (bit 0: side, bit 1: matched), varint time and bytes
 // row. Semantics version 2 adds maps and segments, which are further rows of the operator's own state. The runtime
-// packs the keys of a join that emits unmatched rows into runs (docs/internals/format.md).
+// packs the keys of a join that emits unmatched rows into runs (internal/op/README.md).
 //
 // When a value of over 16 KiB changes, it becomes byte 5, varint timer, varint unmatched rows, varint bound of their
 // deadlines, uvarint last serial number, and bytes opstate.Map of each side. That maps time and serial number to the

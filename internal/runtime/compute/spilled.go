@@ -10,7 +10,7 @@ import (
 )
 
 // This file moves the writes of a shard to disk when memory is short, and makes write sets of them that have the same
-// content and digests as those in memory. See docs/internals/spilling.md.
+// content and digests as those in memory. See internal/base/spill/README.md.
 
 // spilledOutput is the part of a shardOutput that has been moved to disk.
 type spilledOutput struct {

@@ -15,7 +15,7 @@ import (
 )
 
 // A slot's journal stores the output of a batch as sections, each with some records for one sink.
-// docs/internals/format.md describes them. A block holds whole sections, and at most one for each sink.
+// internal/runtime/cluster/share/README.md describes them. A block holds whole sections, and at most one for each sink.
 
 // keptBlockBytes is about the size at which a block ends.
 const keptBlockBytes = 128 << 10

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
-// segmentVersion is the first byte of a stored segment. docs/internals/format.md describes the rest.
+// segmentVersion is the first byte of a stored segment. README.md describes the rest.
 const segmentVersion = 1
 
 // ending says where a segment ends.

@@ -1,6 +1,6 @@
-// Package packing packs the short-lived keys of a plan.Packable into runs (docs/internals/format.md). A key with a row and a
-// timer of its own costs the store four operations. A run holds all such keys that one batch leaves in one shard, and is
-// written once and deleted once. The shard's directory lists its runs and has one timer for all of them.
+// Package packing packs the short-lived keys of a plan.Packable into runs (internal/op/README.md). A key with a row and
+// a timer of its own costs the store four operations. A run holds all such keys that one batch leaves in one shard, and
+// is written once and deleted once. The shard's directory lists its runs and has one timer for all of them.
 //
 // Invariant: a key has either a row or one live entry in a run (TestRunsChangeNoResult).
 package packing

@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// packing lists the roles of the states that may store many keys in one row, or one key in many (docs/internals/format.md).
+// packing lists the roles of the states that may store many keys in one row, or one key in many
+// (internal/op/README.md).
 var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex}
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.

@@ -28,8 +28,9 @@
 //
 // # Lock order
 //
-// Store.reopening is taken before Store.mu, and is the only lock that is held during I/O: while the database is closed
-// and reopened. Readers never take it. Every other mutex is a leaf. While it is held no other lock is taken, and
-// neither the executor, the runner, a mirror nor a user's callback is called.
-// These mutexes therefore have no order among themselves or with the executor's.
+// Store.reopening is taken before reloadWork.mu, and both before Store.mu. The first is held while the database is
+// closed and reopened, and readers never take it. The second is held while a reload migrates the store, so code that
+// closes the store first cancels that migration. Most other mutexes are leaves, and are marked so where they are
+// declared. While a leaf is held no other lock is taken, and neither the executor, the runner, a mirror nor a user's
+// callback is called.
 package run

@@ -7,7 +7,7 @@
 // delivers before it applies the record. The receipts for that output are stored with the mark, so they remain after
 // the record has been trimmed.
 //
-// docs/internals/format.md describes the records.
+// README.md describes the records.
 package share
 
 import (
