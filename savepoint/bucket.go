@@ -101,10 +101,13 @@ func (o *objects) put(ctx context.Context, info Info, dir string) error {
 	if errors.Is(err, fs.ErrExist) {
 		// Another process wrote it, or we did and the reply was lost. The store's name shows which.
 		found, lerr := o.load(ctx, info.Name)
+		if lerr != nil { // the savepoint may be ours, so its files must stay
+			return lerr
+		}
 		if bytes.Equal(found, meta) {
 			return nil
 		}
-		return errors.Join(errNameTaken(info.Name), lerr, o.discard(ctx, o.key(info.Name, info.Store+"/")))
+		return errors.Join(errNameTaken(info.Name), o.discard(ctx, o.key(info.Name, info.Store+"/")))
 	}
 	return err // even a failed write may have taken effect, so keep the files; sweep removes them if it has not
 }

@@ -267,6 +267,30 @@ func TestBucketAway(t *testing.T) {
 	}
 }
 
+func TestASavepointWhoseOutcomeIsUnknownKeepsItsFiles(t *testing.T) {
+	m := newMemory()
+	var wrote string // the request whose reply was lost
+	m.fault = func(_ int, op, key string, done bool) error {
+		switch {
+		case !strings.HasSuffix(key, "savepoint.json"):
+		case wrote == "" && done:
+			wrote = op
+			return away(op, key)
+		case wrote != "" && op != wrote:
+			return away(op, key)
+		}
+		return nil
+	}
+	p := m.place()
+	if _, err := tryCreate(t.Context(), t, p, store(t, 4), "one"); err == nil {
+		t.Fatal("the savepoint is reported as created")
+	}
+	m.fault = nil
+	if _, err := p.Verify(t.Context(), "one"); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestBucketGone: a bucket that stays away is told as that after some attempts, and one that refuses at once.
 func TestBucketGone(t *testing.T) {
 	m := newMemory()
