@@ -150,6 +150,9 @@ func write(dir string, in *scripted.Input) error {
 		return err
 	}
 	for id, s := range in.Sources { // order: each source has its own file
+		if id+recordsExt == batchesFile {
+			return fmt.Errorf("source %s cannot be recorded, because %s lists the batches: give the source another name", id, batchesFile)
+		}
 		var lines []any
 		if s.Fields != nil {
 			lines = append(lines, map[string]any{"fields": s.Fields})
