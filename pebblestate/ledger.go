@@ -28,8 +28,9 @@ func (db *DB) Ledger() (first, last batch.Txid) {
 
 // LedgerBytes returns the disk space of the entries from a txid onwards and of their kept changes and input. Data that
 // is only in memory and the write-ahead log is not counted.
-func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
-	err = db.background(func() error {
+func (db *DB) LedgerBytes(from batch.Txid) (int64, error) {
+	var total int64
+	err := db.background(func() error {
 		_, spans, err := db.ledgerSpans(context.Background(), from)
 		if err != nil {
 			return err
@@ -43,7 +44,10 @@ func (db *DB) LedgerBytes(from batch.Txid) (total int64, err error) {
 		}
 		return nil
 	})
-	return total, err
+	if err != nil { // the function may still be running
+		return 0, err
+	}
+	return total, nil
 }
 
 // TrimLedger removes the ledger entries below keepFrom, their kept changes and input, and the plans that only they
