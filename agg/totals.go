@@ -158,7 +158,8 @@ func (t *Totals) AppendCell(dst []byte) []byte {
 }
 
 func (t *Totals) floatSum() float64 {
-	switch nan, plus, minus := t.special[0] > 0, t.special[1] > 0, t.special[2] > 0; {
+	nan, plus, minus := t.special[0] > 0, t.special[1] > 0, t.special[2] > 0
+	switch {
 	case nan || plus && minus:
 		return math.NaN()
 	case plus:

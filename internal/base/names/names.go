@@ -87,7 +87,10 @@ func distance(a, b []rune) int {
 				cur[j] = min(cur[j], before[j-2]+1)
 			}
 		}
-		before, prev, cur = prev, cur, before
+		oldest := before
+		before = prev
+		prev = cur
+		cur = oldest
 	}
 	return prev[len(b)]
 }

@@ -109,7 +109,8 @@ func (c *Cursor) sink(i int) {
 		if child >= len(c.heap) || !c.heap[child].before(c.heap[i]) {
 			return
 		}
-		c.heap[i], c.heap[child], i = c.heap[child], c.heap[i], child
+		c.heap[i], c.heap[child] = c.heap[child], c.heap[i]
+		i = child
 	}
 }
 

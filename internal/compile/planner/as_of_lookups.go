@@ -36,7 +36,8 @@ func asOfLookups(root *node, columns *algebra.Columns) *node {
 		bounds, equalities := split(conditions, func(c *expr) bool {
 			op, l, r, ok := sqlfunc.AsComparison(c)
 			if op == ">=" {
-				op, l, r = "<=", r, l
+				op = "<="
+				l, r = r, l
 			}
 			return ok && op == "<=" && l.Column == versions.EventTime() && r.Column == left.EventTime()
 		})

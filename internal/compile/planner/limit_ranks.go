@@ -33,7 +33,8 @@ var mirrored = map[string]string{"=": "=", "<": ">", "<=": ">=", ">": "<", ">=":
 func upperBound(c *expr, rank id) (limit int64, exact bool) {
 	op, l, r, ok := sqlfunc.AsComparison(c)
 	if ok && l.Op == scalar.Constant {
-		op, l, r = mirrored[op], r, l
+		op = mirrored[op]
+		l, r = r, l
 	}
 	if !ok || l.Column != rank || r.Op != scalar.Constant || r.Value.IsNull() || r.Value.Int() < 1 {
 		return 0, false

@@ -140,7 +140,8 @@ func withoutUselessNulls(n *node, conditions []*expr) (kind algebra.Kind, left, 
 	if kind == algebra.Full && needs(left) {
 		kind = algebra.Left
 	} else if kind == algebra.Full && needs(right) {
-		kind, left, right = algebra.Left, right, left
+		kind = algebra.Left
+		left, right = right, left
 	}
 	if kind == algebra.Left && needs(right) && guardsOf(kind, left, right, n.Exprs) == nil {
 		kind = algebra.Inner

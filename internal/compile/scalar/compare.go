@@ -118,7 +118,8 @@ func comparable(a, b vec.Kind) bool {
 func (b *Builder) Compare(s Source, operator string, l, r *Expr) *Expr {
 	name, equality := operator, operator == "==" || operator == "!="
 	if l.constant() && !r.constant() { // the kernels expect a constant on the right
-		l, r, name = r, l, cmp.Or(flipped[name], name)
+		l, r = r, l
+		name = cmp.Or(flipped[name], name)
 	}
 	l, r = sameNumbers(l, r)
 	var asDecimal Literal

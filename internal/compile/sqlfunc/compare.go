@@ -35,7 +35,8 @@ func NotDistinct(l, r *scalar.Expr) *scalar.Expr { return compareNode("==", scal
 
 func compareNode(name string, meaning int, l, r *scalar.Expr) *scalar.Expr {
 	if isConstant(l) && !isConstant(r) { // the kernels are faster with a constant on the right
-		l, r, name = r, l, cmp.Or(mirrored[name], name)
+		l, r = r, l
+		name = cmp.Or(mirrored[name], name)
 	}
 	e := node(scalar.Compare, Bool.Column(), infix(l.Text, strings.Replace(name, "==", "=", 1), r.Text), l, r)
 	e.Name, e.N = name, meaning

@@ -165,7 +165,8 @@ func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
 	found, types, i := d.direct.after.Found(), d.types(), to.Row
 	d.parts.Omitted = d.direct.omitted[:0]
 	for k, c := range to.Columns {
-		switch f, t, kind := &found[k], &types[k], c.Type.Kind; {
+		f, t := &found[k], &types[k]
+		switch kind := c.Type.Kind; {
 		case f.Kind == jsonscan.Missing:
 			d.parts.Omitted = append(d.parts.Omitted, k)
 			d.direct.omitted = d.parts.Omitted

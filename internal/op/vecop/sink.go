@@ -154,7 +154,8 @@ func (s *writeStep) run(sel []int32) []int32 {
 	}
 	out, removed := s.out, s.removed
 	out.reserve(len(sel))
-	record, firstRow, size, dropped := int32(-1), 0, 0, false // the output of the current record
+	// These describe the output of the current record.
+	record, firstRow, size, dropped := int32(-1), 0, 0, false
 	for _, i := range sel {
 		remove := len(removed) > 0 && removed[0] == i
 		if remove {

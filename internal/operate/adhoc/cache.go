@@ -58,7 +58,9 @@ func (c *cache) put(key cacheKey, p *Prepared) {
 // REQUIRES: c.mu is held.
 func (c *cache) add(key cacheKey, p *Prepared) {
 	if c.young == nil || c.size+p.Size > c.limit {
-		c.young, c.old, c.size = map[cacheKey]*Prepared{}, c.young, 0
+		c.old = c.young
+		c.young = map[cacheKey]*Prepared{}
+		c.size = 0
 	}
 	c.young[key], c.size = p, c.size+p.Size
 }

@@ -183,7 +183,8 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 			return err
 		}
 		t = next
-		r.startOver, r.fresh, r.refill = false, false, nil // no restart may repeat them
+		// A restart must not repeat these.
+		r.startOver, r.fresh, r.refill = false, false, nil
 	}
 }
 

@@ -163,7 +163,9 @@ func interval(k *keyWriter, op intervalJoin) ([]byte, error) {
 func session(k *keyWriter, op *keyedwindow.Session) ([]byte, error) {
 	r, val := k.value, k.value.Rest()
 	for range r.Count(1) {
-		_, _, _ = r.Varint(), r.Varint(), r.Bytes()
+		r.Varint()
+		r.Varint()
+		r.Bytes()
 	}
 	for range r.Count(1) {
 		_, _ = r.Varint(), r.Varint()

@@ -68,7 +68,9 @@ func (d delivery) refusal(found []sink.Refusal, j *compute.Job) error {
 // already lacks.
 func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]txstate.Refusal) (rows []txstate.Refusal) {
 	var task batch.Partition
-	first, before, skipped := 0, 0, 0 // the position of the piece's first record, and how many of its task precede that
+	first := 0  // the position of the piece's first record
+	before := 0 // how many records of its task precede that
+	skipped := 0
 	for part := range d.out.Pieces() {
 		if len(found) == 0 {
 			break

@@ -22,33 +22,35 @@ func TestNoStatementHidesInACondition(t *testing.T) {
 	})
 }
 
-func TestNoAppendHidesInAMultipleAssignment(t *testing.T) {
+func TestNoAssignmentIsCrowded(t *testing.T) {
 	texts(t, func(name string, content []byte) {
 		if isProductCode(name) {
-			for _, f := range hiddenAppends(t, name, content) {
+			for _, f := range crowdedAssignments(t, name, content) {
 				t.Error(f)
 			}
 		}
 	})
 }
 
-func TestWhichAppendsAreHidden(t *testing.T) {
+func TestWhichAssignmentsAreCrowded(t *testing.T) {
 	for statement, want := range map[string]int{
 		"a = append(a, x)":           0,
 		"a, err = f(append(a, x))":   0,
+		"a, b, c = f()":              0,
+		"a, b, c = 1, 2, 3":          1,
 		"a, b = b, a":                0,
 		"a, n = append(a, x), n+1":   1,
 		"n, a := 0, f(append(b, x))": 1,
 	} {
 		source := "package p\nfunc _() {\n" + statement + "\n}"
-		if got := hiddenAppends(t, "p.go", []byte(source)); len(got) != want {
+		if got := crowdedAssignments(t, "p.go", []byte(source)); len(got) != want {
 			t.Errorf("%s: got %d findings, want %d", statement, len(got), want)
 		}
 	}
 }
 
-// hiddenAppends finds the assignments of several values in which one value calls append.
-func hiddenAppends(t *testing.T, name string, source []byte) (found []finding) {
+// crowdedAssignments finds the assignments of three or more values, and those of two in which one calls append.
+func crowdedAssignments(t *testing.T, name string, source []byte) (found []finding) {
 	t.Helper()
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, name, source, parser.SkipObjectResolution)
@@ -56,7 +58,7 @@ func hiddenAppends(t *testing.T, name string, source []byte) (found []finding) {
 		t.Fatal(err)
 	}
 	for n := range ast.Preorder(file) {
-		if assign, ok := n.(*ast.AssignStmt); ok && len(assign.Rhs) > 1 && mentions(assign, "append") {
+		if assign, ok := n.(*ast.AssignStmt); ok && (len(assign.Rhs) > 2 || len(assign.Rhs) == 2 && mentions(assign, "append")) {
 			found = append(found, finding{fset.Position(n.Pos()), "give each assignment a line of its own"})
 		}
 	}

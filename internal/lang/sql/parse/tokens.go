@@ -118,7 +118,9 @@ func (s statement) checkLimits(budget *int) *Error {
 		}
 	}
 	const hint = "move inner queries into WITH or CREATE VIEW"
-	readings, work, run := []int{1}, 0, 0 // readings has how often a token is read, for each open level
+	readings := []int{1} // how often a token is read, for each open level
+	work := 0
+	run := 0
 	for _, t := range s.tokens {
 		top := len(readings) - 1
 		switch {

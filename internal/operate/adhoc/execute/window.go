@@ -56,7 +56,8 @@ func (p *partitions) each(take func(i int32, first, tied bool) error) error {
 		for _, i := range sel {
 			p.key = appendKey(p.key[:0], p.keys, i)
 			first := !p.begun || !bytes.Equal(p.key, p.last)
-			p.begun, p.key, p.last = true, p.last, p.key
+			p.begun = true
+			p.key, p.last = p.last, p.key
 			p.key = appendKey(p.key[:0], p.order, i)
 			tied := !first && bytes.Equal(p.key, p.lastOrder)
 			p.key, p.lastOrder = p.lastOrder, p.key
