@@ -6,7 +6,7 @@
 // It links no connector. The program links those that its pipelines import, and the commands work with all of them. A
 // command takes the name of a pipeline where tridentd takes a file, or no name if the program has only one pipeline.
 //
-// Pipeline files in YAML, the commands demo and test, and imports from a Storm topology's ZooKeeper need package
+// Pipeline files in YAML, the commands init, demo and test, and imports from Storm's ZooKeeper need package
 // [github.com/tridentd/tridentd/daemon], which links every connector. Here they are usage errors that say so.
 // query --sql needs an import of package [github.com/tridentd/tridentd/adhoc].
 //
