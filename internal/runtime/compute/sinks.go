@@ -102,8 +102,8 @@ func (t *Task) RecordsFor(i int) int64 {
 	return n
 }
 
-// outputFor returns the tasks' records for sink i, as a stream if any have spilled. nulls applies nullLeadingEmpties.
-// The records that slots have kept are only counted, and kept is the sum of their digests.
+// outputFor returns the tasks' records for sink i, as a stream if any have spilled. If nulls is set, they pass through
+// nullLeadingEmpties. The records that slots have kept are only counted, and kept is the sum of their digests.
 func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 	out, spilled := &sink.Output{Txid: r.Job.Txid, Time: r.Job.Time}, false
 	for k := range r.Tasks {

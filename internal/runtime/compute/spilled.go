@@ -14,12 +14,12 @@ import (
 
 // spilledOutput is the part of a shardOutput that has been moved to disk.
 type spilledOutput struct {
-	writes, closed      *spill.Writer // in key order; closed writes only to part 0
+	writes, closed      *spill.Writer // in key order; the rows of closed windows are not divided by shard
 	rows, nodes, timers []*spill.Run  // sorted by shard and key, oldest first
-	ordered             orderedRows   // they precede rows
+	ordered             orderedRows   // the first writes to the output, while their keys ascend; later ones are in rows
 	firstWake           int64
 	expired             [][]byte
-	pinned              spill.Account // for expired
+	pinned              spill.Account // the memory of the expired keys, which cannot spill
 }
 
 // tagStored marks a write that replaces the others of its key after they have been digested.
@@ -121,7 +121,7 @@ func spillAll(e *plan.Exchange, shards []shardOutput, n int) bool {
 	return true
 }
 
-// collectSpilled is collectOperator, without the index, for shards that have all spilled.
+// collectSpilled adds an operator's timers, nodes and output to the batch, after all its shards have spilled.
 func (out *stateOutput) collectSpilled(p *plan.Process, shards []shardOutput, n int) {
 	var nodes []*spill.Run
 	name := p.State.Schema.Name
@@ -156,7 +156,8 @@ func (out *stateOutput) timerSet(shards int) *state.WriteSet {
 	return out.settle(TimersState, append(out.timerRuns, held.Runs()...), shards)
 }
 
-// settle is rowLog.writeSet for writes on disk.
+// settle merges sorted runs into a write set on disk, which has the last write of each key. Its digest is the same as
+// rowLog.writeSet would compute in memory.
 func (w *Writes) settle(name string, runs []*spill.Run, shards int) *state.WriteSet {
 	if runs == nil {
 		return nil

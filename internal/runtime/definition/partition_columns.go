@@ -38,8 +38,9 @@ func partitionColumnsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.
 	return withoutPartitionColumns(p, sources)
 }
 
-// KeepingNullPartitionColumns is partitionColumnsOn for a migration. It corrects a source only if the migration keeps
-// none of the states that the source feeds. filled and oldNames are as for KeepingUncheckedKeys.
+// KeepingNullPartitionColumns returns the plan for a migration, in which the sources that have read null for a partition
+// column keep doing so. It corrects a source only if the migration keeps none of the states that the source feeds.
+// filled and oldNames are as for KeepingUncheckedKeys.
 func KeepingNullPartitionColumns(
 	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
 ) (*plan.Plan, error) {
