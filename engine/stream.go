@@ -49,7 +49,7 @@ type SourceOption func(*sourceDef)
 
 // LoadFirst makes all other sources wait until this one has been read to the end that it has at the pipeline's first
 // start. Use it to fill a table before the first lookup. If the run stops while loading, the next one resumes and reads
-// up to the end at that time. Later runs do not wait.
+// up to the same end. Later runs do not wait.
 func LoadFirst(s *sourceDef) { s.plan.LoadFirst = true }
 
 // SkipTombstones drops the source's records that have a null value, and counts them as filtered. Without it such a
