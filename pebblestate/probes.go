@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"slices"
@@ -14,6 +15,10 @@ import (
 
 // readsBeforeProbes is how many point reads a version serves with Pebble's Get, which costs less than a new iterator.
 const readsBeforeProbes = 16
+
+// minFilterCache is the least Options.CacheBytes with which probes check Bloom filters. Pebble divides its cache into at
+// least four parts, and a filter that does not stay in its part is read from disk for each key. See streamTableKeys.
+const minFilterCache = 4 << 20
 
 // probes are iterators over one version that are kept for point reads. Get opens each table that may hold the key, which
 // is most of its cost with a deep level 0. An iterator leaves them open, and only checks their Bloom filters.
@@ -49,7 +54,7 @@ func (db *DB) discardProbes(v *version) {
 }
 
 // probe returns a copy of a key's value, which it reads with one of the version's probes.
-func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, err error) {
+func probe(v *version, t *table, shard int, key []byte, filtered bool) (value []byte, ok bool, err error) {
 	p := &v.probes
 	idle, discards := p.take(t, shard)
 	it, reused := idle.(*pebble.Iterator)
@@ -59,7 +64,7 @@ func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, 
 			return nil, false, err
 		}
 	}
-	if ok = it.SeekPrefixGE(key); ok { // a key is its own prefix
+	if ok = seekKey(it, key, filtered); ok {
 		var b []byte
 		b, err = it.ValueAndErr()
 		value = append(make([]byte, 0, len(b)), b...)
@@ -71,6 +76,15 @@ func probe(v *version, t *table, shard int, key []byte) (value []byte, ok bool, 
 		return nil, false, err
 	}
 	return value, ok, nil
+}
+
+// seekKey reports whether a key exists, and then leaves the iterator at it. filtered says to check the Bloom filters first.
+func seekKey(it *pebble.Iterator, key []byte, filtered bool) bool {
+	if filtered {
+		return it.SeekPrefixGE(key) // a key is its own prefix
+	}
+	next := append(slices.Clip(key), 0) // without a limit, the seek would pass over any number of deleted rows
+	return it.SeekGEWithLimit(key, next) == pebble.IterValid && bytes.Equal(it.Key(), key)
 }
 
 // take returns an idle iterator or nil, and the current count of discards, which the caller passes to put.
