@@ -26,8 +26,9 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 )
 
-// Each function below describes the old value of a key as it reads it. "Bytes" has its length in front. Every value has
-// the highest number of the key's nodes, which is not needed any more.
+// The comment of each function below describes the old value of a key, field by field. A field is given as its encoding
+// and then its meaning: "bytes root" is the root of a tree as a length-prefixed byte string. "The node number" is the
+// highest number among the key's tree nodes, which is no longer needed.
 
 // intervalJoin is an operator that embeds a join.Interval.
 type intervalJoin interface {
@@ -126,9 +127,10 @@ func appendOnly(k *keyWriter) ([]byte, error) {
 	return k.fed(), k.value.Done()
 }
 
-// nesting adapts convert to an operator whose own state has its tree nodes, which begin with longlist.NodeMark. They have
-// a positive number after the operator's key. The other rows with further columns stay: chunks of lists, which have a
-// negative number, and segments and runs, which have a string.
+// nesting adapts convert to an operator that kept its tree nodes in its own state. The value of such a node begins with
+// longlist.NodeMark, and its key is the operator's key followed by a positive number. These rows are dropped. Other
+// rows with longer keys are copied unchanged: chunks of lists, which have a negative number, and segments and runs,
+// which have a string.
 func nesting(convert func(*keyWriter) ([]byte, error)) func(*keyWriter) ([]byte, error) {
 	return func(k *keyWriter) ([]byte, error) {
 		further := afterColumns(k.key, len(k.e.OwnState().Schema.Key))
@@ -256,8 +258,9 @@ func keptInTree(f aggfunc.Call) bool {
 	return slices.Contains([]*aggfunc.Func{aggfunc.Min, aggfunc.Max, aggfunc.MinBy, aggfunc.MaxBy, aggfunc.Top, aggfunc.CountDistinct}, f.Func)
 }
 
-// accumulator is an accum.Fill that reads bytes accumulator. Only those with a tree have changed. They were the varint
-// number of entries and the root. The tree counts entries, which are the second argument, if there is one, and the first.
+// accumulator is an accum.Fill that reads one length-prefixed accumulator. Only the accumulators with a tree have
+// changed. They consisted of the varint number of entries and the root. The tree counts how often each entry occurs. An
+// entry is the function's second argument, if it has one, followed by the first.
 func (k *keyWriter) accumulator(a accum.Retracting, f aggfunc.Call, id int) error {
 	saved := k.value.Bytes()
 	if !keptInTree(f) {

@@ -13,10 +13,11 @@ func (w *Worker) recycle(r *slotRun) {
 	if w.buffers.Note(uint64(r.job.Txid), bytes) {
 		w.received.Clear()
 	}
-	if r.generation != w.buffers.Generation() { // it may hold some of those that were to be dropped
+	if r.generation != w.buffers.Generation() { // the pool was cleared during the run, so its buffers are dropped too
 		return
 	}
-	// Spare buffers are in no account, and each may in turn grow to the input of the busiest slot and exchange.
+	// No spill.Account tracks spare buffers, and each may eventually grow to the input of the busiest slot and
+	// exchange. So only small ones are kept.
 	largest := int64(r.space.Quarter() / max(len(r.inputs)*len(r.outgoing), 1))
 	for _, d := range r.received {
 		if d.Bytes() <= largest {
