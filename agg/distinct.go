@@ -303,7 +303,10 @@ func hllTau(x float64) float64 {
 func (h *hyperLogLog) result() value.Value { return value.IntOf(h.estimate()) }
 
 func (h *hyperLogLog) detach() {
-	h.hashes, h.list, h.dense, h.scratch = slices.Clone(h.hashes), slices.Clone(h.list), slices.Clone(h.dense), nil
+	h.hashes = slices.Clone(h.hashes)
+	h.list = slices.Clone(h.list)
+	h.dense = slices.Clone(h.dense)
+	h.scratch = nil
 }
 
 // Distinct counts distinct non-null values. It is exact up to 128 values. Above that, the standard error is 0.81%, so

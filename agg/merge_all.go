@@ -55,7 +55,9 @@ func concatenate(dst []byte, rows [][]byte) ([]byte, error) {
 		if err != nil {
 			return dst, err
 		}
-		count, lists[i], rows[i] = count+uint64(n), items, rest
+		count = count + uint64(n)
+		lists[i] = items
+		rows[i] = rest
 	}
 	dst = binary.AppendUvarint(dst, count)
 	for _, items := range lists {

@@ -158,7 +158,9 @@ func (s *decimalSum) merge(o decimalSum) error {
 	if err != nil {
 		return err
 	}
-	s.n, s.sum, s.nans = n, sum, s.nans+o.nans
+	s.n = n
+	s.sum = sum
+	s.nans = s.nans + o.nans
 	return nil
 }
 

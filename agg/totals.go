@@ -78,7 +78,9 @@ func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 			return nil, err
 		}
 		if retract {
-			s.n, s.sum, s.nans = -s.n, s.sum.Neg(), -s.nans
+			s.n = -s.n
+			s.sum = s.sum.Neg()
+			s.nans = -s.nans
 		}
 		t.nans += s.nans
 		t.decimals.n += s.n
@@ -158,7 +160,9 @@ func (t *Totals) AppendCell(dst []byte) []byte {
 }
 
 func (t *Totals) floatSum() float64 {
-	nan, plus, minus := t.special[0] > 0, t.special[1] > 0, t.special[2] > 0
+	nan := t.special[0] > 0
+	plus := t.special[1] > 0
+	minus := t.special[2] > 0
 	switch {
 	case nan || plus && minus:
 		return math.NaN()
@@ -212,7 +216,9 @@ func (t *Totals) Load(b []byte) error {
 	}
 	s, rest, err := readDecimalSum(r.Rest())
 	if err == nil {
-		t.decimals.n, t.decimals.sum, t.nans = s.n, s.sum, s.nans
+		t.decimals.n = s.n
+		t.decimals.sum = s.sum
+		t.nans = s.nans
 		t.decimals.squares, _, err = readDecimal(rest)
 	}
 	return err

@@ -44,7 +44,9 @@ func (s square192) big() *big.Int {
 func (s square192) append(dst []byte) []byte {
 	for s[1] != 0 || s[2] != 0 || s[0] >= 0x80 {
 		dst = append(dst, byte(s[0])|0x80)
-		s[0], s[1], s[2] = s[0]>>7|s[1]<<57, s[1]>>7|s[2]<<57, s[2]>>7
+		s[0] = s[0]>>7 | s[1]<<57
+		s[1] = s[1]>>7 | s[2]<<57
+		s[2] = s[2] >> 7
 	}
 	return append(dst, byte(s[0]))
 }
@@ -153,7 +155,9 @@ func (m *decimalMoments) add(d decimal.Decimal) error {
 	if square, err = AddDecimal(m.squares, square); err != nil {
 		return err
 	}
-	m.n, m.sum, m.squares = m.n+1, sum, square
+	m.n = m.n + 1
+	m.sum = sum
+	m.squares = square
 	return nil
 }
 
@@ -170,7 +174,9 @@ func (m *decimalMoments) merge(o *decimalMoments) error {
 	if err != nil {
 		return err
 	}
-	m.n, m.sum, m.squares = n, sum, squares
+	m.n = n
+	m.sum = sum
+	m.squares = squares
 	return nil
 }
 

@@ -149,7 +149,9 @@ func Bytes() Decoder[[]byte] {
 func Record() Decoder[batch.Record] {
 	return plain[batch.Record]{"record", func(r *batch.Record, into *batch.Record) error {
 		c := *r
-		c.Key, c.Value, c.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), batch.CloneHeaders(r.Headers)
+		c.Key = bytes.Clone(r.Key)
+		c.Value = bytes.Clone(r.Value)
+		c.Headers = batch.CloneHeaders(r.Headers)
 		*into = c
 		return nil
 	}}

@@ -244,7 +244,9 @@ func stdMap(of *stdNode) stdSetter {
 		}
 		t := v.Type()
 		v.Set(reflect.MakeMap(t))
-		key, elem, ok := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem(), true
+		key := reflect.New(t.Key()).Elem()
+		elem := reflect.New(t.Elem()).Elem()
+		ok := true
 		jsonscan.Members(f.Raw, func(name, e jsonscan.Field) bool {
 			elem.SetZero()
 			if ok = stdString(d, key, name) && of.decode(d, elem, e); ok {

@@ -18,7 +18,9 @@ func check(cond bool, format string, args ...any) {
 func (m *Machine) verify() {
 	check(0 <= m.commit && m.commit <= m.inFlight && m.inFlight <= len(m.slots), "%d to commit, %d in flight, %d known", m.commit, m.inFlight, len(m.slots))
 	check(m.inFlight <= m.cfg.MaxPending, "%d in flight, at most %d allowed", m.inFlight, m.cfg.MaxPending)
-	last, recorded, fixed := m.time, true, true
+	last := m.time
+	recorded := true
+	fixed := true
 	for i, s := range m.slots {
 		broken := ""
 		switch {

@@ -130,7 +130,9 @@ func (m *Machine) commitUnknown(now time.Time, err error) {
 	for _, s := range m.slots[:m.commit] {
 		s.phase = PhaseUnknown
 	}
-	m.reopening, m.unknown, m.reopenAt = true, err, now
+	m.reopening = true
+	m.unknown = err
+	m.reopenAt = now
 }
 
 // sendReopen requests Reopen once no call uses the old handle and the backoff has passed.

@@ -96,7 +96,9 @@ func (m *Machine) Step(now time.Time, ev Event) []Action {
 		}
 	case Recorded:
 		if s, _ := m.at(ev.ID, PhaseRecording); s != nil {
-			s.phase, s.recorded, s.deadline = PhaseProcessed, true, time.Time{}
+			s.phase = PhaseProcessed
+			s.recorded = true
+			s.deadline = time.Time{}
 		}
 	case Committed:
 		if m.isCommit(ev.ID, PhaseCommitting) {
@@ -142,7 +144,9 @@ func (m *Machine) start(ev Start) {
 		return
 	}
 	m.mode = running
-	m.epoch, m.committed, m.time = ev.Epoch, ev.Txid, ev.Time.UTC().Truncate(time.Millisecond)
+	m.epoch = ev.Epoch
+	m.committed = ev.Txid
+	m.time = ev.Time.UTC().Truncate(time.Millisecond)
 	last := m.time
 	for i, b := range ev.Recorded {
 		var err error
@@ -214,7 +218,10 @@ func (m *Machine) planned(ev Planned) {
 	}
 	m.attempts++
 	if !s.fixed {
-		s.batch.Ranges, s.batch.Idle, s.batch.Joined, s.batch.Drain = ev.Ranges, ev.Idle, ev.Joined, ev.Drain
+		s.batch.Ranges = ev.Ranges
+		s.batch.Idle = ev.Idle
+		s.batch.Joined = ev.Joined
+		s.batch.Drain = ev.Drain
 	}
 	s.phase = PhaseProcessing
 	m.ready = true // the sources may have more data than this batch took
@@ -386,7 +393,10 @@ func (m *Machine) begin(now time.Time, wake *time.Time) {
 	m.plan++
 	b := s.batch
 	if !s.fixed {
-		b.Ranges, b.Idle, b.Joined, b.Drain = nil, nil, nil, nil
+		b.Ranges = nil
+		b.Idle = nil
+		b.Joined = nil
+		b.Drain = nil
 	}
 	m.emit(Begin{Batch: b, Recorded: s.fixed, Plan: m.plan})
 }

@@ -274,7 +274,9 @@ func align(a, b Decimal) (x, y int64, exp int32, ok bool) {
 
 // alignBig returns the coefficients of a and b at their common exponent. The caller must not modify them.
 func alignBig(a, b Decimal) (x, y *big.Int, exp int32) {
-	x, y, exp = a.coefficient(), b.coefficient(), min(a.exp, b.exp)
+	x = a.coefficient()
+	y = b.coefficient()
+	exp = min(a.exp, b.exp)
 	if a.exp > exp {
 		x = new(big.Int).Mul(x, bigPow10(a.exp-exp))
 	}

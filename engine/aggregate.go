@@ -195,18 +195,27 @@ func (c *combine[K, T]) relieve(rc *rec) {
 		}
 	} else if c.account.Over(size) {
 		c.flush(rc)
-		c.table, c.slots, c.texts = c.newTable(), map[groupKey[K]]int32{}, keytable.Table{}
-		c.keys, c.ends, c.live = nil, nil, nil
+		c.table = c.newTable()
+		c.slots = map[groupKey[K]]int32{}
+		c.texts = keytable.Table{}
+		c.keys = nil
+		c.ends = nil
+		c.live = nil
 		c.reset(rc)
 	}
 }
 
 func (c *combine[K, T]) reset(rc *rec) {
-	c.account, c.added, c.sampledAt = rc.tc.Space.Account(), 0, 0
+	c.account = rc.tc.Space.Account()
+	c.added = 0
+	c.sampledAt = 0
 	c.table.Reset()
 	clear(c.slots)
 	c.texts.Reset()
-	c.keys, c.ends, c.live, c.latest = c.keys[:0], c.ends[:0], c.live[:0], c.latest[:0]
+	c.keys = c.keys[:0]
+	c.ends = c.ends[:0]
+	c.live = c.live[:0]
+	c.latest = c.latest[:0]
 	if c.timed {
 		c.runs.Reset(rc.tc, c.ttl)
 	}
@@ -446,7 +455,9 @@ func (t *stageTask[K, R]) Row(key, delta []byte) error {
 	if err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, t.name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
 	}
-	t.rc.key, t.rc.offset, t.rc.time = key, t.row, txstate.NoTime
+	t.rc.key = key
+	t.rc.offset = t.row
+	t.rc.time = txstate.NoTime
 	t.row++
 	t.forward(v)
 	return t.rc.err

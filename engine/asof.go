@@ -62,7 +62,10 @@ func LookupAsOf[T any, K comparable, V, R any](
 	if l == nil {
 		return derive[R](s)
 	}
-	o, table, keys, wire := l.o, t.rows, l.keys, l.wire
+	o := l.o
+	table := t.rows
+	keys := l.keys
+	wire := l.wire
 	if !s.timed {
 		o.p.errorf("LookupAsOf %s: the stream has no event time; call EventTime on each source", name)
 		return derive[R](s)

@@ -97,7 +97,9 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	attachExchange(s, index, func(b *builder) push[T] {
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
-		l.slots, l.everyVersion, l.expires = map[string]int{}, t.rows.history > 0, x.Process() != nil
+		l.slots = map[string]int{}
+		l.everyVersion = t.rows.history > 0
+		l.expires = x.Process() != nil
 		l.remove, _ = t.rows.remove.(func(V) bool)
 		b.begin = append(b.begin, l.begin)
 		b.end = append(b.end, l.end)
@@ -153,14 +155,22 @@ type lastRows[K comparable, V, T any] struct {
 func (l *lastRows[K, V, T]) relieve(rc *rec) {
 	if l.account.Over(l.bytes) {
 		l.flush(rc, l.expires)
-		l.slots, l.names, l.deltas, l.latest, l.bytes = map[string]int{}, nil, nil, nil, 0
+		l.slots = map[string]int{}
+		l.names = nil
+		l.deltas = nil
+		l.latest = nil
+		l.bytes = 0
 	}
 }
 
 func (l *lastRows[K, V, T]) begin(rc *rec) {
-	l.account, l.bytes, l.spilled = rc.tc.Space.Account(), 0, ttl.SpilledRows{}
+	l.account = rc.tc.Space.Account()
+	l.bytes = 0
+	l.spilled = ttl.SpilledRows{}
 	clear(l.slots)
-	l.names, l.deltas, l.latest = l.names[:0], l.deltas[:0], l.latest[:0]
+	l.names = l.names[:0]
+	l.deltas = l.deltas[:0]
+	l.latest = l.latest[:0]
 }
 
 func (l *lastRows[K, V, T]) add(rc *rec, v T) {

@@ -15,7 +15,9 @@ type stepName struct {
 // named gives the operator a numbered label and adds it to the plan. Stream.Name may replace the label, so an operator
 // must not read n.step until its chain is built.
 func (n *stepName) named(p *Pipeline, kind, suffix string) {
-	n.step, n.kind, n.suffix = p.step(kind), kind, suffix
+	n.step = p.step(kind)
+	n.kind = kind
+	n.suffix = suffix
 	p.describe("  %s%s", n.step, suffix)
 	n.line = len(p.lines)
 }

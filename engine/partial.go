@@ -55,7 +55,10 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 				rc.fail(aggregateError(step, err).At(rc.tc.Partition, rc.offset))
 				return
 			}
-			rc.r, rc.key, rc.from, rc.wire = nil, nil, nil, nil
+			rc.r = nil
+			rc.key = nil
+			rc.from = nil
+			rc.wire = nil
 			rc.time, rc.mayBeLate = txstate.NoTime, false
 			next(rc, r)
 		})

@@ -263,7 +263,9 @@ func (t *resultTask) Row(key, b []byte) error {
 	if err != nil {
 		return internalError(t.name, key, err)
 	}
-	t.rc.key, t.rc.offset, t.rc.time = key, t.row, at
+	t.rc.key = key
+	t.rc.offset = t.row
+	t.rc.time = at
 	t.row++
 	t.forward(row)
 	return t.rc.err

@@ -114,7 +114,10 @@ func (o *outbox) end(slot int, row []byte) {
 func (o *outbox) relieve(rc *rec) {
 	if o.account.Over(o.bytes) {
 		o.flush(rc)
-		o.slots, o.keys, o.rows, o.bytes = map[string]int{}, nil, nil, 0
+		o.slots = map[string]int{}
+		o.keys = nil
+		o.rows = nil
+		o.bytes = 0
 	}
 }
 
@@ -311,7 +314,10 @@ func (t *rowsTask[R]) Row(key, group []byte) (err error) {
 	if t.rows, err = readGroup(t.rows[:0], t.sides, group); err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, t.stage.Name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
 	}
-	t.rc.key, t.rc.offset, t.rc.time, t.rc.mayBeLate = key, t.sent, txstate.NoTime, false
+	t.rc.key = key
+	t.rc.offset = t.sent
+	t.rc.time = txstate.NoTime
+	t.rc.mayBeLate = false
 	if err := t.take(t, key, t.rows); err != nil {
 		return err
 	}
@@ -322,7 +328,9 @@ func (t *rowsTask[R]) End() error { return t.finish() }
 
 // send emits a result with the given event time.
 func (t *rowsTask[R]) send(v R, time int64, mayBeLate bool) {
-	t.rc.offset, t.rc.time, t.rc.mayBeLate = t.sent, time, mayBeLate
+	t.rc.offset = t.sent
+	t.rc.time = time
+	t.rc.mayBeLate = mayBeLate
 	t.sent++
 	t.forward(v)
 }

@@ -307,7 +307,9 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 			rc.tc.Filtered++
 			continue
 		}
-		rc.r, rc.offset, rc.time = r, r.Offset, txstate.NoTime
+		rc.r = r
+		rc.offset = r.Offset
+		rc.time = txstate.NoTime
 		t.v = zero
 		if err := t.dec.Decode(r, &t.v); err != nil {
 			if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {

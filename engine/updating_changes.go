@@ -63,7 +63,9 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 		o.p.errorf("%s: %w", o.name, err)
 		return outputOf[Change[T]](o)
 	}
-	step, insert, rows := "changes", OpInsert, storedColumns[T]("row")
+	step := "changes"
+	insert := OpInsert
+	rows := storedColumns[T]("row")
 	o.retract(u.producers, slices.Concat(columns, rows))
 	o.needsCopy("what has left the pipeline must be taken back exactly, also after its steps have changed")
 	if len(columns) > 0 {

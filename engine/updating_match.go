@@ -97,7 +97,10 @@ func (m Matching[K, A, B]) Where(f func(a A, b B) bool) Matching[K, A, B] {
 // the join forgets it, and a change to it is late and goes to the state _rejected. That includes its expiry under a
 // TTL upstream. A retention of 0 means no limit.
 func (m Matching[K, A, B]) Between(atA func(A) time.Time, atB func(B) time.Time, lower, upper, retention time.Duration) Matching[K, A, B] {
-	m.between, m.atA, m.atB, m.retention = &join.Bounds{Lower: int64(lower), Upper: int64(upper)}, atA, atB, retention
+	m.between = &join.Bounds{Lower: int64(lower), Upper: int64(upper)}
+	m.atA = atA
+	m.atB = atB
+	m.retention = retention
 	return m
 }
 

@@ -117,7 +117,9 @@ func originOf(rc *rec) *keyedwindow.Origin {
 	o := &keyedwindow.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	switch {
 	case rc.r != nil:
-		o.Timestamp, o.Key, o.Value = rc.r.Timestamp, rc.r.Key, rc.r.Value
+		o.Timestamp = rc.r.Timestamp
+		o.Key = rc.r.Key
+		o.Value = rc.r.Value
 	case rc.from != nil:
 		o.Partition, o.Offset = rc.from.part, rc.from.offset
 	}

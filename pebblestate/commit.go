@@ -305,7 +305,9 @@ func (w *writer) putSchemas(c *Commit, states map[string]*table) (map[string]*ta
 		}
 		t := &table{schema: s}
 		if old := states[s.Name]; old != nil {
-			t.id, t.prefix, t.cache = old.id, old.prefix, old.cache
+			t.id = old.id
+			t.prefix = old.prefix
+			t.cache = old.cache
 		} else {
 			var err error
 			if t.id, err = w.newStateID(states); err != nil {

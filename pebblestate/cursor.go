@@ -60,7 +60,9 @@ func (c *Cursor) enter(shard int) error {
 		return nil
 	}
 	c.buf = appendShard(append(c.buf[:0], c.table.prefix...), shard)
-	c.lead, c.sought, c.gaps = len(c.buf), false, c.table.cache.Gaps(shard, c.snap.v.txid)
+	c.lead = len(c.buf)
+	c.sought = false
+	c.gaps = c.table.cache.Gaps(shard, c.snap.v.txid)
 	upper := enc.PrefixEnd(c.buf)
 	lower := append(slices.Clone(c.buf), state.IndexMark)
 	if c.it != nil {
@@ -137,7 +139,10 @@ func (c *Cursor) advance(next bool) (valid bool, skipped int) {
 	from, ahead := c.from, c.gaps[cache.FirstGapAfter(c.gaps, c.from):]
 	for {
 		if len(ahead) > 0 && bytes.Compare(ahead[0].From, from) <= 0 {
-			from, ahead, next, skipped = ahead[0].To, ahead[1:], false, skipped+1
+			from = ahead[0].To
+			ahead = ahead[1:]
+			next = false
+			skipped = skipped + 1
 			continue
 		}
 		var limit []byte
@@ -202,7 +207,10 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 		switch {
 		case last < 0:
 		case bytes.Compare(behind[last].To, to) >= 0:
-			to, behind, previous, skipped = behind[last].From, behind[:last], false, skipped+1
+			to = behind[last].From
+			behind = behind[:last]
+			previous = false
+			skipped = skipped + 1
 			continue
 		default:
 			limit = c.limitAt(behind[last].To)
@@ -222,7 +230,9 @@ func (c *Cursor) retreat(to []byte) (valid bool, skipped int) {
 
 // load sets c.key and c.value to the iterator's current row.
 func (c *Cursor) load(valid bool) (err error) {
-	c.key, c.value, c.sought = nil, nil, false
+	c.key = nil
+	c.value = nil
+	c.sought = false
 	if !valid {
 		return c.snap.db.failedRead(iteratorOf(c).Error())
 	}

@@ -192,7 +192,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	e.Attempt = batch.Attempt{Epoch: batch.Epoch(r.Uvarint()), N: r.Uint32()}
 	e.Attempts = r.Uint32()
 	e.Time = r.Time()
-	e.Seed, e.Chain, e.Plan = r.Uint64(), r.Uint64(), r.Uint64()
+	e.Seed = r.Uint64()
+	e.Chain = r.Uint64()
+	e.Plan = r.Uint64()
 	e.Build = r.String()
 	e.Reset = r.Bool()
 	e.Committed = r.Time()
@@ -206,7 +208,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		g.Partition = readPartition(r)
 		g.Start, g.End = r.Varint(), r.Varint()
 		g.Identity, g.LeaderEpoch = r.String(), r.Int32()
-		g.Records, g.Bytes, g.Digest = r.Varint(), r.Varint(), r.Uint64()
+		g.Records = r.Varint()
+		g.Bytes = r.Varint()
+		g.Digest = r.Uint64()
 		g.EventTime = r.Varint()
 		return g
 	})

@@ -67,7 +67,9 @@ const rangeDeletionKeys = streamTableKeys / maxRangeDeletions
 
 func (t *stagedTables) endTable() error {
 	w := t.w
-	t.w, t.keys, t.bytes = nil, 0, 0
+	t.w = nil
+	t.keys = 0
+	t.bytes = 0
 	if w == nil {
 		return nil
 	}

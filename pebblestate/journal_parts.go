@@ -42,7 +42,9 @@ func journalStream(db *DB, w *write) error {
 		if err := b.Set(partKey(n), part, nil); err != nil {
 			return err
 		}
-		db.rec.hasParts, part, n = true, part[:0], n+1
+		db.rec.hasParts = true
+		part = part[:0]
+		n = n + 1
 		return syncBatch(db, b, db.rec.committed.txid)
 	}
 	err := w.stream.emit(func(kind pebble.InternalKeyKind, key, value []byte) error {
@@ -106,7 +108,9 @@ func (db *DB) emitParts(emit emitFunc) error {
 	for it.First(); it.Valid() && err == nil; it.Next() {
 		r := enc.NewReader(it.Value())
 		for len(r.Rest()) > 0 && err == nil {
-			kind, key, value := pebble.InternalKeyKind(r.Byte()), r.Bytes(), r.Bytes()
+			kind := pebble.InternalKeyKind(r.Byte())
+			key := r.Bytes()
+			value := r.Bytes()
 			if err = r.Err(); err != nil {
 				err = db.undecodable(fmt.Sprintf("part %x of a large write", it.Key()[1:]), err)
 			} else {

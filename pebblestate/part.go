@@ -45,7 +45,9 @@ func CreatePart(ctx context.Context, o Options) (_ Part, err error) {
 func PartOptions(db *DB, name string) Options {
 	o := db.opts
 	o.Dir, o.Shards = o.FS.PathJoin(o.Dir, name), db.format.Shards
-	o.Lock, o.Journal, o.Remote = nil, nil, nil
+	o.Lock = nil
+	o.Journal = nil
+	o.Remote = nil
 	o.MaxCacheBytes, o.ResidentBytes = o.CacheBytes, 0 // the memory limit has room for those only once
 	return o
 }

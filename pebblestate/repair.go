@@ -34,7 +34,9 @@ func adviseRepair(ctx context.Context, o Options, err error) error {
 
 // openIntact opens a database read-only, whatever its floor says. REQUIRES: the directory's lock is held.
 func openIntact(ctx context.Context, o Options) (*DB, error) {
-	o.ReadOnly, o.ignoreFloor, o.Lock = true, true, &Lock{noLock{}}
+	o.ReadOnly = true
+	o.ignoreFloor = true
+	o.Lock = &Lock{noLock{}}
 	return open(ctx, o)
 }
 

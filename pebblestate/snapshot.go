@@ -105,7 +105,9 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 			return
 		}
 		m := merge{ctx: ctx, snap: rowSnapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
-		m.held, m.rowsAhead, m.bytesAhead = new(int), aheadMax, aheadBytes
+		m.held = new(int)
+		m.rowsAhead = aheadMax
+		m.bytesAhead = aheadBytes
 		if ahead != nil {
 			*ahead = 0
 			m.held = ahead

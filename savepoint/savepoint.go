@@ -231,7 +231,9 @@ func describe(ctx context.Context, db *pebblestate.DB, info *Info, known func(*I
 	if info.Identity, err = db.Identity(ctx); err != nil {
 		return err
 	}
-	info.Txid, info.Epoch, info.Chain = snap.Txid, snap.Epoch, fmt.Sprintf("%016x", snap.Chain)
+	info.Txid = snap.Txid
+	info.Epoch = snap.Epoch
+	info.Chain = fmt.Sprintf("%016x", snap.Chain)
 	if err := known(info); err != nil {
 		return err
 	}
@@ -245,7 +247,9 @@ func describe(ctx context.Context, db *pebblestate.DB, info *Info, known func(*I
 			if err != nil {
 				return err
 			}
-			info.Committed, info.Build, info.Plan = e.Committed.UTC(), e.Build, fmt.Sprintf("%016x", e.Plan)
+			info.Committed = e.Committed.UTC()
+			info.Build = e.Build
+			info.Plan = fmt.Sprintf("%016x", e.Plan)
 		}
 	}
 	info.States, err = db.StateDigests(ctx)

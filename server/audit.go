@@ -216,7 +216,9 @@ func oneBatch(ctx context.Context, a Auditor, p *params) (any, error) {
 }
 
 func findBatch(ctx context.Context, a Auditor, p *params) (any, error) {
-	in, offset, when := p.partitions(), p.offset(), p.Get("time")
+	in := p.partitions()
+	offset := p.offset()
+	when := p.Get("time")
 	at, err := time.Parse(time.RFC3339Nano, when)
 	if when != "" && err != nil {
 		p.reject("time", when, "a time such as 2026-12-01T10:00:00Z")
@@ -240,7 +242,10 @@ func shownEntry(e *txstate.Entry, err error) (any, error) {
 }
 
 func records(ctx context.Context, a Auditor, p *params) (any, error) {
-	txid, in, offset, limit := p.txid("txid"), p.partitions(), p.offset(), p.limit()
+	txid := p.txid("txid")
+	in := p.partitions()
+	offset := p.offset()
+	limit := p.limit()
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -248,7 +253,9 @@ func records(ctx context.Context, a Auditor, p *params) (any, error) {
 }
 
 func rejected(ctx context.Context, a Auditor, p *params) (any, error) {
-	kind, cursor, limit := p.kind(), p.id("cursor"), p.limit()
+	kind := p.kind()
+	cursor := p.id("cursor")
+	limit := p.limit()
 	if p.err != nil {
 		return nil, p.err
 	}

@@ -97,7 +97,9 @@ type diffTable struct {
 var errTableFull = errors.New("the table is full")
 
 func (t *diffTable) Begin(txid batch.Txid, columns []state.Column) error {
-	t.To, t.Columns, t.Rows = txid, columns, []Cells{}
+	t.To = txid
+	t.Columns = columns
+	t.Rows = []Cells{}
 	return nil
 }
 

@@ -69,7 +69,9 @@ func (c *certificates) load() (err error) {
 	if c.config != nil {
 		c.log.Info("reloaded the TLS files", "expires", pair.Leaf.NotAfter)
 	}
-	c.contents, c.config, c.failure = contents, config, ""
+	c.contents = contents
+	c.config = config
+	c.failure = ""
 	return nil
 }
 

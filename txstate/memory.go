@@ -29,7 +29,9 @@ func (m *Memory) Load(context.Context) (Snapshot, error) {
 	s := Snapshot{Epoch: m.epoch, Positions: slices.Clone(m.positions)}
 	if n := len(m.entries); n > 0 {
 		last := &m.entries[n-1]
-		s.Txid, s.Chain, s.Time = last.Txid, last.Chain, last.Time
+		s.Txid = last.Txid
+		s.Chain = last.Chain
+		s.Time = last.Time
 	}
 	for i := range m.recorded {
 		s.Recorded = append(s.Recorded, m.recorded[i].Clone())

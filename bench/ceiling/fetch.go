@@ -60,7 +60,9 @@ const (
 // fetch asks for what follows the positions of parts.
 func (s *source) fetch(ctx context.Context, parts []int32, next []int64) (*kmsg.FetchResponse, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 500, 1, maxBytes
+	req.MaxWaitMillis = 500
+	req.MinBytes = 1
+	req.MaxBytes = maxBytes
 	req.SessionEpoch = -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic, t.TopicID = s.topic, s.id
@@ -69,7 +71,9 @@ func (s *source) fetch(ctx context.Context, parts []int32, next []int64) (*kmsg.
 			continue
 		}
 		rp := kmsg.NewFetchRequestTopicPartition()
-		rp.Partition, rp.FetchOffset, rp.PartitionMaxBytes = p, next[i], maxPartitionBytes
+		rp.Partition = p
+		rp.FetchOffset = next[i]
+		rp.PartitionMaxBytes = maxPartitionBytes
 		rp.CurrentLeaderEpoch = -1
 		t.Partitions = append(t.Partitions, rp)
 	}

@@ -69,5 +69,8 @@ func (t *table) sort() {
 
 func (t *table) reset() {
 	clear(t.slots)
-	t.entries, t.arena, t.records, t.positions = t.entries[:0], t.arena[:0], 0, nil
+	t.entries = t.entries[:0]
+	t.arena = t.arena[:0]
+	t.records = 0
+	t.positions = nil
 }

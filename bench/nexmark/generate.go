@@ -94,7 +94,9 @@ func (g *generator) auction(t time.Time) string {
 }
 
 func (g *generator) bid(t time.Time) string {
-	auction, bidder, c := hotOf(g.auctions), hotOf(g.persons)+1, g.hot[g.below(len(g.hot))]
+	auction := hotOf(g.auctions)
+	bidder := hotOf(g.persons) + 1
+	c := g.hot[g.below(len(g.hot))]
 	if g.below(2) == 0 {
 		auction = g.recent(g.auctions, openAuctions)
 	}

@@ -278,7 +278,10 @@ func sinkConfig(cluster kafka.Config, cfg kafkasink.Config, pipeline, name strin
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Pipeline, cfg.Sink, cfg.Client, cfg.Logger = pipeline, name, opts, log
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Client = opts
+	cfg.Logger = log
 	if cfg.Timeout == 0 {
 		cfg.Timeout = cluster.Timeout
 	}

@@ -111,13 +111,21 @@ func (k *Keeper) UpdateInterval(d time.Duration) *Keeper {
 
 // Timeouts sets the session, connection and request timeouts. 0 keeps the default.
 func (k *Keeper) Timeouts(session, connect, call time.Duration) *Keeper {
-	return k.with(func(c *Config) { c.SessionTimeout, c.ConnectTimeout, c.CallTimeout = session, connect, call })
+	return k.with(func(c *Config) {
+		c.SessionTimeout = session
+		c.ConnectTimeout = connect
+		c.CallTimeout = call
+	})
 }
 
 // Retry sets the initial and maximum backoff after a failure, and how long a failure may last before a stalled run
 // fails. 0 keeps the default.
 func (k *Keeper) Retry(first, largest, lasting time.Duration) *Keeper {
-	return k.with(func(c *Config) { c.RetryMin, c.RetryMax, c.RetryFor = first, largest, lasting })
+	return k.with(func(c *Config) {
+		c.RetryMin = first
+		c.RetryMax = largest
+		c.RetryFor = lasting
+	})
 }
 
 // Auth sets a digest identity.

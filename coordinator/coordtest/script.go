@@ -377,6 +377,8 @@ func parseRecorded(vals []string) (batch.Batch, error) {
 	if err != nil {
 		return b, err
 	}
-	b.Time, b.Seed, b.Ranges = Base.Add(at), uint64(b.Txid), []batch.Range{r}
+	b.Time = Base.Add(at)
+	b.Seed = uint64(b.Txid)
+	b.Ranges = []batch.Range{r}
 	return b, nil
 }

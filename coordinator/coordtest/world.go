@@ -277,7 +277,9 @@ func (w *World) flushCommit(f *flight) {
 		s.positions[p] = r.End
 		w.count(s.counts, r, "the store")
 	}
-	s.txid, s.time, s.sum = b.Txid, b.Time, s.sum+f.sum
+	s.txid = b.Txid
+	s.time = b.Time
+	s.sum = s.sum + f.sum
 	s.ledger = append(s.ledger, b)
 	if len(s.recorded) > 0 {
 		w.check(sameBatch(s.recorded[0], b), "txid %d commits as %s, recorded was %s", b.Txid, describe(b), describe(s.recorded[0]))

@@ -173,7 +173,9 @@ func signal(c chan struct{}) {
 // returns. It may be called once.
 func (r *Runner) Run(ctx context.Context) error {
 	defer close(r.ended)
-	r.tick, r.pause, r.limit = newTimer(), newTimer(), newTimer()
+	r.tick = newTimer()
+	r.pause = newTimer()
+	r.limit = newTimer()
 	defer r.tick.Stop()
 	defer r.pause.Stop()
 	defer r.limit.Stop()

@@ -371,7 +371,9 @@ func testConcurrent(t *testing.T, s *Source) {
 	var readers sync.WaitGroup
 	for _, p := range b.partitions(s.Partitions) {
 		readers.Go(func() {
-			from, got, txid := at[p].Next, 0, batch.Txid(0)
+			from := at[p].Next
+			got := 0
+			txid := batch.Txid(0)
 			for got < count(s, 60) {
 				r, ok := b.em.Plan(p, from, emitter.Limit{Records: 9})
 				if !ok {

@@ -141,7 +141,11 @@ func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chun
 		for i, s := range b.records[from-b.base : to-b.base] {
 			if s.start != s.next {
 				r := &records[n]
-				r.Offset, r.Timestamp, r.Key, r.Value, r.Headers = from+int64(i), 0, nil, b.raw[s.start:s.end:s.end], headers
+				r.Offset = from + int64(i)
+				r.Timestamp = 0
+				r.Key = nil
+				r.Value = b.raw[s.start:s.end:s.end]
+				r.Headers = headers
 				n++
 			}
 		}

@@ -36,7 +36,9 @@ func checkGlob(dir, glob string) doctor.Finding {
 		return doctor.Of(f.Subject, err)
 	}
 	if len(files) == 0 {
-		f.Level, f.Code, f.Text = doctor.Warn, doctor.CodeNoMatch, "no file matches"
+		f.Level = doctor.Warn
+		f.Code = doctor.CodeNoMatch
+		f.Text = "no file matches"
 		f.Remedy = "correct the pattern; files that come later are read"
 		return f
 	}
@@ -47,16 +49,24 @@ func checkGlob(dir, glob string) doctor.Finding {
 		case err == nil:
 			continue
 		case errors.Is(err, fs.ErrNotExist):
-			f.Code, f.Text, f.Remedy = batch.CodeFileMissing, "does not exist", "correct the path, or put the file there"
+			f.Code = batch.CodeFileMissing
+			f.Text = "does not exist"
+			f.Remedy = "correct the path, or put the file there"
 			if near, ok := nearest(file.path); ok {
 				f.Text += ": did you mean " + near + "?"
 			}
 		case errors.Is(err, fs.ErrPermission):
-			f.Code, f.Text, f.Remedy = batch.CodeUnauthorized, "may not be read", "grant this user permission to read it"
+			f.Code = batch.CodeUnauthorized
+			f.Text = "may not be read"
+			f.Remedy = "grant this user permission to read it"
 		case errors.As(err, &odd):
-			f.Code, f.Text, f.Remedy = batch.CodeConfiguration, "isn't a file that can be read: "+odd.mode.Type().String(), "name a regular file, or a pattern for the files in a directory"
+			f.Code = batch.CodeConfiguration
+			f.Text = "isn't a file that can be read: " + odd.mode.Type().String()
+			f.Remedy = "name a regular file, or a pattern for the files in a directory"
 		default:
-			f.Code, f.Text, f.Remedy = batch.CodeUnavailable, cause(err), "check the disk that it is stored on"
+			f.Code = batch.CodeUnavailable
+			f.Text = cause(err)
+			f.Remedy = "check the disk that it is stored on"
 		}
 		f.Level = doctor.Error
 		if len(files) > 1 || strings.ContainsAny(glob, meta) {

@@ -68,7 +68,9 @@ const (
 func (r *reading) newCutter(path string, form *identity) *cutter {
 	c := &cutter{reading: r, path: path, progress: newProgress()}
 	if form != nil {
-		c.form, c.fixed, c.known = *form, true, true
+		c.form = *form
+		c.fixed = true
+		c.known = true
 		c.form.at, c.form.quotes = fingerprint{}, slices.Clip(form.quotes)
 	}
 	return c
@@ -84,7 +86,9 @@ func (c *cutter) attach(ctx context.Context) error {
 		return nil
 	}
 	if !c.fixed { // the file may have grown since, and now show another dialect
-		c.progress, c.header, c.known = newProgress(), nil, !c.detects()
+		c.progress = newProgress()
+		c.header = nil
+		c.known = !c.detects()
 	}
 	return c.attachAt(ctx, c.fingerprint())
 }
@@ -121,7 +125,10 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 		}
 		return errors.Join(err, s.close())
 	}
-	c.s, c.info, c.complete, c.have = s, s.info, s.complete, nil
+	c.s = s
+	c.info = s.info
+	c.complete = s.complete
+	c.have = nil
 	return nil
 }
 
@@ -147,7 +154,12 @@ func (c *cutter) detach() error {
 		return nil
 	}
 	err := c.s.close()
-	c.s, c.have, c.buf, c.memory, c.rest, c.spans = nil, nil, nil, nil, nil, nil
+	c.s = nil
+	c.have = nil
+	c.buf = nil
+	c.memory = nil
+	c.rest = nil
+	c.spans = nil
 	return err
 }
 
@@ -210,7 +222,9 @@ func (l *landmarks) note(at int64, data []byte) {
 	if at == 0 {
 		l[0].size, l[0].sum = int64(n), xxhash.Sum64(data[:n])
 	}
-	l[1].at, l[1].size, l[1].sum = at+int64(len(data)-n), int64(n), xxhash.Sum64(data[len(data)-n:])
+	l[1].at = at + int64(len(data)-n)
+	l[1].size = int64(n)
+	l[1].sum = xxhash.Sum64(data[len(data)-n:])
 }
 
 // hold reports whether a file still has the landmarks.
@@ -256,8 +270,13 @@ func (c *cutter) resume(ctx context.Context, next int64, fp fingerprint) error {
 
 // moveTo puts a new cutter at the position of a detached one of the same file and dialect.
 func (c *cutter) moveTo(at *cutter) {
-	c.progress, c.next, c.header, c.tail = at.progress, at.next, at.header, at.tail
-	c.info, c.complete, c.seen = at.info, at.complete, at.seen
+	c.progress = at.progress
+	c.next = at.next
+	c.header = at.header
+	c.tail = at.tail
+	c.info = at.info
+	c.complete = at.complete
+	c.seen = at.seen
 }
 
 // fill reads until the buffer is full or the file ends, which is io.EOF. A file that grows may continue later.

@@ -280,7 +280,9 @@ func (t *table) compare(u *table) int {
 // padded reports whether all rows, including the header, have a space after each separator or a space at their end.
 // Below the header, a quoted field may lack the space, because some writers pad only unquoted values.
 func (t *table) padded() bool {
-	afterSeparator, atEnd, hasSpace := t.width() > 1, true, false
+	afterSeparator := t.width() > 1
+	atEnd := true
+	hasSpace := false
 	for i, r := range t.rows[t.header:] {
 		if r.text == nil {
 			continue

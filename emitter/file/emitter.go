@@ -131,7 +131,10 @@ func (e *Emitter) Admit(ps []batch.Position) {
 	var added []*partition
 	for _, p := range ps {
 		if f := e.parts[p.Partition]; f != nil && !f.admitted {
-			f.admitted, f.acked, f.planned, f.from = true, p.Next, p.Next, p.Next
+			f.admitted = true
+			f.acked = p.Next
+			f.planned = p.Next
+			f.from = p.Next
 			added = append(added, f)
 		}
 	}
@@ -203,7 +206,11 @@ func (e *Emitter) goBack(f *partition, n int64) {
 	}
 	e.release(f)
 	f.cut = e.source.newCutter(f.path, f.form)
-	f.blocks, f.next, f.from, f.failed, f.trouble = nil, 0, n, nil, nil
+	f.blocks = nil
+	f.next = 0
+	f.from = n
+	f.failed = nil
+	f.trouble = nil
 	e.wake(f)
 }
 

@@ -58,7 +58,9 @@ func (t *table) checkHeader(c clues) (assumed bool, _ error) {
 	}
 	var asHeader, asData bool
 	for i, cell := range header.cells {
-		own, alike, unlike := cellKindOf(cell), 0, 0
+		own := cellKindOf(cell)
+		alike := 0
+		unlike := 0
 		for _, r := range t.rows[t.header+1:] {
 			switch {
 			case i >= len(r.cells) || len(r.cells[i]) == 0:
@@ -159,7 +161,9 @@ func headerAfterGap(rows []row) int {
 // headerByShape returns the index of the first row that looks like a header if the rows above it look like titles,
 // and otherwise 0.
 func (t *table) headerByShape(top []row) int {
-	counts, width, most := map[int]int{}, 0, 0
+	counts := map[int]int{}
+	width := 0
+	most := 0
 	for _, r := range t.rows {
 		n := len(r.cells)
 		counts[n]++

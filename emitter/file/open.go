@@ -135,7 +135,10 @@ func (e *Emitter) restore(p batch.Position) error {
 		form = e.source.upgrade(latest)
 	}
 	f := e.newPartition(p.Partition, at, form)
-	f.acked, f.planned, f.from, f.gone = p.Next, p.Next, p.Next, true
+	f.acked = p.Next
+	f.planned = p.Next
+	f.from = p.Next
+	f.gone = true
 	if p.Next > 0 {
 		f.mark = saved.at
 		e.begun[p.Topic] = true
@@ -165,7 +168,9 @@ func (e *Emitter) resume(ctx context.Context, f *partition) error {
 	if err := errors.Join(f.cut.resume(ctx, f.acked, f.mark), f.cut.detach()); err != nil {
 		return f.located("open", f.id, f.acked, err)
 	}
-	f.next, f.info, f.complete = f.acked, f.cut.info, f.cut.complete
+	f.next = f.acked
+	f.info = f.cut.info
+	f.complete = f.cut.complete
 	f.resumed = new(*f.cut)
 	return nil
 }

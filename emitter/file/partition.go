@@ -114,7 +114,9 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	var last *block
 	for _, b := range f.blocks[f.at(from):] {
 		if n == b.base && fits(int64(len(b.records)), b.values) {
-			n, bytes, last = b.next(), bytes+b.values, b
+			n = b.next()
+			bytes = bytes + b.values
+			last = b
 			continue
 		}
 		for ; n < b.next(); n++ {

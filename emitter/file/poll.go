@@ -248,7 +248,12 @@ func (e *Emitter) revive(ctx context.Context, f *partition) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	f.form, f.cut, f.next, f.info, f.admitted, f.gone = resumed.form, resumed.cut, resumed.next, resumed.info, true, false
+	f.form = resumed.form
+	f.cut = resumed.cut
+	f.next = resumed.next
+	f.info = resumed.info
+	f.admitted = true
+	f.gone = false
 	f.resumed = resumed.resumed
 	e.list([]*partition{f})
 	return nil

@@ -47,7 +47,9 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 	default:
 		at, err = c.cutJSON(b, at, end)
 	}
-	b.raw, b.fields, b.form = data[:at:at], c.header, c.form
+	b.raw = data[:at:at]
+	b.fields = c.header
+	b.form = c.form
 	if c.unhashed && c.pos >= c.form.head.bytes {
 		c.pass(b.raw, c.form.cr)
 	} else {
@@ -66,7 +68,10 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 		c.have = c.buf[:copy(c.buf, rest)]
 	default:
 		c.rest = append(c.rest[:0], rest...)
-		b.memory, c.memory, c.buf, c.have = c.memory, nil, nil, c.rest
+		b.memory = c.memory
+		c.memory = nil
+		c.buf = nil
+		c.have = c.rest
 	}
 	c.spans = b.records
 	if b.memory != nil {

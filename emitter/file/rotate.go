@@ -342,7 +342,9 @@ func (e *Emitter) apply(ctx context.Context, s *search) error {
 			back = append(back, f)
 		default:
 			moved := g.lost || g.gone || f.path != file.path
-			f.location, f.found, f.gone = file.location, file.info, false
+			f.location = file.location
+			f.found = file.info
+			f.gone = false
 			if moved && f.admitted {
 				f.lost = false
 				e.wake(f)

@@ -115,8 +115,12 @@ func (r *reading) sample(at location, records int) (Sample, error) {
 	case r.content.JSON:
 		s.Decode = "json"
 	}
-	s.dialect, s.Columns, s.Format = c.form.dialect, c.header, c.form.format()
-	s.Format.Compression, s.OtherHeaderLine, s.AssumedHeader = c.s.compression, c.otherHeader, c.assumedHeader
+	s.dialect = c.form.dialect
+	s.Columns = c.header
+	s.Format = c.form.format()
+	s.Format.Compression = c.s.compression
+	s.OtherHeaderLine = c.otherHeader
+	s.AssumedHeader = c.assumedHeader
 	for size := 0; b != nil && len(s.Records) < records && size < sampleBytes; {
 		err := b.yield(context.Background(), batch.Range{End: int64(records)}, func(c *batch.Chunk) error {
 			for _, r := range c.Records {

@@ -86,7 +86,10 @@ func (r *reading) openRevision(path string, revision int) (_ *stream, err error)
 	}
 	if container != nil {
 		s.records, err = openContainer(container, f, s.info.Size(), r.shared)
-		s.r, s.fields, s.seekable, s.complete = s.records, s.records.header, false, true
+		s.r = s.records
+		s.fields = s.records.header
+		s.seekable = false
+		s.complete = true
 		return s, corrupt("", err)
 	}
 	s.head = make([]byte, headSize)
@@ -149,7 +152,9 @@ func (s *stream) decompress(compression string) (err error) {
 	if err != nil {
 		return corrupt("compressed ", err)
 	}
-	s.compression, s.complete, s.seekable = compression, true, false
+	s.compression = compression
+	s.complete = true
+	s.seekable = false
 	d := &decompressor{r: r}
 	n, _ := io.ReadFull(d, s.head[:headSize]) // the next read of d returns any error again
 	s.head = s.head[:n]

@@ -133,8 +133,13 @@ func (e *Emitter) warnOfReading(f *partition) {
 func (e *Emitter) acceptBlock(f *partition, b *block) {
 	e.warnOfReading(f)
 	form := b.form // a pointer into the block would keep it alive
-	f.next, f.form, f.info, f.complete = b.next(), &form, f.cut.info, f.cut.complete
-	f.waited, f.stalled, f.drained = 0, nil, false
+	f.next = b.next()
+	f.form = &form
+	f.info = f.cut.info
+	f.complete = f.cut.complete
+	f.waited = 0
+	f.stalled = nil
+	f.drained = false
 	if f.end == overdue {
 		f.end = growing
 	}
@@ -158,7 +163,11 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 	e.signal()
 	switch {
 	case errors.Is(err, io.EOF):
-		f.ended, f.drained, f.info, f.complete, f.waits = true, true, c.info, c.complete, c.waits
+		f.ended = true
+		f.drained = true
+		f.info = c.info
+		f.complete = c.complete
+		f.waits = c.waits
 		e.reachedEnd(f, end)
 	case e.rotates() && displaced(err) && c.path != f.path:
 		e.wake(f) // the poller has found it meanwhile

@@ -182,7 +182,10 @@ func (c *checker) brokers(all []*address, meta *kmsg.MetadataResponse, lead map[
 				f.Remedy = "upgrade to Kafka 2.8 or newer"
 			}
 		default:
-			f.Level, f.Code, f.Text, f.Remedy = doctor.Error, a.fault.code, a.fault.text, a.fault.remedy
+			f.Level = doctor.Error
+			f.Code = a.fault.code
+			f.Text = a.fault.text
+			f.Remedy = a.fault.remedy
 			if meta != nil && lead[a.node] == 0 {
 				f.Level = doctor.Warn
 			}
@@ -279,10 +282,14 @@ func (c *checker) groupFault(speller phrase.Speller, subject string, err error) 
 	f.Remedy = "check the brokers that host the topic __consumer_offsets"
 	switch {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		f.Level, f.Code, f.Text = doctor.Error, batch.CodeUnauthorized, "this user may not read and write the group's offsets"
+		f.Level = doctor.Error
+		f.Code = batch.CodeUnauthorized
+		f.Text = "this user may not read and write the group's offsets"
 		f.Remedy = remedy.GroupDenied(c.opts.Group).Spell(speller)
 	case errors.Is(err, kerr.InvalidGroupID):
-		f.Level, f.Code, f.Text = doctor.Error, batch.CodeConfiguration, "the brokers don't accept the name"
+		f.Level = doctor.Error
+		f.Code = batch.CodeConfiguration
+		f.Text = "the brokers don't accept the name"
 		f.Remedy = remedy.OtherGroup.Spell(speller)
 	case timedOut(err):
 		f.Code, f.Text = batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
@@ -378,13 +385,19 @@ func (c *checker) transactions(ctx context.Context) doctor.Finding {
 	})
 	switch {
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		f.Level, f.Code, f.Text = doctor.Error, batch.CodeUnauthorized, "this user may not use the transactional id"
+		f.Level = doctor.Error
+		f.Code = batch.CodeUnauthorized
+		f.Text = "this user may not use the transactional id"
 		f.Remedy = "grant the user Write and Describe on the transactional id " + c.opts.TransactionalID
 	case timedOut(err):
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeTimeout, fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
+		f.Level = doctor.Warn
+		f.Code = batch.CodeTimeout
+		f.Text = fmt.Sprintf("its coordinator doesn't answer within %s", c.step)
 		f.Remedy = "check the brokers that host the topic __transaction_state"
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, kerr.CoordinatorLoadInProgress), err != nil && !isKafka(err):
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeUnavailable, "cannot be queried: "+plainText(err)
+		f.Level = doctor.Warn
+		f.Code = batch.CodeUnavailable
+		f.Text = "cannot be queried: " + plainText(err)
 		f.Remedy = "check the brokers that host the topic __transaction_state"
 	}
 	return f

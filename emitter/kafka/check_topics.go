@@ -93,7 +93,9 @@ func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) 
 func (c *checker) topicFault(name string, err error) doctor.Finding {
 	f := doctor.Finding{Level: doctor.Error, Subject: "kafka topic " + name, Code: batch.CodeUnavailable, Text: plainText(err), Remedy: "see the brokers' logs"}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		f.Code, f.Text, f.Remedy = batch.CodeUnauthorized, "this user may not see the topic", "grant the user Read and Describe on topic "+name
+		f.Code = batch.CodeUnauthorized
+		f.Text = "this user may not see the topic"
+		f.Remedy = "grant the user Read and Describe on topic " + name
 	}
 	return f
 }
@@ -304,7 +306,9 @@ func (c *checker) access(t *topicState) []doctor.Finding {
 	}
 	if t.askErr != nil {
 		f := doctor.Of("", t.askErr)
-		f.Level, f.Code, f.Text = doctor.Warn, doctor.CodeNotChecked, "its offsets cannot be queried: "+f.Text
+		f.Level = doctor.Warn
+		f.Code = doctor.CodeNotChecked
+		f.Text = "its offsets cannot be queried: " + f.Text
 		if f.Remedy == "" {
 			f.Remedy = "see the findings for the brokers"
 		}

@@ -34,6 +34,8 @@ func (e *Emitter) OpenReader(context.Context) error {
 	if err != nil {
 		return configError("kafka", "correct the client's options", "%w", err)
 	}
-	e.client, e.role, e.opened = client, reading, true
+	e.client = client
+	e.role = reading
+	e.opened = true
 	return nil
 }

@@ -66,7 +66,9 @@ var _ emitter.Emitter = (*Emitter)(nil)
 
 // New validates cfg and returns an unopened emitter. It contacts no broker and holds nothing that needs closing.
 func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
-	cfg.Brokers, cfg.Topics, cfg.Opts = slices.Clone(cfg.Brokers), slices.Clone(cfg.Topics), slices.Clone(cfg.Opts)
+	cfg.Brokers = slices.Clone(cfg.Brokers)
+	cfg.Topics = slices.Clone(cfg.Topics)
+	cfg.Opts = slices.Clone(cfg.Opts)
 	ceiling := cmp.Or(cfg.MaxBuffer, math.MaxInt64)
 	pattern, err := cfg.validate()
 	if err != nil {

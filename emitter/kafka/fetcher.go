@@ -353,7 +353,9 @@ func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) b
 			lso = rp.HighWatermark
 		}
 		news = news || p.hw != rp.HighWatermark || p.lso != lso
-		p.hw, p.lso, p.logStart = rp.HighWatermark, lso, rp.LogStartOffset
+		p.hw = rp.HighWatermark
+		p.lso = lso
+		p.logStart = rp.LogStartOffset
 	}
 	if !w.current() {
 		return false

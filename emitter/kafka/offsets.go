@@ -50,7 +50,9 @@ func (e *Emitter) listOffsets(ctx context.Context, broker int32, iso Isolation, 
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.id.Number, q.epoch, q.ts
+		p.Partition = q.id.Number
+		p.CurrentLeaderEpoch = q.epoch
+		p.Timestamp = q.ts
 		req.Topics[ti].Partitions = append(req.Topics[ti].Partitions, p)
 		at[q.id] = i
 	}
@@ -128,7 +130,9 @@ func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]ep
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = q.id.Number, q.epoch, int32(q.ts)
+		p.Partition = q.id.Number
+		p.CurrentLeaderEpoch = q.epoch
+		p.LeaderEpoch = int32(q.ts)
 		req.Topics[ti].Partitions = append(req.Topics[ti].Partitions, p)
 		at[q.id] = i
 	}
@@ -226,7 +230,9 @@ func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends ma
 			continue // it was retired
 		}
 		p.mu.Lock()
-		leader, epoch, trouble := p.leader, p.leaderEpoch, p.err
+		leader := p.leader
+		epoch := p.leaderEpoch
+		trouble := p.err
 		p.mu.Unlock()
 		if leader < 0 {
 			failures[id] = errors.New("the partition has no leader")

@@ -100,7 +100,10 @@ func (p *partition) clearError() {
 	if p.err != nil {
 		p.log.Info("the partition can be read again", "failing_since", p.errSince)
 	}
-	p.err, p.errSince, p.retryAt, p.backoff = nil, time.Time{}, time.Time{}, 0
+	p.err = nil
+	p.errSince = time.Time{}
+	p.retryAt = time.Time{}
+	p.backoff = 0
 }
 
 // rewind makes fetching begin at next. epoch is the leader epoch of the last record below, if it is known. The

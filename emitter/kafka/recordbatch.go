@@ -135,7 +135,9 @@ func (f *fetched) parse(next int64, dec kgo.Decompressor, enough func(*parsed) b
 		case int64(len(in)) < size:
 			return out, nil
 		}
-		b, last, attrs := in[:size], first, in[atMagic+1]
+		b := in[:size]
+		last := first
+		attrs := in[atMagic+1]
 		if magic == 2 {
 			last, attrs = first+int64(int32(binary.BigEndian.Uint32(b[atLastDelta:]))), b[atAttributes+1]
 		}
@@ -313,7 +315,10 @@ func (r *reader) record() {
 	if n > int64(len(in)-pos) {
 		r.bad = true
 	}
-	r.headers, r.headersAt, r.pos, r.end = int(n), pos, len(in), len(in)
+	r.headers = int(n)
+	r.headersAt = pos
+	r.pos = len(in)
+	r.end = len(in)
 }
 
 // header reads the next header; pos must be at one.
@@ -373,7 +378,9 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 	recs := d.records
 	at := s.before(start)
 	r := reader{in: s.data, pos: at.pos}
-	n, nh, loaded := 0, 0, 0
+	n := 0
+	nh := 0
+	loaded := 0
 	for i, last := at.index, s.base-1; i < s.count; i++ {
 		pos := r.pos
 		if pos >= loaded-prefetchBytes && loaded < len(s.data) {

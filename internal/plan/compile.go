@@ -81,7 +81,9 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	}
 	if replans {
 		q.Lines, q.FillPlanner = other.Lines, other.FillPlanner
-		q.Indexes, q.SQLColumns, q.Declarations = other.Indexes, other.SQLColumns, other.Declarations
+		q.Indexes = other.Indexes
+		q.SQLColumns = other.SQLColumns
+		q.Declarations = other.Declarations
 	}
 	q.Choices = c
 	q.Choices.Copies = q.optionalCopies()
@@ -127,7 +129,9 @@ func (p *Plan) withStagesOf(other *Plan) *Plan {
 		}
 	}
 	q := p.WithExchanges(exchanges)
-	q.Copies, q.Logical, q.Outline = other.Copies, other.Logical, other.Outline
+	q.Copies = other.Copies
+	q.Logical = other.Logical
+	q.Outline = other.Outline
 	q.Sources = make([]*Source, len(p.Sources))
 	for i, s := range p.Sources {
 		q.Sources[i] = new(*s)

@@ -83,7 +83,9 @@ func (o *Outbox) Finish() Outgoing {
 		o.freed[d.To] = free
 	}
 	slices.SortFunc(sent, func(a, b DeltasFor) int { return a.To - b.To })
-	o.space, o.spares, o.opened = nil, nil, nil
+	o.space = nil
+	o.spares = nil
+	o.opened = nil
 	return sent
 }
 

@@ -32,7 +32,9 @@ func (l *sinkLog) spill(buf *sink.Buffer) {
 		b = AppendRecord(b[:0], buf.Records[i])
 		l.writer.Add(0, spill.Entry{Value: b})
 	}
-	buf.Records, l.counted, l.bytes = nil, 0, 0
+	buf.Records = nil
+	l.counted = 0
+	l.bytes = 0
 	l.account.Release()
 }
 

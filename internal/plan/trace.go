@@ -51,7 +51,9 @@ func (t *Trace) Differ(u *Trace) (d TraceDifference, ok bool) {
 		case a == nil || b.Offset < a.Offset:
 			d.Offset, d.Second = b.Offset, b.Text
 		default:
-			d.Offset, d.First, d.Second = a.Offset, a.Text, b.Text
+			d.Offset = a.Offset
+			d.First = a.Text
+			d.Second = b.Text
 		}
 		return d, true
 	}

@@ -165,7 +165,9 @@ func (l Live) run(ctx context.Context, x *exec.Executor) error {
 			next := *b
 			next.Attempt.N++
 			b = &next
-			b.Ranges, b.Idle, b.Joined = nil, nil, nil
+			b.Ranges = nil
+			b.Idle = nil
+			b.Joined = nil
 			if err := planBatch(ctx, x, b); err != nil {
 				return err
 			}

@@ -173,7 +173,10 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 			return sink.Progress{}, err
 		}
 		next := last
-		next.Pipeline, next.Sink, next.Run, next.Epoch = s.cfg.Pipeline, s.cfg.Sink, s.run, epoch
+		next.Pipeline = s.cfg.Pipeline
+		next.Sink = s.cfg.Sink
+		next.Run = s.run
+		next.Epoch = epoch
 		if last.Number == 0 {
 			next.Chain = hex(0)
 		}

@@ -46,9 +46,13 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("%s can be reached; records are sent there at least once", cfg.place())}
 	switch s := resp.StatusCode; {
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
-		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnauthorized, "make sure that the service accepts these credentials"
+		f.Level = doctor.Warn
+		f.Code = batch.CodeUnauthorized
+		f.Remedy = "make sure that the service accepts these credentials"
 	case s >= 500 && s != http.StatusNotImplemented:
-		f.Level, f.Code, f.Remedy = doctor.Warn, batch.CodeUnavailable, "check the service"
+		f.Level = doctor.Warn
+		f.Code = batch.CodeUnavailable
+		f.Remedy = "check the service"
 	}
 	if f.Level != doctor.OK {
 		f.Text = fmt.Sprintf("%s answers a HEAD request with %s", cfg.place(), resp.Status)

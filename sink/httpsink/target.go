@@ -125,7 +125,9 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 		return nil, t.err
 	}
 	cfg := t.cfg.In(env.Dir)
-	cfg.Pipeline, cfg.Sink, cfg.Logger = pipeline, name, env.Logger
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Logger = env.Logger
 	s, err := New(cfg)
 	if err != nil {
 		return nil, err

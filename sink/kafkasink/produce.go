@@ -105,7 +105,9 @@ func indexIn(slab []kgo.Record, rec *kgo.Record) (i int) {
 
 // convert fills in the client's record.
 func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, batchTime time.Time, headed *arena) {
-	rec.Topic, rec.Key, rec.Value = cmp.Or(r.Topic, s.cfg.Topic), r.Key, r.Value
+	rec.Topic = cmp.Or(r.Topic, s.cfg.Topic)
+	rec.Key = r.Key
+	rec.Value = r.Value
 	rec.Timestamp = s.timestamp(ctx, rec.Topic, r.Timestamp, batchTime)
 	if len(s.head) > 0 && r.Value != nil {
 		rec.Value = headed.join(s.head, r.Value)

@@ -130,14 +130,18 @@ func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p si
 		code := resp.ErrorCode
 		for _, t := range resp.Topics {
 			for _, pt := range t.Partitions {
-				offset, metadata, code = pt.Offset, pt.Metadata, cmp.Or(code, pt.ErrorCode)
+				offset = pt.Offset
+				metadata = pt.Metadata
+				code = cmp.Or(code, pt.ErrorCode)
 			}
 		}
 		for _, g := range resp.Groups {
 			code = cmp.Or(code, g.ErrorCode)
 			for _, t := range g.Topics {
 				for _, pt := range t.Partitions {
-					offset, metadata, code = pt.Offset, pt.Metadata, cmp.Or(code, pt.ErrorCode)
+					offset = pt.Offset
+					metadata = pt.Metadata
+					code = cmp.Or(code, pt.ErrorCode)
 				}
 			}
 		}
@@ -163,7 +167,10 @@ func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	group, txn := Group(s.cfg.Pipeline, s.cfg.Sink), TransactionalID(s.cfg.Pipeline, s.cfg.Sink)
 	err = retryUntilSettled(ctx, func() error {
 		add := kmsg.NewPtrAddOffsetsToTxnRequest()
-		add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = txn, id, epoch, group
+		add.TransactionalID = txn
+		add.ProducerID = id
+		add.ProducerEpoch = epoch
+		add.Group = group
 		resp, err := add.RequestWith(ctx, s.client)
 		if err != nil {
 			return err
@@ -175,11 +182,16 @@ func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	}
 	meta := s.cfg.stamp(p)
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	part.Partition, part.Offset, part.Metadata = 0, int64(p.Txid), &meta
+	part.Partition = 0
+	part.Offset = int64(p.Txid)
+	part.Metadata = &meta
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = s.cfg.Topic, []kmsg.TxnOffsetCommitRequestTopicPartition{part}
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = txn, id, epoch, group
+	req.TransactionalID = txn
+	req.ProducerID = id
+	req.ProducerEpoch = epoch
+	req.Group = group
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{topic}
 	resp, err := req.RequestWith(ctx, s.client)
 	if err != nil {
@@ -216,7 +228,10 @@ func (s *Sink) endBare(ctx context.Context, how kgo.TransactionEndTry) error {
 	}
 	return retryUntilSettled(ctx, func() error {
 		end := kmsg.NewPtrEndTxnRequest()
-		end.TransactionalID, end.ProducerID, end.ProducerEpoch, end.Commit = TransactionalID(s.cfg.Pipeline, s.cfg.Sink), id, epoch, bool(how)
+		end.TransactionalID = TransactionalID(s.cfg.Pipeline, s.cfg.Sink)
+		end.ProducerID = id
+		end.ProducerEpoch = epoch
+		end.Commit = bool(how)
 		resp, err := end.RequestWith(ctx, s.client)
 		if err != nil {
 			return err

@@ -79,7 +79,9 @@ func (s *memorySink) Claim(_ context.Context, epoch batch.Epoch) (p sink.Progres
 		if s.m.progress.Epoch > epoch {
 			return sink.Deposed("memory", s.m.progress.Epoch, epoch)
 		}
-		s.m.owner, s.pending, s.next = s, nil, nil
+		s.m.owner = s
+		s.pending = nil
+		s.next = nil
 		s.m.progress.Epoch = epoch
 		p = s.m.progress
 		return nil

@@ -110,7 +110,9 @@ func (s *Sink) create(ctx context.Context, op, definition string) error {
 func (s *Sink) raced(op string, err error) *batch.Error {
 	e := s.db.Failure(op, err)
 	if e.Code == batch.CodeBadRecord {
-		e.Kind, e.Code, e.Remedy = batch.Transient, batch.CodeUnavailable, ""
+		e.Kind = batch.Transient
+		e.Code = batch.CodeUnavailable
+		e.Remedy = ""
 	}
 	return e
 }

@@ -59,7 +59,9 @@ func postgresRows(cfg *Config, columns []Column, source string) string {
 // a condition. Only the last record of each key counts, as the key's index compares, because no statement may change a
 // row twice. With anyOrder the rows are written in key order, which makes the index lookups local.
 func postgresStatements(cfg *Config, columns []Column, source, condition string, anyOrder bool) Statements {
-	table, names, rows := sqldb.Quote(cfg.Table), list(cfg.Columns, sqldb.QuoteColumn), postgresRows(cfg, columns, source)
+	table := sqldb.Quote(cfg.Table)
+	names := list(cfg.Columns, sqldb.QuoteColumn)
+	rows := postgresRows(cfg, columns, source)
 	insert, order := "INSERT INTO "+table+" ("+names+") SELECT "+names+" FROM ", " ORDER BY "+position
 	if len(cfg.Key) == 0 {
 		return Statements{Write: insert + rows + " WHERE " + condition + order}
@@ -160,6 +162,8 @@ func (a *arrays) take() (_ Statements, args []any, deletes bool) {
 		args = append(args, "{"+string(literal[:len(literal)-1])+"}")
 		a.literals[i] = literal[:0]
 	}
-	deletes, a.bytes, a.deletes = a.deletes, 0, false
+	deletes = a.deletes
+	a.bytes = 0
+	a.deletes = false
 	return a.shape.arrays, args, deletes
 }

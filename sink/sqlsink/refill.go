@@ -74,7 +74,9 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error
 	s.keys.holders, s.keys.idle = kept, false // the table's other rows are about to be replaced or deleted
 	defer func() { s.keys.holders, s.keys.idle = s.cfg.Table, false }()
 	keys := s.cfg
-	keys.Table, keys.Columns, keys.Key = kept, s.cfg.Key, nil
+	keys.Table = kept
+	keys.Columns = s.cfg.Key
+	keys.Key = nil
 	var types []sqldb.Column
 	for _, i := range s.shape.key {
 		types = append(types, s.shape.columns[i])
@@ -181,6 +183,8 @@ func (f *filler) flush(ctx context.Context) error {
 
 // retry writes the rows that were set aside, and reports those that are still refused.
 func (f *filler) retry(ctx context.Context) error {
-	f.rows, f.aside, f.final = f.aside, nil, true
+	f.rows = f.aside
+	f.aside = nil
+	f.final = true
 	return f.flush(ctx)
 }

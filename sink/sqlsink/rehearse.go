@@ -44,7 +44,9 @@ func (j *joint) writeKnownRows(ctx context.Context) ([]sink.Refusal, error) {
 			return refused, err
 		}
 		m.pending, m.output = true, new(sink.Output)
-		j.order, j.reuser, j.violation = deletesLast, nil, nil
+		j.order = deletesLast
+		j.reuser = nil
+		j.violation = nil
 		if err := j.rollback(); err != nil {
 			return nil, err
 		}

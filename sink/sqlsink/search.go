@@ -293,7 +293,9 @@ func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(
 		case err != nil:
 			return err
 		case refusal == nil:
-			rows, suspect, size = rows[n:], suspect-n, 2*n
+			rows = rows[n:]
+			suspect = suspect - n
+			size = 2 * n
 		case n > 1:
 			suspect = n
 		default:
@@ -301,7 +303,9 @@ func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(
 			if err := failed(rows[0]); err != nil {
 				return err
 			}
-			rows, suspect, size = rows[1:], 0, 1
+			rows = rows[1:]
+			suspect = 0
+			size = 1
 		}
 		if suspect > 0 {
 			size = max(suspect/2, 1)

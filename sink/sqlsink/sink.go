@@ -222,7 +222,9 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("claim", err)
 	}
-	s.claimed, s.progress, s.shape = true, p, shape
+	s.claimed = true
+	s.progress = p
+	s.shape = shape
 	s.warnOfUnconvertedTimes()
 	s.meetEarlier()
 	return p, nil
@@ -274,7 +276,9 @@ func (s *Sink) drop() {
 	if s.tx != nil {
 		s.tx.rollback() //nolint:errcheck // a claim ends it on the server
 	}
-	s.claimed, s.tx, s.out = false, nil, nil
+	s.claimed = false
+	s.tx = nil
+	s.out = nil
 }
 
 // abandon drops a batch that has failed, and returns the failure.
@@ -378,7 +382,9 @@ func (s *Sink) Commit(ctx context.Context) error {
 	if err != nil {
 		return s.abandon("commit", err) // the next claim determines the outcome
 	}
-	s.progress, s.tx, s.out = next, nil, nil
+	s.progress = next
+	s.tx = nil
+	s.out = nil
 	return nil
 }
 

@@ -42,7 +42,9 @@ func Database[T any](d Dialect, table string, columns ...string) Target[T] {
 }
 
 func newTarget[T any](cfg Config) Target[T] {
-	cfg.Columns, cfg.Types, cfg.fromGo = slices.Clone(cfg.Columns), fieldTypes[T](), true
+	cfg.Columns = slices.Clone(cfg.Columns)
+	cfg.Types = fieldTypes[T]()
+	cfg.fromGo = true
 	enc, err := codec.EncodeRow[T]()
 	if err != nil {
 		err = configError("give the type fields that JSON can hold", "table %s: %w", cfg.Table, err)
@@ -147,7 +149,9 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	if err != nil {
 		return nil, err
 	}
-	cfg.Logger, cfg.Upsert, cfg.Divided = env.Logger, env.Upsert, env.Divided
+	cfg.Logger = env.Logger
+	cfg.Upsert = env.Upsert
+	cfg.Divided = env.Divided
 	s, err := New(cfg)
 	if err != nil {
 		return nil, err
@@ -170,7 +174,9 @@ func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 // config returns the settings of one run.
 func (t Target[T]) config(pipeline, name, dir string) (Config, error) {
 	cfg := t.cfg.In(dir)
-	cfg.Pipeline, cfg.Sink, cfg.Deletes = pipeline, name, t.remove != nil
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Deletes = t.remove != nil
 	switch {
 	case t.err != nil:
 		return cfg, t.err

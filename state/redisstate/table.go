@@ -200,8 +200,12 @@ func (t *table) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, er
 	if _, err := t.do(ctx, redisdb.Command{"UNLINK", t.prefix + "batch." + text(rest[2]), t.prefix + "rows." + text(rest[2])}); err != nil {
 		return sink.Progress{}, t.failure("removing the previous claim's staged data", err)
 	}
-	t.claimed, t.epoch, t.claim = true, epoch, text(rest[0])
-	t.held, t.stale, t.ours = p, text(rest[1]) != "", t.ours || p.Txid > 0
+	t.claimed = true
+	t.epoch = epoch
+	t.claim = text(rest[0])
+	t.held = p
+	t.stale = text(rest[1]) != ""
+	t.ours = t.ours || p.Txid > 0
 	return p, nil
 }
 
@@ -401,7 +405,9 @@ func (t *table) evaluate(ctx context.Context, script, stagingKey string, next si
 	}
 	switch text(replies[0]) {
 	case "done":
-		t.held, t.stale, t.ours = next, false, true
+		t.held = next
+		t.stale = false
+		t.ours = true
 		return nil
 	case "claimed":
 		return errors.New("the state was claimed by another process")

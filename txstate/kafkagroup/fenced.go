@@ -107,7 +107,9 @@ func (f *fence) init(ctx context.Context, client *kgo.Client) error {
 		}
 		return err
 	}
-	f.producer, f.epoch, f.settled = resp.ProducerID, resp.ProducerEpoch, true
+	f.producer = resp.ProducerID
+	f.epoch = resp.ProducerEpoch
+	f.settled = true
 	return nil
 }
 
@@ -172,7 +174,10 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 	}
 	err = whenSettled(ctx, func() error {
 		add := kmsg.NewPtrAddOffsetsToTxnRequest()
-		add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = f.id, f.producer, f.epoch, group
+		add.TransactionalID = f.id
+		add.ProducerID = f.producer
+		add.ProducerEpoch = f.epoch
+		add.Group = group
 		resp, err := add.RequestWith(ctx, client)
 		if err != nil {
 			return err
@@ -189,7 +194,10 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 		return err
 	}
 	end := kmsg.NewPtrEndTxnRequest()
-	end.TransactionalID, end.ProducerID, end.ProducerEpoch, end.Commit = f.id, f.producer, f.epoch, true
+	end.TransactionalID = f.id
+	end.ProducerID = f.producer
+	end.ProducerEpoch = f.epoch
+	end.Commit = true
 	resp, err := end.RequestWith(ctx, client)
 	if err != nil {
 		return err
@@ -200,13 +208,19 @@ func (f *fence) transaction(ctx context.Context, client *kgo.Client, group strin
 // request sends the offsets of plain as part of the transaction, and calls answered with each partition's result.
 func (f *fence) request(ctx context.Context, client *kgo.Client, plain *kmsg.OffsetCommitRequest, answered func(topic string, partition int32, code int16)) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = f.id, f.producer, f.epoch, plain.Group
+	req.TransactionalID = f.id
+	req.ProducerID = f.producer
+	req.ProducerEpoch = f.epoch
+	req.Group = plain.Group
 	for _, pt := range plain.Topics {
 		t := kmsg.NewTxnOffsetCommitRequestTopic()
 		t.Topic = pt.Topic
 		for _, pp := range pt.Partitions {
 			p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = pp.Partition, pp.Offset, pp.LeaderEpoch, pp.Metadata
+			p.Partition = pp.Partition
+			p.Offset = pp.Offset
+			p.LeaderEpoch = pp.LeaderEpoch
+			p.Metadata = pp.Metadata
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)

@@ -275,7 +275,9 @@ func (m *Mirror) runRound() {
 		standing = append(standing, failure(m.cfg.Group, err))
 		m.count(standing[len(standing)-1])
 	} else {
-		m.backoff, m.retryAt, m.round = 0, time.Time{}, want.seq
+		m.backoff = 0
+		m.retryAt = time.Time{}
+		m.round = want.seq
 	}
 	m.conclude(&want, standing, now)
 }
@@ -285,7 +287,9 @@ func (m *Mirror) conclude(want *latest, standing []*batch.Error, now time.Time) 
 	m.mu.Lock()
 	was := m.status.Err
 	if len(standing) == 0 {
-		m.status.Txid, m.status.Err, m.status.Since = want.txid, nil, time.Time{}
+		m.status.Txid = want.txid
+		m.status.Err = nil
+		m.status.Since = time.Time{}
 		m.status.Pending = m.want.seq != want.seq
 		m.rewind = false
 	} else {
@@ -462,7 +466,9 @@ func (m *Mirror) write(ctx context.Context, epoch batch.Epoch, positions []txsta
 		}
 		s := stamp{Pipeline: m.cfg.Pipeline, Source: m.cfg.Source, Txid: p.Txid, Epoch: epoch}
 		rp := kmsg.NewOffsetCommitRequestTopicPartition()
-		rp.Partition, rp.Offset, rp.LeaderEpoch = p.Number, p.Next, p.LeaderEpoch
+		rp.Partition = p.Number
+		rp.Offset = p.Next
+		rp.LeaderEpoch = p.LeaderEpoch
 		rp.Metadata = new(s.encode())
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, rp)

@@ -58,8 +58,14 @@ func (t *topic) failure(op string, err error) error {
 	if _, named := errors.AsType[*batch.Error](err); named || err == nil {
 		return err
 	}
-	kind, code, remedy := batch.Transient, batch.CodeUnavailable, ""
-	denied := func(grant string) { kind, code, remedy = batch.Permanent, batch.CodeUnauthorized, grant }
+	kind := batch.Transient
+	code := batch.CodeUnavailable
+	remedy := ""
+	denied := func(grant string) {
+		kind = batch.Permanent
+		code = batch.CodeUnauthorized
+		remedy = grant
+	}
 	switch ke, _ := errors.AsType[*kerr.Error](err); ke {
 	case kerr.TopicAuthorizationFailed:
 		denied("grant the user Create, Read, Write, Delete and DescribeConfigs on topic " + t.name)
@@ -80,7 +86,10 @@ func (t *topic) failure(op string, err error) error {
 		remedy = "use Kafka 2.8 or later, and create the topic as docs/reference/no-disk.md describes"
 	case nil, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState:
 		e := t.cluster.Unreachable(err)
-		kind, code, remedy, err = e.Kind, e.Code, e.Remedy, e.Err
+		kind = e.Kind
+		code = e.Code
+		remedy = e.Remedy
+		err = e.Err
 	}
 	if code == batch.CodeUnauthorized && t.led.Load() {
 		kind = batch.Transient

@@ -205,7 +205,9 @@ func (in *inboxes) poll(broker int32, p *poller) bool {
 
 func pollRequest(listeners []*listener) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(pollWait.Milliseconds()), 1, pollBytes
+	req.MaxWaitMillis = int32(pollWait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxBytes = pollBytes
 	req.SessionEpoch = -1
 	for _, l := range listeners {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != l.at.id {

@@ -48,7 +48,9 @@ func (j *journal) claim(ctx context.Context, m *member, batchBytes int) (*lease,
 		return nil, err
 	}
 	h := p.tip.head
-	h.Unit, h.Token, h.Holder = unit{}, rand.Text(), j.self
+	h.Unit = unit{}
+	h.Token = rand.Text()
+	h.Holder = j.self
 	if m.standing() != elected {
 		err = j.topic.unavailable("the group rebalanced while this process was taking the lock")
 	} else {

@@ -83,7 +83,9 @@ func (g *group) join(t *topic) (*member, error) {
 // assign is called after every rebalance, with the partitions that were added.
 func (m *member) assign(_ context.Context, _ *kgo.Client, added map[string][]int32) {
 	m.update(func() {
-		m.joined, m.err, m.refused = true, nil, time.Time{}
+		m.joined = true
+		m.err = nil
+		m.refused = time.Time{}
 		for _, p := range added[m.topic.name] {
 			if i, found := slices.BinarySearch(m.assigned, int(p)); !found {
 				m.assigned = slices.Insert(m.assigned, i, int(p))

@@ -48,7 +48,9 @@ func (a assembly) add(r *kgo.Record) (message []byte, complete bool) {
 		return slices.Clip(r.Value), len(r.Key) == 0
 	}
 	field := binary.BigEndian.Uint64
-	id, at, size := field(r.Key), field(r.Key[8:]), field(r.Key[16:])
+	id := field(r.Key)
+	at := field(r.Key[8:])
+	size := field(r.Key[16:])
 	m := a[id]
 	if m == nil && at == 0 {
 		m = &incomplete{message: make([]byte, 0, min(size, maxReserved))}

@@ -70,7 +70,9 @@ func newProducer(ctx context.Context, r *reader, batchBytes int) (_ *producer, e
 
 // write commits a unit that consists of a record and h.
 func (p *producer) write(ctx context.Context, h head, record []byte) error {
-	h.Version, h.Seq, h.Unit.Bytes = formatVersion, p.tip.Seq+1, len(record)
+	h.Version = formatVersion
+	h.Seq = p.tip.Seq + 1
+	h.Unit.Bytes = len(record)
 	value, err := json.Marshal(h)
 	if err != nil {
 		return err

@@ -262,7 +262,9 @@ func (t *topic) fetch(ctx context.Context, from int64) (records []*kgo.Record, n
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.CurrentLeaderEpoch = t.number, p.epoch
 		part.FetchOffset, part.PartitionMaxBytes = from, fetchBytes
-		req.IsolationLevel, req.SessionEpoch, req.MaxBytes = 1, -1, fetchBytes
+		req.IsolationLevel = 1
+		req.SessionEpoch = -1
+		req.MaxBytes = fetchBytes
 		req.Topics = []kmsg.FetchRequestTopic{
 			{Topic: t.name, TopicID: p.id, Partitions: []kmsg.FetchRequestTopicPartition{part}},
 		}

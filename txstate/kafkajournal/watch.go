@@ -34,8 +34,13 @@ func (j *journal) Watch() (wait func(context.Context)) {
 			return
 		}
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.PartitionMaxBytes = t.number, p.epoch, from, 1
-		req.MaxWaitMillis, req.MinBytes, req.SessionEpoch = int32(watchWait.Milliseconds()), 1, -1
+		part.Partition = t.number
+		part.CurrentLeaderEpoch = p.epoch
+		part.FetchOffset = from
+		part.PartitionMaxBytes = 1
+		req.MaxWaitMillis = int32(watchWait.Milliseconds())
+		req.MinBytes = 1
+		req.SessionEpoch = -1
 		req.Topics = []kmsg.FetchRequestTopic{
 			{Topic: t.name, TopicID: p.id, Partitions: []kmsg.FetchRequestTopicPartition{part}},
 		}

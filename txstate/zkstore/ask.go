@@ -130,7 +130,9 @@ func (r *Record) Shown(ctx context.Context) ([]txstate.Shown, error) {
 	for _, p := range positions(there) {
 		s := txstate.Shown{Partition: p.Partition, Next: p.Next, Txid: p.Txid, Epoch: p.Epoch}
 		if p.pipeline != r.cfg.Pipeline {
-			s.By, s.Txid, s.Epoch = "pipeline "+p.pipeline, 0, 0
+			s.By = "pipeline " + p.pipeline
+			s.Txid = 0
+			s.Epoch = 0
 		}
 		all = append(all, s)
 	}

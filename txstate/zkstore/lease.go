@@ -82,7 +82,9 @@ func (e *Lease) state() (tenancy, error) {
 	now, timeout := e.lock.now(), e.lock.conn.Session().Timeout
 	e.mu.Lock()
 	e.tenure.grant(timeout)
-	t, err, since := e.tenure.state(now), e.err, now-e.tenure.confirmed
+	t := e.tenure.state(now)
+	err := e.err
+	since := now - e.tenure.confirmed
 	limit := e.tenure.limit()
 	e.mu.Unlock()
 	if err == nil && t == expired {

@@ -318,14 +318,19 @@ func (r *Record) runRound() {
 	defer r.work.Unlock()
 	began := r.cfg.Now()
 	r.mu.Lock()
-	want, rewind, standing := r.want, r.rewind, r.standing
+	want := r.want
+	rewind := r.rewind
+	standing := r.standing
 	working := r.working(want.point.Txid)
 	r.mu.Unlock()
 	if !want.hasPoint {
 		return
 	}
 	p := &want.point
-	standing.Txid, standing.Chain, standing.Epoch, standing.Positions = p.Txid, p.Chain, p.Epoch, p.Positions
+	standing.Txid = p.Txid
+	standing.Chain = p.Chain
+	standing.Epoch = p.Epoch
+	standing.Positions = p.Positions
 	// Fail at once without a connection, instead of letting a call wait for one.
 	err := r.away()
 	if err == nil {
@@ -406,17 +411,26 @@ func (r *Record) readAndJudge(ctx context.Context, s *txstate.Standing, rewind b
 		r.log.Warn("znodes that this run wrote have changed; rewriting them", "nodes", trimmed(f.changed), "code", string(batch.CodeRecordForeign))
 		r.count(batch.CodeRecordForeign)
 	}
-	r.there, r.garbled, r.known = there, f.garbled, true
+	r.there = there
+	r.garbled = f.garbled
+	r.known = true
 	return nil
 }
 
 // succeed sets the status after a round that wrote all of want. REQUIRES: r.work is held.
 func (r *Record) succeed(want *wanted, began time.Time) {
 	now := r.cfg.Now()
-	r.backoff, r.retryAt, r.round, r.roundAt, r.overdue = 0, time.Time{}, want.seq, now, false
+	r.backoff = 0
+	r.retryAt = time.Time{}
+	r.round = want.seq
+	r.roundAt = now
+	r.overdue = false
 	r.mu.Lock()
 	was := r.status.Err
-	r.status.Txid, r.status.Written, r.status.Err, r.status.Since = want.point.Txid, now.UTC(), nil, time.Time{}
+	r.status.Txid = want.point.Txid
+	r.status.Written = now.UTC()
+	r.status.Err = nil
+	r.status.Since = time.Time{}
 	r.status.Pending, r.behind = r.want.point.Txid != want.point.Txid, began
 	r.rewind, r.urgent = false, false
 	r.signal()

@@ -288,7 +288,10 @@ func (c *crew) produceChanges(ctx context.Context, j *tpchJob, topics []string) 
 		s := &all[i]
 		s.sent = time.Now().UnixNano()
 		cl.Produce(ctx, &kgo.Record{Topic: topics[e.table], Key: e.key, Value: e.value}, func(r *kgo.Record, err error) {
-			s.acked, s.partition, s.offset, s.failed = time.Now().UnixNano(), int32(e.table)*clusterPartitions+r.Partition, r.Offset, err
+			s.acked = time.Now().UnixNano()
+			s.partition = int32(e.table)*clusterPartitions + r.Partition
+			s.offset = r.Offset
+			s.failed = err
 		})
 	}
 	err = cl.Flush(ctx)

@@ -177,7 +177,9 @@ func (b *bench) costOf(processes []*child, work func() error) (c cost, err error
 		u, err := b.usage(0)
 		for i, p := range processes {
 			t, e := processorTime(p.cmd.Process.Pid)
-			c.cpu[i], u.own, err = c.cpu[i]+sign*t.Seconds(), u.own+t, errors.Join(err, e)
+			c.cpu[i] = c.cpu[i] + sign*t.Seconds()
+			u.own = u.own + t
+			err = errors.Join(err, e)
 		}
 		return u, err
 	}

@@ -129,7 +129,9 @@ func (f *replicas) stop() (err error) {
 			err = errors.Join(err, c.stop())
 		}
 	}
-	f.generator, f.standby, f.leader = nil, nil, nil
+	f.generator = nil
+	f.standby = nil
+	f.leader = nil
 	return err
 }
 

@@ -200,7 +200,10 @@ func (b *bench) produceEvenly(ctx context.Context, topic string, n int, partitio
 		s := &all[i]
 		s.sent = time.Now().UnixNano()
 		cl.Produce(ctx, &kgo.Record{Value: v, Partition: part}, func(r *kgo.Record, err error) {
-			s.acked, s.partition, s.offset, s.failed = time.Now().UnixNano(), r.Partition, r.Offset, err
+			s.acked = time.Now().UnixNano()
+			s.partition = r.Partition
+			s.offset = r.Offset
+			s.failed = err
 		})
 	}
 	if err := cl.Flush(ctx); err != nil {

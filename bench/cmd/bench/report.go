@@ -116,9 +116,15 @@ func summary(runs []Run, programs []string) []Row {
 				}
 			}
 		}
-		row.Rate, row.Slowest, row.Fastest = median(rate), slices.Min(rate), slices.Max(rate)
-		row.Ratio, row.CPUPerMillion, row.CPURatio = median(ratio), median(cpu), median(cpuRatio)
-		row.ServersCPU, row.Allocs, row.PeakMemory = median(servers), median(allocs), median(memory)
+		row.Rate = median(rate)
+		row.Slowest = slices.Min(rate)
+		row.Fastest = slices.Max(rate)
+		row.Ratio = median(ratio)
+		row.CPUPerMillion = median(cpu)
+		row.CPURatio = median(cpuRatio)
+		row.ServersCPU = median(servers)
+		row.Allocs = median(allocs)
+		row.PeakMemory = median(memory)
 		rows = append(rows, row)
 	}
 	return rows

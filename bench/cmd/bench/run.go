@@ -136,7 +136,9 @@ func (b *bench) record(scenario string, p *program, round int, rq *request, r *R
 	if err := expected.CompareFile(rq.totals); err != nil {
 		return fmt.Errorf("%s counted wrong: %w", p.name, err)
 	}
-	r.Scenario, r.Program, r.Round = scenario, p.name, round
+	r.Scenario = scenario
+	r.Program = p.name
+	r.Round = round
 	units := max(p.units, 1)
 	r.Records *= units
 	r.Rate = float64(r.Records) / r.Seconds
@@ -199,7 +201,9 @@ func (b *bench) spawn(ctx context.Context, p *program, rq *request) (Run, error)
 		r.CPU = after.own.Seconds()
 		r.Servers = (after.servers - before.servers).Seconds()
 		r.Other = others(before, after)
-		r.Records, r.Batches, r.Allocs = res.Records, res.Batches, res.Allocs
+		r.Records = res.Records
+		r.Batches = res.Batches
+		r.Allocs = res.Allocs
 		r.Seconds = float64(res.Commit-res.First) / 1000
 	}
 	err = cmd.Wait()

@@ -41,7 +41,9 @@ type driver struct {
 }
 
 func dial(_ context.Context, u *url.URL) (store.Driver, error) {
-	d, create, q := driver{mode: 0o777}, true, u.Query()
+	d := driver{mode: 0o777}
+	create := true
+	q := u.Query()
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		switch v := q.Get(name); name {
 		case "create_dir":

@@ -57,7 +57,9 @@ func dial(ctx context.Context, u *url.URL) (store.Driver, error) {
 		return nil, err
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
-		o.UseAccelerate, o.EndpointOptions.DisableHTTPS, o.UsePathStyle = p.accelerate, p.disableHTTPS, p.pathStyle
+		o.UseAccelerate = p.accelerate
+		o.EndpointOptions.DisableHTTPS = p.disableHTTPS
+		o.UsePathStyle = p.pathStyle
 		o.DisableLogOutputChecksumValidationSkipped = true // it writes to standard error for each object without a checksum
 		if p.legacyPathStyle != nil {
 			o.UsePathStyle = *p.legacyPathStyle

@@ -205,7 +205,9 @@ const pageSize = 3
 
 func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	prefix, delimiter, after := q.Get("prefix"), q.Get("delimiter"), q.Get("continuation-token")
+	prefix := q.Get("prefix")
+	delimiter := q.Get("delimiter")
+	after := q.Get("continuation-token")
 	var keys []string
 	for k := range s.objects { // order: sorted below
 		keys = append(keys, k)

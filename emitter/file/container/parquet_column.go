@@ -37,7 +37,10 @@ type columnReader struct {
 
 // open starts the column's chunk of a row group.
 func (r *columnReader) open(chunk *format.ColumnMetaData) {
-	r.codec, r.offset, r.left, r.inPage = chunk.Codec, chunk.DataPageOffset, chunk.NumValues, 0
+	r.codec = chunk.Codec
+	r.offset = chunk.DataPageOffset
+	r.left = chunk.NumValues
+	r.inPage = 0
 	if at := chunk.DictionaryPageOffset; at > 0 && (at < r.offset || r.offset == 0) {
 		r.offset = at
 	}
@@ -73,7 +76,9 @@ func (r *columnReader) peek() error {
 	if !hasRepetition || !hasDefinition {
 		return r.locate(errPageShort)
 	}
-	r.repetition, r.definition, r.peeked = int(repetition), int(definition), true
+	r.repetition = int(repetition)
+	r.definition = int(definition)
+	r.peeked = true
 	r.left--
 	r.inPage--
 	return nil

@@ -164,7 +164,9 @@ func appendDigits(dst, v []byte) []byte {
 // appendHalf widens an IEEE 754 number of 16 bits to one of 32 bits, which is exact.
 func appendHalf(dst, v []byte) []byte {
 	half := uint32(binary.LittleEndian.Uint16(v))
-	sign, exponent, fraction := half>>15, half>>10&0x1f, half&0x3ff
+	sign := half >> 15
+	exponent := half >> 10 & 0x1f
+	fraction := half & 0x3ff
 	var magnitude uint32
 	switch exponent {
 	case 0: // zero or subnormal

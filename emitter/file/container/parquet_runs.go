@@ -63,7 +63,10 @@ func (r *runReader) beginRun() bool {
 	r.data = r.data[n:]
 	if header&1 == 1 { // groups of eight values; some writers cut the last group short
 		size := min((header>>1)*r.width, uint64(len(r.data)))
-		r.packed, r.data, r.bit, r.left = r.data[:size], r.data[size:], 0, 8*size/r.width
+		r.packed = r.data[:size]
+		r.data = r.data[size:]
+		r.bit = 0
+		r.left = 8 * size / r.width
 		return true
 	}
 	var value [4]byte
@@ -71,6 +74,9 @@ func (r *runReader) beginRun() bool {
 	if copy(value[:size], r.data) < size {
 		return false
 	}
-	r.packed, r.data, r.repeated, r.left = nil, r.data[size:], binary.LittleEndian.Uint32(value[:]), header>>1
+	r.packed = nil
+	r.data = r.data[size:]
+	r.repeated = binary.LittleEndian.Uint32(value[:])
+	r.left = header >> 1
 	return true
 }

@@ -158,7 +158,9 @@ func (v *valueReader) lengthValues(data []byte, most int64, memory *budget) (fun
 		if len(lengths) == 0 || lengths[0] < 0 || int(lengths[0]) > len(data) {
 			return nil, errPageShort
 		}
-		value, data, lengths = data[:lengths[0]], data[lengths[0]:], lengths[1:]
+		value = data[:lengths[0]]
+		data = data[lengths[0]:]
+		lengths = lengths[1:]
 		return value, nil
 	}, err
 }
@@ -213,7 +215,10 @@ func measureDeltas(data []byte) (count int64, size int, ok bool) {
 		size, ok = size+max(n, 0), ok && n > 0
 		return v
 	}
-	block, miniblocks, total, _ := varint(), varint(), varint(), varint()
+	block := varint()
+	miniblocks := varint()
+	total := varint()
+	_ = varint()
 	if !ok || max(block, total) > math.MaxInt32 || miniblocks == 0 || miniblocks > block {
 		return 0, 0, false
 	}

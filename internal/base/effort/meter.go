@@ -191,7 +191,9 @@ func (m *Meter) report() {
 	u.Records += m.records
 	u.Timers += m.timers
 	u.Expanded += m.expanded
-	m.records, m.timers, m.expanded = 0, 0, 0
+	m.records = 0
+	m.timers = 0
+	m.expanded = 0
 	if m.widest > m.stage.widest {
 		u.Expander, m.stage.widest = m.expander, m.widest
 	}

@@ -4,7 +4,9 @@ package index
 // the temporary rows of an operator. From then on, it spills to the same space as the index like, and has its meter.
 func (x *Index) Reset(like *Index) {
 	x.account.Release()
-	x.account, x.size, x.err = like.account.Space().Account(), 0, nil
+	x.account = like.account.Space().Account()
+	x.size = 0
+	x.err = nil
 	x.Meter = like.Meter
 	for _, r := range x.parts {
 		r.pending = pending{}

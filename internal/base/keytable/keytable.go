@@ -68,7 +68,9 @@ func (t *Table) Reset() {
 		t.buckets = t.buckets[:minBuckets]
 	}
 	clear(t.buckets)
-	t.briefs, t.keys, t.ends = t.briefs[:0], t.keys[:0], t.ends[:0]
+	t.briefs = t.briefs[:0]
+	t.keys = t.keys[:0]
+	t.ends = t.ends[:0]
 }
 
 // Truncate forgets all but the first n keys.

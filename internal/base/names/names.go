@@ -63,7 +63,9 @@ func Nearest(s string, candidates []string) (name string, ok bool) {
 			continue
 		}
 		if d < best || d == best && ok && c < name {
-			name, best, ok = c, d, true
+			name = c
+			best = d
+			ok = true
 		}
 	}
 	return name, ok
@@ -71,7 +73,9 @@ func Nearest(s string, candidates []string) (name string, ok bool) {
 
 // distance is the optimal string alignment distance of a and b.
 func distance(a, b []rune) int {
-	before, prev, cur := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	prev := make([]int, len(b)+1)
+	cur := make([]int, len(b)+1)
 	for j := range prev {
 		prev[j] = j
 	}

@@ -73,7 +73,9 @@ func Split(text string) (parts []string) {
 	for more := true; more; {
 		var part string
 		if m := quotedPart.FindStringSubmatch(text); m != nil {
-			part, text, more = strings.ReplaceAll(m[1], `""`, `"`), text[len(m[0]):], m[2] == "."
+			part = strings.ReplaceAll(m[1], `""`, `"`)
+			text = text[len(m[0]):]
+			more = m[2] == "."
 		} else {
 			part, text, more = strings.Cut(text, ".")
 		}

@@ -304,7 +304,9 @@ func (a *Account) grow(size int) bool {
 
 func (a *Account) resize(held, pinned int) (over bool) {
 	over, _ = a.space.hold(int64(held-a.held), int64(pinned-a.pinned))
-	a.held, a.pinned, a.allowed = held, pinned, max(held, a.space.unaccounted())
+	a.held = held
+	a.pinned = pinned
+	a.allowed = max(held, a.space.unaccounted())
 	return over
 }
 
@@ -335,7 +337,9 @@ func (a *Account) PinDeferred(size int, what *Content) { _ = a.Pin(size, what) }
 func (a *Account) pin(size int, what *Content) error {
 	size += min(size/16+1<<10, 1<<20)
 	_, all := a.space.hold(int64(size-a.held), int64(size-a.pinned))
-	a.held, a.pinned, a.allowed = size, size, size
+	a.held = size
+	a.pinned = size
+	a.allowed = size
 	if ceiling := a.space.pool.limits.Ceiling; ceiling > 0 && all > ceiling {
 		return a.space.fail(what.Refusal(ceiling))
 	}

@@ -79,8 +79,12 @@ func (c *civil) readUTC(s string) bool {
 		ok = ok && hi <= 9 && lo <= 9
 		return int(hi)*10 + int(lo)
 	}
-	c.year, c.month, c.day = two(0)*100+two(2), two(5), two(8)
-	c.hour, c.minute, c.second = two(11), two(14), two(17)
+	c.year = two(0)*100 + two(2)
+	c.month = two(5)
+	c.day = two(8)
+	c.hour = two(11)
+	c.minute = two(14)
+	c.second = two(17)
 	for i := 20; i < len(s)-1; i++ {
 		ok = ok && s[i]-'0' <= 9
 		c.nano += int(s[i]-'0') * fractionUnits[i-20]

@@ -59,7 +59,9 @@ func (r *reader) date(c *civil) error {
 	first, sep := int(n), r.peek()
 	yearFirst := digits == 4 || digits == 5 && first == 10000 && sep == '-'
 	if digits == 8 && sep == 'T' {
-		c.year, c.month, c.day = first/10000, first/100%100, first%100
+		c.year = first / 10000
+		c.month = first / 100 % 100
+		c.day = first % 100
 		return nil
 	}
 	if digits == 0 || digits > 2 && !yearFirst || sep != '-' && sep != '/' && sep != '.' && sep != ' ' {

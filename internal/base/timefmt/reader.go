@@ -172,7 +172,9 @@ func (r *reader) offset(c *civil) bool {
 	if h > 24 || m > 60 || s > 59 { // the bounds of time.Parse
 		return false
 	}
-	*r, c.hasOffset, c.offset = try, true, sign*(h*3600+m*60+s)
+	*r = try
+	c.hasOffset = true
+	c.offset = sign * (h*3600 + m*60 + s)
 	return true
 }
 

@@ -26,7 +26,9 @@ func (r *Recent) Parse(text []byte) (nanos int64, ok bool) {
 	if !r.known || head[0] != r.text[0] || head[1] != r.text[1] {
 		return r.learn(text, head)
 	}
-	tens, units, last := text[17]-'0', text[18]-'0', len(text)-1
+	tens := text[17] - '0'
+	units := text[18] - '0'
+	last := len(text) - 1
 	if text[16] != ':' || tens > 5 || units > 9 || text[last] != 'Z' {
 		return 0, false
 	}
@@ -58,6 +60,8 @@ func (r *Recent) learn(text []byte, head [2]uint64) (nanos int64, ok bool) {
 	if minute < -limit || minute >= limit {
 		return 0, false
 	}
-	r.known, r.text, r.minute = true, head, minute*int64(time.Second)
+	r.known = true
+	r.text = head
+	r.minute = minute * int64(time.Second)
 	return r.minute + int64(c.second)*int64(time.Second) + int64(c.nano), true
 }

@@ -208,7 +208,9 @@ func AppendJSONInt(dst []byte, i int64) []byte {
 // AppendJSONString is AppendJSON for a string that is not JSON text. It copies the string as it checks it, and starts
 // over if that needs an escape.
 func AppendJSONString(dst, s []byte) []byte {
-	le, n, at := binary.LittleEndian, len(s), len(dst)
+	le := binary.LittleEndian
+	n := len(s)
+	at := len(dst)
 	if cap(dst)-at < n+2 {
 		return appendQuoted(dst, mem.Text(s))
 	}
@@ -230,7 +232,9 @@ func AppendJSONString(dst, s []byte) []byte {
 		le.PutUint32(out[n-4:], last)
 		found = special(uint64(first) | uint64(last)<<32)
 	case n > 0:
-		out[0], out[n/2], out[n-1] = s[0], s[n/2], s[n-1]
+		out[0] = s[0]
+		out[n/2] = s[n/2]
+		out[n-1] = s[n-1]
 		found = special(uint64(s[0])|uint64(s[n/2])<<8|uint64(s[n-1])<<16) & 0xffffff
 	}
 	if found != 0 {

@@ -245,7 +245,10 @@ func (c *Column) Share(src *Column, rows []int32) {
 		return
 	}
 	c.Null = c.Null[:0]
-	c.Type, c.n, c.List, c.Elems = src.Type, len(rows), resize(c.List, len(rows)), src.Elems
+	c.Type = src.Type
+	c.n = len(rows)
+	c.List = resize(c.List, len(rows))
+	c.Elems = src.Elems
 	gather(c.List, src.List, rows)
 	if src.HasNulls() {
 		c.MakeNulls()

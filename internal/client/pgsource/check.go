@@ -44,7 +44,9 @@ func (d Database) Measure(ctx context.Context, saved receiver.Saved) (receiver.S
 	if cause := s.slotGap(found, position); cause != "" {
 		return status, missed(cause, nil)
 	}
-	status.Measured, status.LagBytes, status.RetainedBytes = time.Now(), max(int64(found.logEnd-position), 0), found.retained()
+	status.Measured = time.Now()
+	status.LagBytes = max(int64(found.logEnd-position), 0)
+	status.RetainedBytes = found.retained()
 	return status, nil
 }
 

@@ -71,7 +71,9 @@ func readCollations(ctx context.Context, c *conn, tables []receiver.Table, cat *
 		}
 		l.probe = probes[l.Name]
 		if l.Name == defaultCollation {
-			l.Label, l.Locale, l.ICU = all[0].Label, all[0].Locale, all[0].ICU
+			l.Label = all[0].Label
+			l.Locale = all[0].Locale
+			l.ICU = all[0].ICU
 		}
 	}
 	return all, nil

@@ -139,7 +139,9 @@ func (c *copier) copyRest(ctx context.Context, t *tableCopy) (err error) {
 // watchLocks closes the reader's socket if another session waits for its locks, or if that cannot be found out. It also
 // keeps the status current. stop returns why it has closed the socket, or nil.
 func (c *copier) watchLocks(ctx context.Context, t receiver.Table, locked *atomic.Bool) (stop func() error) {
-	pid, socket, began := c.reader.PID(), c.reader.Conn(), time.Now()
+	pid := c.reader.PID()
+	socket := c.reader.Conn()
+	began := time.Now()
 	var cause error
 	end := repeat(yieldEvery, func() {
 		if cause != nil {

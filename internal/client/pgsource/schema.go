@@ -192,7 +192,10 @@ func (s *Schema) examineTables(ctx context.Context, c *conn, publication string)
 	s.addFault(checkSynchronous(cat.Synchronous, c.application))
 	for i, t := range s.Tables {
 		if r := cat.Tables[i]; r != nil { // or else it has just been dropped
-			t.Key, t.Member, t.Owned, t.Inherited = r.key(), r.only(), r.Owned, r.Inherited
+			t.Key = r.key()
+			t.Member = r.only()
+			t.Owned = r.Owned
+			t.Inherited = r.Inherited
 			t.Published = cat.Publication.member(r.OID) != nil
 		}
 		for _, w := range partitionWarnings(cat.Tables[i]) {

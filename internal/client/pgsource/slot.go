@@ -113,7 +113,10 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 		return err
 	}
 	s.env.Logger.Info("the replication slot is created", "slot", s.state.Slot, "position", start.String())
-	s.state.Started, s.state.System, s.state.Database, s.state.Timeline = true, log.system, log.database, log.timeline
+	s.state.Started = true
+	s.state.System = log.system
+	s.state.Database = log.database
+	s.state.Timeline = log.timeline
 	s.state.Hosts = s.db.hosts()
 	s.createdSlot = true
 	s.received.Store(uint64(start))

@@ -148,7 +148,9 @@ func (d *decoder) take(ctx context.Context, frame []byte) error {
 		if d.mustReconnectBy(m.LSN) {
 			return d.reconnect(ctx)
 		}
-		d.commit, d.xid, d.wrote = m.LSN, m.XID, false
+		d.commit = m.LSN
+		d.xid = m.XID
+		d.wrote = false
 	case pgoutput.Commit:
 		return d.endTransaction(ctx)
 	case pgoutput.Relation:
@@ -265,7 +267,9 @@ func (d *decoder) append(ctx context.Context, table int) error {
 
 // convert makes c the change of a message. It has an old row only if that differs in what identifies it.
 func (r *route) convert(c *rowchange.Change, m *pgoutput.Message, of *announced, keyless bool) {
-	c.Op, c.Old, c.New = rowchange.Set, c.Old[:0], c.New[:0]
+	c.Op = rowchange.Set
+	c.Old = c.Old[:0]
+	c.New = c.New[:0]
 	hasOld, moved := len(m.Old) > 0, keyless
 	for i, at := range r.cells {
 		var old rowchange.Cell

@@ -108,7 +108,10 @@ func (s *session) measure(found *slot, now time.Time) {
 		if found.logEnd > position && len(s.unread) < maxSamples {
 			s.unread = append(s.unread, sample{found.logEnd, now})
 		}
-		st.Measured, st.Lag, st.LagBytes, st.RetainedBytes = now, 0, max(int64(found.logEnd-position), 0), found.retained()
+		st.Measured = now
+		st.Lag = 0
+		st.LagBytes = max(int64(found.logEnd-position), 0)
+		st.RetainedBytes = found.retained()
 		if len(s.unread) > 0 {
 			st.Lag = now.Sub(s.unread[0].at)
 		}

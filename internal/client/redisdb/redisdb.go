@@ -135,7 +135,9 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
 	}
-	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "if this persists, check the server's log"
+	kind := batch.Transient
+	code := batch.CodeUnavailable
+	remedy := "if this persists, check the server's log"
 	var word, rest string
 	if refusal, ok := errors.AsType[redis.Error](err); ok {
 		word, rest, _ = strings.Cut(refusal.Error(), " ")
@@ -157,10 +159,14 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 	case "READONLY":
 		remedy = "connect to the primary server: this one is read-only"
 	case "WRONGTYPE":
-		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "use another key: this one holds a different type"
+		kind = batch.Permanent
+		code = batch.CodeConfiguration
+		remedy = "use another key: this one holds a different type"
 	case "ERR": // also what passes, such as too many clients
 		if strings.HasPrefix(rest, "unknown command") || strings.HasPrefix(rest, "DB index") || strings.HasPrefix(rest, "SELECT") {
-			kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "use an existing database number, on Redis 6 or later with scripting enabled"
+			kind = batch.Permanent
+			code = batch.CodeConfiguration
+			remedy = "use an existing database number, on Redis 6 or later with scripting enabled"
 		}
 	}
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)

@@ -85,7 +85,9 @@ func (SQLite) Failure(op string, err error) *batch.Error {
 	if !ok {
 		return noAnswer(op, err, "check the database file")
 	}
-	kind, code, remedy := batch.Transient, batch.CodeUnavailable, "check the database file and its disk"
+	kind := batch.Transient
+	code := batch.CodeUnavailable
+	remedy := "check the database file and its disk"
 	const primary = 0xff // the rest of a result code says more of the same
 	switch se.Code() & primary {
 	case lib.SQLITE_BUSY, lib.SQLITE_LOCKED:
@@ -95,13 +97,21 @@ func (SQLite) Failure(op string, err error) *batch.Error {
 	case lib.SQLITE_READONLY, lib.SQLITE_CANTOPEN, lib.SQLITE_PERM, lib.SQLITE_AUTH:
 		code, remedy = batch.CodeUnauthorized, "give this user write access to the database file and its directory"
 	case lib.SQLITE_CORRUPT, lib.SQLITE_NOTADB:
-		kind, code, remedy = batch.Permanent, batch.CodeStoreDamaged, "restore the database from a backup, or name another file"
+		kind = batch.Permanent
+		code = batch.CodeStoreDamaged
+		remedy = "restore the database from a backup, or name another file"
 	case lib.SQLITE_CONSTRAINT, lib.SQLITE_MISMATCH:
-		kind, code, remedy = batch.Permanent, batch.CodeBadRecord, "correct the value, or the type or constraint of the column"
+		kind = batch.Permanent
+		code = batch.CodeBadRecord
+		remedy = "correct the value, or the type or constraint of the column"
 	case lib.SQLITE_TOOBIG:
-		kind, code, remedy = batch.Permanent, batch.CodeBatchTooLarge, "shorten the record"
+		kind = batch.Permanent
+		code = batch.CodeBatchTooLarge
+		remedy = "shorten the record"
 	case lib.SQLITE_ERROR:
-		kind, code, remedy = batch.Permanent, batch.CodeConfiguration, "correct the table or the sink's settings"
+		kind = batch.Permanent
+		code = batch.CodeConfiguration
+		remedy = "correct the table or the sink's settings"
 	}
 	return batch.NewError(kind, code, op, fmt.Errorf("%s: %w", op, err), remedy)
 }

@@ -92,7 +92,10 @@ func (f *findings) readPartition(ctx context.Context, n Nodes, stream string, p 
 		case err != nil:
 			f.fail(node, remedyCommit, "%w", err)
 		default:
-			pos.From, pos.Txid, pos.Stream, pos.Current = node, txid, stream, current
+			pos.From = node
+			pos.Txid = txid
+			pos.Stream = stream
+			pos.Current = current
 			f.add(pos)
 		}
 		break

@@ -49,7 +49,9 @@ const smallRequest = 256
 // classify names the error of a call that was sent on l, and reports whether repeating the call is safe. l may be nil.
 func (c *Conn) classify(ctx context.Context, op call, g *generation, l *line, err error) (again bool, named error) {
 	if bad, ok := errors.AsType[*culprit](err); ok {
-		op.path, op.right, err = bad.path, bad.right, bad.err
+		op.path = bad.path
+		op.right = bad.right
+		err = bad.err
 	}
 	fail := func(kind batch.Kind, code batch.Code, cause error) *batch.Error {
 		return newError(kind, code, fmt.Errorf("%s %s: %w", op.name, op.path, cause))

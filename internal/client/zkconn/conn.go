@@ -298,7 +298,9 @@ func (c *Conn) connected(l *line, id int64, timeout time.Duration) {
 		c.log.Warn("ZooKeeper does not grant session_timeout; see its minSessionTimeout and maxSessionTimeout",
 			"server", l.server, "requested", c.cfg.SessionTimeout, "granted", timeout)
 	}
-	c.session.ID, c.session.Timeout, c.session.Server = id, timeout, l.server
+	c.session.ID = id
+	c.session.Timeout = timeout
+	c.session.Server = l.server
 	c.session.Lines++
 	c.session.LastHeard = now
 	c.confirm(l.handing)

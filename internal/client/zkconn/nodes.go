@@ -202,22 +202,30 @@ func (c *Conn) Multi(ctx context.Context, ops ...any) error {
 		case *zk.CreateRequest:
 			r := *o
 			r.Path = c.full(o.Path)
-			whole[i], paths[i], rights[i] = &r, r.Path, "create on "+parent(r.Path)
+			whole[i] = &r
+			paths[i] = r.Path
+			rights[i] = "create on " + parent(r.Path)
 			op.size += head + requestSize(r.Path, r.Data, r.Acl)
 		case *zk.SetDataRequest:
 			r := *o
 			r.Path = c.full(o.Path)
-			whole[i], paths[i], rights[i] = &r, r.Path, "write on "+r.Path
+			whole[i] = &r
+			paths[i] = r.Path
+			rights[i] = "write on " + r.Path
 			op.size += head + requestSize(r.Path, r.Data, nil)
 		case *zk.DeleteRequest:
 			r := *o
 			r.Path = c.full(o.Path)
-			whole[i], paths[i], rights[i] = &r, r.Path, "delete on "+parent(r.Path)
+			whole[i] = &r
+			paths[i] = r.Path
+			rights[i] = "delete on " + parent(r.Path)
 			op.size += head + requestSize(r.Path, nil, nil)
 		case *zk.CheckVersionRequest:
 			r := *o
 			r.Path = c.full(o.Path)
-			whole[i], paths[i], rights[i] = &r, r.Path, "read on "+r.Path
+			whole[i] = &r
+			paths[i] = r.Path
+			rights[i] = "read on " + r.Path
 			op.size += head + requestSize(r.Path, nil, nil)
 		default:
 			panic(fmt.Sprintf("zkconn: %T in a Multi", o))

@@ -90,7 +90,9 @@ func (r Renaming) Exprs(all []*scalar.Expr) []*scalar.Expr { return each(all, r.
 // Node returns a copy of one node that reads and defines the new columns.
 func (r Renaming) Node(n *Node) *Node {
 	c := n.Copy()
-	c.Exprs, c.Keys, c.Columns = r.Exprs(n.Exprs), r.All(n.Keys), each(n.Columns, r.All)
+	c.Exprs = r.Exprs(n.Exprs)
+	c.Keys = r.All(n.Keys)
+	c.Columns = each(n.Columns, r.All)
 	c.Ties, c.Time = r.All(n.Ties), r.Of(n.Time)
 	c.Known = n.Known.renamed(r)
 	c.Into = each(n.Into, func(x Column) Column { return Column{r.Of(x.ID), x.Name, x.Type} })

@@ -249,7 +249,9 @@ func (o *building) lookup() rel.Operator {
 	})
 	o.Operators = append(o.Operators, versions)
 	o.send(&l.Exchange, 0, func(p *path, in *rel.Input) {
-		in.Key, in.Order, in.Fields = o.ids(p, o.n.Columns[0]), o.ids(p, []label{o.n.Time}), o.sent(p, 0, carried)
+		in.Key = o.ids(p, o.n.Columns[0])
+		in.Order = o.ids(p, []label{o.n.Time})
+		in.Fields = o.sent(p, 0, carried)
 	})
 	return l
 }
@@ -265,13 +267,17 @@ func (o *building) topN() rel.Operator {
 	o.carry(&t.Shuffle, carried)
 	t.Results = []rel.Column{o.result(o.n.Into[0].ID, o.ownField(o.n.Into[0].ID))}
 	o.send(&t.Exchange, 0, func(p *path, in *rel.Input) {
-		in.Key, in.Order, in.Fields = o.ids(p, o.n.Keys), o.order(p, o.n.Order), o.sent(p, 0, carried)
+		in.Key = o.ids(p, o.n.Keys)
+		in.Order = o.order(p, o.n.Order)
+		in.Fields = o.sent(p, 0, carried)
 	})
 	return t
 }
 
 func (o *building) over() rel.Operator {
-	order, carried, called := slices.Clone(o.n.Order), o.carried(o.c), o.called(o.c)
+	order := slices.Clone(o.n.Order)
+	carried := o.carried(o.c)
+	called := o.called(o.c)
 	for _, column := range o.n.Ties {
 		order = append(order, algebra.Sort{Column: column})
 	}
@@ -285,7 +291,9 @@ func (o *building) over() rel.Operator {
 		w.Results = append(w.Results, o.result(called[i], v.Field))
 	}
 	o.send(&w.Exchange, 0, func(p *path, in *rel.Input) {
-		in.Key, in.Order, in.Fields = o.ids(p, o.n.Keys), o.order(p, order), o.sent(p, 0, carried)
+		in.Key = o.ids(p, o.n.Keys)
+		in.Order = o.order(p, order)
+		in.Fields = o.sent(p, 0, carried)
 		in.Args = o.arguments(p, called)
 	})
 	return w

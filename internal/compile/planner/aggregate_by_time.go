@@ -47,7 +47,9 @@ func aggregateByTime(root *node, columns *algebra.Columns) *node {
 			return n
 		}
 		a := n.On(in)
-		a.Keys, a.Windows, a.Into = keys, w.Windows, slices.Concat(n.Into, w.Into)
+		a.Keys = keys
+		a.Windows = w.Windows
+		a.Into = slices.Concat(n.Into, w.Into)
 		if w.Op == algebra.Session {
 			if !fitsSessions(a, w) {
 				return n

@@ -18,7 +18,9 @@ func asOfLookups(root *node, columns *algebra.Columns) *node {
 		if n.Op != algebra.Join || n.Kind != algebra.Inner && (n.Kind != algebra.Left || len(n.Exprs) > 0) {
 			return n
 		}
-		left, top, after := n.In[0], n.In[1], n.Exprs
+		left := n.In[0]
+		top := n.In[1]
+		after := n.Exprs
 		if top.Op == algebra.Filter && n.Kind == algebra.Inner {
 			top, after = top.In[0], slices.Concat(top.Exprs, after)
 		}

@@ -39,7 +39,9 @@ func chooseJoinKeys(root *node, columns *algebra.Columns) *node {
 		between, others := interval(rest, left.EventTime(), right.EventTime())
 		if between != nil && (n.Kind == algebra.Inner || len(others) == 0) && n.Kind != algebra.Semi &&
 			(n.Kind != algebra.Full || len(notNull) == 0) {
-			n.Between, n.NullsMatch, rest = between, true, others
+			n.Between = between
+			n.NullsMatch = true
+			rest = others
 		}
 		if n.NullsMatch && n.Kind == algebra.Full {
 			rest = slices.Concat(notNull, rest)
@@ -53,7 +55,9 @@ func chooseJoinKeys(root *node, columns *algebra.Columns) *node {
 		}
 		left, leftKey := columns.Compute(left, "key", sides[0]...)
 		right, rightKey := columns.Compute(right, "key", sides[1]...)
-		n.In, n.Columns, n.Exprs = []*node{left, right}, [][]id{leftKey, rightKey}, rest
+		n.In = []*node{left, right}
+		n.Columns = [][]id{leftKey, rightKey}
+		n.Exprs = rest
 		if n.Kind != algebra.Inner {
 			return n
 		}

@@ -29,7 +29,10 @@ func expandTime(root *node, columns *algebra.Columns) *node {
 }
 
 func expandWindow(n *node) *node {
-	at, w, start, end := n.Exprs[0], n.Windows, n.Into[0], n.Into[1]
+	at := n.Exprs[0]
+	w := n.Windows
+	start := n.Into[0]
+	end := n.Into[1]
 	in, last := algebra.Where(n.In[0], sqlfunc.NotNull(at)), sqlfunc.Bin(at, w.Slide)
 	starts := &node{Op: algebra.Project, In: []*node{in}, Exprs: []*expr{last}, Into: []algebra.Column{start}}
 	if at.Column != 0 && at.Column == in.EventTime() {
@@ -40,7 +43,9 @@ func expandWindow(n *node) *node {
 		for back := time.Duration(0); back < w.Size; back += w.Slide {
 			all = append(all, sqlfunc.Shift(last, -back))
 		}
-		starts.Op, starts.Exprs, starts.Distinct = algebra.Unnest, []*expr{algebra.List(all)}, true
+		starts.Op = algebra.Unnest
+		starts.Exprs = []*expr{algebra.List(all)}
+		starts.Distinct = true
 	}
 	n = &node{Op: algebra.Project, In: []*node{starts}, Exprs: []*expr{sqlfunc.Shift(start.Ref(), w.Size)}, Into: []algebra.Column{end}}
 	if w.Size%w.Slide == 0 {
@@ -51,12 +56,16 @@ func expandWindow(n *node) *node {
 
 // expandLocalWindow is expandWindow in a time zone. closeKeys needs windows of one length, so these are not marked.
 func expandLocalWindow(n *node) *node {
-	at, start, end := n.Exprs[0], n.Into[0], n.Into[1]
+	at := n.Exprs[0]
+	start := n.Into[0]
+	end := n.Into[1]
 	w := sqlfunc.LocalWindows{Zone: n.Windows.Zone, Size: n.Windows.Size, Slide: n.Windows.Slide}
 	in := algebra.Where(n.In[0], sqlfunc.NotNull(at))
 	starts := &node{Op: algebra.Project, In: []*node{in}, Exprs: []*expr{w.Start(at)}, Into: []algebra.Column{start}}
 	if w.Slide < w.Size {
-		starts.Op, starts.Exprs, starts.Distinct = algebra.Unnest, []*expr{w.Starts(at)}, true
+		starts.Op = algebra.Unnest
+		starts.Exprs = []*expr{w.Starts(at)}
+		starts.Distinct = true
 	}
 	return &node{Op: algebra.Project, In: []*node{starts}, Exprs: []*expr{w.End(start.Ref())}, Into: []algebra.Column{end}}
 }

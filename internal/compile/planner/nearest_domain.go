@@ -60,7 +60,9 @@ func (s nearestSeeker) seekFrom(n *node, outer int, read []id) *node {
 // replaceDomain returns the projections of a domain as projections of one side of a join. It returns nil unless each row
 // of that side matches exactly one row of the domain.
 func (s nearestSeeker) replaceDomain(n, join *node, outer int) *node {
-	rows, key, values := join.In[outer], join.Columns[outer], join.Columns[1-outer]
+	rows := join.In[outer]
+	key := join.Columns[outer]
+	values := join.Columns[1-outer]
 	if n.Op == algebra.Project && n.Known == nil {
 		rows = s.replaceDomain(n.In[0], join, outer)
 		if rows == nil {

@@ -36,7 +36,9 @@ func orderJoinsIn(n *node, columns *algebra.Columns, age algebra.Age, hints alge
 		}
 		return n
 	}
-	first, second, shares := 0, 0, false
+	first := 0
+	second := 0
+	shares := false
 	if age < algebra.BeforeCompleteKeys {
 		first, second, shares = g.shareJoin(columns)
 	}

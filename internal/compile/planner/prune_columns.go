@@ -31,7 +31,9 @@ func (used pruner) prune(n *node) *node {
 		if unused(n.Into) {
 			return used.prune(n.In[0])
 		}
-		n.Exprs, n.Calls, n.Into = wanted(used, n, n.Exprs), wanted(used, n, n.Calls), wanted(used, n, n.Into)
+		n.Exprs = wanted(used, n, n.Exprs)
+		n.Calls = wanted(used, n, n.Calls)
+		n.Into = wanted(used, n, n.Into)
 	case algebra.Rank, algebra.Session:
 		if unused(n.Into) && n.Limit == 0 {
 			return used.prune(n.In[0])

@@ -133,7 +133,9 @@ func (p pusher) pushIntoJoin(n *node, conditions, later []*expr) *node {
 
 // withoutUselessNulls returns a join without the unmatched rows that the conditions would drop.
 func withoutUselessNulls(n *node, conditions []*expr) (kind algebra.Kind, left, right *node) {
-	kind, left, right = n.Kind, n.In[0], n.In[1]
+	kind = n.Kind
+	left = n.In[0]
+	right = n.In[1]
 	needs := func(side *node) bool {
 		return slices.ContainsFunc(conditions, func(c *expr) bool { return sqlfunc.Rejects(c, side.Has) })
 	}

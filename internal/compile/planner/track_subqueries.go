@@ -70,7 +70,9 @@ func (t subqueryTracker) rewrite(n *node) *node {
 
 // join handles the conditions of a join as those of a filter over its pairs.
 func (t subqueryTracker) join(n *node) *node {
-	left, right, on := n.In[0], n.In[1], n.Exprs
+	left := n.In[0]
+	right := n.In[1]
+	on := n.Exprs
 	hasKey := slices.ContainsFunc(on, func(c *expr) bool {
 		_, ok := equalityBetween(c, left.Has, right.Has)
 		return ok

@@ -18,7 +18,9 @@ func (j *Join) DistinctRows(side int) bool {
 	if in == nil {
 		return false
 	}
-	key, fields, from := slices.Clone(in.Key), slices.Clone(in.Fields), in.From
+	key := slices.Clone(in.Key)
+	fields := slices.Clone(in.Fields)
+	from := in.From
 	for {
 		switch step := from.(type) {
 		case *Filter:

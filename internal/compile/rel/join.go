@@ -197,12 +197,16 @@ func (l *StateLookup) derive(d *Deriver) Properties {
 	p.Deterministic = false
 	if l.AsOf() {
 		// The rows leave when the table's watermark lets them. They keep their event time only if they wait for it.
-		p.Sources, p.CanBeLate, p.Bounded = union(p.Sources, d.results(l.In.Base()).Sources), false, true
+		p.Sources = union(p.Sources, d.results(l.In.Base()).Sources)
+		p.CanBeLate = false
+		p.Bounded = true
 		p.Timed = !slices.ContainsFunc(l.Inputs, func(in *Input) bool {
 			return len(in.Order) > 0 && in.Order[0] != d.Of(in.From).TimeColumn
 		})
 		if d.Retracted(l) { // the rows can change long after the watermark has passed them
-			p.Producers, p.Timed, p.Bounded = []Operator{l}, false, l.Retention > 0
+			p.Producers = []Operator{l}
+			p.Timed = false
+			p.Bounded = l.Retention > 0
 		}
 	}
 	return p

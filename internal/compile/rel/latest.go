@@ -54,7 +54,9 @@ func (l *Latest) Uses() Uses {
 
 func (l *Latest) derive(d *Deriver) Properties {
 	p := d.results(&l.Exchange)
-	p.Producers, p.Unique, p.Key = []Operator{l}, true, IDs(l.Results[:min(len(l.Key), len(l.Results))])
+	p.Producers = []Operator{l}
+	p.Unique = true
+	p.Key = IDs(l.Results[:min(len(l.Key), len(l.Results))])
 	return p
 }
 

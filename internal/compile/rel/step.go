@@ -177,7 +177,9 @@ type NewValues struct{ Step }
 func (n *NewValues) derive(d *Deriver) Properties {
 	p := n.after(d)
 	if p.Updating() {
-		p.Producers, p.Unique, p.Key = nil, false, nil
+		p.Producers = nil
+		p.Unique = false
+		p.Key = nil
 	}
 	return p
 }

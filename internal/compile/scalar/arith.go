@@ -52,7 +52,9 @@ func mulInt(a, b int64) (int64, bool) {
 // intLoop computes an operation on ints whose result may not fit.
 func intLoop(op func(a, b int64) (int64, bool)) loop {
 	return func(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-		a, b, o := args[0].Int, args[1].Int, out.Int
+		a := args[0].Int
+		b := args[1].Int
+		o := out.Int
 		for _, r := range sel {
 			v, ok := op(a[r], b[r])
 			if !ok {
@@ -65,7 +67,9 @@ func intLoop(op func(a, b int64) (int64, bool)) loop {
 }
 
 func addInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		v, ok := addInt(a[r], b[r])
 		if !ok {
@@ -77,7 +81,9 @@ func addInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *ve
 }
 
 func subInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		v, ok := subInt(a[r], b[r])
 		if !ok {
@@ -89,7 +95,9 @@ func subInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *ve
 }
 
 func modInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		if b[r] == 0 {
 			c.fail(r, errZero)
@@ -100,7 +108,9 @@ func modInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *ve
 }
 
 func divInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Float
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Float
 	for _, r := range sel {
 		if b[r] == 0 {
 			c.fail(r, errZero)
@@ -113,28 +123,36 @@ func divInts(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *ve
 // The loops over floats store each result, which rounds it: the compiler may not fuse it with what comes next.
 
 func addFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Float, args[1].Float, out.Float
+	a := args[0].Float
+	b := args[1].Float
+	o := out.Float
 	for _, r := range sel {
 		o[r] = a[r] + b[r]
 	}
 }
 
 func subFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Float, args[1].Float, out.Float
+	a := args[0].Float
+	b := args[1].Float
+	o := out.Float
 	for _, r := range sel {
 		o[r] = a[r] - b[r]
 	}
 }
 
 func mulFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Float, args[1].Float, out.Float
+	a := args[0].Float
+	b := args[1].Float
+	o := out.Float
 	for _, r := range sel {
 		o[r] = a[r] * b[r]
 	}
 }
 
 func divFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Float, args[1].Float, out.Float
+	a := args[0].Float
+	b := args[1].Float
+	o := out.Float
 	for _, r := range sel {
 		o[r] = a[r] / b[r]
 	}
@@ -142,7 +160,9 @@ func divFloats(_ *callKernel, _ *machine, args []*vec.Column, sel []int32, out *
 
 // joinStrings is a + b on strings.
 func joinStrings(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Str, args[1].Str, out.Str
+	a := args[0].Str
+	b := args[1].Str
+	o := out.Str
 	for _, r := range sel {
 		size := len(a[r]) + len(b[r])
 		if !m.charge(r, size, out) {
@@ -233,7 +253,9 @@ func map1[A, R any](a func(*vec.Column) []A, result func(*vec.Column) []R, f fun
 
 func map2[A, B, R any](a func(*vec.Column) []A, b func(*vec.Column) []B, result func(*vec.Column) []R, f func(A, B) (R, error)) loop {
 	return func(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-		x, y, o := a(args[0]), b(args[1]), result(out)
+		x := a(args[0])
+		y := b(args[1])
+		o := result(out)
 		for _, r := range sel {
 			v, err := f(x[r], y[r])
 			if err != nil {
@@ -249,7 +271,10 @@ func map3[A, B, C, R any](a func(*vec.Column) []A, b func(*vec.Column) []B, d fu
 	f func(A, B, C) (R, error),
 ) loop {
 	return func(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
-		x, y, z, o := a(args[0]), b(args[1]), d(args[2]), result(out)
+		x := a(args[0])
+		y := b(args[1])
+		z := d(args[2])
+		o := result(out)
 		for _, r := range sel {
 			v, err := f(x[r], y[r], z[r])
 			if err != nil {

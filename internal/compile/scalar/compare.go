@@ -184,7 +184,9 @@ func (b *Builder) incomparable(s Source, operator string, l, r *Expr) *Expr {
 }
 
 func newCompareKernel(e *Expr, left, right kernel) kernel {
-	l, r, op := e.Args[0], e.Args[1], comparisons[e.Name]
+	l := e.Args[0]
+	r := e.Args[1]
+	op := comparisons[e.Name]
 	if l.Type.Kind == vec.Any || r.Type.Kind == vec.Any {
 		return &compareAny{l: left, r: right, op: op, constant: r.constant(), decimal: e.Value.Value, text: e.Text}
 	}

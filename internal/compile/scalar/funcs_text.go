@@ -255,7 +255,9 @@ rows:
 
 func replace(_ *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 	for _, r := range sel {
-		s, old, repl := args[0].Str[r], args[1].Str[r], args[2].Str[r]
+		s := args[0].Str[r]
+		old := args[1].Str[r]
+		repl := args[2].Str[r]
 		if len(old) == 0 || !bytes.Contains(s, old) {
 			out.Str[r] = s
 			continue

@@ -93,7 +93,9 @@ func (k *lambdaKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colum
 }
 
 func (k *lambdaKernel) expand(m *machine, lists *vec.Column, sel []int32, out *vec.Column) {
-	k.expanded, k.parents, k.elements = k.expanded[:0], k.parents[:0], k.elements[:0]
+	k.expanded = k.expanded[:0]
+	k.parents = k.parents[:0]
+	k.elements = k.elements[:0]
 	for _, r := range sel {
 		if lists.IsNull(int(r)) {
 			out.SetNull(int(r))

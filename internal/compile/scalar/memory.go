@@ -31,7 +31,11 @@ type budget struct {
 	built []int // see Context.Built
 }
 
-func (b *budget) reset(built []int) { b.spent, b.total, b.built = b.spent[:0], 0, built }
+func (b *budget) reset(built []int) {
+	b.spent = b.spent[:0]
+	b.total = 0
+	b.built = built
+}
 
 // remaining returns how many bytes a record may still build.
 func (b *budget) remaining(record int) int {

@@ -137,7 +137,10 @@ type machine struct {
 }
 
 func (m *machine) begin(ctx *Context, in *vec.Rows, b *budget) {
-	m.ctx, m.in, m.n, m.budget = ctx, in, in.N, b
+	m.ctx = ctx
+	m.in = in
+	m.n = in.N
+	m.budget = b
 	m.arena.Reset()
 	m.firstErr = len(ctx.Errs)
 	m.failed = m.failed[:0]

@@ -71,7 +71,9 @@ func init() {
 	regression("regr_syy", func(m moments) Value { return ratio(m.spread(m.y, m.y), m.n) })
 	regression("regr_sxy", func(m moments) Value { return ratio(m.spread(m.x, m.y), m.n) })
 	regression("regr_r2", func(m moments) Value {
-		xx, yy, xy := m.spread(m.x, m.x), m.spread(m.y, m.y), m.spread(m.x, m.y)
+		xx := m.spread(m.x, m.x)
+		yy := m.spread(m.y, m.y)
+		xy := m.spread(m.x, m.y)
 		horizontal := And(op("<>", xx, integer(0)).X, op("=", yy, integer(0)).X) // a line fits such points exactly
 		return Case([]*scalar.Expr{horizontal}, []Value{Constant(Float8, value.FloatOf(1)), ratio(op("*", xy, xy), op("*", xx, yy))})
 	})

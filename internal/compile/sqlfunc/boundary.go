@@ -65,7 +65,9 @@ func Output(v Value) *scalar.Expr {
 var (
 	inputTime = helper("input(timestamp) any!", generically(func(t Type) kernel {
 		return columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-			a, o, date := args[0], out.Int, t == Date
+			a := args[0]
+			o := out.Int
+			date := t == Date
 			for _, r := range sel {
 				if n := a.Int[r]; len(a.Era) == 0 && (date && n%int64(24*time.Hour) == 0 || !date && n%1000 == 0) {
 					o[r] = n

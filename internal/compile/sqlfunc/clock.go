@@ -217,7 +217,9 @@ func asDifference(e *scalar.Expr) (a, b *scalar.Expr, length time.Duration, ok b
 	var span interval
 	switch {
 	case isIntervalKey(difference):
-		difference, span, ok = difference.Args[0], lengthOfKey(limit), true
+		difference = difference.Args[0]
+		span = lengthOfKey(limit)
+		ok = true
 	case difference.Func == intervalField.scalar && difference.Name == "epoch":
 		difference = difference.Args[0]
 		span.Micros, ok = wholeMicros(limit.Decimal())

@@ -193,7 +193,9 @@ func (l Locale) Quantified(op string, all bool, x, array Value) (Value, error) {
 		return e
 	}
 	results := node(scalar.Lambda, Bool.ArrayOf().Column(), test.X.Text, array.X, negateIfAll(test.X))
-	results.Name, results.N, results.Type.Nullable = "map", 1, array.X.Type.Nullable
+	results.Name = "map"
+	results.N = 1
+	results.Type.Nullable = array.X.Type.Nullable
 	if isConstant(x.X) && isConstant(array.X) { // as in PostgreSQL, the constant can then make other operands needless
 		if folded, err := scalar.Evaluate(results); err == nil {
 			results = folded

@@ -26,7 +26,10 @@ func init() {
 // bucketKernel is width_bucket for buckets of equal width. within gets the values that are between the bounds.
 func bucketKernel(within func(x, from, to value.Value, count int64) int64) kernel {
 	return fnN(func(args list) (int64, error) {
-		x, from, to, count := args[0], args[1], args[2], args[3].Int()
+		x := args[0]
+		from := args[1]
+		to := args[2]
+		count := args[3].Int()
 		direction := value.Compare(to, from)
 		switch {
 		case count <= 0:
@@ -49,7 +52,10 @@ func isNaNValue(v value.Value) bool {
 }
 
 func floatBucket(x, from, to value.Value, count int64) int64 {
-	n, v, a, b := float64(count), x.Float(), from.Float(), to.Float()
+	n := float64(count)
+	v := x.Float()
+	a := from.Float()
+	b := to.Float()
 	if math.IsInf(n*(b-a), 0) {
 		return min(int64(n*((v/2-a/2)/(b/2-a/2)))+1, count)
 	}

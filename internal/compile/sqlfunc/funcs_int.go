@@ -63,7 +63,9 @@ func widthOf(t Type) width { return width{t, uint(64 - t.Bits())} }
 func (w width) wrap(n int64) int64 { return n << (w.unused & 63) >> (w.unused & 63) }
 
 func (w width) add(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		n := a[r] + b[r]
 		o[r] = n
@@ -74,7 +76,9 @@ func (w width) add(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Co
 }
 
 func (w width) subtract(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		n := a[r] - b[r]
 		o[r] = n
@@ -85,7 +89,9 @@ func (w width) subtract(c scalar.Caller, args []*vec.Column, sel []int32, out *v
 }
 
 func (w width) multiply(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		x, y := a[r], b[r]
 		high, low := bits.Mul64(uint64(x), uint64(y))
@@ -109,7 +115,9 @@ func (w width) divide(a, b int64) (int64, error) {
 }
 
 func remainders(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-	a, b, o := args[0].Int, args[1].Int, out.Int
+	a := args[0].Int
+	b := args[1].Int
+	o := out.Int
 	for _, r := range sel {
 		if b[r] == 0 {
 			c.Fail(r, errDivision)

@@ -62,7 +62,9 @@ func binaryNumeric(name string, op func(a, b decimal.Decimal) (decimal.Decimal, 
 		return pgtext.Numeric{Decimal: d, Scale: min(scale(a.Scale, b.Scale), maxScale)}, err
 	}))
 	f.plain = helper(name+"(numeric,numeric) numeric!", columns(func(c scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
-		a, b, o := args[0].Dec, args[1].Dec, out.Dec
+		a := args[0].Dec
+		b := args[1].Dec
+		o := out.Dec
 		for _, r := range sel {
 			var err error
 			if o[r], err = op(a[r], b[r]); err != nil {

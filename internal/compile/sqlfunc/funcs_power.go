@@ -166,7 +166,9 @@ func negligible(term *big.Float, bits uint) bool {
 
 // bigLn takes square roots until x is near 1, and then sums the series of 2 artanh((x-1)/(x+1)). Its error is absolute.
 func bigLn(d decimal.Decimal, bits uint) *big.Float {
-	x, one, roots := bigOf(d, bits), big.NewFloat(1), 0
+	x := bigOf(d, bits)
+	one := big.NewFloat(1)
+	roots := 0
 	for ; !negligible(new(big.Float).Sub(x, one), 6); roots++ {
 		x.Sqrt(x)
 	}

@@ -200,7 +200,9 @@ func groupsAt(s string, at []int) value.Value {
 }
 
 func replaceMatches(re search, args []value.Value) (value.Value, error) {
-	s, with, limit := args[0].Str(), args[2].Str(), 1
+	s := args[0].Str()
+	with := args[2].Str()
+	limit := 1
 	if re.global {
 		limit = -1
 	}

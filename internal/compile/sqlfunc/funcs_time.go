@@ -266,7 +266,9 @@ func makeDate(year, month, day int64) (stamp, error) {
 
 func makeTimestamp(a []value.Value) (stamp, error) {
 	s, err := makeDate(a[0].Int(), a[1].Int(), a[2].Int())
-	hour, minute, micros := a[3].Int(), a[4].Int(), math.RoundToEven(a[5].Float()*pgtext.Second)
+	hour := a[3].Int()
+	minute := a[4].Int()
+	micros := math.RoundToEven(a[5].Float() * pgtext.Second)
 	clock := hour*pgtext.Hour + minute*pgtext.Minute + int64(micros)
 	if min(hour, minute) < 0 || minute > 59 || !(micros >= 0 && micros <= pgtext.Minute) || clock > pgtext.Day {
 		return 0, pgerror.New(pgerror.DatetimeFieldOverflow, "the time of day is out of range")

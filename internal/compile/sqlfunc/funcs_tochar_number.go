@@ -164,7 +164,9 @@ func (f *numberFormat) cells(number string) string {
 	whole, fraction, point := strings.Cut(number, ".")
 	switch {
 	case len(whole) > f.whole:
-		whole, fraction, point = strings.Repeat("#", f.whole), strings.Repeat("#", len(fraction)), f.point
+		whole = strings.Repeat("#", f.whole)
+		fraction = strings.Repeat("#", len(fraction))
+		point = f.point
 	case whole != "" && isLetter(whole[0]):
 		point = false
 	}

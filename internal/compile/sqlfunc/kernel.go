@@ -246,7 +246,9 @@ func fn2[A, B, R any](f func(A, B) (R, error)) kernel {
 //go:noinline
 func fn3[A, B, C, R any](f func(A, B, C) (R, error)) kernel {
 	return perCall(func(call *scalar.Expr) kernel {
-		a, b, c := argument[A](call.Args[0]), argument[B](call.Args[1]), argument[C](call.Args[2])
+		a := argument[A](call.Args[0])
+		b := argument[B](call.Args[1])
+		c := argument[C](call.Args[2])
 		return rows(func(args []*vec.Column, r int32) (R, error) { return f(a(args[0], r), b(args[1], r), c(args[2], r)) })
 	})
 }

@@ -194,7 +194,10 @@ func (t *translator) sequence() piece {
 		if all.exact {
 			all.literal += p.literal
 		}
-		all.text, all.exact, all.empty, all.varies = all.text+p.text, all.exact && p.exact, all.empty && p.empty, all.varies || p.varies
+		all.text = all.text + p.text
+		all.exact = all.exact && p.exact
+		all.empty = all.empty && p.empty
+		all.varies = all.varies || p.varies
 	}
 	t.ambiguous = t.ambiguous || starts != ""
 	return all
@@ -307,7 +310,9 @@ func (t *translator) group() piece {
 	if !t.skip(")") {
 		t.fail(pgerror.InvalidRegularExpression, "has unbalanced parentheses")
 	}
-	p.text, p.group, p.anchor = open+p.text+")", true, false
+	p.text = open + p.text + ")"
+	p.group = true
+	p.anchor = false
 	return p
 }
 

@@ -40,7 +40,9 @@ func precedenceOf(word string) int {
 // loosest returns the least precedence of the operators of a text that are outside parentheses and quotes. It goes by
 // the text, because a conversion or a folded constant has that of the operator below it.
 func loosest(text string) int {
-	least, depth, start := operandPrecedence, 0, 0
+	least := operandPrecedence
+	depth := 0
+	start := 0
 	var quote rune
 	for i, r := range text {
 		switch {

@@ -126,7 +126,9 @@ func Types(all []Value) []Type {
 
 // Align gives values that differ only in modifiers the same Type. Either all of them get a Text, or none.
 func Align(all ...Value) []Value {
-	t, first, needsText := all[0].Type, true, false
+	t := all[0].Type
+	first := true
+	needsText := false
 	for _, v := range all {
 		needsText = needsText || v.Text != nil
 		switch {

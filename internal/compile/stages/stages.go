@@ -293,7 +293,9 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 			c.stage(op.Late)
 		}
 	case *rel.Latest:
-		x.Retracts, x.Relayed, x.ExpiresRows = x.Retracted, x.Retracted, x.Retracted && x.State.TTL != nil
+		x.Retracts = x.Retracted
+		x.Relayed = x.Retracted
+		x.ExpiresRows = x.Retracted && x.State.TTL != nil
 	case *rel.Join:
 		if op.Shared != nil {
 			at := slices.IndexFunc(f.Operators, func(o rel.Operator) bool { return o.Base().Name == op.Shared.Index })

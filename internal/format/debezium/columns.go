@@ -114,7 +114,9 @@ func (n *renamingReader) read(read func(*batch.Record, *Parts) error, r *batch.R
 	}
 	before, after := p.Before, p.After
 	*p = all
-	p.Before, p.After, p.Omitted = before, after, nil
+	p.Before = before
+	p.After = after
+	p.Omitted = nil
 	n.types = n.types[:0]
 	for i, names := range n.names {
 		from := i

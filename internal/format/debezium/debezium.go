@@ -287,7 +287,9 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	if d.table != string(d.buf) {
 		d.table = string(d.buf)
 	}
-	e.Position, e.Table, e.Number = source.position(e.Op), d.table, source.number()
+	e.Position = source.position(e.Op)
+	e.Table = d.table
+	e.Number = source.number()
 	e.OneServer = d.oneServer
 	e.Shards = d.shards
 	if d.oneServer {
@@ -338,7 +340,9 @@ func (d *Decoder) update(r *batch.Record, e *Event) {
 // deletedRow completes a delete.
 func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
 	d.reportColumnsOfDelete(r, e)
-	sent, types, whole := d.parts.Before, d.parts.Types, d.parts.OldJSON
+	sent := d.parts.Before
+	types := d.parts.Types
+	whole := d.parts.OldJSON
 	d.defaults = appendIndices(d.defaults[:0], len(sent), func(i int) bool { return types != nil && types[i].mayBeDefault(sent[i]) })
 	e.Row = d.oldRow()
 	if !slices.ContainsFunc(e.Row, isSet) {
@@ -366,7 +370,10 @@ func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
 
 // document completes an event from MongoDB.
 func (d *Decoder) document(r *batch.Record, e *Event) (err error) {
-	m, doc, before, after := d.documents, d.parts.Document, d.parts.Before, d.parts.After
+	m := d.documents
+	doc := d.parts.Document
+	before := d.parts.Before
+	after := d.parts.After
 	if m.read(doc.Before, before) != nil {
 		clear(before) // the key still identifies the document
 	}

@@ -68,7 +68,9 @@ func (d *Decoder) DecodeInto(r *batch.Record, e *Event, to Target) bool {
 		return false
 	}
 	p := &d.parts
-	p.Types, p.Before, p.OldJSON = types, nil, nil
+	p.Types = types
+	p.Before = nil
+	p.OldJSON = nil
 	if hasBefore {
 		p.OldJSON = found[atBefore].Field(doc).Raw
 	}
@@ -162,7 +164,9 @@ func (j *direct) readOrigin(doc []byte, present bool, into *Source) bool {
 
 // readAfter stores the new row. It handles the most common values itself.
 func (d *Decoder) readAfter(doc []byte, e *Event, to Target) bool {
-	found, types, i := d.direct.after.Found(), d.types(), to.Row
+	found := d.direct.after.Found()
+	types := d.types()
+	i := to.Row
 	d.parts.Omitted = d.direct.omitted[:0]
 	for k, c := range to.Columns {
 		f, t := &found[k], &types[k]

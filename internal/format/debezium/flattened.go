@@ -23,7 +23,9 @@ type flatReader struct {
 
 func newFlatReader(wanted []Column, newReader NewReader, mem *vec.Arena) *flatReader {
 	f := &flatReader{Reader: newReader(wanted, mem), mem: mem, columns: slices.Clone(wanted)}
-	f.deleted, f.op, f.documentID = f.add("__deleted"), f.add("__op"), f.add("_id")
+	f.deleted = f.add("__deleted")
+	f.op = f.add("__op")
+	f.documentID = f.add("_id")
 	for i, name := range SourceFields {
 		f.source[i] = []int{f.add("__source_" + name)}
 		if i != srcTime { // __ts_ms is the connector's clock
@@ -50,7 +52,9 @@ func (f *flatReader) ReadEvent(r *batch.Record, p *Parts) error {
 	if err := f.rows.ReadKey(r, &flat); err != nil {
 		return err
 	}
-	p.Null, p.Types, p.Op = flat.Null, flat.Types, row[f.op]
+	p.Null = flat.Null
+	p.Types = flat.Types
+	p.Op = row[f.op]
 	p.Omitted, p.FlatDocument = flat.Omitted, !flat.lacks(f.documentID)
 	for i, columns := range f.source {
 		for _, column := range columns {

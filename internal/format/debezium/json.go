@@ -70,7 +70,10 @@ func (j *JSON) ReadEvent(r *batch.Record, p *Parts) error {
 	if err != nil {
 		return err
 	}
-	op, before, after, source := &found[0], &found[1], &found[2], &found[3]
+	op := &found[0]
+	before := &found[1]
+	after := &found[2]
+	source := &found[3]
 	if p.Op, err = j.values.Field(op, j.mem); err != nil {
 		return err
 	}

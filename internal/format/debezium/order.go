@@ -56,7 +56,9 @@ type Change struct {
 // key, comes after it. In doubt it returns false: a change that is applied twice is followed by the later ones again,
 // whereas one that is ignored by mistake is lost. logStart is as for Precedes.
 func Superseded(c, last Change, arrival Arrival, logStart int64) bool {
-	p, q, snapshot := c.At, last.At, c.Op == OpSnapshot || last.Op == OpSnapshot
+	p := c.At
+	q := last.At
+	snapshot := c.Op == OpSnapshot || last.Op == OpSnapshot
 	switch {
 	case !p.SameLog(q): // only the clocks of two servers can be compared
 		return !snapshot && p.Time != 0 && p.Time < q.Time

@@ -146,9 +146,14 @@ func ReadPosition(r *enc.Reader) (p Position) {
 	}
 	if p.LSN == extended {
 		p.Commit = [2]int64{r.Varint(), r.Varint()}
-		p.Tx, p.Server, p.Step, p.Snapshot = r.Varint(), r.Varint(), r.Varint(), r.Bool()
+		p.Tx = r.Varint()
+		p.Server = r.Varint()
+		p.Step = r.Varint()
+		p.Snapshot = r.Bool()
 		p.LSN = r.Varint()
 	}
-	p.File, p.Offset, p.Time = r.Varint(), r.Varint(), r.Varint()
+	p.File = r.Varint()
+	p.Offset = r.Varint()
+	p.Time = r.Varint()
 	return p
 }

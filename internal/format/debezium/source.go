@@ -80,7 +80,9 @@ func (s *Source) position(op Op) Position {
 			p.Commit = [2]int64{number(parts[0], 16), number(parts[1], 16)<<16 | number(parts[2], 16)}
 		}
 	case s.text(srcCommitSCN) != "":
-		p.Commit[0], p.Tx, p.Step = number(s.text(srcCommitSCN), 10), identify(s.text(srcTx)), s.int(srcTxSeq)
+		p.Commit[0] = number(s.text(srcCommitSCN), 10)
+		p.Tx = identify(s.text(srcTx))
+		p.Step = s.int(srcTxSeq)
 	case s.int(srcOrd) > 0 && p.Time%1000 == 0 && p.Time != s.int(srcWallTime):
 		// MongoDB's cluster time is a second and ord. If ts_ms is the wall time, it may be in another second.
 		p.Commit = [2]int64{p.Time / 1000, s.int(srcOrd)}

@@ -32,7 +32,10 @@ func (s *Scanner) expect(n int, lead []byte, field int32) {
 		s.shape = append(s.shape, member{})
 	}
 	m := &s.shape[n]
-	m.size, m.wordMask, m.byteMask, m.field = len(lead), 1<<(8*len(lead))-1, 1<<len(lead)-1, field
+	m.size = len(lead)
+	m.wordMask = 1<<(8*len(lead)) - 1
+	m.byteMask = 1<<len(lead) - 1
+	m.field = field
 	copy(m.text[vectorSize:], lead)
 }
 
@@ -54,7 +57,9 @@ func matchWords(doc []byte, shape []member, spans []Span, i, n int) (int, int) {
 				return i, n
 			}
 		}
-		end, kind, quote := start+1, Number, 0
+		end := start + 1
+		kind := Number
+		quote := 0
 		switch c := doc[start]; {
 		case c == '"':
 			for run := 8; run == 8; end += run {
@@ -79,7 +84,9 @@ func matchWords(doc []byte, shape []member, spans []Span, i, n int) (int, int) {
 			if f.Kind != Missing {
 				break
 			}
-			f.Start, f.End, f.Kind = start+quote, end, kind
+			f.Start = start + quote
+			f.End = end
+			f.Kind = kind
 		}
 		i = end + quote
 	}

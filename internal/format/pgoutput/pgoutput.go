@@ -124,7 +124,9 @@ func (m *Message) Decode(frame []byte) error {
 }
 
 func (m *Message) decodePlugin(r *reader) {
-	m.Kind, m.Old, m.New = Kind(r.byte()), m.Old[:0], m.New[:0]
+	m.Kind = Kind(r.byte())
+	m.Old = m.Old[:0]
+	m.New = m.New[:0]
 	switch m.Kind {
 	case Begin:
 		m.LSN = LSN(r.uint64())

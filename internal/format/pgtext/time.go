@@ -260,7 +260,9 @@ func (r *cursor) zone() (*time.Location, bool) {
 	if digits, _ := leadingDigits(r.rest); len(digits) > 2 && len(digits) != 4 {
 		return nil, false
 	}
-	hours, minutes, seconds := r.number(1, 2), 0, 0
+	hours := r.number(1, 2)
+	minutes := 0
+	seconds := 0
 	if r.skip(":") || r.rest != "" {
 		minutes = r.number(2, 2)
 	}

@@ -237,7 +237,9 @@ func (t *avroType) setLogical(n *avro.SchemaNode) {
 	t.local = n.LogicalType == "date" || strings.HasPrefix(n.LogicalType, "local-")
 	switch name := strings.Replace(n.LogicalType, "local-timestamp-", "timestamp-", 1); {
 	case name == "decimal" && (t.kind == avroBytes || t.kind == avroFixed):
-		t.logical, t.scale, t.digits = logicalDecimal, n.Scale, n.Precision
+		t.logical = logicalDecimal
+		t.scale = n.Scale
+		t.digits = n.Precision
 	case name == "uuid" && t.kind == avroFixed && n.Size == 16:
 		t.logical = logicalUUID
 	case name == "date" && t.kind == avroInt:

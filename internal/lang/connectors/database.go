@@ -148,7 +148,9 @@ type tableSink struct{ cfg sqlsink.Config }
 
 func tableConfig(c connector.Config) (sqlsink.Config, error) {
 	cfg, err := sqlDatabase(c)
-	cfg.Pipeline, cfg.Sink, cfg.Table = c.Pipeline, c.Name, c.Get("table").Text
+	cfg.Pipeline = c.Pipeline
+	cfg.Sink = c.Name
+	cfg.Table = c.Get("table").Text
 	cfg.Columns, cfg.Key = c.Get("columns").Texts(), c.Get("key").Texts()
 	return cfg, err
 }
@@ -178,7 +180,10 @@ func checkedTableSink(cfg sqlsink.Config) (*tableSink, error) {
 }
 
 func (t *tableSink) SetOutput(o Output) {
-	t.cfg.Deletes, t.cfg.Upsert, t.cfg.Documents, t.cfg.Types = o.Deletes, o.Upsert, o.Documents, o.Types
+	t.cfg.Deletes = o.Deletes
+	t.cfg.Upsert = o.Upsert
+	t.cfg.Documents = o.Documents
+	t.cfg.Types = o.Types
 }
 
 func (t *tableSink) Describe() string { return t.cfg.Describe() }
@@ -193,7 +198,10 @@ func (t *tableSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding 
 
 func (t *tableSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg := t.cfg.In(env.Dir)
-	cfg.Pipeline, cfg.Sink, cfg.Logger, cfg.Divided = pipeline, name, env.Logger, env.Divided
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Logger = env.Logger
+	cfg.Divided = env.Divided
 	s, err := sqlsink.New(cfg)
 	if err != nil {
 		return nil, err

@@ -126,7 +126,10 @@ func (f *fileSink) Local() bool { return !bucket.IsURL(f.cfg.Dir) }
 
 func (f *fileSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg := f.cfg
-	cfg.Pipeline, cfg.Sink, cfg.Format, cfg.Logger = pipeline, name, *f.format, env.Logger
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Format = *f.format
+	cfg.Logger = env.Logger
 	return filesink.Open(cfg, env.Dir)
 }
 

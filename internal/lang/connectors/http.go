@@ -87,7 +87,9 @@ func (h httpSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 
 func (h httpSink) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	cfg := h.cfg.In(env.Dir)
-	cfg.Pipeline, cfg.Sink, cfg.Logger = pipeline, name, env.Logger
+	cfg.Pipeline = pipeline
+	cfg.Sink = name
+	cfg.Logger = env.Logger
 	s, err := httpsink.New(cfg)
 	if err != nil {
 		return nil, err

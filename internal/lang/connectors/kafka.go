@@ -365,7 +365,9 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 }
 
 func (k *kafkaSink) SetOutput(o Output) {
-	k.cfg.Keyless, k.cfg.Routed, k.subject = o.Keyless, o.Routed, o.Subject
+	k.cfg.Keyless = o.Keyless
+	k.cfg.Routed = o.Routed
+	k.subject = o.Subject
 	if k.subject != nil {
 		k.cfg.Head = k.subject.Head
 	}

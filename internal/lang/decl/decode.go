@@ -121,7 +121,9 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		}
 	}
 	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
-	f.Optional, f.WholeTo, f.UnquotedNulls = d.optional, d.WholeTo, d.unquotedNulls
+	f.Optional = d.optional
+	f.WholeTo = d.WholeTo
+	f.UnquotedNulls = d.unquotedNulls
 	if d.Kind == ReplicatedRows {
 		replicatedFormat(&f)
 	} else if d.Changes != nil {

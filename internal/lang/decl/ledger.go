@@ -86,7 +86,9 @@ func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 	}
 	n := ledger.Get(kind)
 	if n == nil && c.d.Cluster != nil {
-		kind, build, n = "kafka", connectors.NewKafkaJournal, impliedLedger(c.d.Cluster)
+		kind = "kafka"
+		build = connectors.NewKafkaJournal
+		n = impliedLedger(c.d.Cluster)
 	}
 	if n == nil {
 		return nil

@@ -17,7 +17,9 @@ func (b *reader) kafkaRecord(s *Sink) {
 		return nil
 	}
 	d := &s.Record
-	d.Topic, d.Timestamp, d.Tombstone = optional("topic_by"), optional("timestamp"), optional("delete_if")
+	d.Topic = optional("topic_by")
+	d.Timestamp = optional("timestamp")
+	d.Tombstone = optional("delete_if")
 	if headers := s.Settings.Get("headers"); headers != nil {
 		for _, name := range headers.Keys {
 			if n := headers.Get(name); n != nil {

@@ -110,7 +110,9 @@ func (c *connecting) keeper(n *setting.Node) *connect.Keeper {
 	}
 	cfg := connect.Defaults()
 	cfg.Servers = n.Get("servers").Texts()
-	cfg.Chroot, cfg.Path, cfg.ID = n.Get("chroot").Str(), n.Get("path").Str(), n.Get("id").Str()
+	cfg.Chroot = n.Get("chroot").Str()
+	cfg.Path = n.Get("path").Str()
+	cfg.ID = n.Get("id").Str()
 	cfg.Lock, cfg.WhileAway = n.Get("role").Str() == "lock", n.Get("while_away").Str()
 	if v := n.Get("update_interval"); v != nil {
 		cfg.UpdateInterval = v.Duration

@@ -30,7 +30,9 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 	w := &rel.Write{Exit: e.Exit(s.Label()), Sink: s.Name}
 	var names []string
 	if s.Encode.Plain() {
-		names, w.Plain, w.Text = b.plainField(s, e), true, s.Encode.Form == "string"
+		names = b.plainField(s, e)
+		w.Plain = true
+		w.Text = s.Encode.Form == "string"
 	} else {
 		names = b.sinkFields(s, e)
 	}

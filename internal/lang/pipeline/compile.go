@@ -71,13 +71,20 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	p.correctColumnNames(pl)
 	pl.Functions = p.functions
 	d := p.Decl
-	pl.Name, pl.Batch, pl.Ledger, pl.Memory = d.Name, d.Limits, d.Ledger, d.Memory
+	pl.Name = d.Name
+	pl.Batch = d.Limits
+	pl.Ledger = d.Ledger
+	pl.Memory = d.Memory
 	pl.Savepoints, pl.Migration = saves, d.Migration
 	pl.AutoMigration, pl.Declared = d.AutoMigration != nil && d.AutoMigration.Bool, d.Digests()
-	pl.Text, pl.Definition, pl.Lines = p.text(computed), p.definition(computed), p.lines(computed)
+	pl.Text = p.text(computed)
+	pl.Definition = p.definition(computed)
+	pl.Lines = p.lines(computed)
 	parts := len(pl.Lines)
 	pl.Lines = append(pl.Lines, p.settingLines()...)
-	pl.Coordination, pl.DeadLetters, pl.Report = p.planCoordination(), p.planDead(), p.Binder.Report
+	pl.Coordination = p.planCoordination()
+	pl.DeadLetters = p.planDead()
+	pl.Report = p.Binder.Report
 	if d.Journal != nil {
 		if err := pl.SetJournal(d.Journal, d.Dir); err != nil {
 			return nil, err

@@ -29,7 +29,9 @@ func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 // wireSource returns a source of a plan. The compiler adds its tasks.
 func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
-	src.OnBad, src.Time, src.LoadFirst = s.OnBad, s.Time, s.Load
+	src.OnBad = s.OnBad
+	src.Time = s.Time
+	src.LoadFirst = s.Load
 	src.Partitioned = s.Partitioned()
 	src.OptionalColumns = s.Settings.Get("optional_columns").Texts()
 	src.Received = receivedOf(s)

@@ -17,7 +17,10 @@ func (r *Reader) scalar(n *Node, what string, v Raw) *Node {
 	f, hint := n.Field, ""
 	switch v.Shape {
 	case shapeScalar:
-		n.Text, n.Exact, n.TextAt, n.Indent = v.Text, v.Exact, v.TextAt, v.Indent
+		n.Text = v.Text
+		n.Exact = v.Exact
+		n.TextAt = v.TextAt
+		n.Indent = v.Indent
 		return r.substituted(n, what)
 	case ShapeNull:
 		r.Add(n.KeyAt, "", "%s has no value", what)
@@ -43,7 +46,9 @@ func (r *Reader) substituted(n *Node, what string) *Node {
 	f := n.Field
 	text, changed, err := expandEnv(n.Text, r.Env)
 	if instead, ok := standIn(r.within, what, err); ok {
-		text, changed, err = instead, true, nil
+		text = instead
+		changed = true
+		err = nil
 	}
 	if err != nil {
 		hint := ""

@@ -146,7 +146,9 @@ func (s *script) readingValues(r *setting.Reader, values []sqlfile.Literal) sett
 		for i, item := range values {
 			items = append(items, setting.Member{At: s.pos(item.At), Read: s.readingValues(r, values[i:i+1])})
 		}
-		v.Shape, v.Count, v.Members = setting.ShapeList, len(items), slices.Values(items)
+		v.Shape = setting.ShapeList
+		v.Count = len(items)
+		v.Members = slices.Values(items)
 		return r.Read(f, what, v, keyAt)
 	}
 }

@@ -66,7 +66,9 @@ func (s *script) relations() (all []*plan.Relation) {
 	add := func(name string, kind plan.RelationKind, at int, columns []sqlquery.Column, key []string) *plan.Relation {
 		r := &plan.Relation{Name: name, Kind: kind, Stored: kind == plan.KindMaterializedView}
 		if d, ok := s.content.Definitions[name]; ok {
-			at, r.Query, r.Reads = d.At, s.content.QueryAfter(d.At), d.Reads
+			at = d.At
+			r.Query = s.content.QueryAfter(d.At)
+			r.Reads = d.Reads
 		}
 		r.Line, _ = s.content.Position(at)
 		for _, c := range columns {

@@ -111,8 +111,12 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 
 // allowAnyName lifts the grammar's limits on the names of sources, tables and sinks, which follow SQL's rules here.
 func allowAnyName(g *setting.Field) {
-	sources, states, sinks := g.Child("sources"), g.Child("states"), g.Child("sinks")
-	sources.Keys, states.Keys, sinks.Keys = setting.String, setting.String, setting.String
+	sources := g.Child("sources")
+	states := g.Child("states")
+	sinks := g.Child("sinks")
+	sources.Keys = setting.String
+	states.Keys = setting.String
+	sinks.Keys = setting.String
 	sources.Item.Child("decode").Member("debezium").Child("transactions").Kind = setting.String
 	states.Item.Child("latest").Child("from").Kind = setting.String
 	sinks.Item.Child("from").Item.Kind = setting.String

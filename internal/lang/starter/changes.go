@@ -168,7 +168,9 @@ func (p *Pipeline) FromEvents(events []Event, keys RecordKeys) bool {
 		settings = append(settings, Setting{Name: "flattened", Values: []string{"true"}, Bare: true})
 	}
 	p.Notes = append(p.Notes, changes.KeyNote)
-	p.Changes, p.Fields, p.SkipsTombstones = &changes, fields, false
+	p.Changes = &changes
+	p.Fields = fields
+	p.SkipsTombstones = false
 	p.Decode = Setting{Name: "debezium", Below: settings}
 	p.FromSchema = !slices.ContainsFunc(events, func(e Event) bool { return e.Schema == nil })
 	return true

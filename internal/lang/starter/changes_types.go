@@ -129,9 +129,13 @@ func (f *Field) inferColumn() {
 	case len(f.values) == 0:
 		f.SQLType = "text"
 	case f.Layout != "": // change events take no layout
-		f.Type, f.SQLType, f.Layout = "string", "", ""
+		f.Type = "string"
+		f.SQLType = ""
+		f.Layout = ""
 	case f.allOfForm(jsonNested) && f.all(variableScale.MatchString):
-		f.Type, f.Note, f.Example = "decimal", note{}, ""
+		f.Type = "decimal"
+		f.Note = note{}
+		f.Example = ""
 	case f.Type == "" && f.all(isFloat):
 		f.Type, f.Note = "float", note{}
 	case f.Type == "int" && dateName.MatchString(f.Name) && f.all(isDayOfThisCentury):

@@ -81,7 +81,9 @@ func FromCSV(columns []string, rows [][]string, plain Numbers) (fields []*Field,
 		}
 		f.infer(plain)
 		if f.Type == "" && len(f.nulls) > 0 {
-			f.Type, f.Example, f.Note = "string", f.nulls[0], note{}
+			f.Type = "string"
+			f.Example = f.nulls[0]
+			f.Note = note{}
 		}
 		fields = append(fields, f)
 	}
@@ -110,7 +112,10 @@ func keepAsText(fields []*Field) {
 					also := fmt.Sprintf(", which also makes it null in %q", holder)
 					f.Note.yaml = fmt.Sprintf("%s with decode: {csv: {null_values: [%q]}}", f.Type, text) + also
 					f.Note.sql = typ + " with " + option("null_values", text) + also
-					f.Type, f.SQLType, f.Layout, changed = "string", "", "", true
+					f.Type = "string"
+					f.SQLType = ""
+					f.Layout = ""
+					changed = true
 				}
 			}
 		}

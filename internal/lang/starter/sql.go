@@ -146,7 +146,9 @@ func (p *Pipeline) table(t *text) {
 }
 
 func (p *Pipeline) views(t *text) {
-	results, groups, table := "count(*) AS records", "", parse.Identifier(p.tableName())
+	results := "count(*) AS records"
+	groups := ""
+	table := parse.Identifier(p.tableName())
 	ofEvents := p.Changes != nil && p.Changes.Events // a sum over events would count a row once for each change
 	if f := p.quantity(); f != nil && !ofEvents {
 		column := parse.Identifier(f.reference())

@@ -29,7 +29,9 @@ type level struct {
 // withinLimits checks the tokens of a file before they are parsed, and reports the first limit that they exceed.
 func withinLimits(r *diag.Reporter, tokens token.Tokens) bool {
 	open := []level{{}}
-	brackets, values, chain := 0, 0, 0
+	brackets := 0
+	values := 0
+	chain := 0
 	push := func(column int, list bool) {
 		open = append(open, level{column: column, list: list, path: open[len(open)-1].path})
 	}

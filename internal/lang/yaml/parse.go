@@ -276,7 +276,9 @@ func unspaced(y ast.Node) (string, bool) {
 	if !ok || v.Value == nil {
 		return "", false
 	}
-	key, colon, val := v.Key.GetToken(), v.Start, v.Value.GetToken()
+	key := v.Key.GetToken()
+	colon := v.Start
+	val := v.Value.GetToken()
 	plain := key.Type == token.StringType && (val.Type == token.StringType || val.Type == token.IntegerType)
 	if !plain || colon.Position.Line != val.Position.Line || colon.Position.Column+1 != val.Position.Column {
 		return "", false

@@ -68,7 +68,9 @@ func hideSettings(line string, httpHeaders bool, hide func(at int, value string)
 	sorting.Stable(matches, func(a, b []int) int { return a[2] - b[2] })
 	done := 0
 	for _, m := range matches {
-		before, key, rest := line[:m[2]], line[m[2]:m[3]], line[m[1]:]
+		before := line[:m[2]]
+		key := line[m[2]:m[3]]
+		rest := line[m[1]:]
 		inURL := strings.HasSuffix(before, "/") || strings.HasSuffix(before, "${")
 		headers := key == "headers" && httpHeaders
 		if m[2] < done || inURL || !headers && !diag.IsSecretKey(key) {

@@ -306,7 +306,9 @@ type fold struct {
 const foldPiece = 1024
 
 func (a *fold) Load(x *index.Index, _ int, b []byte) error {
-	a.cell, a.inserts, a.memory = b, a.inserts[:0], held{ceiling: x.Ceiling()}
+	a.cell = b
+	a.inserts = a.inserts[:0]
+	a.memory = held{ceiling: x.Ceiling()}
 	return nil
 }
 
@@ -333,7 +335,9 @@ func (a *fold) merge() error {
 	if err == nil && len(a.cell) > 0 {
 		delta, err = agg.Merge(nil, a.cell, delta)
 	}
-	a.cell, a.inserts, a.memory.bytes = delta, a.inserts[:0], 0
+	a.cell = delta
+	a.inserts = a.inserts[:0]
+	a.memory.bytes = 0
 	return err
 }
 
@@ -359,7 +363,11 @@ func (a *fold) delta() ([]byte, error) {
 }
 
 func (a *fold) Save() []byte { return a.cell }
-func (a *fold) Clear()       { a.cell, a.inserts, a.memory.bytes = nil, a.inserts[:0], 0 }
+func (a *fold) Clear() {
+	a.cell = nil
+	a.inserts = a.inserts[:0]
+	a.memory.bytes = 0
+}
 
 // Growth says what the accumulators of functions grow with.
 func Growth(functions []aggfunc.Call, keyed bool) string {

@@ -54,7 +54,10 @@ func (o *countWindows) setPlace(row []byte, p place) {
 // Key implements plan.Operator.
 func (o *countWindows) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
 	r := enc.NewReader(old)
-	o.c, o.key, o.had, o.next = c, key, 0, 0
+	o.c = c
+	o.key = key
+	o.had = 0
+	o.next = 0
 	if old != nil {
 		o.had = r.Varint()
 	}
@@ -182,7 +185,9 @@ func (o *countWindows) slide(start, end int64) (err error) {
 		err = o.addRange(&f.leaving, f.start, start, -1)
 	} else {
 		o.scratch.Restart(o.c.Index)
-		f.leaving, f.end, err = f.entering, start, o.group.loadFrom(&o.scratch.Index, nil)
+		f.leaving = f.entering
+		f.end = start
+		err = o.group.loadFrom(&o.scratch.Index, nil)
 	}
 	if err == nil {
 		err = o.addRange(&f.entering, f.end, end, 1)

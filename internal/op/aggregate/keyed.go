@@ -31,9 +31,13 @@ func (a Retracting) KeyedSchemas(results state.Schema, w *plan.Windows) (groups,
 func (a Retracting) InstallKeyed(e *plan.Exchange, k Keyed) {
 	process := e.Process()
 	rows, shape := process.Output, k.Windows.Shape
-	rows.Zero, rows.Lists, rows.Appends = nil, false, false
+	rows.Zero = nil
+	rows.Lists = false
+	rows.Appends = false
 	groups, index := a.KeyedSchemas(rows.Schema, k.Windows)
-	process.State.Schema, process.Index, process.Changes = groups, &plan.State{Schema: index}, plan.Consolidated
+	process.State.Schema = groups
+	process.Index = &plan.State{Schema: index}
+	process.Changes = plan.Consolidated
 	process.NewOperator = func() plan.Operator {
 		out := keyedwindow.Output{Emit: rows.Emit, Counts: shape.Kind() == window.OfCount}
 		if out.Counts {

@@ -83,7 +83,9 @@ func (l *lateChanges) note(c *plan.KeyContext, key []byte, h rowHead, change pla
 // flush is called after the last change of a key.
 func (l *lateChanges) flush(c *plan.KeyContext, key []byte) {
 	l.reject(c, key, "removed", l.removed, l.removals-l.inserts)
-	l.identity, l.inserts, l.removals = l.identity[:0], 0, 0
+	l.identity = l.identity[:0]
+	l.inserts = 0
+	l.removals = 0
 }
 
 func (l *lateChanges) reject(c *plan.KeyContext, key []byte, what string, arguments []byte, n int64) {

@@ -78,7 +78,9 @@ func (o *periodAggregate) load(c *plan.KeyContext, old []byte) error {
 	r := enc.NewReader(rest)
 	o.hasBase, o.baseAt = false, 0
 	if old != nil {
-		o.hasBase, o.baseAt, base = r.Bool(), r.Varint(), r.Bytes()
+		o.hasBase = r.Bool()
+		o.baseAt = r.Varint()
+		base = r.Bytes()
 		if !o.baseIsLast() {
 			later = r.Rest()
 		}

@@ -126,7 +126,9 @@ func (o *Seen) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []by
 // addToBitmap sets the bits of the entries, and calls emit with the functions to which each is new.
 func (o *Seen) addToBitmap(bitmap []byte, entries [][]byte, emit func([]byte) error) error {
 	for _, entry := range entries {
-		first, functions, changed := int(offsetOf(entry))*o.Functions, FunctionSet(entry[OffsetBytes:]), false
+		first := int(offsetOf(entry)) * o.Functions
+		functions := FunctionSet(entry[OffsetBytes:])
+		changed := false
 		if first >= 8*len(bitmap) {
 			return errEntry
 		}
@@ -197,7 +199,9 @@ func (o *Seen) add(c *plan.KeyContext, entries []byte, deltas [][]byte) (rest []
 		for i, bits := range d[OffsetBytes:] {
 			bits &^= counted[i]
 			if bits != 0 {
-				counted[i], o.fresh[i], changed = counted[i]|bits, o.fresh[i]|bits, true
+				counted[i] = counted[i] | bits
+				o.fresh[i] = o.fresh[i] | bits
+				changed = true
 			}
 		}
 	}

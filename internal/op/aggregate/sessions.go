@@ -78,7 +78,10 @@ func (o *sessions) timeKey(at int64) []byte {
 
 // Key implements plan.Operator.
 func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
-	o.c, o.key, o.head, o.loaded = c, key, sessionsHead{}, 0
+	o.c = c
+	o.key = key
+	o.head = sessionsHead{}
+	o.loaded = 0
 	r := enc.NewReader(old)
 	if old != nil {
 		o.head = readSessionsHead(r)
@@ -128,7 +131,9 @@ func (o *sessions) apply() error {
 	for _, retracting := range [...]bool{false, true} {
 		for change := range o.c.Changes.All() {
 			r := enc.NewReader(change.Row)
-			head, at, fields := readHead(r), opstate.ReadTime(r), r.Bytes()
+			head := readHead(r)
+			at := opstate.ReadTime(r)
+			fields := r.Bytes()
 			change.Row = r.Rest()
 			if r.Err() != nil {
 				return r.Err()
@@ -278,7 +283,9 @@ func (o *sessions) split(s session, end, start int64) error {
 	}
 	o.head.lastNumber++
 	small, large := parts[n], parts[1-n]
-	small.number, large.number, large.rows = o.head.lastNumber, s.number, s.rows-small.rows
+	small.number = o.head.lastNumber
+	large.number = s.number
+	large.rows = s.rows - small.rows
 	o.place(small)
 	o.place(large)
 	if err := o.addRange(o.current, small, -1); err != nil {

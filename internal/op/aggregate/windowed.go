@@ -27,7 +27,10 @@ func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
 func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string) *plan.Exchange {
 	rows := results.OwnState()
 	results.Kind = &plan.Fold{State: rows}
-	rows.Zero, rows.Mergeable, rows.Lists, rows.Appends = nil, false, false, false
+	rows.Zero = nil
+	rows.Mergeable = false
+	rows.Lists = false
+	rows.Appends = false
 	rows.Update = func(dst, _, cells []byte) ([]byte, bool, error) { return append(dst, cells...), len(cells) > 0, nil }
 
 	groups, index := a.Schemas(rows.Schema)

@@ -162,7 +162,10 @@ func (o *Wait) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 	latest := int64(math.MinInt64)
 	r := enc.NewReader(old)
 	if old != nil {
-		_, count, latest, lastRow = r.Varint(), r.Uvarint(), r.Varint(), r.Uvarint()
+		_ = r.Varint()
+		count = r.Uvarint()
+		latest = r.Varint()
+		lastRow = r.Uvarint()
 		if r.Err() != nil {
 			return nil, false, r.Err()
 		}
@@ -173,7 +176,9 @@ func (o *Wait) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 		if err != nil {
 			return nil, false, err
 		}
-		lastRow, count, latest = lastRow+1, count+1, max(latest, at.Nanos())
+		lastRow = lastRow + 1
+		count = count + 1
+		latest = max(latest, at.Nanos())
 		o.key = enc.AppendUint64(opstate.AppendTime(o.key[:0], at.Nanos()), lastRow)
 		o.rows.Set(o.key, change.Row)
 	}
@@ -213,7 +218,9 @@ func (*Wait) WaitsWith() string { return "row" }
 // Waits implements plan.Waiting.
 func (*Wait) Waits(val []byte) (count, until int64, err error) {
 	r := enc.NewReader(val)
-	_, rows, latest := r.Varint(), r.Uvarint(), r.Varint()
+	_ = r.Varint()
+	rows := r.Uvarint()
+	latest := r.Varint()
 	return int64(rows), opstate.Plus(latest, 1), r.Err()
 }
 

@@ -52,7 +52,10 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 	latest, released := int64(math.MinInt64), int64(math.MinInt64)
 	r := enc.NewReader(old)
 	if old != nil {
-		_, waiting, latest, released = r.Varint(), int64(r.Uvarint()), r.Varint(), int64(r.Uvarint())
+		_ = r.Varint()
+		waiting = int64(r.Uvarint())
+		latest = r.Varint()
+		released = int64(r.Uvarint())
 		if r.Err() != nil {
 			return nil, false, r.Err()
 		}

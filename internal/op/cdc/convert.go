@@ -79,7 +79,9 @@ func (c *converter) entry(key, val []byte) error {
 		if kind == oldMoved {
 			h.content = r.Nullable()
 		} else {
-			id.kind, h.content, h.frees = nodeWaiter, r.Rest(), c.frees[string(r.Rest())]
+			id.kind = nodeWaiter
+			h.content = r.Rest()
+			h.frees = c.frees[string(r.Rest())]
 		}
 		if err := cmp.Or(k.Done(), r.Err()); err != nil {
 			return err

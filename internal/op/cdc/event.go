@@ -130,8 +130,12 @@ func readEvent(b []byte) (Event, error) {
 	}
 	e.detailed = len(r.Rest()) > 0
 	if e.detailed {
-		e.Before, e.Unlogged, e.Flattened = r.Nullable(), r.Bool(), r.Bool()
-		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
+		e.Before = r.Nullable()
+		e.Unlogged = r.Bool()
+		e.Flattened = r.Bool()
+		e.Time = r.Varint()
+		e.Hidden = r.Bool()
+		e.Unverified = r.Bool()
 	}
 	return e, r.Done()
 }

@@ -104,7 +104,9 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 		State:       &plan.State{Schema: l.Moves, Clock: clock},
 		NewOperator: func() plan.Operator { return &mover{rules: l.newRules()} },
 	}
-	log.Helper, fetch.Helper, moves.Helper = true, true, true
+	log.Helper = true
+	fetch.Helper = true
+	moves.Helper = true
 
 	all := []*plan.Exchange{log, fetch, moves, e}
 	if o.Mirrored {

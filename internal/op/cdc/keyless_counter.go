@@ -78,7 +78,9 @@ func (o *counter) apply(deltas [][]byte) error {
 	for n > 0 && deltas[n-1][0] == kindArrival {
 		n--
 	}
-	e, ignored, truncates := &o.event, deltas[n:], o.truncates
+	e := &o.event
+	ignored := deltas[n:]
+	truncates := o.truncates
 	for _, d := range deltas[:n] {
 		r := enc.NewReader(d)
 		e.readDelta(r, o.context.Batch, nil)

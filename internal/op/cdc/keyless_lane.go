@@ -163,7 +163,10 @@ func (g *group) add(e *Event, d *details) {
 	if len(g.digests) < maxDigests {
 		g.digests = append(g.digests, d.digest())
 	}
-	g.taken, g.step, g.run, g.repeating = g.taken+1, stepOf(e, d), d.run, false
+	g.taken = g.taken + 1
+	g.step = stepOf(e, d)
+	g.run = d.run
+	g.repeating = false
 }
 
 // stepOf orders the changes at one position of a binlog, or returns 0. The update of a row can be sent as a delete and
@@ -209,7 +212,9 @@ func (g *group) takeAlike(d *details, index int64) verdict {
 		g.passed, g.run = g.passed+1, d.run
 		return verdict{repeated: true}
 	case restarted && index >= 0:
-		g.repeating, g.passed, g.run = true, index+1, d.run
+		g.repeating = true
+		g.passed = index + 1
+		g.run = d.run
 		return verdict{repeated: true, doubt: takenAsRepeated}
 	}
 	return verdict{doubt: takenAsEqual}

@@ -105,7 +105,10 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	if err := o.read(old); err != nil {
 		return nil, false, err
 	}
-	o.c, o.progress, o.requested, o.followed = c, nil, map[string]bool{}, map[int64]bool{}
+	o.c = c
+	o.progress = nil
+	o.requested = map[string]bool{}
+	o.followed = map[int64]bool{}
 	o.topics = map[laneID]string{}
 	o.noted = laneID{}
 	var e Event

@@ -148,7 +148,9 @@ const maxReportedPartitions = 4096
 
 // Begin implements plan.Task.
 func (t *sightingTask) Begin(tc *plan.TaskContext) error {
-	t.tc, t.tables, t.err = tc, t.reported[tc.Partition], nil
+	t.tc = tc
+	t.tables = t.reported[tc.Partition]
+	t.err = nil
 	if t.tables == nil {
 		if len(t.reported) == maxReportedPartitions {
 			clear(t.reported)

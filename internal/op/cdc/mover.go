@@ -76,7 +76,9 @@ func (o *mover) receive(delta []byte) error {
 		o.due = r.Varint()
 		return r.Done()
 	}
-	key, x, next := r.Bytes(), new(entry), len(o.events)
+	key := r.Bytes()
+	x := new(entry)
+	next := len(o.events)
 	if err := x.readFrom(r); err != nil {
 		return err
 	}

@@ -163,7 +163,9 @@ func (o *rules) set(x *entry, e *Event) (err error) {
 // put gives a key the row that an event has caused. It completes the state k.
 func (o *rules) put(x *entry, e *Event, k keyState, row []byte) {
 	s := step{row: nonNil(row), time: e.Time, hidden: k.hidden}
-	k.live, k.position, k.table = true, e.Position, e.Table
+	k.live = true
+	k.position = e.Position
+	k.table = e.Table
 	switch {
 	case !e.Op.Sets(): // a delete has uncovered another row of an overlap
 		k.until, s.time = x.until, e.removal().time

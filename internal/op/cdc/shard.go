@@ -20,7 +20,9 @@ func (o *shard) BeginShard(c *plan.KeyContext, load plan.ShardLoad) (_ []byte, w
 		return nil, plan.NoWake, err
 	}
 	h, err := readHeader(b)
-	o.timeline, o.common, o.dirty = timeline{start: h.horizon}, h.common, false
+	o.timeline = timeline{start: h.horizon}
+	o.common = h.common
+	o.dirty = false
 	return nil, plan.NoWake, err
 }
 

@@ -59,7 +59,9 @@ func (o *table) apply(x *entry, key []byte, deltas [][]byte) error {
 	for n > 0 && deltas[n-1][0] == kindArrival {
 		n--
 	}
-	e, arrivals, notices := &o.event, deltas[n:], o.notices
+	e := &o.event
+	arrivals := deltas[n:]
+	notices := o.notices
 	o.horizon = &o.start
 	for _, d := range deltas[:n] {
 		r := enc.NewReader(d)

@@ -120,7 +120,9 @@ func (o *rules) warnOfLostArray(e *Event, stored, next []byte) {
 	}
 	old := e.Before
 	for _, c := range o.columns {
-		was, logged, is := take(&stored), take(&old), take(&next)
+		was := take(&stored)
+		logged := take(&old)
+		is := take(&next)
 		if isNull(is) && isNull(logged) && isCompound(was) {
 			o.c.Warn(plan.Warning{
 				Subject: "table " + o.table + ", column " + c.Name,

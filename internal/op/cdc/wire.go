@@ -71,7 +71,11 @@ type Sender struct {
 func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 	e.detailed = !tc.Legacy.BasicChangeEvents
 	if !e.detailed {
-		e.Position, e.Before, e.Unlogged, e.Unverified, e.Flattened = e.Position.Basic(), nil, false, false, false
+		e.Position = e.Position.Basic()
+		e.Before = nil
+		e.Unlogged = false
+		e.Unverified = false
+		e.Flattened = false
 	}
 	e.Position = positionIn(tc, e.Position)
 	table, log := tc.Out[s.Slot], tc.Out[s.Slot-beforeLog]
@@ -166,12 +170,19 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 
 // readDelta sets e to the event that r is at, with the body as its Row. e refers to the bytes of r.
 func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
-	e.Op, e.Key, e.arrival = debezium.Op(r.Byte()), key, debezium.Ahead
+	e.Op = debezium.Op(r.Byte())
+	e.Key = key
+	e.arrival = debezium.Ahead
 	flags := r.Byte()
 	e.KeyChange, e.detailed = flags&wireKeyChange != 0, flags&wireDetailed != 0
 	e.Unlogged, e.Flattened = flags&wireUnlogged != 0, flags&wireFlattened != 0
-	e.turn, e.Origin.Offset, e.Position = readTurn(r), r.Varint(), debezium.ReadPosition(r)
-	e.Table, e.Row, e.Unchanged, e.Before = mem.Text(r.Bytes()), r.Bytes(), e.Unchanged[:0], nil
+	e.turn = readTurn(r)
+	e.Origin.Offset = r.Varint()
+	e.Position = debezium.ReadPosition(r)
+	e.Table = mem.Text(r.Bytes())
+	e.Row = r.Bytes()
+	e.Unchanged = e.Unchanged[:0]
+	e.Before = nil
 	if flags&wireUnchanged != 0 {
 		for range r.Count(1) {
 			e.Unchanged = append(e.Unchanged, int(r.Uvarint()))
@@ -180,12 +191,16 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	if flags&wireBefore != 0 {
 		e.Before = r.Bytes()
 	}
-	e.Time, e.Hidden, e.Unverified = 0, false, false
+	e.Time = 0
+	e.Hidden = false
+	e.Unverified = false
 	e.Incremental = false
 	e.OneServer = false
 	e.Shards = false
 	if flags&wireOptions != 0 {
-		e.Time, e.Hidden, e.Unverified = r.Varint(), r.Bool(), r.Bool()
+		e.Time = r.Varint()
+		e.Hidden = r.Bool()
+		e.Unverified = r.Bool()
 		e.Incremental = r.Bool()
 		e.OneServer = r.Bool()
 		e.Shards = r.Bool()
@@ -225,7 +240,9 @@ func (s *router) Begin(tc *plan.TaskContext) error {
 func (s *router) Row(_, message []byte) error {
 	r := enc.NewReader(message)
 	key, delta := r.Bytes(), r.Rest()
-	fetch, mover, table := s.out[s.slot-beforeFetch], s.out[s.slot-beforeMover], s.out[s.slot]
+	fetch := s.out[s.slot-beforeFetch]
+	mover := s.out[s.slot-beforeMover]
+	table := s.out[s.slot]
 	switch delta[0] {
 	case kindRequest:
 		return fetch.Add(key, delta)

@@ -45,7 +45,9 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 			column.Kind, column.Array = r.element.Type.Kind, r.array
 			column.Holds, column.NonFinite = debeziumContents[r.typ], true
 			if r.typ.IsOpaque() {
-				column.Holds, column.TypeName, column.Bits = debezium.Opaque, r.typ.Name(), t.SQL.Type.Precision
+				column.Holds = debezium.Opaque
+				column.TypeName = r.typ.Name()
+				column.Bits = t.SQL.Type.Precision
 			}
 		}
 		wanted = append(wanted, column)

@@ -36,7 +36,9 @@ func newCSVNulls(f *catalog.Format) csvNulls {
 
 // begin announces a record that has been split.
 func (n *csvNulls) begin(record []byte, dialect csvscan.Dialect) {
-	n.record, n.dialect, n.quoted = record, dialect, n.quoted[:0]
+	n.record = record
+	n.dialect = dialect
+	n.quoted = n.quoted[:0]
 }
 
 // isNull reports whether a cell of the record, which has the given text, is null.
@@ -61,7 +63,9 @@ func (n *csvNulls) noteEmpty(cell int, tc *plan.TaskContext) {
 		return
 	}
 	if n.file != tc.Partition {
-		n.file, n.seenBare, n.seenInQuote = tc.Partition, false, false
+		n.file = tc.Partition
+		n.seenBare = false
+		n.seenInQuote = false
 	}
 	if n.isQuoted(cell) {
 		n.seenInQuote = true

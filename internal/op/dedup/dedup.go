@@ -42,7 +42,9 @@ func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 // positions as keys. The new exchange takes over the name of the dedup.
 func RestoreOrder(keys *plan.Exchange, reorder func() plan.StageTask) *plan.Exchange {
 	ordered := plan.NewExchange(keys.Name, nil)
-	keys.Name, keys.Helper, keys.Next = keys.Name+".keys", true, reorder
+	keys.Name = keys.Name + ".keys"
+	keys.Helper = true
+	keys.Next = reorder
 	return ordered
 }
 

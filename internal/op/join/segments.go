@@ -63,7 +63,10 @@ func corruptSegment(err error) error { return opstate.Corrupt(fmt.Errorf("a segm
 // begin reads the directory of a shard.
 func (s *segments) begin(c *plan.KeyContext, shards int) error {
 	clear(s.stored)
-	s.shards, s.stored, s.written, s.taken = shards, s.stored[:0], s.written[:0], [maxSegments]bool{}
+	s.shards = shards
+	s.stored = s.stored[:0]
+	s.written = s.written[:0]
+	s.taken = [maxSegments]bool{}
 	for side := range s.writers {
 		s.writers[side].buckets = s.writers[side].buckets[:0]
 	}

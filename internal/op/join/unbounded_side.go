@@ -63,7 +63,9 @@ const (
 
 func (s *side) open(c *plan.KeyContext, n int) {
 	s.rows, s.pairs = c.Index.Part(n), c.Index.Part(2+n)
-	s.retracts, s.inserts, s.shrunk = false, false, false
+	s.retracts = false
+	s.inserts = false
+	s.shrunk = false
 	s.chunks = 0
 	s.moves = nil
 	s.dropCaches()
@@ -72,7 +74,11 @@ func (s *side) open(c *plan.KeyContext, n int) {
 	}
 }
 
-func (s *side) dropCaches() { s.probed, s.loaded, s.classified = false, false, false }
+func (s *side) dropCaches() {
+	s.probed = false
+	s.loaded = false
+	s.classified = false
+}
 
 // keep returns a copy of b that is never modified.
 func (s *side) keep(b []byte) []byte {
@@ -190,7 +196,9 @@ func (s *side) yieldRows(row, value []byte, yield func(copies) bool) bool {
 func (s *side) load() (_ []copies, all bool) {
 	if !s.loaded {
 		size := 0
-		s.list, s.loaded, s.all = s.list[:0], true, true
+		s.list = s.list[:0]
+		s.loaded = true
+		s.all = true
 		for row := range s.scan() {
 			size += len(row.fields)
 			if len(s.list) == maxListRows || size > maxListSize {

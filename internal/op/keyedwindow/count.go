@@ -191,7 +191,10 @@ func (o *Count) store(dst []byte) []byte {
 }
 
 func (o *Count) load(b []byte) error {
-	o.seen, o.open, o.closed, o.wasN = 0, nil, nil, 0
+	o.seen = 0
+	o.open = nil
+	o.closed = nil
+	o.wasN = 0
 	if b == nil {
 		return nil
 	}

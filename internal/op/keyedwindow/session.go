@@ -259,7 +259,9 @@ func (o *Session) store(dst []byte) []byte {
 }
 
 func (o *Session) load(b []byte) error {
-	o.open, o.closed, o.root = o.open[:0], o.closed[:0], nil
+	o.open = o.open[:0]
+	o.closed = o.closed[:0]
+	o.root = nil
 	if b == nil {
 		return nil
 	}

@@ -21,7 +21,9 @@ type timeSpan struct{ first, last int64 }
 // Reset starts a task. With a gap of 0, the caller combines no rows.
 func (p *Spans) Reset(gap int64) {
 	p.keys.Reset()
-	p.Gap, p.latest, p.times = gap, p.latest[:0], p.times[:0]
+	p.Gap = gap
+	p.latest = p.latest[:0]
+	p.times = p.times[:0]
 }
 
 // Add returns the row of the list that takes a row with the given key and time, which cannot be late. That is next if it

@@ -48,7 +48,9 @@ func (c *Cursor) Seek(m *Map, start []byte) {
 }
 
 func (c *Cursor) read(start []byte, n int) {
-	c.ahead, c.at, c.rest = c.ahead[:0], 0, nil
+	c.ahead = c.ahead[:0]
+	c.at = 0
+	c.rest = nil
 	for e := range c.of.From(start) {
 		if len(c.ahead) == n {
 			c.rest = e.Key

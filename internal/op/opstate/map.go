@@ -53,7 +53,10 @@ const savedMark = 2
 // Open starts from what Save has returned, to which it refers. id tells the maps of one key apart.
 func (m *Map) Open(x *index.Index, id int, saved []byte) {
 	m.tail, m.id = x.Part(0), binary.AppendUvarint(m.id[:0], uint64(id))
-	m.head, m.bound, m.page, m.added = m.head[:0], nil, m.page[:0], 0
+	m.head = m.head[:0]
+	m.bound = nil
+	m.page = m.page[:0]
+	m.added = 0
 	if len(saved) == 0 {
 		return
 	}

@@ -102,7 +102,10 @@ func (o *Ordered) rewind(c *plan.KeyContext, change *overRow) (skipped int64, _ 
 		start = e.Key
 	}
 	f := &o.frame
-	f.left, f.at, f.entered, f.earlier = 0, 0, 0, f.earlier[:0]
+	f.left = 0
+	f.at = 0
+	f.entered = 0
+	f.earlier = f.earlier[:0]
 	f.row.Seek(&o.rows, start)
 	if !o.values.Cumulative() {
 		f.oldest.Seek(&o.rows, start)

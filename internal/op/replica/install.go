@@ -69,7 +69,9 @@ func (t *Table) Install(e *plan.Exchange) []*plan.Exchange {
 // Describe gives the table's source its task, and a new plan.Received with the table's state and columns.
 func (t *Table) Describe(src *plan.Source) {
 	received := *src.Received
-	received.State, received.Table.Key, received.Table.Columns = t.Name, namesOf(t.Key), t.columns()
+	received.State = t.Name
+	received.Table.Key = namesOf(t.Key)
+	received.Table.Columns = t.columns()
 	received.Table.CheckValue = t.checkValue
 	received.Table.KeepsUnfit = t.KeepsUnfit
 	received.Table.LossRecord = lossRecord

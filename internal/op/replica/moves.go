@@ -122,7 +122,9 @@ func (f *fetcher) Row(key, concatenated []byte) (err error) {
 
 func (f *fetcher) supply(request delta) error {
 	r := enc.NewReader(request.body)
-	column, key, turn := r.Uvarint(), r.Bytes(), r.Uvarint()
+	column := r.Uvarint()
+	key := r.Bytes()
+	turn := r.Uvarint()
 	if err := r.Done(); err != nil {
 		return err
 	}

@@ -48,7 +48,9 @@ func (o *operator) Key(c *plan.KeyContext, key, _ []byte, _ [][]byte) (_ []byte,
 	if err != nil {
 		return nil, false, err
 	}
-	o.row, o.exists, o.patched = o.row[:0], existed && o.truncated == 0, false
+	o.row = o.row[:0]
+	o.exists = existed && o.truncated == 0
+	o.patched = false
 	if o.exists {
 		o.row = append(o.row, stored...)
 	}
@@ -89,7 +91,9 @@ func (o *operator) apply(d delta) error {
 		o.exists = true
 		o.patched = false
 	case d.kind == kindRemove:
-		o.row, o.exists, o.patched = o.row[:0], false, false
+		o.row = o.row[:0]
+		o.exists = false
+		o.patched = false
 	case o.patched:
 		return o.cells.apply(d)
 	case d.kind == kindPatch:

@@ -88,7 +88,10 @@ func newTask(table *Table) *task {
 
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
-	t.tc, t.truncated, t.load, t.sent = tc, 0, nil, 0
+	t.tc = tc
+	t.truncated = 0
+	t.load = nil
+	t.sent = 0
 	t.moves.reset(tc.Space)
 	t.pieces.Clear()
 	t.onUnfit = onUnfit(t.table.KeepsUnfit && tc.Policy(plan.RejectBad, decodeStep) == plan.Stop)

@@ -33,7 +33,9 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		op.Shared = &join.SharedSide{State: plan.RoleIndex.Of(s.Index), Side: s.Side, Bit: s.Bit, Fields: s.Fields}
 	}
 	if j.MatchesTimes() {
-		op.Times, op.Horizon, op.RightUpstream = &interval, Horizon(x), upstreamExpiry(x, 1)
+		op.Times = &interval
+		op.Horizon = Horizon(x)
+		op.RightUpstream = upstreamExpiry(x, 1)
 	}
 	if t := j.State.TTL; t != nil {
 		op.TTL, op.Clock = int64(t.After), t.Clock

@@ -57,13 +57,22 @@ func (o *ordered) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, 
 }
 
 func (o *ordered) load(c *plan.KeyContext, val []byte) error {
-	o.c, o.wake, o.awaited, o.entries, o.unused = c, sqlfunc.Never, nil, 0, 0
+	o.c = c
+	o.wake = sqlfunc.Never
+	o.awaited = nil
+	o.entries = 0
+	o.unused = 0
 	r := enc.NewReader(val)
 	if val != nil {
-		o.wake, o.awaited, o.entries = r.Varint(), r.Bytes(), r.Varint()
+		o.wake = r.Varint()
+		o.awaited = r.Bytes()
+		o.entries = r.Varint()
 	}
 	for i, t := range o.tests {
-		t.rows, t.was, t.unstable, t.rises = c.Index.Part(i), nullCell, index.Span{}, false
+		t.rows = c.Index.Part(i)
+		t.was = nullCell
+		t.unstable = index.Span{}
+		t.rises = false
 		if val != nil {
 			t.was, t.unstable = r.Bytes(), index.Span{From: r.Bytes(), To: r.Bytes()}
 		}

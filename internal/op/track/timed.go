@@ -44,7 +44,11 @@ func newTimed(s Settings, shared []sharedValue) *timed {
 
 func readTimedRow(val []byte) (t timedRow, _ error) {
 	r := enc.NewReader(val)
-	t.wake, t.n, t.first, t.outcomes, t.row = r.Varint(), r.Varint(), 1, r.Bytes(), r.Bytes()
+	t.wake = r.Varint()
+	t.n = r.Varint()
+	t.first = 1
+	t.outcomes = r.Bytes()
+	t.row = r.Bytes()
 	if err := r.Done(); err != nil {
 		return t, opstate.Corrupt(err)
 	}

@@ -51,7 +51,11 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 	if len(deltas) == 0 && (old == nil || o.periods.held > c.Now) {
 		return old, old != nil, nil
 	}
-	o.c, o.key, o.from, o.row, o.deltas = c, key, storedRow, nil, o.deltas[:0]
+	o.c = c
+	o.key = key
+	o.from = storedRow
+	o.row = nil
+	o.deltas = o.deltas[:0]
 	if o.periods.Expire(c.Now) {
 		o.from = ownRow
 	}

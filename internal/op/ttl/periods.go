@@ -55,9 +55,15 @@ func (l *Periods) keyOf(at int64) []byte {
 func (l *Periods) Open(x *index.Index, saved []byte) (rest []byte, _ error) {
 	var earlier, log []byte
 	r := enc.NewReader(saved)
-	l.held, l.last, l.added = math.MinInt64, noPeriod, 0
+	l.held = math.MinInt64
+	l.last = noPeriod
+	l.added = 0
 	if saved != nil {
-		l.held, l.last, l.added, earlier, log = r.Varint(), Period{r.Varint(), r.Varint()}, r.Uvarint(), r.Bytes(), r.Bytes()
+		l.held = r.Varint()
+		l.last = Period{r.Varint(), r.Varint()}
+		l.added = r.Uvarint()
+		earlier = r.Bytes()
+		log = r.Bytes()
 	}
 	l.earlier.Open(x, 0, earlier)
 	l.log.Open(x, 1, log)

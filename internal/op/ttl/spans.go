@@ -55,7 +55,10 @@ const RunSize = 4
 
 // Reset starts the task's part of a batch.
 func (r *Runs) Reset(tc *plan.TaskContext, ttl int64) {
-	r.ttl, r.latest, r.account, r.bytes = ttl, r.latest[:0], tc.Space.Account(), 0
+	r.ttl = ttl
+	r.latest = r.latest[:0]
+	r.account = tc.Space.Account()
+	r.bytes = 0
 	if tc.Legacy.ExpiresOnlyByWatermark {
 		r.ttl = 0
 	}

@@ -43,7 +43,9 @@ func RowAt(tc *plan.TaskContext, rows, indexState string, key []byte, at int64) 
 	if err != nil || !ok {
 		return nil, err
 	}
-	r, x, all := enc.NewReader(b), tc.Index(indexState, key), opstate.Map{Order: greatestFirst{}, Counted: true}
+	r := enc.NewReader(b)
+	x := tc.Index(indexState, key)
+	all := opstate.Map{Order: greatestFirst{}, Counted: true}
 	r.Bytes()
 	all.Open(x, 0, r.Rest())
 	e, ok := all.AtOrAfter(AppendIdentified(nil, value.AppendSortKey(nil, value.TimeOf(opstate.Plus(at, 1))), nil))

@@ -76,14 +76,18 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 		c.runs.Reset(tc, int64(c.to.State.TTL.After))
 	}
 	m := &c.memory
-	m.account, m.pinned, m.deferred = tc.Space.Account(), tc.Space.Account(), nil
+	m.account = tc.Space.Account()
+	m.pinned = tc.Space.Account()
+	m.deferred = nil
 }
 
 // clear removes all groups.
 func (c *combiner) clear() {
 	c.groups.Reset()
 	c.distinct.reset()
-	c.latest, c.rows, c.memory.sampledAt = c.latest[:0], c.rows[:0], 0
+	c.latest = c.latest[:0]
+	c.rows = c.rows[:0]
+	c.memory.sampledAt = 0
 	for i, a := range c.accums {
 		a.Reset()
 		if f, ok := a.(*accum.Fed); ok {

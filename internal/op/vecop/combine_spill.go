@@ -70,7 +70,9 @@ func (c *combiner) size() int {
 	m, n := &c.memory, c.len()
 	m.blocks++
 	if n > m.sampledAt+m.sampledAt/4 || m.blocks > sampleBlocks && n > 0 {
-		m.groupBytes, m.sampledAt, m.blocks = c.sample(), n, 0
+		m.groupBytes = c.sample()
+		m.sampledAt = n
+		m.blocks = 0
 	}
 	size := n * m.groupBytes
 	for _, a := range c.accums {

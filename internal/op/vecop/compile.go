@@ -259,7 +259,10 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 	e := plan.NewExchange(a.Name, merge)
 	if a.State != nil {
 		d := stored.Persistent(x, a)
-		d.Merge, d.Lists, d.Mergeable, d.Appends = merge, a.HasLists(), a.Mergeable(), a.HasLists() && a.Blind
+		d.Merge = merge
+		d.Lists = a.HasLists()
+		d.Mergeable = a.Mergeable()
+		d.Appends = a.HasLists() && a.Blind
 		if !x.Retracts {
 			d.Zero = func() []byte { return stored.ZeroCells(a.Values) }
 		}

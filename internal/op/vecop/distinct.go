@@ -62,7 +62,10 @@ func (d *distinctValues) reset() {
 func (d *distinctValues) set(n int) aggregate.FunctionSet { return d.sets[n*d.size:][:d.size] }
 
 func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, groups []int32) {
-	keys, ends, numbers, as := d.keys[:0], d.ends[:0], d.numbers[:0], c.Type
+	keys := d.keys[:0]
+	ends := d.ends[:0]
+	numbers := d.numbers[:0]
+	as := c.Type
 	if arg == vec.Any { // other paths may have other types
 		as = vec.Type{Kind: vec.Any}
 	}
@@ -86,7 +89,9 @@ func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, gro
 	for _, n := range numbers {
 		d.set(int(n)).Add(function)
 	}
-	d.keys, d.ends, d.numbers = keys, ends, numbers
+	d.keys = keys
+	d.ends = ends
+	d.numbers = numbers
 }
 
 // distinctAcc passes the values of one function to distinctValues. Its own cell counts none of them.
@@ -110,7 +115,9 @@ func (c *combiner) sendDistinct() error {
 	d := &c.distinct
 	for n := range d.seen.Len() {
 		seen := d.seen.Key(n)
-		group, offset, bucket := binary.BigEndian.Uint32(seen), seen[4:][:aggregate.OffsetBytes], seen[4+aggregate.OffsetBytes:]
+		group := binary.BigEndian.Uint32(seen)
+		offset := seen[4:][:aggregate.OffsetBytes]
+		bucket := seen[4+aggregate.OffsetBytes:]
 		d.keys = append(append(d.keys[:0], c.groups.Key(int(group))...), bucket...)
 		d.entry = d.entry[:0]
 		if d.bucketed {

@@ -63,7 +63,9 @@ func (s *flatMapStep) run(sel []int32) []int32 {
 func (s *flatMapStep) admit(sel []int32) (total int) {
 	s.kept = s.kept[:0]
 	for len(sel) > 0 {
-		record, first, rows := s.f.records[sel[0]], len(s.kept), 0
+		record := s.f.records[sel[0]]
+		first := len(s.kept)
+		rows := 0
 		for ; len(sel) > 0 && s.f.records[sel[0]] == record; sel = sel[1:] {
 			if n := s.count(sel[0]); n > 0 {
 				s.kept = append(s.kept, sel[0])

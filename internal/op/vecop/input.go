@@ -92,9 +92,13 @@ func (in *recordInput) begin(tc *plan.TaskContext) {
 }
 
 func (in *recordInput) openDecoders() {
-	fields, properties, key := in.fields, in.properties, in.key.Fields
+	fields := in.fields
+	properties := in.properties
+	key := in.key.Fields
 	if in.ignoresSQL {
-		fields, properties, key = decode.WithoutSQL(fields), decode.WithoutSQL(properties), decode.WithoutSQL(key)
+		fields = decode.WithoutSQL(fields)
+		properties = decode.WithoutSQL(properties)
+		key = decode.WithoutSQL(key)
 	}
 	in.decoder, in.hasHeader = decode.New(in.format, fields, &in.mem, &in.task), false
 	if len(key) > 0 {

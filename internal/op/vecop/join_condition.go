@@ -56,7 +56,9 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 			}
 		}
 	}
-	t.ctx.Batch, t.ctx.Errs, t.ctx.Built = c.Batch, t.ctx.Errs[:0], vec.Extend(t.ctx.Built[:0], 1)
+	t.ctx.Batch = c.Batch
+	t.ctx.Errs = t.ctx.Errs[:0]
+	t.ctx.Built = vec.Extend(t.ctx.Built[:0], 1)
 	t.matched = t.condition.Filter(&t.ctx, &t.pair, t.ctx.Records, t.matched[:0])
 	if len(t.ctx.Errs) == 0 {
 		return len(t.matched) > 0, nil

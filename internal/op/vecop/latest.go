@@ -49,8 +49,12 @@ type lastRow struct {
 func (l *latestRows) begin(tc *plan.TaskContext) {
 	l.slots.Reset()
 	l.versions.reset()
-	l.account, l.bytes, l.spilled = tc.Space.Account(), 0, ttl.SpilledRows{}
-	l.rows, l.latest, l.deltas = l.rows[:0], l.latest[:0], tc.Out[l.to.Slot]
+	l.account = tc.Space.Account()
+	l.bytes = 0
+	l.spilled = ttl.SpilledRows{}
+	l.rows = l.rows[:0]
+	l.latest = l.latest[:0]
+	l.deltas = tc.Out[l.to.Slot]
 }
 
 // endBlock frees the rows if memory is short. It can usually send them, because the state's merge keeps the last row, as
@@ -68,7 +72,10 @@ func (l *latestRows) endBlock() {
 		to = l.spill
 	}
 	l.t.fail(l.flush(to))
-	l.slots, l.rows, l.latest, l.bytes = keytable.Table{}, nil, nil, 0
+	l.slots = keytable.Table{}
+	l.rows = nil
+	l.latest = nil
+	l.bytes = 0
 }
 
 func (l *latestRows) end() error {

@@ -34,7 +34,9 @@ const maxPaneGroups = 1 << 18
 
 func (p *panes) reset() {
 	p.keys.Reset()
-	p.known, p.ends, p.groups = 0, p.ends[:0], p.groups[:0]
+	p.known = 0
+	p.ends = p.ends[:0]
+	p.groups = p.groups[:0]
 }
 
 // paneOf returns the pane of an instant. It is valid until the next call.
@@ -58,7 +60,9 @@ func (s *combineStep) paneOf(at int64) *pane {
 		every = s.layout.Size
 	}
 	// The pane ends where a window starts or ends. In a time zone, and where that could overflow, it stays one instant.
-	first, last, end := all[0], all[len(all)-1], s.layout.End(all[0])
+	first := all[0]
+	last := all[len(all)-1]
+	end := s.layout.End(all[0])
 	if s.layout.Zone == nil && first >= math.MinInt64+every && last <= math.MaxInt64-every && end < math.MaxInt64 {
 		p.from, p.last = max(last, end-every), min(last+every, end)-1
 	}

@@ -43,7 +43,9 @@ func (t *task) rejectUndecodable(record int, err error) {
 // evaluating prepares the expression context for a step over the rows of f. After the evaluation, the step calls
 // withoutFailed or rejectFailed.
 func (t *task) evaluating(f *frame, step string) *scalar.Context {
-	t.ctx.Step, t.ctx.Offsets, t.ctx.Records = step, f.offsets, f.records
+	t.ctx.Step = step
+	t.ctx.Offsets = f.offsets
+	t.ctx.Records = f.records
 	return &t.ctx
 }
 
@@ -106,11 +108,15 @@ func (t *task) flushRejected() error {
 	record, copied := int32(-1), 0
 	for _, r := range t.rejected {
 		rec := &t.records[r.record]
-		key, val, at := rec.Key, rec.Value, plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
+		key := rec.Key
+		val := rec.Value
+		at := plan.Origin{Partition: t.tc.Partition, Offset: rec.Offset}
 		name, unnamed := "", r.cause
 		from, row := t.feeder.origin(r.record)
 		if from != nil {
-			key, val, at = nil, row, *from
+			key = nil
+			val = row
+			at = *from
 		} else if t.feeder != nil && !(t.arguments != nil && len(key) == 0) {
 			key = []byte(value.KeyText(key))
 			name = "key " + string(key)

@@ -116,7 +116,9 @@ func (s *retractingStep) appendHead(dst []byte, l aggregate.Lateness, i int32) [
 // sendToWindows sends row i to each of its windows, also to closed ones: only the operator sees whether the old and the new
 // version of a row differ. The exceptions are late rows that are never retracted.
 func (s *retractingStep) sendToWindows(i int32) {
-	record, l, at := s.f.records[i], &s.out.rows, s.timeOf(i)
+	record := s.f.records[i]
+	l := &s.out.rows
+	at := s.timeOf(i)
 	s.starts = s.layout.Starts(s.starts[:0], at)
 	if last := s.starts[len(s.starts)-1]; s.lateness != aggregate.Applied && s.mark.Closed(s.layout.End(last)) {
 		taken := s.late.take(i)

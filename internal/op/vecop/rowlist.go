@@ -19,7 +19,11 @@ type listedRow struct {
 	path            int   // on which it arrived
 }
 
-func (l *rowList) reset() { l.rows, l.keys, l.data = l.rows[:0], l.keys[:0], l.data[:0] }
+func (l *rowList) reset() {
+	l.rows = l.rows[:0]
+	l.keys = l.keys[:0]
+	l.data = l.data[:0]
+}
 
 // size is about the memory that the rows take.
 func (l *rowList) size() int { return len(l.keys) + len(l.data) + 40*len(l.rows) }

@@ -153,11 +153,15 @@ type sendStep struct {
 }
 
 func newSend(at site, d *stages.Step) *sendStep {
-	t, f, in := at.t, at.f, d.Input
+	t := at.t
+	f := at.f
+	in := d.Input
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
 	s := &sendStep{site: at, out: out, side: in.Side, path: out.paths, updating: d.Rows.Updating(), key: matchedKey(d.To.Node)}
 	out.paths++
-	s.keys, s.order, s.fields = f.columns(in.Key), f.columns(in.Order), f.carried(d.To, in)
+	s.keys = f.columns(in.Key)
+	s.order = f.columns(in.Order)
+	s.fields = f.carried(d.To, in)
 	if d.To.Next.Timed {
 		s.times = t.times
 	}
@@ -259,7 +263,9 @@ func (p *spreader) task(s *sendStep, row int) int64 {
 		// The location of the record and the row's number within it do not depend on batch boundaries.
 		part, offset := s.t.tc.Partition, s.f.offsets[row]
 		if offset != p.lastOffset || s.path != p.lastPath {
-			p.lastOffset, p.lastPath, p.nth = offset, s.path, 0
+			p.lastOffset = offset
+			p.lastPath = s.path
+			p.nth = 0
 		}
 		p.hash = fmt.Appendf(p.hash, "%q %q %d", part.Source, part.Topic, part.Number)
 		for _, i := range [...]int64{offset, int64(s.path), p.nth} {

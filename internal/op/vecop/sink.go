@@ -155,7 +155,10 @@ func (s *writeStep) run(sel []int32) []int32 {
 	out, removed := s.out, s.removed
 	out.reserve(len(sel))
 	// These describe the output of the current record.
-	record, firstRow, size, dropped := int32(-1), 0, 0, false
+	record := int32(-1)
+	firstRow := 0
+	size := 0
+	dropped := false
 	for _, i := range sel {
 		remove := len(removed) > 0 && removed[0] == i
 		if remove {
@@ -165,7 +168,10 @@ func (s *writeStep) run(sel []int32) []int32 {
 			if s.t.unusable != nil {
 				return nil
 			}
-			record, firstRow, size, dropped = s.f.records[i], len(out.sources), 0, false
+			record = s.f.records[i]
+			firstRow = len(out.sources)
+			size = 0
+			dropped = false
 		} else if size > maxRecordOutput {
 			out.truncate(firstRow)
 			size, dropped = 0, true

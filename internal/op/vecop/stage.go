@@ -79,7 +79,11 @@ func (s *stage) clear() {
 	clear(s.unfit)
 	s.unchanged = s.unchanged[:0]
 	s.identities = s.identities[:0]
-	s.values, s.times, s.records, s.refs, s.keys = s.values[:0], s.times[:0], s.records[:0], s.refs[:0], s.keys[:0]
+	s.values = s.values[:0]
+	s.times = s.times[:0]
+	s.records = s.records[:0]
+	s.refs = s.refs[:0]
+	s.keys = s.keys[:0]
 }
 
 // keep returns a copy of b that lasts as long as the block.

@@ -33,14 +33,18 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		cells, s.t.vacant = plan.CutVacant(cells)
 		s.t.vacancyMayFail = s.of.WaitsForInput
 	}
-	own, deleted, final := key, cells == nil, s.t.tc.Final
+	own := key
+	deleted := cells == nil
+	final := s.t.tc.Final
 	if s.of.Windows.Keyed() && len(s.exchange.Followers) > 0 {
 		row, err := keyedwindow.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
 		}
 		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
-		own, deleted, final = s.key, row.Kind == keyedwindow.Merged, row.Kind == keyedwindow.Final
+		own = s.key
+		deleted = row.Kind == keyedwindow.Merged
+		final = row.Kind == keyedwindow.Final
 	}
 	if final && s.of.Emit == plan.EmitUpdates {
 		return s.closed(own)
@@ -99,7 +103,10 @@ func (s *aggregateStage) decodeWindow(key, b []byte) (rest, cells []byte, err er
 		if err != nil {
 			return nil, nil, err
 		}
-		start, end, rest, cells = row.Start, row.End, key, row.Cells
+		start = row.Start
+		end = row.End
+		rest = key
+		cells = row.Cells
 	} else {
 		v, after, err := value.DecodeKey(key)
 		if err == nil && s.fixed.Slide != 0 {
@@ -108,7 +115,10 @@ func (s *aggregateStage) decodeWindow(key, b []byte) (rest, cells []byte, err er
 		if err != nil {
 			return nil, nil, err
 		}
-		start, end, rest, cells = v.Nanos(), s.fixed.End(v.Nanos()), after, b
+		start = v.Nanos()
+		end = s.fixed.End(v.Nanos())
+		rest = after
+		cells = b
 	}
 	if s.of.Windows.Shape.Kind() == window.OfCount {
 		s.values = append(s.values, value.IntOf(start), value.IntOf(end))

@@ -66,7 +66,9 @@ const maxCachedBytes = 4 << 20
 func (s *lookupStage) forget() {
 	s.keys.Reset()
 	clear(s.cached)
-	s.found, s.cached, s.bytes = s.found[:0], s.cached[:0], 0
+	s.found = s.found[:0]
+	s.cached = s.cached[:0]
+	s.bytes = 0
 }
 
 // Row implements plan.StageTask.

@@ -33,7 +33,10 @@ func NewDoor(log hclog.Logger) *Door { return &Door{log: log} }
 func (d *Door) Serve(srv *server.Server, dir string, late bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.srv, d.dir, d.late, d.socket = srv, dir, late, !late
+	d.srv = srv
+	d.dir = dir
+	d.late = late
+	d.socket = !late
 	d.admit()
 }
 

@@ -206,10 +206,15 @@ func addFlow(to *server.Flow, more server.Flow) {
 
 // addOutput adds the edges that the rows of stage i have taken. Those within an operator are not shown.
 func (g *grapher) addOutput(i int) {
-	p, from, now, was := g.now.Plan, g.stages[i], &g.now.Stages[i], &g.was.Stages[i]
+	p := g.now.Plan
+	from := g.stages[i]
+	now := &g.now.Stages[i]
+	was := &g.was.Stages[i]
 	earlier := slices.Concat(was.Deltas, was.Persisted)
 	for k, deltas := range slices.Concat(now.Deltas, now.Persisted)[:len(g.stages)-len(p.Sources)] { // see Exchange.Helper
-		to, sent, before := g.stages[len(p.Sources)+k], now.Sent[k], was.Sent[k]
+		to := g.stages[len(p.Sources)+k]
+		sent := now.Sent[k]
+		before := was.Sent[k]
 		if to == from || deltas+sent.Rows+sent.Retractions == 0 {
 			continue
 		}

@@ -40,7 +40,9 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 	switch about {
 	case reportSummary:
 		st := StatusOf(b.h.Status())
-		st.Paused, st.Partitions, st.Reasons = b.h.Paused(), st.Partitions[:0], st.Reasons[:min(len(st.Reasons), maxReasons)]
+		st.Paused = b.h.Paused()
+		st.Partitions = st.Partitions[:0]
+		st.Reasons = st.Reasons[:min(len(st.Reasons), maxReasons)]
 		st.Uptime = 0
 		s := summary{Status: st}
 		if latest := b.sampler.latest(); latest != nil {

@@ -92,7 +92,9 @@ func OffsetsOf(
 	}
 	for _, p := range ends {
 		r := row(batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition})
-		r.End, r.LogEnd, r.Error = p.End, p.LogEnd, p.Error
+		r.End = p.End
+		r.LogEnd = p.LogEnd
+		r.Error = p.Error
 		if r.Committed >= 0 && r.End >= 0 {
 			r.Lag = max(0, r.End-r.Committed)
 		}

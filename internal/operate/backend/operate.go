@@ -164,7 +164,9 @@ func (v *verifier) run(ctx context.Context, t datadir.Target) {
 		now.Ended = time.Now().UTC()
 		switch different, ok := errors.AsType[*replay.Different](err); {
 		case err == nil:
-			now.State, now.From, now.To = "passed", report.From, report.To
+			now.State = "passed"
+			now.From = report.From
+			now.To = report.To
 		case ctx.Err() != nil:
 			now.State = "canceled"
 		case ok:

@@ -141,8 +141,17 @@ func (b *Backend) Rejected(
 
 // rejectedRow converts a row of compute.RejectedSchema.
 func rejectedRow(row []value.Value) server.RejectedRow {
-	source, topic, partition, offset := row[0], row[1], row[2], row[3]
-	kind, step, cause, txid, timestamp, key, val := row[5], row[6], row[7], row[8], row[9], row[10], row[11]
+	source := row[0]
+	topic := row[1]
+	partition := row[2]
+	offset := row[3]
+	kind := row[5]
+	step := row[6]
+	cause := row[7]
+	txid := row[8]
+	timestamp := row[9]
+	key := row[10]
+	val := row[11]
 	bytes := func(v value.Value) []byte {
 		if v.IsNull() {
 			return nil

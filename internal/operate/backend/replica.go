@@ -87,7 +87,9 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 
 // cloneTotals copies what addEntry modifies.
 func cloneTotals(p exec.Profile) exec.Profile {
-	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
+	p.Stages = slices.Clone(p.Stages)
+	p.Writes = maps.Clone(p.Writes)
+	p.Output = maps.Clone(p.Output)
 	return p
 }
 

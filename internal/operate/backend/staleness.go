@@ -161,7 +161,9 @@ func (r *relayed) get(ctx context.Context, every, patience time.Duration) stalen
 		r.began = time.Now()
 		go r.refresh(r.report)
 	}
-	report, pending, began := r.report, r.pending, r.began
+	report := r.report
+	pending := r.pending
+	began := r.began
 	r.mu.Unlock()
 	if age < 2*every {
 		return report

@@ -87,7 +87,10 @@ func databaseOf(d engine.DatabaseStatus) server.DatabaseStatus {
 	st.Adopted = d.Adopted
 	st.Warnings = d.Warnings
 	if !d.Measured.IsZero() {
-		st.Measured, st.LagBytes, st.LagSeconds, st.RetainedBytes = d.Measured.UTC(), d.LagBytes, d.Lag.Seconds(), d.RetainedBytes
+		st.Measured = d.Measured.UTC()
+		st.LagBytes = d.LagBytes
+		st.LagSeconds = d.Lag.Seconds()
+		st.RetainedBytes = d.RetainedBytes
 	}
 	return st
 }

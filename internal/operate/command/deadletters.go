@@ -162,9 +162,13 @@ func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.
 		if l.Timestamp != 0 {
 			at = value.StringOf(deadletter.TimeText(l.Timestamp))
 		}
-		source, partition, offset := l.Partition.Source, value.IntOf(int64(l.Partition.Number)), value.IntOf(l.Offset)
+		source := l.Partition.Source
+		partition := value.IntOf(int64(l.Partition.Number))
+		offset := value.IntOf(l.Offset)
 		if format == FormatTable && o.IsStage(l.Partition) {
-			source, partition, offset = o.Label(source), value.NullValue(), value.NullValue()
+			source = o.Label(source)
+			partition = value.NullValue()
+			offset = value.NullValue()
 		}
 		table = append(table, []value.Value{
 			value.IntOf(int64(l.Txid)), value.StringOf(l.Kind), value.StringOf(source), value.StringOf(l.Partition.Topic),

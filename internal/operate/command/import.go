@@ -177,7 +177,9 @@ func printImport(a *app, format string, im *datadir.Import) error {
 	var table [][]value.Value
 	for _, m := range im.Moves {
 		found, note := "the source's own start", ""
-		toRead, txid, topology := value.NullValue(), value.NullValue(), value.NullValue()
+		toRead := value.NullValue()
+		txid := value.NullValue()
+		topology := value.NullValue()
 		if m.LogEnd >= 0 {
 			toRead = value.IntOf(m.LogEnd - m.To)
 		}

@@ -78,7 +78,9 @@ func (f *ledgerFilter) Check() error {
 	if err != nil || err2 != nil || n < 0 || at < 0 {
 		return bad
 	}
-	f.topic, f.partition, f.at = f.offset[:dash], int32(n), at
+	f.topic = f.offset[:dash]
+	f.partition = int32(n)
+	f.at = at
 	return nil
 }
 

@@ -45,7 +45,10 @@ func (r *Runner) serve(
 	b server.Backend, metrics prometheus.Gatherer, dir string, log hclog.Logger,
 ) (*server.Server, error) {
 	cfg := r.listen.config()
-	cfg.Backend, cfg.Metrics, cfg.Dir, cfg.Logger = b, metrics, dir, log
+	cfg.Backend = b
+	cfg.Metrics = metrics
+	cfg.Dir = dir
+	cfg.Logger = log
 	srv, err := server.Start(cfg)
 	if err != nil {
 		return nil, err

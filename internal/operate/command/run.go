@@ -184,7 +184,9 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 		}
 		t = next
 		// A restart must not repeat these.
-		r.startOver, r.fresh, r.refill = false, false, nil
+		r.startOver = false
+		r.fresh = false
+		r.refill = nil
 	}
 }
 
@@ -193,7 +195,9 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 func (r *Runner) runOnce(
 	ctx context.Context, t *datadir.Target, s *Stopper, stderr io.Writer,
 ) (next *datadir.Target, _ error) {
-	obs, reg, growing := &observer{}, prometheus.NewRegistry(), newLagGauge(t.Pipeline.Name())
+	obs := &observer{}
+	reg := prometheus.NewRegistry()
+	growing := newLagGauge(t.Pipeline.Name())
 	reg.MustRegister(growing)
 	var quiet hclog.Logger
 	grace := engine.DefaultGrace

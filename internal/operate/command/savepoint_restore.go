@@ -25,7 +25,9 @@ func savepointRestore(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *datadir.Target, place savepoint.Place, rest []string) error {
 				limitMemory(t)
-				o.Place, o.Name, o.To = place, rest[0], to.txid
+				o.Place = place
+				o.Name = rest[0]
+				o.To = to.txid
 				r, err := datadir.Restore(cmd.Context(), t, o)
 				if err == nil {
 					fmt.Fprintf(a.err, "%s holds the pipeline as of txid %d\n", r.Dir, r.Txid)

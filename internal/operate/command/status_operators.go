@@ -75,7 +75,10 @@ func printOperators(w io.Writer, all []server.OperatorStats, internals bool) err
 	var table [][]value.Value
 	for i := range all {
 		op := &all[i]
-		retractions, reads, writes, fraction := "-", "-", "-", "-"
+		retractions := "-"
+		reads := "-"
+		writes := "-"
+		fraction := "-"
 		if op.Kind != "source" {
 			retractions, reads = humanize.Int(op.Retractions), humanize.Int(op.Reads)
 		}

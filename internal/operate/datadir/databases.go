@@ -33,7 +33,9 @@ func Databases(ctx context.Context, t *Target, head *Head) (all []server.Databas
 			d.Sources = append(d.Sources, r.Table.Source)
 		}
 		if !measured.Measured.IsZero() {
-			d.Measured, d.LagBytes, d.RetainedBytes = measured.Measured.UTC(), measured.LagBytes, measured.RetainedBytes
+			d.Measured = measured.Measured.UTC()
+			d.LagBytes = measured.LagBytes
+			d.RetainedBytes = measured.RetainedBytes
 		}
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", name, failed))

@@ -110,7 +110,10 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 	}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("opens, not in use, committed txid %d", snap.Txid)}
 	if err := platform.CheckWritable(t.Dir); err != nil {
-		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be written to: "+reason(err), "grant this user write permission"
+		f.Level = doctor.Error
+		f.Code = doctor.CodeNotWritable
+		f.Text = "can't be written to: " + reason(err)
+		f.Remedy = "grant this user write permission"
 	}
 	if err := cluster.CheckPlacement(db, t.Plan); err != nil {
 		f = doctor.Of(subject, t.Plan.Speller().Error(err))
@@ -185,7 +188,10 @@ func newStore(subject, dir string) doctor.Finding {
 		err = platform.CheckWritable(parent)
 	}
 	if err != nil {
-		f.Level, f.Code, f.Text, f.Remedy = doctor.Error, doctor.CodeNotWritable, "can't be made: "+parent+": "+reason(err), "grant this user write permission, or pass another --data"
+		f.Level = doctor.Error
+		f.Code = doctor.CodeNotWritable
+		f.Text = "can't be made: " + parent + ": " + reason(err)
+		f.Remedy = "grant this user write permission, or pass another --data"
 	}
 	return f
 }
@@ -227,7 +233,9 @@ func checkSpace(dir string) []doctor.Finding {
 func spaceFinding(free, size uint64) doctor.Finding {
 	f := doctor.Finding{Subject: "disk", Text: fmt.Sprintf("%s of %s free", doctor.Bytes(clamp(free)), doctor.Bytes(clamp(size)))}
 	if free < littleSpace {
-		f.Level, f.Code, f.Remedy = doctor.Warn, doctor.CodeSpace, "free some space, or name a --data on another device"
+		f.Level = doctor.Warn
+		f.Code = doctor.CodeSpace
+		f.Remedy = "free some space, or name a --data on another device"
 		if free < noSpace {
 			f.Level = doctor.Error
 		}

@@ -44,7 +44,9 @@ func checkRecord(ctx context.Context, k *plan.Coordination, standing *txstate.St
 		f.Text = "nothing yet: it is written when the pipeline runs"
 		return []doctor.Finding{f}
 	case standing.Empty:
-		f.Level, f.Code, f.Text = doctor.Error, batch.CodeStoreMissing, fmt.Sprintf("says that this pipeline has run up to txid %d, and the data directory is empty", last)
+		f.Level = doctor.Error
+		f.Code = batch.CodeStoreMissing
+		f.Text = fmt.Sprintf("says that this pipeline has run up to txid %d, and the data directory is empty", last)
 		f.Remedy = remedy.StoreMissing.Spell(speller)
 		return []doctor.Finding{f}
 	}
@@ -56,7 +58,9 @@ func checkRecord(ctx context.Context, k *plan.Coordination, standing *txstate.St
 	}
 	switch {
 	case unread != nil:
-		f.Level, f.Code, f.Text = doctor.Warn, batch.CodeOf(unread), "can't be read, and the next run overwrites it: "+doctor.Of("", unread).Text
+		f.Level = doctor.Warn
+		f.Code = batch.CodeOf(unread)
+		f.Text = "can't be read, and the next run overwrites it: " + doctor.Of("", unread).Text
 		f.Remedy = "find out who has written it"
 	case last < standing.Txid:
 		f.Text = fmt.Sprintf("says txid %d, the store is at %d: the next run updates it", last, standing.Txid)

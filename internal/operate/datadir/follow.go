@@ -30,7 +30,10 @@ func Follow(ctx context.Context, t *Target, o ReplayOptions) (total replay.Repor
 		live := committedLive(ctx, t.Dir)
 		err := t.withStore(ctx, func(db *pebblestate.DB) error {
 			ro := o.of(t, db)
-			ro.Dir, ro.Scratch, ro.Base, ro.SkipStates = filepath.Join(tmp, "store"), true, round > 0, live != nil
+			ro.Dir = filepath.Join(tmp, "store")
+			ro.Scratch = true
+			ro.Base = round > 0
+			ro.SkipStates = live != nil
 			rep, err := t.verify(ctx, ro, o.Progress)
 			if rep.Before != nil && total.Before == nil {
 				total.Before = rep.Before
@@ -40,7 +43,9 @@ func Follow(ctx context.Context, t *Target, o ReplayOptions) (total replay.Repor
 			total.Records += rep.Records
 			total.Kept += rep.Kept
 			total.Took += rep.Took
-			total.To, total.States, total.Behind = rep.To, rep.States, rep.Behind
+			total.To = rep.To
+			total.States = rep.States
+			total.Behind = rep.Behind
 			return err
 		})
 		if ctx.Err() != nil {

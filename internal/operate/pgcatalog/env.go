@@ -54,7 +54,9 @@ func (c *Catalog) Env(client pgport.Client, o Options, session Session) *adhoc.E
 		Key: fmt.Sprintf("%q %v %t", schemas, o.Locale, o.ISOIntervals),
 		Configure: func(b *sqlexpr.Binder) (volatile func() bool) {
 			x := &extension{env: e}
-			b.SearchPath, b.Locale, b.Extension = schemas, o.Locale, x
+			b.SearchPath = schemas
+			b.Locale = o.Locale
+			b.Extension = x
 			return func() bool { return x.used }
 		},
 	}

@@ -56,7 +56,9 @@ func (a *activity) get() pgport.Session {
 func (a *activity) start(ctx context.Context, cancel context.CancelCauseFunc, text string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.ctx, a.cancel, a.Query = ctx, cancel, clip(text, maxShownQuery)
+	a.ctx = ctx
+	a.cancel = cancel
+	a.Query = clip(text, maxShownQuery)
 	if a.State != stateActive {
 		a.State, a.Since = stateActive, time.Now().UTC()
 	}
@@ -72,7 +74,9 @@ func (a *activity) finish() {
 func (a *activity) rest(state, application string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.State, a.Since, a.Application = state, time.Now().UTC(), application
+	a.State = state
+	a.Since = time.Now().UTC()
+	a.Application = application
 }
 
 // clip returns at most the first n bytes of a text, as valid UTF-8.

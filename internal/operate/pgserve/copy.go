@@ -118,7 +118,9 @@ func copyFormatOf(list []*ast.Node, columns []adhoc.Column) (*copyFormat, error)
 	case "text":
 		allowed = append(allowed, "delimiter", "null", "header")
 	case "csv":
-		f.delimiter, f.quote, f.null = ',', '"', ""
+		f.delimiter = ','
+		f.quote = '"'
+		f.null = ""
 		allowed = append(allowed, "delimiter", "null", "header", "quote", "escape", "force_quote")
 	default:
 		return nil, failure(pgerror.InvalidParameterValue, "COPY format %q not recognized", f.name)

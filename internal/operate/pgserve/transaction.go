@@ -59,7 +59,9 @@ func (s *session) savepoint(name string) savepoint {
 
 func (s *session) rollBackTo(p savepoint) {
 	s.dropPortals(func(other *portal) bool { return other.number > p.portals })
-	s.settings, s.tx.kept, s.tx.failed = p.settings, p.kept, false
+	s.settings = p.settings
+	s.tx.kept = p.kept
+	s.tx.failed = false
 }
 
 // keepSavepoints forgets all but the first n.

@@ -166,7 +166,9 @@ func decodeNumeric(data []byte, isBinary bool) (pgtext.Numeric, error) {
 	if len(data) < 8 || len(data) != 8+2*int(big.Uint16(data)) {
 		return pgtext.Numeric{}, malformed(sqlfunc.Numeric)
 	}
-	weight, sign, scale := int(int16(big.Uint16(data[2:]))), big.Uint16(data[4:]), int(big.Uint16(data[6:]))
+	weight := int(int16(big.Uint16(data[2:])))
+	sign := big.Uint16(data[4:])
+	scale := int(big.Uint16(data[6:]))
 	text, known := map[uint16]string{0: "0", numericNegative: "-0", numericNaN: "NaN", 0xd000: "Infinity", 0xf000: "-Infinity"}[sign]
 	switch {
 	case !known:

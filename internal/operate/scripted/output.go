@@ -18,7 +18,9 @@ func (o Outputs) Add(name string, out *sink.Output) {
 	var all []sink.Record
 	for _, r := range out.All() {
 		c := *r
-		c.Key, c.Value, c.Headers = slices.Clone(r.Key), slices.Clone(r.Value), batch.CloneHeaders(r.Headers)
+		c.Key = slices.Clone(r.Key)
+		c.Value = slices.Clone(r.Value)
+		c.Headers = batch.CloneHeaders(r.Headers)
 		if c.Timestamp == sink.NoTimestamp {
 			c.Timestamp = out.Time.UnixMilli()
 		}

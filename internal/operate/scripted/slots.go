@@ -223,7 +223,10 @@ func (r *localRun) steps(ctx context.Context, kind protocol.Kind, requests [][]b
 	for slot, body := range requests {
 		if body != nil {
 			x := r.inboxes[slot]
-			x.Call.Run, x.Call.Kind, x.Call.Body, x.Over = r.id, kind, body, over
+			x.Call.Run = r.id
+			x.Call.Kind = kind
+			x.Call.Body = body
+			x.Over = over
 			steps[slot], r.inboxes[slot] = r.slots[slot].Step(x), protocol.Execute{}
 			called++
 			for _, frame := range x.Frames {

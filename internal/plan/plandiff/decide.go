@@ -316,7 +316,10 @@ func (r *resolver) left() {
 		if d.Kind != State || d.Aspect != "added" || at < 0 || r.leaves(d.Name) {
 			continue
 		}
-		d.Aspect, d.Need, d.Like, d.Was = "back again", Accept, "", schemaText(&r.stored[at])
+		d.Aspect = "back again"
+		d.Need = Accept
+		d.Like = ""
+		d.Was = schemaText(&r.stored[at])
 		d.Means = "the store holds rows of it that nothing has changed since it was taken out of the pipeline"
 		if is := r.is.State(d.Name); is.NeedsAllInput || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
 			d.Need = Rebuild

@@ -121,7 +121,9 @@ func (c *comparison) parts(kind string, was, is []plan.Part) {
 			d := Difference{Kind: kind, Name: name, Aspect: "added", Is: settingText(i, "input"), Means: "it begins as its start setting says"}
 			if like := removedSource(was, is, i); like != "" {
 				c.like[name] = like
-				d.Need, d.Like, d.Means = Rename, like, fmt.Sprintf("it reads what %s read, which is gone", like)
+				d.Need = Rename
+				d.Like = like
+				d.Means = fmt.Sprintf("it reads what %s read, which is gone", like)
 			}
 			c.add(d)
 		case w == nil:
@@ -356,11 +358,16 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
 	switch order, fits := Fit(a, b); {
 	case fits && !sameCells(was.Cells, is.Cells, order):
-		d.Aspect, d.Need, d.Was, d.Is = "the type of an aggregate's argument", Rebuild, "", ""
+		d.Aspect = "the type of an aggregate's argument"
+		d.Need = Rebuild
+		d.Was = ""
+		d.Is = ""
 		d.Means = "the stored values cannot be combined with values of the new type"
 		c.add(d)
 	case order != nil && !c.keepsByPosition(name):
-		d.Aspect, d.Need, d.Order = "order of columns", Accept, order
+		d.Aspect = "order of columns"
+		d.Need = Accept
+		d.Order = order
 		d.Means = "accepted, each column keeps its values"
 		c.add(d)
 	case !sameForm(a, b):
@@ -421,9 +428,13 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 		for n := range max(len(ws), len(is)) {
 			switch {
 			case n >= len(ws):
-				d.Aspect, d.Was, d.Is = "it is also fed from "+source, "", stepsText(is[n].Steps)
+				d.Aspect = "it is also fed from " + source
+				d.Was = ""
+				d.Is = stepsText(is[n].Steps)
 			case n >= len(is):
-				d.Aspect, d.Was, d.Is = "it isn't fed from "+source+" any more", stepsText(ws[n].Steps), ""
+				d.Aspect = "it isn't fed from " + source + " any more"
+				d.Was = stepsText(ws[n].Steps)
+				d.Is = ""
 			case slices.Equal(ws[n].Steps, is[n].Steps):
 				continue
 			default:
@@ -431,7 +442,9 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 				d.Aspect = fmt.Sprintf("step %d from %s", at+1, source)
 				d.Was, d.Is = stepsText(w), stepsText(i)
 				if strings.HasPrefix(d.Was, "query ") && strings.HasPrefix(d.Is, "query ") { // the rest is a hash
-					d.Aspect, d.Was, d.Is = "its query of "+source+" has changed", "", ""
+					d.Aspect = "its query of " + source + " has changed"
+					d.Was = ""
+					d.Is = ""
 				}
 			}
 			c.add(d)
@@ -459,7 +472,9 @@ func dropsLateChanges(d *plan.Definition, s *plan.StateDefinition) bool {
 // middle leaves out what two lists of steps begin and end with alike.
 func middle(a, b []string) (at int, x, y []string) {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b, at = a[1:], b[1:], at+1
+		a = a[1:]
+		b = b[1:]
+		at = at + 1
 	}
 	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
 		a, b = a[:len(a)-1], b[:len(b)-1]

@@ -150,7 +150,10 @@ func (r *resolver) reword(s *plan.QuerySink) {
 		return
 	}
 	d := r.out.Differences[i]
-	d.Sink, d.Was, d.Is, d.Means = s.Name, "", "", "its destination must get the rows of its query"
+	d.Sink = s.Name
+	d.Was = ""
+	d.Is = ""
+	d.Means = "its destination must get the rows of its query"
 	if r.was.Sink(s.Name) != nil && d.Aspect != "added" {
 		d.Aspect = "its query, its key or its destination has changed"
 	}
@@ -166,7 +169,9 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	if at < 0 {
 		return nil, true
 	}
-	stored, is, was := &r.stored[at], &r.is.State(s.State).Schema, r.was.Sink(s.Name)
+	stored := &r.stored[at]
+	is := &r.is.State(s.State).Schema
+	was := r.was.Sink(s.Name)
 	sameType := func(a, b state.Column) bool { return a.Type == b.Type }
 	switch {
 	case was == nil && r.is.Import != nil && s.Upserts && differsOnlyInValues(stored, is, s.Columns):

@@ -20,7 +20,9 @@ func Suggest(was, is plan.Definition, stored []state.Schema, given Decisions) De
 			return s.shortened(d, given)
 		case err == nil && (s.addRename(&d, r) || s.addFills(&d, r)):
 		default:
-			d.Rebuild, d.Backfill, d.RebuildAll = nil, nil, true
+			d.Rebuild = nil
+			d.Backfill = nil
+			d.RebuildAll = true
 			return d
 		}
 	}
@@ -56,7 +58,9 @@ func (d Decisions) clone() Decisions {
 	maps.Copy(renames, d.Rename)
 	maps.Copy(sources, d.Sources)
 	d.Rename, d.Sources = renames, sources
-	d.Rebuild, d.Backfill, d.Fill = slices.Clone(d.Rebuild), slices.Clone(d.Backfill), slices.Clone(d.Fill)
+	d.Rebuild = slices.Clone(d.Rebuild)
+	d.Backfill = slices.Clone(d.Backfill)
+	d.Fill = slices.Clone(d.Fill)
 	return d
 }
 
@@ -69,9 +73,13 @@ type suggester struct {
 func (s suggester) addRename(d *Decisions, r *Resolution) bool {
 	for _, open := range r.Open {
 		next := d.clone()
-		renames, old, name := next.Rename, r.Roles.Owner(open.Like), r.Roles.Owner(open.Name)
+		renames := next.Rename
+		old := r.Roles.Owner(open.Like)
+		name := r.Roles.Owner(open.Name)
 		if open.Kind == Source {
-			renames, old, name = next.Sources, open.Like, open.Name
+			renames = next.Sources
+			old = open.Like
+			name = open.Name
 		}
 		if open.Need != Rename || old == name || renames[old] != "" {
 			continue
@@ -137,7 +145,9 @@ func (s suggester) shortened(d, given Decisions) Decisions {
 		slices.Sort(*list)
 	}
 	if len(d.Rebuild) > 1 && len(want) == len(s.is.States) {
-		d.Rebuild, d.Backfill, d.RebuildAll = nil, nil, true
+		d.Rebuild = nil
+		d.Backfill = nil
+		d.RebuildAll = true
 	}
 	return d
 }

@@ -139,9 +139,15 @@ func (w Wording) difference(d Difference) (_ Difference, named bool) {
 	case comesOrGoes:
 		d.Was, d.Is = "", ""
 	case ofState && d.Kind != Table:
-		d.Aspect, d.Was, d.Is, d.Means = "its query has changed", "", "", ""
+		d.Aspect = "its query has changed"
+		d.Was = ""
+		d.Is = ""
+		d.Means = ""
 	case ofState && columns != "":
-		d.Aspect, d.Was, d.Is, d.Means = columns, "", "", ""
+		d.Aspect = columns
+		d.Was = ""
+		d.Is = ""
+		d.Means = ""
 	case ofState:
 		d.Aspect = "its options"
 	case d.Aspect == "decode":
@@ -206,9 +212,13 @@ func (w Wording) describeFormat(d *Difference, columns string) {
 		columns = describeColumns(was, is)
 	}
 	if wasFormat == isFormat && columns != "" {
-		d.Aspect, d.Was, d.Is = columns, "", ""
+		d.Aspect = columns
+		d.Was = ""
+		d.Is = ""
 	} else if wasFormat != isFormat {
-		d.Aspect, d.Was, d.Is = "its format", wasFormat, isFormat
+		d.Aspect = "its format"
+		d.Was = wasFormat
+		d.Is = isFormat
 	}
 }
 

@@ -61,7 +61,10 @@ func (d *Definition) applyTo(described *plan.Definition) *plan.Definition {
 	changed.States = nil
 	for _, s := range d.States {
 		def := byName[s.Schema.Name]
-		def.Schema, def.Tables, def.Joins, def.Cells = s.Schema, s.Tables, s.Joins, s.Cells
+		def.Schema = s.Schema
+		def.Tables = s.Tables
+		def.Joins = s.Joins
+		def.Cells = s.Cells
 		def.Paths, def.NeedsAllInput = s.Ways, s.Whole
 		changed.States = append(changed.States, def)
 	}

@@ -149,7 +149,9 @@ func describeExchanges(list []*plan.Exchange) []*Exchange {
 	for i, e := range list {
 		d := all[i]
 		d.State, d.Output = describe[State](e.OwnState()), describe[State](e.OutputState())
-		d.Index, d.Merge, d.compiled = describe[State](e.IndexState()), e.Merger(), e
+		d.Index = describe[State](e.IndexState())
+		d.Merge = e.Merger()
+		d.compiled = e
 		if lookup, is := e.Kind.(*plan.Lookup); is {
 			d.InOrder, d.Reads = true, lookup.State
 		}

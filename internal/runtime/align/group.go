@@ -115,7 +115,9 @@ func (g *Group) Stale() bool {
 
 // Reset starts again from the cursors, which must all be committed. applied yields the stored commits.
 func (g *Group) Reset(applied iter.Seq2[cdc.AppliedCommit, error]) error {
-	g.partitions, g.open, g.applied = map[batch.Partition]*partition{}, map[key]*transaction{}, idSet{}
+	g.partitions = map[batch.Partition]*partition{}
+	g.open = map[key]*transaction{}
+	g.applied = idSet{}
 	g.servers.haveTopics = false
 	g.list()
 	g.servers.changed = false
@@ -289,7 +291,10 @@ func (g *Group) cut() (ranges []batch.Range, ok bool) {
 	}
 	for _, r := range ranges {
 		p := g.partitions[r.Partition]
-		p.from, p.taken, p.takenBytes, p.bound = r.End, 0, 0, false
+		p.from = r.End
+		p.taken = 0
+		p.takenBytes = 0
+		p.bound = false
 	}
 	return ranges, true
 }
@@ -355,7 +360,9 @@ func (g *Group) stall() (gaveUp bool, _ error) {
 // check returns the reason to give up on a transaction, or "" to keep waiting. If the transaction cannot be applied
 // whole and the user has set no timeout, it returns an error.
 func (g *Group) check(t *transaction) (cause string, _ error) {
-	cause, code, remedy := g.hopeless(t), batch.CodeIncompleteTransaction, remedyIncomplete
+	cause = g.hopeless(t)
+	code := batch.CodeIncompleteTransaction
+	remedy := remedyIncomplete
 	if g.isTooLarge(t) {
 		cause = fmt.Sprintf("its events and the records between them have more than %d bytes, and one batch must hold them all", g.cfg.MaxBytes)
 		code = batch.CodeBatchTooLarge

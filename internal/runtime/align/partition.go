@@ -130,7 +130,9 @@ func (p *partition) isFull(limit emitter.Limit) bool {
 
 func (p *partition) pop() {
 	r := &p.queue[0]
-	p.taken, p.takenBytes, p.queued = p.taken+1, p.takenBytes+r.bytes, p.queued-r.bytes
+	p.taken = p.taken + 1
+	p.takenBytes = p.takenBytes + r.bytes
+	p.queued = p.queued - r.bytes
 	r.tx, p.queue = nil, p.queue[1:]
 }
 

@@ -243,7 +243,9 @@ func (p *post) ask(ctx context.Context, to int, about subject, request []byte) (
 
 // serve answers a question whose kind has been read.
 func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in *enc.Reader) {
-	id, inbox, about := in.Uint64(), in.Uvarint(), subject(in.Byte())
+	id := in.Uint64()
+	inbox := in.Uvarint()
+	about := subject(in.Byte())
 	if in.Err() != nil || inbox <= uint64(p.slots) || inbox > uint64(2*p.slots) {
 		return
 	}
@@ -267,7 +269,9 @@ func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in 
 
 func (p *post) takeAnswer(message []byte) {
 	in := enc.NewReader(message)
-	kind, id, failed := in.Byte(), in.Uint64(), in.Bool()
+	kind := in.Byte()
+	id := in.Uint64()
+	failed := in.Bool()
 	if in.Err() != nil || kind != kindAnswer {
 		return
 	}

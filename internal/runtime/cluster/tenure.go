@@ -314,7 +314,9 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 
 // append performs protocol.Append.
 func (t *tenure) append(ctx context.Context, a protocol.Append) {
-	s, sets, output := t.share.Load(), t.exec.Sets(a.Run), t.exec.Output(a.Run)
+	s := t.share.Load()
+	sets := t.exec.Sets(a.Run)
+	output := t.exec.Output(a.Run)
 	t.start(func() error {
 		receipts, err := deliver.ReceiptsOf(t.worker.cfg.Plan, a.Ref.Txid, output)
 		if err != nil {

@@ -316,7 +316,9 @@ func (p *Program) cutSpilledClosed(space *spill.Space, runs []*spill.Run) (tasks
 		n, _ := run.Size()
 		total += n
 	}
-	merged, c, size := space.NewWriter(), space.Sorted(runs, 0), p.closedPerTask(int(total))
+	merged := space.NewWriter()
+	c := space.Sorted(runs, 0)
+	size := p.closedPerTask(int(total))
 	for n := 0; c.Next(); n++ {
 		merged.Add(n/size, c.Entry)
 	}

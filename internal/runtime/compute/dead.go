@@ -111,7 +111,9 @@ func (p *Program) letters(res *Result) iter.Seq[*deadletter.Letter] {
 				}
 				switch {
 				case r.From != nil:
-					l.Stage, l.Partition, l.Offset = t.Partition.Source, r.From.Partition, r.From.Offset
+					l.Stage = t.Partition.Source
+					l.Partition = r.From.Partition
+					l.Offset = r.From.Offset
 				case k >= len(res.Job.Ranges):
 					l.Offset = int64(i)
 				}

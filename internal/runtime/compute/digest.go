@@ -104,7 +104,9 @@ func summedOutputDigest(before uint64, out *sink.Output, sum uint64) uint64 {
 	for p := range out.Pieces() {
 		if !begun || p.Partition != task {
 			sum += d.sum() // 0 before the first task
-			d, task, begun = digest(seedOutput).word(uint64(p.Partition.Number)), p.Partition, true
+			d = digest(seedOutput).word(uint64(p.Partition.Number))
+			task = p.Partition
+			begun = true
 		}
 		for i := range p.Records {
 			d = d.record(&p.Records[i])

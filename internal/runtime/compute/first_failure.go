@@ -49,7 +49,9 @@ func (f *firstFailure) Note(i int, err error) (from int) {
 	if f.over || !ahead { // the part may have failed only because it was cancelled
 		return math.MaxInt
 	}
-	f.at, f.err, f.kind = i, err, kind
+	f.at = i
+	f.err = err
+	f.kind = kind
 	switch {
 	case kind == batch.Permanent:
 		return i + 1

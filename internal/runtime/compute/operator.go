@@ -94,7 +94,10 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 func (k *keyWorker) begin() {
 	w, c := k.worker, &k.context
 	k.operator, *c = k.process.NewOperator(), k.lasting
-	c.Batch, c.Legacy, c.Now, c.State = w.job.Batch, w.legacy, w.in.Now, w.read
+	c.Batch = w.job.Batch
+	c.Legacy = w.legacy
+	c.Now = w.in.Now
+	c.State = w.read
 	c.Index = w.indexOf(cmp.Or(k.process.Index, k.process.State).Schema.Name)
 	c.Index.Bind(w.job.Space)
 	c.Index.Pin = func(size int) error { return w.pin(k.key, size) }
@@ -136,8 +139,12 @@ func (w *shardWorker) runProcess(ctx context.Context, process *plan.Process, out
 }
 
 func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
-	w, c, shard := k.worker, &k.context, out.shard
-	c.Shard, k.out, k.key = shard, out, nil
+	w := k.worker
+	c := &k.context
+	shard := out.shard
+	c.Shard = shard
+	k.out = out
+	k.key = nil
 	defer func() { out.indexRuns, out.indexed = c.Index.Spilled(), c.Index.Writes() }()
 	if op, ok := k.operator.(plan.Segmenting); ok {
 		return k.withSegments(ctx, op)
@@ -169,7 +176,9 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 
 // withSegments is eachKey for an operator that has a timer for the whole shard.
 func (k *keyWorker) withSegments(ctx context.Context, op plan.Segmenting) error {
-	w, c, out := k.worker, &k.context, k.out
+	w := k.worker
+	c := &k.context
+	out := k.out
 	timer, was, err := op.BeginShard(c, plan.ShardLoad{Shards: w.stages.Shards, Deltas: w.sorted.Total(), Horizon: w.in.Horizon})
 	if err != nil {
 		return w.operatorError(timer, err)
@@ -212,7 +221,9 @@ func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 			k.key = w.sorted.Key(i)
 		}
 		if due.Ok && (!found || bytes.Compare(due.Head, k.key) < 0) {
-			k.key, found, fromDeltas = due.Head, true, false
+			k.key = due.Head
+			found = true
+			fromDeltas = false
 		}
 		if len(taken) > 0 && (!found || bytes.Compare(taken[0].Key, k.key) < 0) {
 			k.key, fromDeltas = taken[0].Key, false

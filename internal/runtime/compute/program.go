@@ -46,7 +46,9 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 			p.OnBad = s.OnBad
 		}
 	}
-	p.exchangeOf, p.readable, p.totals = map[string]int{}, map[string]bool{}, map[int]exchange.Due{}
+	p.exchangeOf = map[string]int{}
+	p.readable = map[string]bool{}
+	p.totals = map[int]exchange.Due{}
 	p.SinkOf = map[string]string{}
 	for _, s := range pl.StoredSinks() {
 		p.SinkOf[s.State] = s.Name

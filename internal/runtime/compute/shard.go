@@ -211,7 +211,9 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	if err := w.loadDeltas(out); err != nil {
 		return err
 	}
-	out.digest, out.account, w.mem.size = seedChange, w.job.Space.Account(), w.sorted.PieceBytes()
+	out.digest = seedChange
+	out.account = w.job.Space.Account()
+	w.mem.size = w.sorted.PieceBytes()
 	w.old.open(w.in, out.shard, w.sorted.ExpectedKeys())
 	defer w.old.close()
 	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, out.shard)

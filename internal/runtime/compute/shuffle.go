@@ -28,9 +28,13 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 		procs = 1
 	}
 	cfg := s.cfg
-	cfg.Exchange, cfg.Procs, cfg.Notices = nil, procs, nil
+	cfg.Exchange = nil
+	cfg.Procs = procs
+	cfg.Notices = nil
 	other := NewStages(cfg, recut(s.input, b))
-	other.long, other.serial, other.sourceSlots = s.long, serial, make([]pool.Permits, len(s.plan.Sources))
+	other.long = s.long
+	other.serial = serial
+	other.sourceSlots = make([]pool.Permits, len(s.plan.Sources))
 	other.order = func(n int) []int {
 		order := make([]int, n)
 		for i := range order {

@@ -114,7 +114,9 @@ func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 			}
 			out.Parts = append(out.Parts, sink.Part{Partition: t.Partition, Records: records})
 		}
-		out.Count, kept, spilled = out.Count+t.RecordsFor(i), kept+t.KeptFor(i).Digest, spilled || t.spilled != nil && t.spilled[i] != nil
+		out.Count = out.Count + t.RecordsFor(i)
+		kept = kept + t.KeptFor(i).Digest
+		spilled = spilled || t.spilled != nil && t.spilled[i] != nil
 	}
 	if !spilled {
 		return out, kept

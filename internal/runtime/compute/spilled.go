@@ -99,7 +99,13 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 		s.firstWake = min(s.firstWake, timerRows(e.OwnState().Schema.Name, out.timers, new(arena), add))
 	}
 	s.timers = log(s.timers)
-	out.writes, out.closed, out.rows, out.stored, out.nodes, out.timers, out.expired = nil, nil, nil, nil, nil, nil, nil
+	out.writes = nil
+	out.closed = nil
+	out.rows = nil
+	out.stored = nil
+	out.nodes = nil
+	out.timers = nil
+	out.expired = nil
 	out.account.Release()
 }
 
@@ -165,7 +171,9 @@ func (w *Writes) settle(name string, runs []*spill.Run, shards int) *state.Write
 	set := &state.WriteSet{State: name, Shards: make([][]state.Write, shards)}
 	final, ordered := w.space.NewIndexedWriter(), digest(seedChange)
 	for shard := range shards {
-		c, own, n := w.space.Sorted(runs, shard), digest(seedChange), 0
+		c := w.space.Sorted(runs, shard)
+		own := digest(seedChange)
+		n := 0
 		for ok := c.Next(); ok; n++ {
 			var digested state.Write
 			var stored *spill.Entry
@@ -220,7 +228,9 @@ var comparedWrites = spill.Content{Op: "replay", What: "the writes of a batch th
 // InMemory returns the result with all write sets in memory, or refuses if they are too large for that.
 func (r *Result) InMemory() (*Result, error) {
 	const copies = 2 // the caller holds as many writes to compare them with
-	loaded, account, size := *r, r.Job.Space.Account(), 0
+	loaded := *r
+	account := r.Job.Space.Account()
+	size := 0
 	loaded.Sets = slices.Clone(r.Sets)
 	for i, set := range r.Sets {
 		if set.Spilled == nil {
@@ -232,7 +242,9 @@ func (r *Result) InMemory() (*Result, error) {
 			return nil, err
 		}
 		held := *set
-		held.Shards, held.Spilled, loaded.Sets[i] = make([][]state.Write, len(set.Shards)), nil, &held
+		held.Shards = make([][]state.Write, len(set.Shards))
+		held.Spilled = nil
+		loaded.Sets[i] = &held
 		for shard := range set.Shards {
 			for piece := range set.Pieces(shard) { //nolint:errcheck // the space has the error
 				held.Shards[shard] = append(held.Shards[shard], piece...)

@@ -114,7 +114,9 @@ func (s *Stages) runAfterPersist(j *Job, prior Past, i int, emitted [][]any, out
 		next = p.Next()
 	}
 	frame := &taskFrame{outbox: s.takeOutbox(pools), spares: &own.spares}
-	states, load, limit := s.readers(out.visible(prior), &out.reads), 0, s.keptLoad(j.Space)
+	states := s.readers(out.visible(prior), &out.reads)
+	load := 0
+	limit := s.keptLoad(j.Space)
 	for n, rows := range emitted {
 		if len(rows) == 0 {
 			continue

@@ -32,7 +32,9 @@ type Step struct {
 
 // StepAhead returns the step of exchange i, which is not before the current one. tasks include all that have deltas for it.
 func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
-	j, prior, out := current.Job, current.prior, current.out
+	j := current.Job
+	prior := current.prior
+	out := current.out
 	e, step := p.plan.Exchanges[i], Step{Bounds: Bounds{Number: i}, Job: j, Tasks: tasks, prior: prior, out: out}
 	st := e.OwnState()
 	if emitsCloses(e) {

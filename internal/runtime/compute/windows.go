@@ -147,7 +147,9 @@ func (p *Program) assembleWindows(res *Result, before Carry) {
 // advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as
 // before.
 func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]int64, clock int64, changes *rowLog) map[string]int64 {
-	win, name, now := st.Schema.Window, st.Schema.Name, res.Job.Time.UnixMilli()
+	win := st.Schema.Window
+	name := st.Schema.Name
+	now := res.Job.Time.UnixMilli()
 	closedAt := maps.Clone(before)
 	if closedAt == nil {
 		closedAt = map[string]int64{}

@@ -63,7 +63,10 @@ func (k *keyWriter) convertKey(w *worker, key, old []byte, convert func(*keyWrit
 }
 
 func (k *keyWriter) open(w *worker, key, old []byte) {
-	k.worker, k.forest, k.value, k.stored = w, w.forestOf(k.indexName, key), enc.NewReader(old), nil
+	k.worker = w
+	k.forest = w.forestOf(k.indexName, key)
+	k.value = enc.NewReader(old)
+	k.stored = nil
 	shard := state.ShardOf(key, w.shards)
 	k.index.Select(shard, key)
 	// No clock has started, so nothing expires, and the batches precede all real ones.

@@ -246,7 +246,9 @@ func upserted(k *keyWriter) ([]byte, error) {
 func group(k *keyWriter, op aggregate.Groups) ([]byte, error) {
 	r, g := k.value, aggregate.RestoredGroup{Expires: plan.NoWake}
 	if op.Expires() {
-		g.Expires, g.SinceTime, g.SinceTxid = r.Varint(), r.Varint(), r.Varint()
+		g.Expires = r.Varint()
+		g.SinceTime = r.Varint()
+		g.SinceTxid = r.Varint()
 	}
 	g.Rows = int64(r.Uvarint())
 	r.Uvarint()

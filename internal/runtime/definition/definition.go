@@ -65,8 +65,12 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		return false
 	}
 	d := Of(p)
-	d.Logical, d.Producers, d.Migrations = was.Logical, was.Producers, was.Migrations
-	d.TimeZone, d.UnicodeCase, d.RemovedViews = was.TimeZone, was.UnicodeCase, was.RemovedViews
+	d.Logical = was.Logical
+	d.Producers = was.Producers
+	d.Migrations = was.Migrations
+	d.TimeZone = was.TimeZone
+	d.UnicodeCase = was.UnicodeCase
+	d.RemovedViews = was.RemovedViews
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
 	d.Collation = was.Collation
 	d.IncompleteViews = was.IncompleteViews

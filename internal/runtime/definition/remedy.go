@@ -41,7 +41,9 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 		if d.FromInput {
 			replaced = phrase.Of("%s and %s", replaced, cmdline.FromInput)
 		}
-		d.Accept, d.Rebuild, d.RebuildAll = true, nil, false
+		d.Accept = true
+		d.Rebuild = nil
+		d.RebuildAll = false
 		if r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
 			advice = phrase.Of("%s; %s in place of %s keeps the stored rows as they are", advice, cmdline.Accept, replaced)
 		}

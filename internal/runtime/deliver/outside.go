@@ -272,7 +272,9 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	if err := t.rows.Refill(ctx, r); err != nil {
 		return t.blame(err)
 	}
-	t.claimed, t.progress, t.validated = true, r.Progress, r.Progress
+	t.claimed = true
+	t.progress = r.Progress
+	t.validated = r.Progress
 	return nil
 }
 

@@ -76,7 +76,9 @@ func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]tx
 			break
 		}
 		if part.Partition != task {
-			task, before, skipped = part.Partition, 0, 0
+			task = part.Partition
+			before = 0
+			skipped = 0
 		}
 		missing := earlier[compute.Outlet{Sink: d.name, Task: task}]
 		for last := -1; len(found) > 0; found = found[1:] {
@@ -87,12 +89,17 @@ func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]tx
 			last = i
 			r, row := &part.Records[i], txstate.Refusal{Cause: deadletter.ShortCause(found[0].Cause)}
 			if d.table != nil {
-				row.State, row.Key, row.Value = d.table.of.Schema.Name, string(r.Key), string(r.Value)
+				row.State = d.table.of.Schema.Name
+				row.Key = string(r.Key)
+				row.Value = string(r.Value)
 			} else {
 				for skipped < len(missing) && missing[skipped].Index <= int64(before+i+skipped) {
 					skipped++
 				}
-				row.Sink, row.Task, row.Index, row.Digest = d.name, task, int64(before+i+skipped), compute.RecordDigest(r)
+				row.Sink = d.name
+				row.Task = task
+				row.Index = int64(before + i + skipped)
+				row.Digest = compute.RecordDigest(r)
 			}
 			rows = append(rows, row)
 		}

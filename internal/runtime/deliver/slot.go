@@ -355,7 +355,9 @@ func (t *slotTarget) commit(ctx context.Context) error {
 	if err := t.Commit(ctx); err != nil {
 		return err
 	}
-	t.claimed, t.delivered, t.progress = true, out.Txid, sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}
+	t.claimed = true
+	t.delivered = out.Txid
+	t.progress = sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}
 	return nil
 }
 

@@ -20,7 +20,9 @@ func sourceOf(out *sink.Output) source {
 // withRecords returns an output like out with the records of read. They are in memory if they take at most limit bytes,
 // or if limit is 0. Otherwise the output has a stream, which calls read again.
 func withRecords(out sink.Output, read source, limit int64, space *spill.Space) (*sink.Output, error) {
-	out.Parts, out.Count, out.Stream = nil, 0, nil
+	out.Parts = nil
+	out.Count = 0
+	out.Stream = nil
 	var size int64
 	err := read(func(p sink.Part) bool {
 		for i := 0; i < len(p.Records) && limit > 0; i++ {

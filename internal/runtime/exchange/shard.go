@@ -48,7 +48,9 @@ func (g *Shard) sort(from []*plan.Deltas, shard int) {
 		d.Prefetch(shard)
 		n += len(d.Shard(shard))
 	}
-	g.from, g.refs, g.order = from, slices.Grow(g.refs[:0], n), slices.Grow(g.order[:0], n)
+	g.from = from
+	g.refs = slices.Grow(g.refs[:0], n)
+	g.order = slices.Grow(g.order[:0], n)
 	for t, d := range from {
 		for _, e := range d.Shard(shard) {
 			g.refs = append(g.refs, ref{e, int32(t)})

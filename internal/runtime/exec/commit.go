@@ -45,7 +45,9 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 	r := &compute.Record{Entry: *e, PredatesOperators: res.Job.Adopts()}
 	if res.Corrected { // the old record stays, so that a later attempt finds the same corrections and chains
 		r = res.Job.Record.Copy()
-		r.Attempt, r.Attempts, r.Corrected = e.Attempt, e.Attempts, e.Corrected
+		r.Attempt = e.Attempt
+		r.Attempts = e.Attempts
+		r.Corrected = e.Corrected
 	}
 	input := c.sources.inboxes.inputOf(res.Job.Batch, nil)
 	if err := c.write(func() error { return c.db().RecordWithInput(ctx, r.Entry, input) }); err != nil {
@@ -86,7 +88,9 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	for i, b := range batches {
 		e := c.ledgerEntry(b.Result)
 		chain = compute.Chain(chain, e)
-		e.Chain, e.Committed, e.Took = chain, began, b.took
+		e.Chain = chain
+		e.Committed = began
+		e.Took = b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)
 		commits[i].Positions = c.positionsOf(e, b.Carry.Times, joined)
 		commits[i].Input = c.sources.inboxes.inputOf(b.Job.Batch, read)
@@ -155,6 +159,8 @@ func (c *committer) assertPlanStored(ctx context.Context) {
 // ledgerEntry returns the ledger entry of a result, without its chain, commit time and durations.
 func (e *env) ledgerEntry(res *compute.Result) *txstate.Entry {
 	entry := e.program.EntryOf(res)
-	entry.Build, entry.Plan, entry.Corrected = e.cfg.Build, e.cfg.PlanSum, res.Corrections
+	entry.Build = e.cfg.Build
+	entry.Plan = e.cfg.PlanSum
+	entry.Corrected = res.Corrections
 	return entry
 }

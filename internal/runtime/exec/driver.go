@@ -137,7 +137,10 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	if e.Chain != 0 || d.o.AnyInput {
 		rec := &compute.Record{Entry: *e, PredatesOperators: convert.Predates(e, x.plan)}
 		if d.o.AnyInput {
-			rec.Ranges, rec.Refusals, rec.Corrected, rec.PredatesOperators = nil, nil, nil, false
+			rec.Ranges = nil
+			rec.Refusals = nil
+			rec.Corrected = nil
+			rec.PredatesOperators = false
 		}
 		for _, s := range e.Sinks {
 			rec.DeliveredTo = append(rec.DeliveredTo, s.Sink)

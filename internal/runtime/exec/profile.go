@@ -56,7 +56,9 @@ func NewProfile(p *plan.Plan) Profile {
 
 // Clone returns a copy that shares no list with s.
 func (s StageProfile) Clone() StageProfile {
-	s.Deltas, s.Output, s.Persisted = slices.Clone(s.Deltas), slices.Clone(s.Output), slices.Clone(s.Persisted)
+	s.Deltas = slices.Clone(s.Deltas)
+	s.Output = slices.Clone(s.Output)
+	s.Persisted = slices.Clone(s.Persisted)
 	s.Sent = slices.Clone(s.Sent)
 	return s
 }
@@ -82,7 +84,9 @@ func (pr *profiler) Totals() Profile {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	p := pr.total
-	p.Stages, p.Writes, p.Output = slices.Clone(p.Stages), maps.Clone(p.Writes), maps.Clone(p.Output)
+	p.Stages = slices.Clone(p.Stages)
+	p.Writes = maps.Clone(p.Writes)
+	p.Output = maps.Clone(p.Output)
 	p.Worked = slices.Clone(p.Worked)
 	clear(pr.owned)
 	return p
@@ -141,7 +145,9 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 }
 
 func (s *StageProfile) addOutput(p *compute.Program, t compute.Task) {
-	s.Emitted, s.Filtered, s.Rejected = s.Emitted+t.Rows.Emitted, s.Filtered+t.Filtered, s.Rejected+int64(len(t.Rejected))
+	s.Emitted = s.Emitted + t.Rows.Emitted
+	s.Filtered = s.Filtered + t.Filtered
+	s.Rejected = s.Rejected + int64(len(t.Rejected))
 	for _, sent := range t.Rows.Sent {
 		s.Sent[sent.To].Rows += sent.Rows
 		s.Sent[sent.To].Retractions += sent.Retractions

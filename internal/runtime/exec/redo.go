@@ -19,7 +19,9 @@ func ResetPositions(e *txstate.Entry, was func(batch.Partition) txstate.SavedPos
 	all := make([]txstate.SavedPosition, len(e.Ranges))
 	for i, r := range e.Ranges {
 		p := was(r.Partition)
-		p.Position, p.MovedAt, p.Txid = r.Position(), e.Time, e.Txid
+		p.Position = r.Position()
+		p.MovedAt = e.Time
+		p.Txid = e.Txid
 		if p.Joined == 0 {
 			p.Joined = e.Txid
 		}

@@ -62,7 +62,9 @@ type flight struct {
 
 // finish publishes the batch's result to its successors.
 func (f *flight) finish(res *compute.Result) {
-	f.result, f.carry, f.overlays = res, res.Carry, res.Overlays
+	f.result = res
+	f.carry = res.Carry
+	f.overlays = res.Overlays
 	f.spilled = res.Spilled()
 	if invariant.Enabled {
 		f.sealed = f.carry.String()

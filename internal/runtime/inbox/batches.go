@@ -112,7 +112,9 @@ func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 		if !s.found {
 			s.first, s.found = c.number, true
 		}
-		s.last, s.end, records = c.number, p.end(), records+p.count
+		s.last = c.number
+		s.end = p.end()
+		records = records + p.count
 	}
 	return records
 }

@@ -138,7 +138,10 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	}
 	for _, at := range saved {
 		if l := in.byPart[at.Partition]; l != nil {
-			l.Committed, l.consistent, l.Whole, l.end = at.Next, at.Next, at.Next, at.Next
+			l.Committed = at.Next
+			l.consistent = at.Next
+			l.Whole = at.Next
+			l.end = at.Next
 		}
 	}
 	snap, err := cfg.DB().Snapshot()
@@ -170,7 +173,10 @@ func (in *Inbox) recover(ctx context.Context, snap *pebblestate.Snapshot) (incom
 		return false, err
 	}
 	in.note = notes[in.name]
-	in.segments, in.whole, in.consistent, in.position = read, read, read, in.note.Position
+	in.segments = read
+	in.whole = read
+	in.consistent = read
+	in.position = in.note.Position
 	for number := max(read, 1) - 1; ctx.Err() == nil; number++ {
 		data, ok, err := storedSegment(snap, in.name, number)
 		if err != nil {

@@ -182,7 +182,9 @@ func MarkRestored(ctx context.Context, db *pebblestate.DB) error {
 // again. The pipeline must be stopped.
 func Forget(ctx context.Context, db *pebblestate.DB, server string) error {
 	return editNotes(ctx, db, func(name string, n *note) bool {
-		n.State, n.Load, n.Restored = nil, nil, false
+		n.State = nil
+		n.Load = nil
+		n.Restored = false
 		return name == server
 	})
 }

@@ -262,7 +262,11 @@ func (w writer) Wait(ctx context.Context) error {
 }
 
 func (w writer) Save(ctx context.Context, state []byte) error {
-	return w.in.writeAhead(ctx, func(n *note) { n.State, n.Load, n.Restored = state, nil, false })
+	return w.in.writeAhead(ctx, func(n *note) {
+		n.State = state
+		n.Load = nil
+		n.Restored = false
+	})
 }
 
 func (w writer) Durable() uint64 {
@@ -282,7 +286,9 @@ func (in *Inbox) writeAhead(ctx context.Context, edit func(*note)) error {
 	in.mu.Lock()
 	in.closeTail()
 	n, unwritten := in.note, slices.DeleteFunc(slices.Clone(in.pending), func(c *closed) bool { return c.data == nil })
-	n.Position, n.Segments, n.Progress = in.position, in.whole, progress
+	n.Position = in.position
+	n.Segments = in.whole
+	n.Progress = progress
 	write := pebblestate.Input{Log: in.name, Segments: segmentsToWrite(unwritten)}
 	in.aheadBytes = 0
 	in.mu.Unlock()

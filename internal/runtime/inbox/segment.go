@@ -117,7 +117,9 @@ func (d *draft) grow(table int, records int64, bytes int) *draftPart {
 	if p.count == 0 && d.spare != nil {
 		p.records, d.spare = d.spare, nil
 	}
-	p.count, d.records, d.bytes = p.count+records, d.records+records, d.bytes+bytes
+	p.count = p.count + records
+	d.records = d.records + records
+	d.bytes = d.bytes + bytes
 	return p
 }
 
@@ -148,7 +150,10 @@ func (d *draft) reset() {
 		}
 		p.records = nil
 	}
-	d.used, d.bytes, d.records, d.first = d.used[:0], 0, 0, time.Time{}
+	d.used = d.used[:0]
+	d.bytes = 0
+	d.records = 0
+	d.first = time.Time{}
 }
 
 // identityOf returns the identity of a range whose records are in the segments from first to last.

@@ -148,7 +148,9 @@ func Clone(recs []batch.Record) []batch.Record {
 	all := slices.Clone(recs)
 	for i := range all {
 		r := &all[i]
-		r.Key, r.Value, r.Headers = slices.Clone(r.Key), slices.Clone(r.Value), slices.Clone(r.Headers)
+		r.Key = slices.Clone(r.Key)
+		r.Value = slices.Clone(r.Value)
+		r.Headers = slices.Clone(r.Headers)
 		for j := range r.Headers {
 			r.Headers[j].Value = slices.Clone(r.Headers[j].Value)
 		}

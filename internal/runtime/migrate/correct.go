@@ -235,7 +235,9 @@ func (r *correcting) chooseWinners(own *pebblestate.Snapshot, put putRow) error 
 			}
 		}
 		if order == 0 && !doubted {
-			r.doubts.keys, r.doubts.key, doubted = r.doubts.keys+1, value.KeyText(key), true
+			r.doubts.keys = r.doubts.keys + 1
+			r.doubts.key = value.KeyText(key)
+			doubted = true
 		}
 		if order < 0 {
 			return nil

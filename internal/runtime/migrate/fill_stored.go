@@ -182,7 +182,9 @@ func (m *migration) explain(err error) error {
 			e.Partition.Source = x.Name
 		}
 		*e = *m.Plan.ForUser(*e)
-		e.Txid, e.Partition, e.Offset = 0, batch.Partition{}, batch.NoOffset
+		e.Txid = 0
+		e.Partition = batch.Partition{}
+		e.Offset = batch.NoOffset
 	}
 	return err
 }

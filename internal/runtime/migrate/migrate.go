@@ -102,7 +102,9 @@ func (o Options) With(m *plan.Migration) Options {
 	o.Accept, o.FromInput = o.Accept || m.Accept, o.FromInput || m.FromInput
 	o.RebuildAll = o.RebuildAll || slices.Contains(m.Rebuild, plan.EveryState)
 	o.Rebuild = union(o.Rebuild, slices.DeleteFunc(slices.Clone(m.Rebuild), func(name string) bool { return name == plan.EveryState }))
-	o.Rename, o.Backfill, o.Drop = slices.Concat(o.Rename, m.Rename), union(o.Backfill, m.Backfill), union(o.Drop, m.Drop)
+	o.Rename = slices.Concat(o.Rename, m.Rename)
+	o.Backfill = union(o.Backfill, m.Backfill)
+	o.Drop = union(o.Drop, m.Drop)
 	return o
 }
 

@@ -19,7 +19,9 @@ func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
 	for _, s := range steps {
 		row := Row{Action: s.Action, What: s.What(), Means: s.Means}
 		if d := s.Difference; d != nil {
-			row.Differs, row.Was, row.Is = d.Aspect, d.Was, d.Is
+			row.Differs = d.Aspect
+			row.Was = d.Was
+			row.Is = d.Is
 		} else if s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource {
 			row.Was, row.Is = s.Old, s.Name
 		}

@@ -86,7 +86,9 @@ func (f *switchRows) filledRows(name string) rows {
 
 // merged yields the new keys of a state, and then those that only the old one has.
 func (f *switchRows) merged(r Resend, name string) rows {
-	was, is, oldName := f.was, f.from(name), f.oldName(name)
+	was := f.was
+	is := f.from(name)
+	oldName := f.oldName(name)
 	return func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range f.scan(is, name) {
 			var old []byte

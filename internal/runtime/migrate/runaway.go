@@ -114,7 +114,9 @@ func (f *filling) guarded(ctx context.Context, run step, last bool) error {
 
 // newGuard returns the guard for the next round. The guard refers to no field of f that a later round changes.
 func (f *filling) newGuard() *runaway.Guard {
-	r, host, patience := f.r, f.env.Host, map[*plan.Internal]float64{}
+	r := f.r
+	host := f.env.Host
+	patience := map[*plan.Internal]float64{}
 	for _, x := range f.Plan.Outline.Internals {
 		patience[x] = f.patienceWith(x)
 	}

@@ -55,7 +55,9 @@ type watch struct {
 
 func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan.Warning)) *watch {
 	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, inSQL: inSQL, warn: warn}
-	w.unseen, w.missing, w.schema = slices.Concat(f.JSON, f.Columns), f.Missing, f.Header
+	w.unseen = slices.Concat(f.JSON, f.Columns)
+	w.missing = f.Missing
+	w.schema = f.Header
 	if f.Key != nil {
 		w.ofKey = newWatch("key of "+subject, *f.Key, bounded, inSQL, warn)
 		w.ofKey.keys = new(schemaid.Keys)
@@ -198,7 +200,10 @@ func (w *watch) report() {
 			Remedy:  remedy,
 		})
 	}
-	w.unseen, w.first, w.header, w.similar = nil, nil, nil, nil
+	w.unseen = nil
+	w.first = nil
+	w.header = nil
+	w.similar = nil
 }
 
 // objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.

@@ -122,7 +122,11 @@ func (d *Directory) Load(ctx context.Context, get Getter, key []byte) error {
 	if err != nil {
 		return err
 	}
-	d.key, d.found, d.runs, d.Taken, d.Added = key, found, d.runs[:0], d.Taken[:0], d.Added[:0]
+	d.key = key
+	d.found = found
+	d.runs = d.runs[:0]
+	d.Taken = d.Taken[:0]
+	d.Added = d.Added[:0]
 	d.addedBytes = 0
 	r := enc.NewReader(bytes.Clone(b)) // the hashes are changed in place
 	for len(r.Rest()) > 0 && r.Err() == nil {

@@ -214,7 +214,9 @@ func (n *enumerator) damaged(key []byte, err error) error {
 // join.
 func (n *enumerator) indexedKeys(keys ResultKeys) error {
 	parts := [...]index.Cursor{n.cursor(), n.cursor()}
-	shard, end, from := 0, n.snap.Shards(), keys.From
+	shard := 0
+	end := n.snap.Shards()
+	from := keys.From
 	if isOneKey(n.e, Span{from, keys.To}) {
 		shard = state.ShardOf(from, end)
 		end = shard + 1

@@ -46,7 +46,9 @@ func (c *slotCursor) Seek(shard int, from []byte) (key, value []byte, err error)
 }
 
 func (c *slotCursor) load(from []byte) error {
-	c.from, c.rows, c.complete = nil, nil, true
+	c.from = nil
+	c.rows = nil
+	c.complete = true
 	size := 0
 	for row, err := range c.snap.Scan(c.ctx, c.name, from, nil) {
 		if err != nil {
@@ -80,7 +82,9 @@ func (c *slotCursor) SeekBefore(shard int, to []byte) (key, value []byte, _ erro
 
 // loadBefore reads the last rows of a shard whose keys are less than to.
 func (c *slotCursor) loadBefore(shard int, to []byte) error {
-	c.from, c.rows, c.complete = nil, nil, false
+	c.from = nil
+	c.rows = nil
+	c.complete = false
 	keys := []stageport.Range{{From: index.AppendPart(nil, shard, 0), To: to}}
 	read := stageport.SlotRead{State: c.name, Shard: shard, Access: stageport.Backward, Ranges: keys}
 	size := 0

@@ -68,7 +68,9 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 	}
 	add := func(t Table) {
 		if name := t.Schema.Name; !seen[name] {
-			t.snap, t.answers, t.SQL = snap, a, a.plan.SQLColumns[name]
+			t.snap = snap
+			t.answers = a
+			t.SQL = a.plan.SQLColumns[name]
 			t.store = storeOf(snap)
 			t.Indexes = a.usableIndexes(snap, name)
 			all = append(all, &t)

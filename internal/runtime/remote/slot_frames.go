@@ -137,7 +137,9 @@ func (r *slotRun) takeBlock(frame *receivedFrame, index int) error {
 	for len(in.Rest()) > 0 && in.Err() == nil {
 		kind, inbox := in.Byte(), &r.inputs[readIndex(in, len(r.inputs))]
 		if kind == sectionDeltas {
-			task, size, rest := readTaskID(in), in.Uint64(), in.Rest()
+			task := readTaskID(in)
+			size := in.Uint64()
+			rest := in.Rest()
 			if in.Err() != nil || size > uint64(len(rest)) {
 				return malformed(cmp.Or(in.Err(), enc.ErrMalformed))
 			}

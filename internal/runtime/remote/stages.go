@@ -69,7 +69,9 @@ func assignRanges(ranges []batch.Range, owners []string) [][]int {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(size(b), size(a)) })
-	assigned, ofSlot, ofWorker := make([][]int, len(owners)), make([]int64, len(owners)), map[string]int64{}
+	assigned := make([][]int, len(owners))
+	ofSlot := make([]int64, len(owners))
+	ofWorker := map[string]int64{}
 	for _, i := range order {
 		best := 0
 		for slot, worker := range owners {

@@ -142,9 +142,13 @@ func (q *exchangeRequest) append(op byte) []byte {
 }
 
 func readExchangeRequest(in *enc.Reader, p *plan.Plan) (q exchangeRequest) {
-	q.Number, q.senders, q.Closing = readIndex(in, len(p.Exchanges)), enc.ReadList(in, readTaskID), readByteLists(in)
+	q.Number = readIndex(in, len(p.Exchanges))
+	q.senders = enc.ReadList(in, readTaskID)
+	q.Closing = readByteLists(in)
 	q.ClosingSpans = enc.ReadList(in, func(in *enc.Reader) compute.KeySpan { return compute.KeySpan{From: in.Nullable(), To: in.Nullable()} })
-	q.emitter, q.Now, q.Horizon = readIndex(in, p.Cluster.Slots), in.Varint(), in.Varint()
+	q.emitter = readIndex(in, p.Cluster.Slots)
+	q.Now = in.Varint()
+	q.Horizon = in.Varint()
 	return q
 }
 
@@ -174,7 +178,10 @@ func AppendError(b []byte, err error) []byte {
 // DecodeError reads what AppendError wrote.
 func DecodeError(b []byte) *batch.Error {
 	in := enc.NewReader(b)
-	kind, texts, partition, offset := batch.Kind(in.Byte()), readStrings(in), exchange.ReadPartition(in), in.Varint()
+	kind := batch.Kind(in.Byte())
+	texts := readStrings(in)
+	partition := exchange.ReadPartition(in)
+	offset := in.Varint()
 	if in.Done() != nil || len(texts) != 4 {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, "exchange",
 			fmt.Errorf("another worker has failed with an error that cannot be read: %q", b), "")

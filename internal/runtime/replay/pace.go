@@ -95,7 +95,9 @@ func (p *pace) withEmptyBatches(entries iter.Seq2[txstate.Entry, error]) iter.Se
 		for e, err := range entries {
 			next.Txid, next.Attempt = e.Txid, e.Attempt
 			if !e.Reset {
-				next.Time, next.Seed, next.Idle = e.Time, e.Seed, e.Idle
+				next.Time = e.Time
+				next.Seed = e.Seed
+				next.Idle = e.Idle
 			}
 			if !yield(e, err) {
 				return

@@ -62,7 +62,11 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		switch reproduces := r.reproduces(ctx, e.Plan); {
 		case len(e.Migrated) > 0 && reproduces:
 			begin, barrier = e.Txid+1, &e
-			found, s.first, s.last, since, until = true, begin, e.Txid, &e, nil
+			found = true
+			s.first = begin
+			s.last = e.Txid
+			since = &e
+			until = nil
 		case e.Reset && len(e.Migrated) == 0: // a reset belongs to no plan
 			if follows {
 				s.last = e.Txid
@@ -70,7 +74,11 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		case reproduces && follows:
 			s.last = e.Txid
 		case reproduces:
-			found, s.first, s.last, since, until = true, begin, e.Txid, barrier, nil
+			found = true
+			s.first = begin
+			s.last = e.Txid
+			since = barrier
+			until = nil
 		default:
 			begin, barrier = e.Txid+1, &e
 			if until == nil {
@@ -192,7 +200,9 @@ func (r *run) start(ctx context.Context, asked bool) error {
 		r.first, _ = r.o.Store.Ledger()
 		return r.noBeginning()
 	}
-	r.o.To, r.since, r.until = s.last, s.since, s.until
+	r.o.To = s.last
+	r.since = s.since
+	r.until = s.until
 	if r.o.From > r.o.To && s.first <= s.last {
 		return usage("txid %d was made by another pipeline than this, whose last is %d", r.o.From, r.o.To)
 	}

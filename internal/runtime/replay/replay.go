@@ -170,7 +170,9 @@ func (r *run) chooseRange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.last, r.epoch, r.storeHead = snap.Txid, snap.Epoch, snap
+	r.last = snap.Txid
+	r.epoch = snap.Epoch
+	r.storeHead = snap
 	if r.o.To == 0 {
 		r.o.To = snap.Txid
 	}
@@ -260,7 +262,9 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	}
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
 	rep.Took = time.Since(began) // clock: for the report only
-	rep.Kept, rep.Reworded, rep.Adopted = r.kept.Load(), r.reworded, r.adopted
+	rep.Kept = r.kept.Load()
+	rep.Reworded = r.reworded
+	rep.Adopted = r.adopted
 	if before != nil {
 		r.before = r.describe(ctx, before)
 		rep.Before = r.before

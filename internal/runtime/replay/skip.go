@@ -65,7 +65,12 @@ func (r *run) restartAfter(ctx context.Context, txid batch.Txid, bases []pebbles
 	if err := os.RemoveAll(r.o.Dir); err != nil {
 		return false, err
 	}
-	r.outline, r.tables, r.before, r.begun, r.reworded, r.adopted = outline{}, nil, nil, 0, 0, 0
+	r.outline = outline{}
+	r.tables = nil
+	r.before = nil
+	r.begun = 0
+	r.reworded = 0
+	r.adopted = 0
 	r.kept.Store(0)
 	for _, b := range slices.Backward(bases) {
 		if b.Txid < r.o.From {

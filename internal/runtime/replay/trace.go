@@ -132,7 +132,9 @@ func (t *tracer) beginNear(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.o.To, t.since, t.first = s.last, s.since, max(s.first, s.held)
+	t.o.To = s.last
+	t.since = s.since
+	t.first = max(s.first, s.held)
 	t.o.From = max(min(t.o.From, t.o.To), t.first)
 	bases, err := t.bases(t.o.To)
 	if err != nil {

@@ -108,7 +108,10 @@ func slotOptions(cfg *Config, whole pebblestate.Options) func(int) pebblestate.O
 	return func(slot int) pebblestate.Options {
 		o := whole
 		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
-		o.CacheBytes, o.MaxCacheBytes, o.ResidentBytes, o.MemTableBytes = cache, cache, 0, memTable
+		o.CacheBytes = cache
+		o.MaxCacheBytes = cache
+		o.ResidentBytes = 0
+		o.MemTableBytes = memTable
 		if cfg.TuneStore != nil {
 			cfg.TuneStore(&o)
 		}

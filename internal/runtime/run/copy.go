@@ -36,7 +36,10 @@ func (s *Store) newCopy() (*storeCopy, error) {
 	}
 	c := &storeCopy{options: s.options, removeDir: remove}
 	o := &c.options
-	o.Dir, o.Journal, o.Remote, o.CreateIfMissing = filepath.Join(tmp, "store"), nil, nil, false
+	o.Dir = filepath.Join(tmp, "store")
+	o.Journal = nil
+	o.Remote = nil
+	o.CreateIfMissing = false
 	return c, nil
 }
 

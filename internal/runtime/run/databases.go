@@ -52,7 +52,9 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 		case r.Blocked != "":
 			d.Loading = r.Blocked
 		case r.Copy != nil:
-			d.Loading, d.CopiedRows, d.ExpectedRows = r.Copy.String(), r.Copy.Rows, r.Copy.Expected
+			d.Loading = r.Copy.String()
+			d.CopiedRows = r.Copy.Rows
+			d.ExpectedRows = r.Copy.Expected
 		case at[lifecycle.Copying] != nil:
 			d.Loading = "preparing to copy " + strings.Join(at[lifecycle.Copying], ", ")
 		case at[lifecycle.Copied] != nil:

@@ -200,7 +200,9 @@ func (w *Watcher) note(txid batch.Txid, set *state.WriteSet) {
 			c.keys = append(c.keys, bytes.Clone(write.Key))
 			c.bytes += len(write.Key) + perKey
 			if w.bytes+c.bytes > w.o.MaxBytes {
-				w.pending, w.bytes, w.lost = nil, 0, true
+				w.pending = nil
+				w.bytes = 0
+				w.lost = true
 				return
 			}
 		}

@@ -124,7 +124,9 @@ func (s *Supervisor) followUntilFailure(ctx context.Context, c *comparison) erro
 }
 
 func (s *Supervisor) followOnce(ctx context.Context, c *comparison) (err error) {
-	db, opened, changed := s.store.follower(), false, false
+	db := s.store.follower()
+	opened := false
+	changed := false
 	if db != nil {
 		publish := s.feed.collect(db)
 		changed, err = db.Follow(ctx)

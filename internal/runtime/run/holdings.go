@@ -138,7 +138,9 @@ func (s *holdings) listAll(v *ledgerView) error {
 		})
 	}
 	sorting.Stable(found, func(a, b savepoint.Info) int { return cmp.Compare(a.Txid, b.Txid) })
-	s.found, s.listedAt, s.upTo = found, v.now, v.last
+	s.found = found
+	s.listedAt = v.now
+	s.upTo = v.last
 	return nil
 }
 

@@ -86,7 +86,9 @@ func NewMetrics(pipeline string, status func() Status) *Metrics {
 	m.phase.plan, m.phase.read = phase("plan"), phase("read")
 	m.phase.process, m.phase.commit = phase("process"), phase("commit")
 	reason := m.rejected.WithLabelValues
-	m.reason.bad, m.reason.late, m.reason.future = reason("bad"), reason("late"), reason("future")
+	m.reason.bad = reason("bad")
+	m.reason.late = reason("late")
+	m.reason.future = reason("future")
 	return m
 }
 

@@ -106,9 +106,13 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 	if err != nil {
 		return err
 	}
-	log, kind, name := s.log, automaticMigration, automaticMigration
+	log := s.log
+	kind := automaticMigration
+	name := automaticMigration
 	if declared {
-		log, kind, name = log.With("migration", p.Migration.Name), "the declared migration", "the migration "+p.Migration.Name
+		log = log.With("migration", p.Migration.Name)
+		kind = "the declared migration"
+		name = "the migration " + p.Migration.Name
 	}
 	log.Info("applying " + kind)
 	progress := func(text string) { s.showMigration(name, text) }

@@ -104,7 +104,12 @@ func (t *term) commitRecorded(ctx, leased context.Context) (ok bool, _ error) {
 
 // forgetRunner lets a term whose runner has stopped prepare the store again.
 func (t *term) forgetRunner() {
-	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, false })
+	t.update(func(st *termState) {
+		st.exec = nil
+		st.runner = nil
+		st.gates = nil
+		st.reloading = false
+	})
 	t.s.health.update(func(c *condition) {
 		c.closing = failure{}
 		c.tentative = false

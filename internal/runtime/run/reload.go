@@ -245,7 +245,9 @@ func (q *reloads) signal() <-chan struct{} {
 func (q *reloads) take() *reloadRequest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.taken, q.waiting, q.asked = q.waiting, nil, newEvent()
+	q.taken = q.waiting
+	q.waiting = nil
+	q.asked = newEvent()
 	return q.taken
 }
 
@@ -285,7 +287,12 @@ func (t *term) isEnding(leased context.Context) bool {
 
 // suspend clears the term's executor and runner, and records that batches are waiting for a reload.
 func (t *term) suspend() {
-	t.update(func(st *termState) { st.exec, st.runner, st.gates, st.reloading = nil, nil, nil, true })
+	t.update(func(st *termState) {
+		st.exec = nil
+		st.runner = nil
+		st.gates = nil
+		st.reloading = true
+	})
 }
 
 // reload migrates the store for a request, and makes its plan the current one if that succeeds. If the migration fails,

@@ -153,7 +153,10 @@ func (c *condition) standbyReason(speller phrase.Speller) string {
 
 // fail makes f the current failure and the only reason so far.
 func (st *Status) fail(f failure) {
-	st.Failure, st.FailureSince, st.Failing, st.Reasons = f.err, f.since, true, []string{f.err.Error()}
+	st.Failure = f.err
+	st.FailureSince = f.since
+	st.Failing = true
+	st.Reasons = []string{f.err.Error()}
 }
 
 func (st *Status) addBatches(rs runner.Stats) {

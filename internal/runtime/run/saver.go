@@ -194,7 +194,11 @@ func (s *saver) due(ctx context.Context) error {
 	s.log.Info("savepoint made", "name", info.Name, "place", s.place.String(),
 		"txid", uint64(info.Txid), "bytes", info.Bytes, "took", took.Round(time.Millisecond))
 	s.mu.Lock()
-	s.st.Name, s.st.Txid, s.st.Bytes, s.st.Took, s.st.Covered = info.Name, info.Txid, info.Bytes, took, now
+	s.st.Name = info.Name
+	s.st.Txid = info.Txid
+	s.st.Bytes = info.Bytes
+	s.st.Took = took
+	s.st.Covered = now
 	s.st.Made++
 	s.mu.Unlock()
 	gone, err := s.place.Expire(ctx, info.Identity, s.Keep)
@@ -245,7 +249,11 @@ func (s *saver) open(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.st.Name, s.st.Txid, s.st.Bytes, s.st.Took, s.st.Covered = s.last.Name, s.last.Txid, s.last.Bytes, 0, s.last.Created
+	s.st.Name = s.last.Name
+	s.st.Txid = s.last.Txid
+	s.st.Bytes = s.last.Bytes
+	s.st.Took = 0
+	s.st.Covered = s.last.Created
 	return nil
 }
 

@@ -140,7 +140,9 @@ func (s *Store) standBy() { s.enter(storeWaiting, nil) }
 func (s *Store) enter(phase storePhase, db *pebblestate.DB) (old *pebblestate.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old, s.db, s.phase = s.db, db, phase
+	old = s.db
+	s.db = db
+	s.phase = phase
 	return old
 }
 

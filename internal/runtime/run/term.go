@@ -173,7 +173,13 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	}
 	s.progress.resume(&snap) // before Status reports the term as ready
 	t.connected = true
-	t.update(func(st *termState) { st.plan, st.exec, st.runner, st.gates, st.reloading = p, x, r, g, false })
+	t.update(func(st *termState) {
+		st.plan = p
+		st.exec = x
+		st.runner = r
+		st.gates = g
+		st.reloading = false
+	})
 	s.observers.Resumed(snap.Txid)
 	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
 	s.reloads.resumed()
@@ -251,7 +257,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if err := t.convertStore(ctx, db, cfg.Plan); err != nil {
 			return err
 		}
-		cfg.DB, cfg.Shards, cfg.PlanSum = db, db.Shards(), cfg.Plan.Sum()
+		cfg.DB = db
+		cfg.Shards = db.Shards()
+		cfg.PlanSum = cfg.Plan.Sum()
 		if t.lease != nil {
 			cfg.Epoch, cfg.Claim = t.lease.Epoch(), t.lease.Claim
 		}
@@ -497,7 +505,11 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	profile := ProfileOf(s)
 	logTotals(s.log, profile)
 	t.update(func(st *termState) {
-		st.exec, st.runner, st.gates, st.profile, st.reloading = nil, nil, nil, &profile, false
+		st.exec = nil
+		st.runner = nil
+		st.gates = nil
+		st.profile = &profile
+		st.reloading = false
 	})
 	s.beforeClose()
 	if db == nil {

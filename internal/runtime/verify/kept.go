@@ -173,10 +173,14 @@ func differentRuns(name string, want, got []state.Write) []KeyDifference {
 			order = bytes.Compare(want[0].Key, got[0].Key)
 		}
 		if order <= 0 {
-			d.Key, d.Want, want = want[0].Key, &want[0], want[1:]
+			d.Key = want[0].Key
+			d.Want = &want[0]
+			want = want[1:]
 		}
 		if order >= 0 {
-			d.Key, d.Got, got = got[0].Key, &got[0], got[1:]
+			d.Key = got[0].Key
+			d.Got = &got[0]
+			got = got[1:]
 		}
 		if order != 0 || d.Want.Op != d.Got.Op || !compute.SameValue(name, d.Want.Value, d.Got.Value) {
 			all = append(all, d)

@@ -110,7 +110,9 @@ func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent [
 		case !ok:
 		case !isIdle(q):
 			if !held[i] || et < bound[i] {
-				bound[i], held[i], silent[i] = et, true, false
+				bound[i] = et
+				held[i] = true
+				silent[i] = false
 			}
 		case !held[i] && (!silent[i] || et > bound[i]):
 			bound[i], silent[i] = et, true

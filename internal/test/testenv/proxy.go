@@ -260,7 +260,9 @@ func (p *Proxy) pumpRequests(l *link) {
 // passRequests forwards chunk, which completes the given frames. It returns false where the connection is to be cut.
 func (p *Proxy) passRequests(l *link, frames []frame, chunk []byte) bool {
 	p.mu.Lock()
-	m, match, code := p.requests, p.cutAfter, p.failWith
+	m := p.requests
+	match := p.cutAfter
+	code := p.failWith
 	p.mu.Unlock()
 	if m == swallow {
 		return true

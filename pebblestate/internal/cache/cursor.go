@@ -35,7 +35,9 @@ func (c *Cursor) Close() { c.reportMisses() }
 func (c *Cursor) lock(shard int) *cacheShard {
 	if shard != c.shard {
 		c.reportMisses()
-		c.shard, c.placed, c.absent = shard, false, c.cache.budget.residency.limit == 0
+		c.shard = shard
+		c.placed = false
+		c.absent = c.cache.budget.residency.limit == 0
 	}
 	if c.absent {
 		return nil

@@ -99,7 +99,10 @@ func (s *shardCopy) evict(r *Residency) {
 	}
 	if s.resident {
 		r.used.Add(-s.rows.bytes)
-		s.resident, s.rows, s.misses, s.due = false, sortedRows{}, 0, 2*max(s.due, minMisses)
+		s.resident = false
+		s.rows = sortedRows{}
+		s.misses = 0
+		s.due = 2 * max(s.due, minMisses)
 	}
 }
 

@@ -159,7 +159,10 @@ func (c *Cache) LoadShard(ctx context.Context, from Stored, shard int) (loaded b
 		return false, nil
 	}
 	c.budget.residency.used.Add(rows.bytes)
-	s.resident, s.rows, s.asOf, s.due = true, *rows, asOf, s.misses
+	s.resident = true
+	s.rows = *rows
+	s.asOf = asOf
+	s.due = s.misses
 	s.forgetValues(c.budget)
 	return true, nil
 }

@@ -71,7 +71,9 @@ func (r *sortedRows) startsAfter(leaf int, head keyHead, key []byte) bool {
 
 // find returns the place at which a key is, or would be inserted. REQUIRES: there is a leaf.
 func (r *sortedRows) find(key []byte) (p place, found bool) {
-	head, low, high := headOf(key), 0, len(r.leaves)
+	head := headOf(key)
+	low := 0
+	high := len(r.leaves)
 	for high-low > 1 {
 		if middle := (low + high) / 2; r.startsAfter(middle, head, key) {
 			high = middle

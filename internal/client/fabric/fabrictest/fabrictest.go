@@ -142,7 +142,9 @@ func Expect(t *testing.T, inbox <-chan []byte, want string) {
 
 // assignment has workers come and go while the master holds its lease.
 func (s suite) assignment() {
-	ctx, first, second := s.Context(), s.process(), s.process()
+	ctx := s.Context()
+	first := s.process()
+	second := s.process()
 	ledger := s.journal(first.Ledger())
 	lease, err := ledger.Acquire(ctx, false)
 	s.must(err)
@@ -168,7 +170,9 @@ func (s suite) assignment() {
 
 // rollout has a second version take over, and then a worker of that version give up.
 func (s suite) rollout() {
-	ctx, old, first := s.Context(), s.connect(Slots, "plan/old", false), s.connect(Slots, "plan/new", false)
+	ctx := s.Context()
+	old := s.connect(Slots, "plan/old", false)
+	first := s.connect(Slots, "plan/new", false)
 	stands := func(f fabric.Versioned, w Worker, want fabric.Standing) {
 		s.Helper()
 		for f.Standing() != want {

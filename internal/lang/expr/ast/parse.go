@@ -330,7 +330,9 @@ func (p *parser) call(name lexer.Token, piped ...Node) Node {
 
 // lambda parses "x -> body", or a body that refers to Element, which may be in braces.
 func (p *parser) lambda() Node {
-	l, at, braces := &LambdaNode{Param: Element}, p.tok.Location, false
+	l := &LambdaNode{Param: Element}
+	at := p.tok.Location
+	braces := false
 	switch {
 	case p.tok.Is(lexer.Identifier) && p.ahead(1, "-") && p.ahead(2, ">"):
 		l.Param = p.next().Value

@@ -127,11 +127,18 @@ func (b *Binder) Errors() []*parse.Error { return slices.Concat(b.errs, b.custom
 // Within calls bind for syntax from another file, with the locale and the types of that file. relocate must make each of
 // its mistakes refer to the Binder's own file.
 func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bind func(), relocate func(*parse.Error)) {
-	ownFile, ownLocale, ownTypes, known := b.File, b.Locale, b.Types, len(b.errs)
+	ownFile := b.File
+	ownLocale := b.Locale
+	ownTypes := b.Types
+	known := len(b.errs)
 	locale.AdHoc = ownLocale.AdHoc
-	b.File, b.Locale, b.Types = file, locale, types
+	b.File = file
+	b.Locale = locale
+	b.Types = types
 	bind()
-	b.File, b.Locale, b.Types = ownFile, ownLocale, ownTypes
+	b.File = ownFile
+	b.Locale = ownLocale
+	b.Types = ownTypes
 	for _, m := range b.errs[known:] {
 		relocate(m)
 	}

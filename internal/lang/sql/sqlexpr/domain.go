@@ -37,7 +37,9 @@ func (b *Binder) inDomainFrom(from *origin, v sqlfunc.Value, declared *DeclaredT
 		return b.inDomain(v, declared, s)
 	}
 	b.Within(from.file, from.locale, from.types, func() { v = b.inDomain(v, declared, s) }, func(m *parse.Error) {
-		m.Offset, m.Msg, m.Cause = at, "in a constraint of the domain: "+m.Msg, nil
+		m.Offset = at
+		m.Msg = "in a constraint of the domain: " + m.Msg
+		m.Cause = nil
 	})
 	return v
 }

@@ -132,7 +132,9 @@ func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 
 func (b *Binder) between(e *ast.A_Expr, symmetric bool, s Scope) sqlfunc.Value {
 	bounds, at := e.Rexpr.GetList().GetItems(), int(e.Location)
-	x, low, high := b.operand(e.Lexpr, s), b.operand(bounds[0], s), b.operand(bounds[1], s)
+	x := b.operand(e.Lexpr, s)
+	low := b.operand(bounds[0], s)
+	high := b.operand(bounds[1], s)
 	within := func(low, high operand) sqlfunc.Value {
 		return combine(sqlfunc.And, b.compare(">=", x, low, at), b.compare("<=", x, high, at))
 	}
@@ -245,12 +247,16 @@ func (b *Binder) inElements(x, array sqlfunc.Value, at int) sqlfunc.Value {
 }
 
 func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {
-	word, f, undecided := "AND", sqlfunc.And, notFalse
+	word := "AND"
+	f := sqlfunc.And
+	undecided := notFalse
 	switch e.Boolop {
 	case ast.BoolExprType_NOT_EXPR:
 		return negateIf(true, b.condition(e.Args[0], s, "NOT"))
 	case ast.BoolExprType_OR_EXPR:
-		word, f, undecided = "OR", sqlfunc.Or, notTrue
+		word = "OR"
+		f = sqlfunc.Or
+		undecided = notTrue
 	default:
 	}
 	return combine(f, b.inTurn(len(e.Args), s, undecided, func(i int) sqlfunc.Value { return b.condition(e.Args[i], s, word) })...)

@@ -94,7 +94,9 @@ func (p *Parameters) clock() sqlfunc.Value {
 const maxParameters = math.MaxUint16
 
 func (b *Binder) parameter(ref *ast.ParamRef) sqlfunc.Value {
-	p, n, at := b.Parameters, int(ref.Number), int(ref.Location)
+	p := b.Parameters
+	n := int(ref.Number)
+	at := int(ref.Location)
 	switch in := b.current(); {
 	case in != nil && n >= 1 && n <= len(in.args):
 		return in.args[n-1]

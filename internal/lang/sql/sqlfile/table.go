@@ -96,7 +96,9 @@ func (r *reader) copyColumns(t *Table, v *ast.RangeVar, withKey bool) *Table {
 		}
 	}
 	if withKey && from.Key != nil {
-		t.Key, t.keyName, t.keyAt = slices.Clone(from.Key), r.defaultKeyName(t), from.keyAt
+		t.Key = slices.Clone(from.Key)
+		t.keyName = r.defaultKeyName(t)
+		t.keyAt = from.keyAt
 	}
 	t.Broken = t.Broken || from.Broken
 	return from

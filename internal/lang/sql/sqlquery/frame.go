@@ -232,7 +232,9 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 		if r.Ranking == algebra.RowNumber {
 			n.Order, n.Ties = p.exact, p.ties
 			if tied {
-				p.exact, p.ties, tied = []algebra.Sort{{Column: r.into.ID}}, nil, false
+				p.exact = []algebra.Sort{{Column: r.into.ID}}
+				p.ties = nil
+				tied = false
 			}
 		}
 	}
@@ -292,9 +294,13 @@ func (f frame) simplified(unique, ordered bool) frame {
 // that start at or after it in the opposite order. Others need joins.
 func (p *partitions) add(f *framed) {
 	over := &algebra.Node{Op: algebra.Over, In: []*algebra.Node{p.node}, Keys: p.keys, Calls: f.list, Into: f.into}
-	reach, order, exact := f.frame, p.sorted, p.exact
+	reach := f.frame
+	order := p.sorted
+	exact := p.exact
 	if reach.end.side != current && reach.lags() == 0 {
-		reach, order, exact = reach.reversed(), opposite(order), opposite(exact)
+		reach = reach.reversed()
+		order = opposite(order)
+		exact = opposite(exact)
 	}
 	switch {
 	case f.equal(wholePartition):
@@ -337,7 +343,10 @@ func (p *partitions) lagged(over *algebra.Node, n int64) *algebra.Node {
 		return over
 	}
 	earlier, lags := over.Copy(), over.Copy()
-	earlier.Into, lags.In, lags.Calls, lags.Rows = nil, []*algebra.Node{earlier}, nil, 0
+	earlier.Into = nil
+	lags.In = []*algebra.Node{earlier}
+	lags.Calls = nil
+	lags.Rows = 0
 	for _, c := range over.Into {
 		c = p.ids.New(c.Name, c.Type)
 		earlier.Into = append(earlier.Into, c)
@@ -374,7 +383,9 @@ func (p *partitions) joinBack(aggregate *algebra.Node, columns []algebra.ID) {
 func (p *partitions) withPeers(over *algebra.Node, order []algebra.Sort) {
 	own := calls{slices.Clone(over.Calls), slices.Clone(over.Into)}
 	number := own.add(p.ids, algebra.Call{Fn: aggfunc.Count.Name}, types.Int)
-	over.Order, over.Calls, over.Into = order, own.list, own.into
+	over.Order = order
+	over.Calls = own.list
+	over.Into = own.into
 	running, renamed := p.onCopy(over)
 	peers := algebra.Distinct(slices.Concat(p.keys, algebra.Sorted(order))...)
 	last := &algebra.Node{

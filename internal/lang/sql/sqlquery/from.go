@@ -206,12 +206,16 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	if j.Quals != nil {
 		on = append(on, k.Condition(j.Quals, s, "ON"))
 	}
-	kind, first, second := algebra.Inner, left, right
+	kind := algebra.Inner
+	first := left
+	second := right
 	switch j.Jointype {
 	case ast.JoinType_JOIN_LEFT:
 		kind = algebra.Left
 	case ast.JoinType_JOIN_RIGHT:
-		kind, first, second = algebra.Left, right, left
+		kind = algebra.Left
+		first = right
+		second = left
 	case ast.JoinType_JOIN_FULL:
 		kind, first.node = algebra.Full, k.withWitnesses(left, s)
 		left.allowNulls()
@@ -332,7 +336,9 @@ func (k *block) merge(s source, j *ast.JoinExpr, pairs [][2]*entry, at int) sour
 // function binds a function in FROM, which is always lateral.
 func (k *block) function(f *ast.RangeFunction, before names) source {
 	n := f.Functions[0].GetList().Items[0]
-	s, call, at := k.scope(before, "a function in FROM"), n.GetFuncCall(), k.offset(n)
+	s := k.scope(before, "a function in FROM")
+	call := n.GetFuncCall()
+	at := k.offset(n)
 	if v := k.tableFunction(f, call); v != nil {
 		return k.rangeVar(v)
 	}

@@ -106,7 +106,9 @@ func (b *binder) plainView(v *Relation, at int) relation {
 	b.catalog, b.View = d.Relations, v.Name
 	var r relation
 	b.Within(d.File, d.Locale, d.Types, func() { r = b.named(&own) }, func(m *parse.Error) {
-		m.Offset, m.Msg, m.Cause = at, "in view "+v.Name+": "+m.Msg, RelationError{Name: v.Name}
+		m.Offset = at
+		m.Msg = "in view " + v.Name + ": " + m.Msg
+		m.Cause = RelationError{Name: v.Name}
 		m.Hint = "a query can read only views over tables and materialized views that call no impure Go function; " +
 			"store its rows with CREATE MATERIALIZED VIEW"
 	})

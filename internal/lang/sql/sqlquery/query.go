@@ -198,7 +198,9 @@ func BindForKeys(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query
 }
 
 func bind(b *binder, r *Relation) *Query {
-	b.ids, b.views, b.at = new(algebra.Columns), map[*Relation]relation{}, r.At
+	b.ids = new(algebra.Columns)
+	b.views = map[*Relation]relation{}
+	b.at = r.At
 	b.reads = map[*Relation][]string{}
 	b.Tolerate = b.tolerate
 	result := b.stored(r, b.withSinkKey(r, b.named(r)))

@@ -15,7 +15,9 @@ import (
 // checkRecursion reports whether a WITH query that reads itself has a form that PostgreSQL allows.
 func (b *binder) checkRecursion(c *ast.CommonTableExpr) bool {
 	const form = "write the first rows, UNION or UNION ALL, and a SELECT that reads the query once in its FROM"
-	s, name, at := c.Ctequery.GetSelectStmt(), c.Ctename, int(c.Location)
+	s := c.Ctequery.GetSelectStmt()
+	name := c.Ctename
+	at := int(c.Location)
 	all := referencesIn(s)[name]
 	switch self := all[0]; {
 	case s.Op != ast.SetOperation_SETOP_UNION:

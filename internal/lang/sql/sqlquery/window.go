@@ -243,7 +243,9 @@ func (w *windows) constant(
 
 // neighbor binds lag or lead, which is lag in the opposite order.
 func (w *windows) neighbor(call *ast.FuncCall, o *ordering, lead bool) sqlfunc.Value {
-	values, n, ok := []sqlfunc.Value{w.value(call.Args[0])}, int64(1), true
+	values := []sqlfunc.Value{w.value(call.Args[0])}
+	n := int64(1)
+	ok := true
 	null := false
 	if len(call.Args) > 1 {
 		var offset sqlfunc.Value
@@ -322,7 +324,9 @@ func (w *windows) share(call *ast.FuncCall, name string, o *ordering) sqlfunc.Va
 		return sqlfunc.Value{}
 	}
 	// The first buckets have one row more than the others.
-	row, size, larger := op(o.rank(algebra.RowNumber), "-", one), op(total, "/", number(n)), op(total, "%", number(n))
+	row := op(o.rank(algebra.RowNumber), "-", one)
+	size := op(total, "/", number(n))
+	larger := op(total, "%", number(n))
 	bucket := sqlexpr.IfValue(op(row, "<", op(larger, "*", op(size, "+", one))).X,
 		op(row, "/", op(size, "+", one)), op(op(row, "-", larger), "/", size))
 	return w.Cast(op(bucket, "+", one), sqlfunc.Int4, sqlfunc.Explicit, at)

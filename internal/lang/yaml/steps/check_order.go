@@ -19,7 +19,9 @@ func (c *typeChecker) addOperators(flow *rel.Flow) {
 		})
 	}
 	slices.SortStableFunc(c.exchanges, func(a, b *stepDecl) int { return depths[a] - depths[b] })
-	c.flow, c.operators, c.producers = flow, map[*stepDecl]rel.Operator{}, map[string][]rel.Operator{}
+	c.flow = flow
+	c.operators = map[*stepDecl]rel.Operator{}
+	c.producers = map[string][]rel.Operator{}
 	c.times = map[rel.Node]*scalar.Expr{}
 	for _, st := range c.exchanges {
 		s := st.stream

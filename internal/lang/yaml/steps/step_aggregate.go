@@ -211,7 +211,9 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	}
 	end := p.end(s.stepDecl)
 	if w := p.window; w != nil {
-		a.Windows, a.WindowLabel, s.late = w.windows, w.label, w.lates[0].Str()
+		a.Windows = w.windows
+		a.WindowLabel = w.label
+		s.late = w.lates[0].Str()
 		switch {
 		case s.late == "":
 		case a.Windows.Keyed():

@@ -80,7 +80,9 @@ func joinField() *setting.Field {
 
 func joinWindowField() *setting.Field {
 	f := windowField()
-	f.Operator, f.Default, f.Example = false, "none", "window: {tumbling: 1h}"
+	f.Operator = false
+	f.Default = "none"
+	f.Example = "window: {tumbling: 1h}"
 	f.Doc = "Like `within`, but matches rows in the same event time window."
 	f.Fields = slices.DeleteFunc(f.Fields, func(f *setting.Field) bool {
 		return f.Name != "tumbling" && f.Name != "offset" && f.Name != "zone"
@@ -114,7 +116,9 @@ type fieldRef struct {
 func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 	n, as := st.n, st.n.Get("as")
 	s := &joinStep{stepDecl: st, kind: cmp.Or(n.Get("kind").Str(), "inner"), ttl: decl.TTLOf(n)}
-	st.with, st.alias, st.lates = n.Get("with"), as.Str(), [2]*setting.Node{n.Get("late"), n.Get("late_with")}
+	st.with = n.Get("with")
+	st.alias = as.Str()
+	st.lates = [2]*setting.Node{n.Get("late"), n.Get("late_with")}
 	s.unbounded = n.Get("unbounded").Str() == "true"
 	s.parseInterval(b)
 	where := n.Get("where")

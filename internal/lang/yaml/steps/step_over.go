@@ -147,7 +147,9 @@ func (s *overStep) check(c *typeChecker, p *path) {
 	}
 	values, args := s.checkValues(c, p, o.Values, len(o.Inputs) == 0)
 	in := s.keyedSend(c, p, end)
-	o.Values, in.Args, in.Order = values, args, s.order.columns(c, p)
+	o.Values = values
+	in.Args = args
+	in.Order = s.order.columns(c, p)
 	if s.span != nil && !o.ByEventTime() {
 		if f, ok := p.Scope.Lookup(s.order.fields[0]); ok && f.Type.Kind != vec.Time {
 			c.Add(s.order.n.List[0].At, "declare it under types, or use rows",

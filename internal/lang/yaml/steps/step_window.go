@@ -177,7 +177,9 @@ func (s *windowStep) shape(r *diag.Reporter) (shape window.Windows, ok bool) {
 
 // applyOptions applies the settings by, offset and zone. ok is false if a problem has been reported.
 func (s *windowStep) applyOptions(r *diag.Reporter, shape window.Windows) (_ window.Windows, ok bool) {
-	offset, zone, by := s.n.Get("offset"), s.n.Get("zone"), s.n.Get("by")
+	offset := s.n.Get("offset")
+	zone := s.n.Get("zone")
+	by := s.n.Get("by")
 	switch n := cmp.Or(offset, zone); {
 	case n != nil && shape.Kind() != window.OfTime:
 		r.Add(n.KeyAt, "", "%s is for tumbling and sliding windows", n.Field.Name)

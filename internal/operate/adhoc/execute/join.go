@@ -111,7 +111,10 @@ func (c *compiler) join(n *node, need []id, w want) *rows {
 
 func (j *join) reset() {
 	j.table.clear()
-	j.complete, j.spilled, j.spent, j.nextAttempt = false, nil, 0, 0
+	j.complete = false
+	j.spilled = nil
+	j.spent = 0
+	j.nextAttempt = 0
 }
 
 func (j *join) read(emit consumer) error {
@@ -371,7 +374,9 @@ func (j *join) pair(left, right int32, take consumer) error {
 
 func (j *join) clearPairs() {
 	j.lefts, j.rights = j.lefts[:0], j.rights[:0]
-	j.rightRows, j.rightPlaces, j.rightBytes = j.rightRows[:0], j.rightPlaces[:0], 0
+	j.rightRows = j.rightRows[:0]
+	j.rightPlaces = j.rightPlaces[:0]
+	j.rightBytes = 0
 }
 
 func (j *join) flush(take consumer) error {

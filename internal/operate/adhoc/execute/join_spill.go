@@ -156,7 +156,10 @@ func (p *spilledPart) eachLeftBlock(take consumer) error {
 		p.allMatched = vec.Extend(p.allMatched, max(len(p.allMatched), done+n))
 		p.from, p.matched = p.columns, p.allMatched[done:done+n]
 		err := take(allRows[:n])
-		p.rows, p.keys, done, size = p.rows[:0], p.keys[:0], done+n, 0
+		p.rows = p.rows[:0]
+		p.keys = p.keys[:0]
+		done = done + n
+		size = 0
 		return err
 	}
 	p.rows, p.keys = p.rows[:0], p.keys[:0]

@@ -26,7 +26,10 @@ func (t *hashTable) clear() {
 		*t = hashTable{account: t.account}
 	}
 	t.keys.Reset()
-	t.keyBytes, t.chains, t.rows, t.data = 0, t.chains[:0], t.rows[:0], t.data[:0]
+	t.keyBytes = 0
+	t.chains = t.chains[:0]
+	t.rows = t.rows[:0]
+	t.data = t.data[:0]
 }
 
 // size estimates the memory of the table.

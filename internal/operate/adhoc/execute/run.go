@@ -66,12 +66,17 @@ func newRun(given int) *run {
 }
 
 func (r *run) begin(ctx context.Context, limits *Limits, snap *pebblestate.Snapshot, args []value.Value) {
-	r.ctx, r.limits, r.snap = ctx, limits, snap
+	r.ctx = ctx
+	r.limits = limits
+	r.snap = snap
 	r.reader = quota.ReaderOf(ctx)
 	r.memory = quota.Open(ctx)
 	r.arguments.built = 0
 	r.sizeBlocks()
-	r.read, r.work, r.nextCheck, r.allowance = 0, 0, 0, math.MaxInt
+	r.read = 0
+	r.work = 0
+	r.nextCheck = 0
+	r.allowance = math.MaxInt
 	r.exprs.Limit, r.exprs.Records = &r.stop, oneRecord[:]
 	r.exprs.Parameters = r.exprs.Parameters[:0]
 	for _, v := range args[:r.given] {
@@ -89,7 +94,10 @@ func (r *run) end() bool {
 	r.memory.Release()
 	r.wide.close()
 	r.pool.Close()
-	r.ctx, r.snap, r.reader, r.memory = nil, nil, nil, quota.Account{}
+	r.ctx = nil
+	r.snap = nil
+	r.reader = nil
+	r.memory = quota.Account{}
 	const maxIdle = 1 << 20
 	return r.unwatch() && !r.large && r.held <= maxIdle
 }

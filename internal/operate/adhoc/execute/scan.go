@@ -104,7 +104,9 @@ func trimmed(columns []*vec.Column) []*vec.Column {
 }
 
 func (s *scan) read(emit consumer) error {
-	s.emit, s.capacity, s.failure = emit, firstBlockRows, nil
+	s.emit = emit
+	s.capacity = firstBlockRows
+	s.failure = nil
 	s.clear()
 	var shard int
 	var prefix []byte
@@ -321,7 +323,10 @@ func (s *scan) add(key, val []byte) bool {
 
 func (s *scan) clear() {
 	s.stored, s.lacks = 0, 0
-	s.keyData, s.keyEnds, s.valueData, s.valueEnds = s.keyData[:0], s.keyEnds[:0], s.valueData[:0], s.valueEnds[:0]
+	s.keyData = s.keyData[:0]
+	s.keyEnds = s.keyEnds[:0]
+	s.valueData = s.valueData[:0]
+	s.valueEnds = s.valueEnds[:0]
 }
 
 func (s *scan) flush() error {

@@ -45,13 +45,19 @@ func (c *compiler) newSorter() *sorter { return &sorter{account: c.account()} }
 // reset empties the sorter.
 func (s *sorter) reset(keep int64) {
 	s.clear()
-	s.keep, s.runs, s.hasBound = keep, nil, false
+	s.keep = keep
+	s.runs = nil
+	s.hasBound = false
 }
 
 func (s *sorter) clear() {
-	s.data, s.entries, s.order = s.data[:0], s.entries[:0], s.order[:0]
+	s.data = s.data[:0]
+	s.entries = s.entries[:0]
+	s.order = s.order[:0]
 	if s.release() {
-		s.data, s.entries, s.order = nil, nil, nil
+		s.data = nil
+		s.entries = nil
+		s.order = nil
 	}
 }
 
@@ -133,7 +139,9 @@ func (s *sorter) spill() error {
 	}
 	s.runs = append(s.runs, w.Flush())
 	s.release()
-	s.data, s.entries, s.order = nil, nil, nil
+	s.data = nil
+	s.entries = nil
+	s.order = nil
 	return s.run.space().Err()
 }
 
@@ -222,7 +230,9 @@ func (s *sort) run(emit consumer) error {
 		return err
 	}
 	if s.scratch.release() {
-		s.key, s.row, s.leader = nil, nil, nil
+		s.key = nil
+		s.row = nil
+		s.leader = nil
 	}
 	return s.out.emitAll(s.sorter, emit)
 }

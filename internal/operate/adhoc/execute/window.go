@@ -171,7 +171,10 @@ func (o *over) run(emit consumer) error {
 }
 
 func (o *over) beginPartition() {
-	o.held, o.heldBytes, o.inFrame, o.functions = nil, 0, 0, o.functions[:0]
+	o.held = nil
+	o.heldBytes = 0
+	o.inFrame = 0
+	o.functions = o.functions[:0]
 	for k := range o.calls {
 		o.functions = append(o.functions, o.newFunction(k))
 	}

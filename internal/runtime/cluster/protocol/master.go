@@ -176,7 +176,9 @@ func (m *Master) Call(id Run, kind Kind, bodies [][]byte) {
 		m.out.Done = append(m.out.Done, Completion{Run: id, Err: r.err})
 		return
 	}
-	r.step, r.kind, r.bodies = r.step+1, kind, bodies
+	r.step = r.step + 1
+	r.kind = kind
+	r.bodies = bodies
 	m.dispatch()
 }
 

@@ -72,8 +72,14 @@ func (s *Slot) Restoring(p Progress) { s.self.Progress = p }
 // Restored says that the store is at txid applied, and that the journal holds the given write sets after it. The
 // generation of an empty journal is 0.
 func (s *Slot) Restored(generation uint64, applied batch.Txid, pending []Ref) {
-	s.self.Restored, s.self.Generation, s.self.Applied, s.self.Progress = true, generation, applied, Progress{}
-	s.decision, s.committed, s.sealed, s.delivery = Decision{}, applied, Run{}, delivery{}
+	s.self.Restored = true
+	s.self.Generation = generation
+	s.self.Applied = applied
+	s.self.Progress = Progress{}
+	s.decision = Decision{}
+	s.committed = applied
+	s.sealed = Run{}
+	s.delivery = delivery{}
 	for _, ref := range pending {
 		s.pending.Add(ref, nil)
 		s.decision.Master = max(s.decision.Master, ref.Attempt.Epoch) // an older master must not replace it
@@ -107,7 +113,9 @@ func (s *Slot) Receive(e Envelope) {
 		}
 	case Call:
 		if w := s.workOf(msg.Run); w != nil && msg.Step > w.step {
-			w.call, w.step, w.ref = &msg, msg.Step, msg.Ref
+			w.call = &msg
+			w.step = msg.Step
+			w.ref = msg.Ref
 		}
 	case Frame:
 		if w := s.workOf(msg.Run); w != nil {
@@ -307,7 +315,9 @@ func (s *Slot) advance() {
 	case cancelling || s.applying || s.seeding || s.delivery.busy:
 	case s.seed != nil && len(s.appends) == 0:
 		s.seeding, s.pending = true, nil
-		s.self.Restored, s.self.Generation, s.self.Applied = false, 0, 0
+		s.self.Restored = false
+		s.self.Generation = 0
+		s.self.Applied = 0
 		s.out = append(s.out, *s.seed)
 	case s.seed == nil && s.self.Applied < s.committed && s.undelivered(s.pending[0]):
 		s.delivery.busy = true

@@ -102,12 +102,16 @@ func Decode(b []byte, to, slots int) (Envelope, error) {
 	switch tag := r.Uvarint(); tag {
 	case tagDecision:
 		m := Decision{Master: r.epoch(), Seq: r.Uvarint()}
-		m.Generation, m.Owner, m.Begun = r.Uvarint(), r.epoch(), r.Uvarint()
+		m.Generation = r.Uvarint()
+		m.Owner = r.epoch()
+		m.Begun = r.Uvarint()
 		for range r.Count(1) {
 			m.Live = append(m.Live, r.Uvarint())
 		}
 		m.Committed, m.Delivered = r.ref(), batch.Txid(r.Uvarint())
-		m.Seeded, m.Probe, m.Finished = r.Bool(), r.Bool(), r.Bool()
+		m.Seeded = r.Bool()
+		m.Probe = r.Bool()
+		m.Finished = r.Bool()
 		e.Message = m
 	case tagReport:
 		e.Message = Report{

@@ -241,7 +241,9 @@ func decodePage(b []byte) (p page, err error) {
 		for i := range p.rows {
 			p.rows[i] = pebblestate.Row{Key: r.Bytes(), Value: r.Bytes()}
 		}
-		p.more, p.next, p.shards = r.Bool(), readCursor(r), int(r.Uvarint())
+		p.more = r.Bool()
+		p.next = readCursor(r)
+		p.shards = int(r.Uvarint())
 		p.size = pebblestate.Size{Keys: r.Varint(), Bytes: r.Varint()}
 		return nil
 	})

@@ -140,7 +140,9 @@ func (r *restore) loadImage(ctx context.Context, v txstate.JournalView) error {
 	if err != nil {
 		return r.damaged("its image: %w", err)
 	}
-	r.at, r.attempt, r.Store.Shards = h.position, batch.Attempt{}, h.shards
+	r.at = h.position
+	r.attempt = batch.Attempt{}
+	r.Store.Shards = h.shards
 	part, err := r.create(ctx)
 	if err != nil {
 		return err
@@ -164,7 +166,9 @@ func (r *restore) loadImage(ctx context.Context, v txstate.JournalView) error {
 
 // replay reads the records after the database's mark, and applies those that a later one knows to be committed.
 func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
-	r.pending, r.group, r.bytes = nil, nil, 0
+	r.pending = nil
+	r.group = nil
+	r.bytes = 0
 	defer r.dropPartial()
 	mark := r.at.mark
 	for record, err := range v.Writes(mark.Offset) {

@@ -156,7 +156,9 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	p, size, work := page{shards: d.shards}, 0, 0
+	p := page{shards: d.shards}
+	size := 0
+	work := 0
 	first, _ := slices.BinarySearch(names, from.state)
 	for _, name := range names[first:] {
 		wanted := d.wanted[name]

@@ -116,12 +116,16 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 	if err := cfg.Journal.Fence(ctx); err != nil {
 		return nil, Restored{}, err
 	}
-	cfg.Store.Journal, cfg.Store.Remote, cfg.Store.CreateIfMissing = nil, nil, true
+	cfg.Store.Journal = nil
+	cfg.Store.Remote = nil
+	cfg.Store.CreateIfMissing = true
 	r := &restore{Config: cfg, limit: math.MaxUint64}
 	s := &Share{cfg: cfg}
 	err := cfg.Journal.Read(ctx, func(v txstate.JournalView) error {
 		head := v.Head()
-		s.end, s.image, s.imageBytes = head.End, head.Image, head.ImageBytes
+		s.end = head.End
+		s.image = head.Image
+		s.imageBytes = head.ImageBytes
 		return r.run(ctx, v)
 	})
 	if err == nil {
@@ -131,7 +135,9 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 		return nil, Restored{}, errors.Join(err, r.close())
 	}
 	s.db.Store(r.db)
-	s.applied, s.pending, s.files = r.at, r.pending, r.files
+	s.applied = r.at
+	s.pending = r.pending
+	s.files = r.files
 	restored := Restored{Generation: r.at.generation, Applied: r.at.mark.Txid}
 	for _, p := range r.pending {
 		restored.Pending = append(restored.Pending, p.Ref)
@@ -273,7 +279,9 @@ func (s *Share) Seed(
 		return err
 	}
 	s.mu.Lock()
-	s.applied, s.end, s.pending = at, at.mark, nil
+	s.applied = at
+	s.end = at.mark
+	s.pending = nil
 	s.mu.Unlock()
 	s.files.Close()
 	return s.history.add(part.DB, generation, time.Now())
@@ -340,7 +348,9 @@ func (s *Share) sendImage(ctx context.Context) error {
 		}
 	})
 	if err == nil {
-		s.image, s.imageBytes, s.imaged = at.mark.Offset, sent, time.Now()
+		s.image = at.mark.Offset
+		s.imageBytes = sent
+		s.imaged = time.Now()
 	}
 	return err
 }
