@@ -198,7 +198,8 @@ func TestPostgresFileOverFollowedViews(t *testing.T) {
 	f.withholds("best", "total")
 	f.sql("DROP VIEW reports.revenue")
 	f.withholds("best", "reports.revenue")
-	f.tells(f.does("status"), "sink copied is held, because it reads reports.revenue", "(held)")
+	f.tells(f.does("status"), "sink copied is held, because it reads reports.revenue")
+	f.awaitStatus("(held)") // status lists sinks only once the new version runs batches
 	f.answers("SELECT name || ' ' || status FROM tridentd.views WHERE kind = 'sink'", false, "copied held")
 	f.sql("DELETE FROM orders WHERE customer = 'c1'")
 	f.answers("TABLE reports.counted", false, "-20")
