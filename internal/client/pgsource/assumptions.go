@@ -56,15 +56,40 @@ func undeclaredColumns(t receiver.Table, r *relation) *warning {
 	}
 }
 
-func otherOrder(t receiver.Table, r *relation) *warning {
-	if t.ReadInOrder == nil {
-		return nil
-	}
+// reordered returns the declared columns in the database's order, or nil if that is the declared order.
+func reordered(t receiver.Table, r *relation) []string {
 	among := func(names, others []string) []string {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(others, name) })
 	}
 	order := among(r.AllColumns, t.Order)
 	if slices.Equal(order, among(t.Order, r.AllColumns)) {
+		return nil
+	}
+	return order
+}
+
+// otherPositions is never a fault, because a view of PostgreSQL also keeps the columns that it had when it was created.
+func otherPositions(t receiver.Table, r *relation) *warning {
+	if t.ReadByPosition == nil {
+		return nil
+	}
+	order := reordered(t, r)
+	if order == nil {
+		return nil
+	}
+	return &warning{
+		text: fmt.Sprintf("%s has its columns in the order (%s), but they are taken by their declared positions in %s",
+			t.Name, strings.Join(order, ", "), strings.Join(t.ReadByPosition, ", ")),
+		remedy: phrase.Plain("select the columns by their names"),
+	}
+}
+
+func otherOrder(t receiver.Table, r *relation) *warning {
+	if t.ReadInOrder == nil {
+		return nil
+	}
+	order := reordered(t, r)
+	if order == nil {
 		return nil
 	}
 	return &warning{
@@ -137,6 +162,9 @@ func (s *state) assumptionWarnings(t receiver.Table, r *relation) (all []warning
 		if a.broken != nil && !s.enforces(t, a) {
 			all = append(all, *a.broken)
 		}
+	}
+	if w := otherPositions(t, r); w != nil {
+		all = append(all, *w)
 	}
 	return all
 }

@@ -11,6 +11,8 @@ type Assumptions struct {
 	ReadWhole []string
 	// ReadInOrder has those that also depend on Order, which lists the declared columns.
 	ReadInOrder, Order []string
+	// ReadByPosition has the queries that find columns by their positions in Order.
+	ReadByPosition []string
 	// ReadColumns has the columns that any query reads.
 	ReadColumns []string
 	// ReadWithChildren has the queries that read the table without ONLY.

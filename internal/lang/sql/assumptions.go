@@ -47,6 +47,7 @@ func (s *script) describeAssumptions(sources []*plan.Received) {
 		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
 		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
 		t.ReadInOrder = all[sqlexpr.Assumption{Kind: sqlexpr.SameOrder, Of: t.Source}]
+		t.ReadByPosition = all[sqlexpr.Assumption{Kind: sqlexpr.SamePositions, Of: t.Source}]
 		t.Order = s.declaredOrder(t.Source)
 		t.ReadColumns = read[t.Source]
 		t.Composites = map[string]*receiver.Composite{}

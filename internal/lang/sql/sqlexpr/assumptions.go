@@ -22,6 +22,8 @@ const (
 	SameFields
 	// SameOrder says that a table has its columns in the declared order. The query shows that, as in to_json(t).
 	SameOrder
+	// SamePositions says the same, but the query only uses the order to find columns, as a list of aliases does.
+	SamePositions
 	// DefaultStyle says that a setting such as datestyle has its default. The query converts a value to or from text.
 	// Of is the setting, "interval input", or the name of an opaque type, whose settings only the database knows.
 	DefaultStyle

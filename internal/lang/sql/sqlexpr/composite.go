@@ -73,12 +73,12 @@ func (b *Binder) typedRow(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok boo
 	if !ok && n.GetRowExpr() == nil {
 		return row, false
 	}
-	b.AssumeOrder(row.PlacedBy...)
+	b.AssumeOrder(SameOrder, row.PlacedBy...)
 	for _, arg := range n.GetRowExpr().GetArgs() {
 		path := arg.GetColumnRef().GetFields()
 		switch inner, isRow := wholeRow(arg, s); {
 		case isRow && path[len(path)-1].GetAStar() != nil:
-			b.AssumeOrder(inner.PlacedBy...)
+			b.AssumeOrder(SameOrder, inner.PlacedBy...)
 			row.Values = append(row.Values, inner.Values...)
 		case len(row.Values) < len(d.Fields):
 			row.Values = append(row.Values, b.rowAs(arg, d.Fields[len(row.Values)].Type, s))

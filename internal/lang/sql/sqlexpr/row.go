@@ -24,11 +24,12 @@ type Row struct {
 	PlacedBy []string
 }
 
-// AssumeOrder notes that a result depends on the order of the columns of some tables. It ignores empty names.
-func (b *Binder) AssumeOrder(tables ...string) {
+// AssumeOrder notes that a result depends on the order of the columns of some tables. kind is SameOrder or
+// SamePositions. It ignores empty names.
+func (b *Binder) AssumeOrder(kind AssumptionKind, tables ...string) {
 	for _, table := range tables {
 		if table != "" {
-			b.Assume(Assumption{Kind: SameOrder, Of: table})
+			b.Assume(Assumption{Kind: kind, Of: table})
 		}
 	}
 }
@@ -158,7 +159,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 		case !isRow:
 			row.Values = append(row.Values, known(b.bind(arg, s)))
 		case fields != nil && fields[len(fields)-1].GetAStar() != nil:
-			b.AssumeOrder(inner.PlacedBy...)
+			b.AssumeOrder(SameOrder, inner.PlacedBy...)
 			row.Values = append(row.Values, inner.Values...)
 		default:
 			row.Values = append(row.Values, b.rowJSON(inner, t, false, position(arg)))
@@ -172,7 +173,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 
 func (b *Binder) rowJSON(row Row, t sqlfunc.Type, breaks bool, at int) sqlfunc.Value {
 	if t == sqlfunc.JSON { // a jsonb sorts its members
-		b.AssumeOrder(row.PlacedBy...)
+		b.AssumeOrder(SameOrder, row.PlacedBy...)
 	}
 	members := make([]sqlfunc.Value, len(row.Values))
 	for i, v := range row.Values {

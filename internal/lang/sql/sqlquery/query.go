@@ -362,7 +362,7 @@ func (b *binder) renamed(r relation, names []string, what string, at int) relati
 	r.columns = slices.Clone(r.columns)
 	for i := range min(len(names), len(r.columns)) {
 		r.columns[i].name = names[i]
-		b.AssumeOrder(r.columns[i].placedBy)
+		b.AssumeOrder(sqlexpr.SamePositions, r.columns[i].placedBy)
 	}
 	return r
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // valuesList binds VALUES. Its rows are the numbers of the lists, and each column picks its value by that number.
@@ -99,7 +100,7 @@ func (k *block) union(op string, sides [2]relation) (r relation, isLeft *expr) {
 	for i, c := range sides[0].columns {
 		other := sides[1].columns[i]
 		if c.placedBy != other.placedBy { // the sides are matched by position
-			k.AssumeOrder(c.placedBy, other.placedBy)
+			k.AssumeOrder(sqlexpr.SamePositions, c.placedBy, other.placedBy)
 		}
 		both := k.Unify(op, other.at, c.Value, other.Value)
 		c.Value = sqlfunc.Value{Type: both[0].Type, Collation: both[0].Collation}
