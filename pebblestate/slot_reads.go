@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/stageport"
 )
@@ -17,9 +18,26 @@ func readSlots(ctx context.Context, s *Snapshot, read stageport.SlotRead, yield 
 		return nil
 	}
 	r, at := s.remote(read.State)
-	slots, ok := r.(rangeReader)
-	if !ok {
+	if slots, ok := r.(rangeReader); ok {
+		return slots.ReadRanges(ctx, at, read, func(row Row) bool { return yield(row.Key, row.Value) })
+	}
+	if read.Access == stageport.Backward {
 		return s.v.placement.refuse("read", "they cannot be read from "+s.db.opts.Dir)
 	}
-	return slots.ReadRanges(ctx, at, read, func(row Row) bool { return yield(row.Key, row.Value) })
+	return scanEachRange(ctx, r, at, read, yield)
+}
+
+// scanEachRange reads forward from a Remote that has only the methods of that interface.
+func scanEachRange(ctx context.Context, r Remote, at Point, read stageport.SlotRead, yield func(key, value []byte) bool) error {
+	for _, keys := range read.Ranges {
+		if read.Access == stageport.Points {
+			keys.To = append(slices.Clip(keys.From), 0)
+		}
+		for row, err := range r.Scan(ctx, at, read.State, read.Shard, keys.From, keys.To) {
+			if err != nil || !yield(row.Key, row.Value) {
+				return err
+			}
+		}
+	}
+	return nil
 }
