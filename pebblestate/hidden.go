@@ -9,7 +9,8 @@ import (
 
 // The compiler compiles the methods of an instantiated generic type again in every package that can reach the type
 // through the fields and methods of what it imports, whether they are exported or not. Pebble's DB, Batch, Snapshot and
-// Iterator lead to about 300 such methods.
+// Iterator lead to about 300 such methods. A field of type *pebble.DB makes the packages that import this one take half
+// as long again to build.
 //
 // No exported type of this package may therefore lead to those. Fields hold them as interfaces, and the functions below
 // return them. What takes or returns one of them, or a write or writer, is a function and not a method of DB.
