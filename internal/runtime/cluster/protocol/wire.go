@@ -79,7 +79,7 @@ func appendBody(dst []byte, body *spill.Blocks) []byte {
 	invariant.Check(!body.Spilled(), "a message with a body on disk is encoded")
 	dst = slices.Grow(dst, int(body.Size())+(1+body.Len())*binary.MaxVarintLen32)
 	dst = enc.AppendUvarint(dst, uint64(body.Len()))
-	for block := range body.All() {
+	for block := range body.All() { //nolint:errcheck // the blocks are in memory
 		dst = enc.AppendBytes(dst, block)
 	}
 	return dst
