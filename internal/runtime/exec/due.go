@@ -175,6 +175,9 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	at, when := p.reachedAt, p.reachedWhen
 	p.mu.Unlock()
 	head, _ := p.line.state()
+	if head.Txid != last.Txid { // that commit may have released a sink, and the run asks again after it
+		return false
+	}
 	if !through || p.needsFirstBatch() || head.Closable(p.program, at, txstate.NoTime) {
 		return false
 	}
