@@ -2,6 +2,8 @@ package query
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -9,17 +11,54 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// FuzzRow reads a row of any bytes as any kind of state: it decodes whole, and can be shown, or the store is damaged.
+// firstUnfitColumn returns the name of the first column of a row that does not decode, if its value is unfit.
+func firstUnfitColumn(s state.Schema, key, val []byte) (name string, found bool) {
+	for i, c := range Columns(s) {
+		var err error
+		if i < len(s.Key) {
+			_, key, err = value.DecodeKey(key)
+		} else {
+			_, val, err = value.DecodeBinary(val)
+		}
+		if err != nil {
+			return c.Name, value.IsUnfit(err)
+		}
+	}
+	return "", false
+}
+
+// FuzzRow reads any bytes as a row of any kind of state. In a state of rows, an unfit value fails the read with its
+// column's name. Any other row either decodes whole and can be shown, or is reported as corrupt.
 func FuzzRow(f *testing.F) {
 	f.Add("rows", value.AppendKey(nil, value.StringOf("a")), value.AppendBinary(value.AppendBinary(nil, value.IntOf(7)), value.NullValue()))
 	f.Add("aggregate", value.AppendKey(nil, value.IntOf(-1)), []byte{1, 0, 0})
 	f.Add("opaque", value.AppendKey(nil, value.NullValue()), []byte{})
+	seven, unfit := value.AppendBinary(nil, value.IntOf(7)), value.AppendBinaryUnfit(nil, []byte("20266-01-01"))
+	const count, minimum = "\x01\x02", "\x06" // a whole cell of package agg, and the tag of another
+	for _, kind := range []string{"rows", "aggregate", "opaque"} {
+		f.Add(kind, value.AppendKeyUnfit(nil, nil), slices.Concat(seven, seven))
+		for _, val := range [][]byte{
+			slices.Concat(unfit, seven),
+			slices.Concat(seven, unfit),
+			unfit[:len(unfit)-1],
+			slices.Concat([]byte(minimum), unfit),
+			slices.Concat([]byte(count+count+minimum), unfit), // after the last column
+		} {
+			f.Add(kind, value.AppendKey(nil, value.IntOf(1)), val)
+		}
+	}
 	f.Fuzz(func(t *testing.T, kind string, key, val []byte) {
 		s := state.Schema{
 			Name: "s", Kind: kind, Key: []state.Column{{Name: "k", Type: "any"}},
 			Values: []state.Column{{Name: "a", Type: "any"}, {Name: "b", Type: "any"}},
 		}
 		row, err := Decode(nil, s, key, val)
+		if column, found := firstUnfitColumn(s, key, val); found && kind == "rows" {
+			if batch.CodeOf(err) != batch.CodeViewFailed || !strings.Contains(err.Error(), "column "+column+":") {
+				t.Errorf("%v, want code %s for column %s", err, batch.CodeViewFailed, column)
+			}
+			return
+		}
 		if err != nil {
 			if batch.CodeOf(err) != batch.CodeStoreDamaged {
 				t.Errorf("%v, want code %s", err, batch.CodeStoreDamaged)

@@ -53,7 +53,7 @@ func Decode(row []value.Value, s state.Schema, key, val []byte) ([]value.Value, 
 func DecodeUsed(row []value.Value, s state.Schema, key, val []byte, used []bool) ([]value.Value, error) {
 	start := len(row)
 	row, err := decode(row, s, key, val, used)
-	if value.IsUnfit(err) {
+	if IsUnfit(s, err) {
 		return row, Unfit(s, len(row)-start, err)
 	}
 	if err == nil && slices.ContainsFunc(row, isInvalidJSON) {
@@ -65,6 +65,10 @@ func DecodeUsed(row []value.Value, s state.Schema, key, val []byte, used []bool)
 	}
 	return row, err
 }
+
+// IsUnfit reports whether a decoder's error stands for an unfit value of a state. Only a state of rows can be the copy
+// of a database's table. In any other state, the tag of an unfit value is corruption.
+func IsUnfit(s state.Schema, err error) bool { return s.Kind == "rows" && value.IsUnfit(err) }
 
 // Unfit returns the error for a read of a value that its declared type cannot hold. column is an index in Columns.
 func Unfit(s state.Schema, column int, cause error) error {
@@ -99,7 +103,7 @@ func isInvalidJSON(v value.Value) bool {
 }
 
 func decode(row []value.Value, s state.Schema, key, val []byte, used []bool) ([]value.Value, error) {
-	ignored := func(column int, err error) bool { return used != nil && !used[column] && value.IsUnfit(err) }
+	ignored := func(column int, err error) bool { return used != nil && !used[column] && IsUnfit(s, err) }
 	for i := range s.Key {
 		v, rest, err := value.DecodeKey(key)
 		if err != nil && !ignored(i, err) {

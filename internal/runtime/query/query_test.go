@@ -9,7 +9,9 @@ import (
 )
 
 func TestAnUnfitValueFailsOnlyItsReaders(t *testing.T) {
-	s := state.Schema{Name: "t", Key: []state.Column{{Name: "day"}}, Values: []state.Column{{Name: "due"}, {Name: "n"}}}
+	s := state.Schema{
+		Name: "t", Kind: "rows", Key: []state.Column{{Name: "day"}}, Values: []state.Column{{Name: "due"}, {Name: "n"}},
+	}
 	key := value.AppendKeyUnfit(nil, []byte("20266-01-01"))
 	stored := value.AppendBinary(value.AppendBinaryUnfit(nil, []byte("20266-01-02")), value.IntOf(7))
 	if row, err := DecodeUsed(nil, s, key, stored, []bool{false, false, true}); err != nil || row[2].Int() != 7 {

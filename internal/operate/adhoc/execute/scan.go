@@ -377,7 +377,7 @@ func (s *scan) decode(
 	all func(*vec.Column, vec.Type, [][]byte) (int, error), one func([]byte) (value.Value, []byte, error),
 ) (err error) {
 	for i := 0; c == nil && i < len(rows); i++ {
-		if _, rows[i], err = one(rows[i]); err != nil && !value.IsUnfit(err) {
+		if _, rows[i], err = one(rows[i]); err != nil && !query.IsUnfit(s.table.Schema, err) {
 			return s.damaged(err)
 		}
 	}
@@ -387,9 +387,9 @@ func (s *scan) decode(
 	switch _, err = all(c, c.Type, rows); {
 	case err == nil:
 		return nil
-	case value.IsUnfit(err):
+	case query.IsUnfit(s.table.Schema, err):
 		return query.Unfit(s.table.Schema, position, err)
-	case errors.Is(err, value.ErrCorrupt):
+	case errors.Is(err, value.ErrCorrupt), value.IsUnfit(err):
 		return s.damaged(err)
 	}
 	return Invalid(pgerror.Errorf(pgerror.NumericValueOutOfRange,
