@@ -21,6 +21,11 @@ import (
 
 // This file checks that the rows of PostgreSQL's tables arrive, in each language.
 
+// sendEarly makes the server send even small transactions before their commit.
+const sendEarly = `DO $$ BEGIN
+	EXECUTE format('ALTER DATABASE %I SET logical_decoding_work_mem = %L', current_database(), '64kB');
+END $$`
+
 // randomChange returns a statement on one of the tables of TestPostgresRandomTransactions.
 func randomChange(rng *rand.Rand) string {
 	key, other, n := rng.IntN(12), rng.IntN(12), rng.IntN(4)
@@ -62,6 +67,7 @@ func TestPostgresRandomTransactions(t *testing.T) {
 		CREATE TABLE visits0 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 		CREATE TABLE visits1 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 1);
 		CREATE TABLE unvisited (id int PRIMARY KEY, a text)`)
+	r.sql(sendEarly)
 	const unvisited = "SELECT id, md5(a) AS a FROM docs WHERE id NOT IN (SELECT id FROM visits)"
 	r.declare("SET batch.max_records = 25; CREATE TABLE unvisited WITH (connector = 'postgres', table = 'unvisited', key = 'id') AS "+unvisited+";",
 		tables,
@@ -79,7 +85,8 @@ func TestPostgresRandomTransactions(t *testing.T) {
 		for range 15 {
 			transactions = append(transactions, "BEGIN")
 			for range 1 + rng.IntN(8) {
-				transactions = append(transactions, randomChange(rng))
+				savepoint := []string{"%s", "%s", "SAVEPOINT s; %s", "SAVEPOINT s; %s; ROLLBACK TO s"}[rng.IntN(4)]
+				transactions = append(transactions, fmt.Sprintf(savepoint, randomChange(rng)))
 			}
 			transactions = append(transactions, []string{"COMMIT", "COMMIT", "COMMIT", "ROLLBACK"}[rng.IntN(4)])
 		}

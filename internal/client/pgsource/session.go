@@ -37,6 +37,9 @@ type Receiver struct {
 	copyFaults  map[string]copyFault           // by source
 	lockedOut   time.Time                      // when a change of the publication has last waited for a lock in vain
 
+	// onlyCommitted says that sessions no longer ask for transactions before their commit. Only Run uses it.
+	onlyCommitted bool
+
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
 	unread   []sample // of the log that has not been received, oldest first
