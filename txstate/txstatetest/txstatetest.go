@@ -60,7 +60,7 @@ func Simple(txid batch.Txid, epoch batch.Epoch) (txstate.Entry, []txstate.SavedP
 	return e, []txstate.SavedPosition{{Position: r.Position(), EventTime: txstate.NoTime, MovedAt: at, Txid: txid, Joined: 1}}
 }
 
-// EntryGen generates random entries. It sets every field except Counts.Dead, Semantics, HeldSinks and Suspensions.
+// EntryGen generates random entries that use every field.
 func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry] {
 	return rapid.Custom(func(t *rapid.T) txstate.Entry {
 		e := txstate.Entry{
@@ -79,12 +79,13 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Counts: txstate.Counts{
 				Read: rapid.Int64().Draw(t, "read"), Filtered: rapid.Int64Min(txstate.Uncounted).Draw(t, "filtered"), Rejected: rapid.Int64().Draw(t, "rejected"),
 				Late: rapid.Int64().Draw(t, "late"), Future: rapid.Int64().Draw(t, "future"),
+				Dead: rapid.Int64().Draw(t, "dead"),
 			},
 			States:    rapid.SliceOfN(rapid.Custom(drawStateDigest), 1, 3).Draw(t, "states"),
 			Statics:   rapid.SliceOfN(rapid.Custom(drawStatic), 1, 3).Draw(t, "statics"),
 			Sinks:     rapid.SliceOfN(rapid.Custom(drawSink), 1, 3).Draw(t, "sinks"),
 			Refusals:  rapid.SliceOfN(rapid.Custom(drawRefusal), 1, 3).Draw(t, "refusals"),
-			Corrected: rapid.SliceOfN(rapid.String(), 1, 2).Draw(t, "corrected"),
+			Corrected: optionalList(rapid.String()).Draw(t, "corrected"),
 			Chain:     rapid.Uint64().Draw(t, "chain"),
 			Build:     rapid.String().Draw(t, "build"),
 			Plan:      rapid.Uint64().Draw(t, "plan"),
@@ -93,6 +94,9 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 				Plan: durationGen().Draw(t, "plan took"), Read: durationGen().Draw(t, "read took"),
 				Process: durationGen().Draw(t, "process took"), Commit: durationGen().Draw(t, "commit took"),
 			},
+			Semantics:   txstate.Semantics(rapid.Uint32Max(uint32(txstate.CurrentSemantics)).Draw(t, "semantics")),
+			HeldSinks:   optionalList(rapid.String()).Draw(t, "held sinks"),
+			Suspensions: optionalList(rapid.Custom(drawSuspension)).Draw(t, "suspensions"),
 		}
 		if e.Imported == "" {
 			e.Migrated = rapid.SampledFrom([][]string{nil, {"accept"}, {"rename a=b", "drop c"}}).Draw(t, "migrated")
@@ -112,6 +116,11 @@ func PositionGen() *rapid.Generator[txstate.SavedPosition] {
 			Joined:    batch.Txid(rapid.Uint64().Draw(t, "joined")),
 		}
 	})
+}
+
+// optionalList generates a short list or nil. A store may choose an entry's format by the lists that it has.
+func optionalList[T any](element *rapid.Generator[T]) *rapid.Generator[[]T] {
+	return rapid.OneOf(rapid.Just[[]T](nil), rapid.SliceOfN(element, 1, 3))
 }
 
 func timeGen() *rapid.Generator[time.Time] {
@@ -168,6 +177,10 @@ func drawRefusal(t *rapid.T) txstate.Refusal {
 		Task:  batch.Partition{Source: text("source"), Topic: text("topic"), Number: rapid.Int32().Draw(t, "number")},
 		Index: rapid.Int64().Draw(t, "index"), Digest: rapid.Uint64().Draw(t, "digest"),
 	}
+}
+
+func drawSuspension(t *rapid.T) txstate.Suspension {
+	return txstate.Suspension{Operator: rapid.String().Draw(t, "operator"), Cause: rapid.String().Draw(t, "cause")}
 }
 
 func drawSink(t *rapid.T) txstate.SinkDigest {
