@@ -64,8 +64,8 @@ func New(brokers ...string) *Cluster {
 // KAFKA_SASL_TOKEN_FILE; KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE.
 // AWS_MSK_IAM uses the standard AWS variables.
 //
-// A missing or invalid setting is reported only when a source is opened, so a pipeline can be built and tested with its
-// own records without a cluster.
+// A missing or invalid setting is reported only when a source or a sink is opened, so a pipeline can be built and
+// tested with its own records without a cluster.
 func FromEnv() *Cluster {
 	c := New()
 	for b := range strings.SplitSeq(os.Getenv("KAFKA_BROKERS"), ",") {

@@ -34,8 +34,8 @@ func EncodeLetter(l *deadletter.Letter, r *sink.Record) error {
 
 // ReadLetters reads a pipeline's dead letters from the target's topic.
 func (t Target[T]) ReadLetters(ctx context.Context, env emitter.Env, pipeline string, yield func(*deadletter.Letter) error) error {
-	if t.err != nil {
-		return t.err
+	if err := t.checkSettings(); err != nil {
+		return err
 	}
 	return ReadLetters(ctx, t.cluster.cfg, t.cfg.Topic, env, pipeline, yield)
 }

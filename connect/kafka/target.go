@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -93,8 +94,12 @@ func Records[T any](c *Cluster, topic string, encode func(v T, r *sink.Record) e
 }
 
 func newTarget[T any](c *Cluster, topic, form string) Target[T] {
-	return Target[T]{cluster: c, cfg: kafkasink.Config{Topic: topic}, form: form, err: c.err}
+	return Target[T]{cluster: c, cfg: kafkasink.Config{Topic: topic}, form: form}
 }
+
+// checkSettings returns an error if the target or its cluster is misconfigured. Encoding checks only t.err, so that
+// tests need no settings for the cluster.
+func (t Target[T]) checkSettings() error { return cmp.Or(t.err, t.cluster.err) }
 
 // TopicBy writes each value to the topic that f returns, or to the target's own topic if f returns "". The sink's
 // progress is still tracked on the target's own topic, which must exist.
@@ -230,16 +235,16 @@ func (t Target[T]) Encode(v T, r *sink.Record) error {
 
 // Open returns the sink for one run. It does no network I/O.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
-	if t.err != nil {
-		return nil, t.err
+	if err := t.checkSettings(); err != nil {
+		return nil, err
 	}
 	return NewSink(t.cluster.cfg, t.cfg, pipeline, name, env)
 }
 
 // Check implements doctor.Checker.
 func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
-	if t.err != nil {
-		return []doctor.Finding{doctor.Of("kafka", t.err)}
+	if err := t.checkSettings(); err != nil {
+		return []doctor.Finding{doctor.Of("kafka", err)}
 	}
 	found := CheckSink(ctx, t.cluster.cfg, t.cfg, env.Pipeline, env.Sink)
 	if ch, ok := t.head.(doctor.Checker); ok {
@@ -254,8 +259,8 @@ func (t Target[T]) Transactions(pipeline, name string) (sink.Transactions, error
 	if t.cfg.Plain {
 		return nil, nil //nolint:nilnil // there are none
 	}
-	if t.err != nil {
-		return nil, t.err
+	if err := t.checkSettings(); err != nil {
+		return nil, err
 	}
 	return SinkTransactions(t.cluster.cfg, t.cfg, pipeline, name)
 }
