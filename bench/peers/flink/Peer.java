@@ -112,6 +112,9 @@ public class Peer {
     Files.createDirectories(work.resolve("tmp"));
     Files.createDirectories(work.resolve("rocksdb"));
     Configuration c = new Configuration();
+    c.setString("rest.bind-address", "127.0.0.1");
+    c.setString("jobmanager.bind-host", "127.0.0.1");
+    c.setString("taskmanager.bind-host", "127.0.0.1");
     c.setString("state.backend.type", "rocksdb");
     c.setString("execution.checkpointing.incremental", "true");
     c.setString("execution.checkpointing.storage", "filesystem");
