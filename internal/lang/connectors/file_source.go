@@ -20,7 +20,10 @@ func FileSourceSettings() []connector.Setting {
 			Doc: "Files, directories or glob patterns. See [files.md](files.md).",
 		},
 		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
-		{Name: "encoding", Kind: connector.String, Default: "UTF-8 or UTF-16", Doc: "For example `windows-1252`."},
+		{
+			Name: "encoding", Kind: connector.String, Default: "detected",
+			Doc: "Needed for any encoding other than UTF-8, UTF-16 and UTF-32, such as `windows-1252`.",
+		},
 		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
 		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
 		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line number."},

@@ -148,7 +148,7 @@ func KafkaConnection(shared bool) []connector.Setting {
 			{Name: "password_file", Kind: connector.String, Doc: "A password file."},
 			{
 				Name: "token_file", Kind: connector.String,
-				Doc: "`OAUTHBEARER`: a token file, reread when the token expires.",
+				Doc: "`OAUTHBEARER`: a token file, read for each authentication.",
 			},
 			{
 				Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: the client principal, `NAME@REALM`.",

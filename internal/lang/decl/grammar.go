@@ -32,7 +32,7 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 			migrationField(),
 			connectionsField(),
 			keeperField(),
-			OnBadRecord("The default policy for records that fail decoding or a step."),
+			defaultPolicyField(),
 			{
 				Name: "rejected", Kind: setting.Object,
 				Doc: "The retention of the state `_rejected`, which holds skipped and late rows.",
@@ -66,13 +66,21 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 	}
 }
 
-// OnBadRecord returns the setting on_bad_record, whose description begins with doc.
+// OnBadRecord returns the setting on_bad_record for a part of the pipeline, with the description doc.
 func OnBadRecord(doc string) *setting.Field {
 	return &setting.Field{
-		Name: "on_bad_record", Kind: setting.Enum, Enum: []string{"stop", "skip", "dead_letter"}, Default: "stop",
-		Doc: doc + " `stop` fails with the record's location and cause before its batch is applied; `skip` stores it " +
-			"in `_rejected`; `dead_letter` sends it to `dead_letters`.",
+		Name: "on_bad_record", Kind: setting.Enum, Enum: []string{"stop", "skip", "dead_letter"},
+		Default: "the pipeline's", Doc: doc,
 	}
+}
+
+// defaultPolicyField returns the setting on_bad_record of the whole pipeline.
+func defaultPolicyField() *setting.Field {
+	f := OnBadRecord("The default policy for records that fail decoding or a step. `stop` fails with the record's " +
+		"location and cause before its batch is applied; `skip` stores it in `_rejected`; `dead_letter` sends it to " +
+		"`dead_letters`.")
+	f.Default = "stop"
+	return f
 }
 
 func stateField() *setting.Field {

@@ -16,13 +16,18 @@ type settingsTable struct {
 }
 
 type settingRow struct {
-	name     string
-	required bool
-	markdown string
+	name         string
+	required     bool
+	value        string
+	defaultValue string
+	description  string
 }
 
+// shortDescription is the length in bytes up to which a description is repeated, because a link would save little.
+const shortDescription = 60
+
 // writeTable describes settings. A group of them that an earlier table describes in the same words is only named, with
-// a link to that table. A single setting is repeated, since a link would save nothing.
+// a link to that table. A single setting keeps its row.
 func (p *referencePage) writeTable(path string, settings []*setting.Field) {
 	var rows []settingRow
 	for _, c := range settings {
@@ -38,9 +43,8 @@ func (p *referencePage) writeTable(path string, settings []*setting.Field) {
 		rows = slices.DeleteFunc(rows, shared.has)
 	}
 	if len(rows) > 0 {
-		table := settingsTable{section: p.section, rows: rows}
-		p.tables = append(p.tables, table)
-		paragraphs = append(paragraphs, table.markdown())
+		paragraphs = append(paragraphs, p.markdownOf(rows))
+		p.tables = append(p.tables, settingsTable{section: p.section, rows: rows})
 	}
 	p.out.WriteString(strings.Join(paragraphs, "\n"))
 }
@@ -51,13 +55,16 @@ func (p *referencePage) rowOf(path string, c *setting.Field) settingRow {
 		def = "**required**"
 	}
 	doc := c.Doc
-	if c.Example != "" && !strings.Contains(c.Example, "\n") {
+	shownInText := strings.Contains(referenceText, c.Example)
+	if c.Example != "" && !strings.Contains(c.Example, "\n") && !shownInText {
 		doc += " Example: `" + c.Example + "`"
 	}
 	return settingRow{
-		name:     c.Name,
-		required: c.Required,
-		markdown: fmt.Sprintf("| `%s` | %s | %s | %s |\n", c.Name, p.valueOf(path, c), def, doc),
+		name:         c.Name,
+		required:     c.Required,
+		value:        p.valueOf(path, c),
+		defaultValue: def,
+		description:  doc,
 	}
 }
 
@@ -75,14 +82,30 @@ func (p *referencePage) largestSharedGroup(rows []settingRow) settingsTable {
 
 func (t settingsTable) has(r settingRow) bool { return slices.Contains(t.rows, r) }
 
-func (t settingsTable) markdown() string {
+func (p *referencePage) markdownOf(rows []settingRow) string {
 	var b strings.Builder
 	b.WriteString("| setting | value | default | description |\n|---|---|---|---|\n")
-	for _, r := range t.rows {
-		b.WriteString(r.markdown)
+	for _, r := range rows {
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", r.name, r.value, r.defaultValue, p.descriptionOf(r))
 	}
 	return b.String()
 }
+
+// descriptionOf returns the description of a setting, or a link to an earlier table that has the same long one.
+func (p *referencePage) descriptionOf(r settingRow) string {
+	if len(r.description) <= shortDescription {
+		return r.description
+	}
+	same := func(earlier settingRow) bool { return earlier.name == r.name && earlier.description == r.description }
+	for _, table := range p.tables {
+		if slices.ContainsFunc(table.rows, same) {
+			return "See " + table.link() + "."
+		}
+	}
+	return r.description
+}
+
+func (t settingsTable) link() string { return fmt.Sprintf("[%s](#%s)", t.section, anchorOf(t.section)) }
 
 // crossReference returns a line that names the settings and links to the section that describes them.
 func (t settingsTable) crossReference() string {
@@ -94,5 +117,5 @@ func (t settingsTable) crossReference() string {
 		}
 		names = append(names, name)
 	}
-	return fmt.Sprintf("Settings as in [%s](#%s): %s.\n", t.section, anchorOf(t.section), strings.Join(names, ", "))
+	return fmt.Sprintf("Settings as in %s: %s.\n", t.link(), strings.Join(names, ", "))
 }

@@ -115,6 +115,19 @@ func TestReferenceDescribesAGroupOnce(t *testing.T) {
 	}
 }
 
+func TestReferenceHasALongDescriptionOnce(t *testing.T) {
+	doc := strings.Repeat("x", shortDescription) + "."
+	p := &referencePage{section: "First server"}
+	p.writeTable("", []*setting.Field{{Name: "user", Kind: setting.String, Doc: doc}})
+	p.section = "Second server"
+	p.writeTable("", []*setting.Field{{Name: "user", Kind: setting.String, Default: "admin", Doc: doc}})
+
+	const want = "| `user` | text | admin | See [First server](#first-server). |\n"
+	if got := p.out.String(); strings.Count(got, doc) != 1 || !strings.HasSuffix(got, want) {
+		t.Errorf("want the description once, and then the row %q:\n%s", want, got)
+	}
+}
+
 // The examples are parts of a file: some of its sections, or a list of steps.
 func TestReferenceExamplesFitTheGrammar(t *testing.T) {
 	var schema map[string]any

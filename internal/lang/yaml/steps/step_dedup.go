@@ -18,7 +18,7 @@ func dedupKind() stepKind {
 			Fields: append([]*setting.Field{
 				{
 					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Required: true,
-					Doc: "The key fields. Null is a distinct value.",
+					Doc: "The key fields. Null equals null.",
 				},
 				{
 					Name: "keep", Kind: setting.Enum, Enum: []string{"first", "last"}, Default: "first",

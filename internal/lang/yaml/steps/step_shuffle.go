@@ -152,7 +152,7 @@ func limitKind() stepKind {
 				{
 					Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
 					Default: "none: one group", Example: "per: [customer]",
-					Doc: "Applies the limit per combination of these fields. Null is a distinct value.",
+					Doc: "Applies the limit per combination of these fields. Null equals null.",
 				},
 			}},
 		},

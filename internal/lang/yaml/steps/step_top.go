@@ -36,7 +36,7 @@ func topKind() stepKind {
 				},
 				{
 					Name: "offset", Kind: setting.Int, Default: "0",
-					Doc: "How many ranks are skipped first. They count towards the limit of `rows`.",
+					Doc: "How many ranks are skipped first. `offset` plus `rows` is at most 10,000.",
 				},
 				{
 					Name: "per", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
