@@ -124,7 +124,7 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	server := cfg.Sources[0].Server
 	marks := make(marks, 1)
 	cfg.Marked = marks.put
-	cfg.NewScratchFile = func() (spill.File, error) { return cfg.DB().NewSpillFile() }
+	cfg.NewScratchFile = func() (spill.File, error) { return newScratchFile(cfg.DB()) }
 	in := &Inbox{
 		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
