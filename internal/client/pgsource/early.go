@@ -80,6 +80,9 @@ func (d *decoder) applyKept(ctx context.Context) error {
 	if err != nil {
 		return d.fallBackOn(err)
 	}
+	if err := d.checkDefinitions(ctx, d.uncommitted.open[d.xid].began); err != nil {
+		return err
+	}
 	// The transaction describes all its relations itself, and must not replace descriptions that have arrived since.
 	latest := d.relations
 	d.relations = map[uint32]*announced{}
@@ -97,6 +100,29 @@ func (d *decoder) applyKept(ctx context.Context) error {
 		d.feedback.messages.Add(1)
 	}
 	return context.Cause(ctx)
+}
+
+// checkDefinitions falls back unless our tables have kept their definitions since the current transaction began.
+//
+// A server that notices the rollback of a subtransaction while it sends a block discards the rest of that block,
+// including the news that others have changed the catalog. It decodes the remaining changes with the old catalog, and so
+// omits the rows of a new partition, for example. The stream need not show any sign of that rollback.
+func (d *decoder) checkDefinitions(ctx context.Context, began pgoutput.LSN) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.reviewIfChanged(ctx); err != nil {
+		return err
+	}
+	for _, t := range d.tables {
+		known := d.state.Tables[t.Source]
+		if known == nil || d.commit < known.Point { // its changes are not taken
+			continue
+		}
+		if known.SeenSince == 0 || known.SeenSince > began {
+			return d.fallBackOn(fmt.Errorf("the definition of table %s may have changed during a large transaction", t.Source))
+		}
+	}
+	return nil
 }
 
 func (d *decoder) applyPage(ctx context.Context, frames []keptFrame) error {

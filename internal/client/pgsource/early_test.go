@@ -3,6 +3,7 @@
 package pgsource
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type scratch struct {
 	created, open atomic.Int32
 	// If these are not 0, writes and reads fail beyond that offset.
 	writable, readable int64
+	// damages makes writes change the value 1234.
+	damages bool
 }
 
 type scratchFile struct {
@@ -45,6 +48,9 @@ func (f *scratchFile) Write(b []byte) (int, error) {
 	f.size += int64(len(b))
 	if f.of.writable != 0 && f.size > f.of.writable {
 		return 0, errors.New("the disk is full")
+	}
+	if f.of.damages {
+		b = bytes.ReplaceAll(b, []byte("1234"), []byte("1235"))
 	}
 	return f.File.Write(b)
 }
@@ -190,11 +196,10 @@ func TestEarlyTransactionsEqualCommittedOnes(t *testing.T) {
 		`x: DO $$ BEGIN FOR i IN 1..1500 LOOP BEGIN
 			INSERT INTO a VALUES (nextval('ids') + 0 / (i % 3));
 		EXCEPTION WHEN division_by_zero THEN END; END LOOP; END $$`,
-		// Definitions change between blocks, and within a transaction.
-		"x: BEGIN;" + a, "y: ALTER TABLE b ADD n int", "y:" + few, "x:" + b + "COMMIT", "y:" + few,
-		"x: BEGIN;" + b + "ALTER TABLE b DROP n;" + b + "COMMIT", "y:" + few,
-		"x: BEGIN; ALTER TABLE b ADD n int;" + b + "ROLLBACK", "y:" + few,
-		"x: BEGIN; TRUNCATE a;" + a + "SAVEPOINT p; TRUNCATE b;" + b + "COMMIT",
+		// Descriptions that are rolled back do not apply to others, and the definitions of other tables do not matter.
+		"y: BEGIN;" + a, "x: BEGIN; ALTER TABLE b DROP id, ADD n int, ADD id text;" + b, "x: ROLLBACK", "w:" + few,
+		"x: BEGIN; SAVEPOINT p; ALTER TABLE b RENAME id TO n;" + b, "x: ROLLBACK TO p", "w:" + few, "x: ROLLBACK",
+		"w: TRUNCATE other", "y:" + b + "COMMIT",
 		// Large values, updates, deletes, messages, and a transaction with nothing for us.
 		"x: BEGIN;" + insertLargeValues + "UPDATE a SET id = -id; SELECT pg_logical_emit_message(true, 'p', 'x')",
 		"x: SELECT pg_logical_emit_message(false, 'p', 'x'); DELETE FROM a; COMMIT", "x:" + insertRows("other", 1200),
@@ -219,8 +224,9 @@ func TestEarlyTransactionWithUnreportedRollback(t *testing.T) {
 func TestEarlyTransactionFallsBack(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(*twins){
-		"write": func(w *twins) { w.scratch.writable = 50000 },
-		"read":  func(w *twins) { w.scratch.readable = 50000 },
+		"write":  func(w *twins) { w.scratch.writable = 50000 },
+		"read":   func(w *twins) { w.scratch.readable = 50000 },
+		"damage": func(w *twins) { w.scratch.damages = true },
 		"savepoint": func(w *twins) {
 			w.writeLive("x: BEGIN; SAVEPOINT p;"+insertRows("a", 1200), "x: ROLLBACK TO p;"+insertRows("a", 1)+"COMMIT")
 		},
@@ -234,7 +240,61 @@ func TestEarlyTransactionFallsBack(t *testing.T) {
 	}
 }
 
-// See errPartlyRolledBack. The server omits the rows of an attached partition, and fails on those of a created one.
+func TestEarlyTransactionWithChangedDefinitions(t *testing.T) {
+	t.Parallel()
+	a, b := insertRows("a", 1200), insertRows("b", 1200)
+	w := newTwins(t, testenv.Postgres(t))
+	for _, steps := range [][]string{
+		{"x: BEGIN;" + a, "y: ALTER TABLE b ADD n int", "x:" + b + "COMMIT"},
+		{"x: BEGIN;" + b + "ALTER TABLE b REPLICA IDENTITY FULL;" + b + "COMMIT"},
+		{"x: BEGIN; TRUNCATE a;" + a + "SAVEPOINT p; TRUNCATE b;" + b + "COMMIT"},
+	} {
+		w.write(steps...)
+		w.agree(true)
+		w.onlyCommitted = false
+	}
+	// A change that was found before a transaction began does not matter.
+	w.write("x:" + a + b)
+	w.agree(false)
+	// The commit finds a change that no earlier check has found.
+	w.during(func(catchUp func()) {
+		w.write("x: BEGIN;" + a)
+		catchUp()
+		w.write("y: ALTER TABLE b ADD o int", "x:"+b+"COMMIT")
+		w.until(func() bool { return w.scratch.open.Load() == 0 })
+	})
+	w.agree(true)
+}
+
+const partitionB = "DROP TABLE b; CREATE TABLE b (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE spare (id int PRIMARY KEY)"
+
+// The server notices the rollback at the last change of a spilled subtransaction that has no rows for us, and reports
+// nothing. The partition is still empty when the receiver finds it, so it is not copied either.
+func TestEarlyTransactionThatMissesAChangeWithoutATrace(t *testing.T) {
+	t.Parallel()
+	w := newTwins(t, testenv.Postgres(t), partitionB, "CREATE TABLE uncached (id int)")
+	w.write("x: BEGIN;"+insertRows("a", 1)+insertRows("other", 1200),
+		"x: SAVEPOINT p;"+insertRows("other", 6000)+insertRows("uncached", 1))
+	w.catchUp() // the next session makes the server spill all that
+	w.write("y: ALTER TABLE b ATTACH PARTITION spare DEFAULT", "x: ROLLBACK TO p")
+	w.oracle.catchUp()
+	w.writeLive("y:"+insertRows("a", 1), "x:"+insertRows("b", 1)+"COMMIT")
+	w.agree(true)
+}
+
+// A transaction that is decoded with an old catalog leaves nothing of it in the server's caches.
+func TestEarlyTransactionThatMissesAChangeHarmsNoOther(t *testing.T) {
+	t.Parallel()
+	w := newTwins(t, testenv.Postgres(t), partitionB)
+	w.write("x: BEGIN;"+insertRows("a", 1)+"SAVEPOINT p;"+insertRows("other", 1), "y: ALTER TABLE b ATTACH PARTITION spare DEFAULT",
+		"x:"+insertRows("other", 1200)+"ROLLBACK TO p")
+	w.oracle.catchUp()
+	many, one := insertRows("b", 1200), insertRows("b", 1)
+	w.writeLive("y:"+insertRows("a", 1), "x:"+many, "y:"+one, "x: ROLLBACK", "y:"+one)
+	w.agree(w.onlyCommitted) // on a busy server, the ALTER TABLE itself may arrive early
+}
+
+// See checkDefinitions. The server omits the rows of an attached partition, and fails on those of a created one.
 func TestEarlyTransactionThatMissesAChangeOfTheCatalog(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]string{
@@ -242,8 +302,7 @@ func TestEarlyTransactionThatMissesAChangeOfTheCatalog(t *testing.T) {
 		"created":  "CREATE TABLE added PARTITION OF b DEFAULT",
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newTwins(t, testenv.Postgres(t),
-				"DROP TABLE b; CREATE TABLE b (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE spare (id int PRIMARY KEY)")
+			w := newTwins(t, testenv.Postgres(t), partitionB)
 			w.write("x: BEGIN;"+insertRows("a", 1)+"SAVEPOINT p;"+insertRows("other", 1), "y:"+change,
 				"x:"+insertRows("other", 1200)+"ROLLBACK TO p;"+insertRows("b", 1)+"COMMIT; DELETE FROM b")
 			w.agree(true)
@@ -253,11 +312,23 @@ func TestEarlyTransactionThatMissesAChangeOfTheCatalog(t *testing.T) {
 
 func TestEarlyPreparedTransactions(t *testing.T) {
 	t.Parallel()
-	w := newTwins(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"), testenv.Set("max_prepared_transactions", "2")))
+	w := newTwins(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"), testenv.Set("max_prepared_transactions", "300")))
 	a := insertRows("a", 1200)
 	w.writeLive("x: BEGIN; SAVEPOINT p;"+a+"SAVEPOINT q;"+a, "x: PREPARE TRANSACTION 'x'",
 		"y: BEGIN;"+a+"PREPARE TRANSACTION 'y'", "z:"+a, "z: ROLLBACK PREPARED 'y'", "z: COMMIT PREPARED 'x'")
 	w.agree(false)
+
+	// They need no connections, so they are also the cheapest way to reach the limit.
+	fillBlock := insertRows("a", 1) + "SELECT pg_logical_emit_message(true, 'p', repeat('x', 70000));"
+	for _, n := range []int{maxUncommitted, maxUncommitted + 1} {
+		for i := range n {
+			w.write(fmt.Sprintf("x: BEGIN; %s PREPARE TRANSACTION '%d'", fillBlock, i))
+		}
+		for i := range n {
+			w.write(fmt.Sprintf("x: COMMIT PREPARED '%d'", i))
+		}
+		w.agree(n > maxUncommitted)
+	}
 }
 
 func TestRandomEarlyTransactions(t *testing.T) {

@@ -144,7 +144,12 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 				known.Empty = append(known.Empty, leaf.OID)
 			}
 		}
-		known.Seen = seen
+		known.redefine(seen)
+	}
+	if known.SeenSince == 0 {
+		if known.SeenSince, err = s.emitMessage(ctx); err != nil {
+			return false, err
+		}
 		changed = true
 	}
 	known.Horizon = horizon // not worth a write, because an older one is right too

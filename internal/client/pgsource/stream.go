@@ -168,7 +168,7 @@ func (d *decoder) apply(ctx context.Context) error {
 	case pgoutput.Commit:
 		return d.endTransaction(ctx, m.LSN, m.Time)
 	case pgoutput.StreamStart:
-		return d.fallBackOn(d.uncommitted.startBlock(m.XID, m.First))
+		return d.fallBackOn(d.uncommitted.startBlock(m.XID, m.First, m.Start))
 	case pgoutput.StreamCommit:
 		return d.commitKept(ctx)
 	case pgoutput.StreamAbort:

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 	// pageBytes is the size at which a page ends.
 	pageBytes = 1 << 20
 
-	pageHeader  = 4     // the length of the rest of the page
+	pageHeader  = 4 + 4 // the length and the checksum of the rest of the page
 	frameHeader = 4 + 4 // the subtransaction and the length of the frame
 )
 
@@ -31,9 +33,10 @@ type uncommitted struct {
 
 // keptTransaction is a file of pages, each of which has whole frames.
 type keptTransaction struct {
-	xid  uint32
-	file spill.File // nil until it has a page
-	size int64
+	xid   uint32
+	began pgoutput.LSN // the position of its first change, or 0 if that is unknown
+	file  spill.File   // nil until it has a page
+	size  int64
 	// partlyRolledBack says that the server has reported the rollback of a subtransaction.
 	partlyRolledBack bool
 }
@@ -47,7 +50,7 @@ type keptFrame struct {
 func (u *uncommitted) inBlock() bool { return u.current != nil }
 
 // startBlock selects the transaction that add appends to, until endBlock.
-func (u *uncommitted) startBlock(xid uint32, first bool) error {
+func (u *uncommitted) startBlock(xid uint32, first bool, start pgoutput.LSN) error {
 	_, known := u.open[xid]
 	switch {
 	case first == known || u.newFile == nil:
@@ -55,7 +58,7 @@ func (u *uncommitted) startBlock(xid uint32, first bool) error {
 	case first && len(u.open) >= maxUncommitted:
 		return fmt.Errorf("more than %d large transactions are running", maxUncommitted)
 	case first:
-		u.open[xid] = &keptTransaction{xid: xid}
+		u.open[xid] = &keptTransaction{xid: xid, began: start}
 	}
 	u.current = u.open[xid]
 	return nil
@@ -97,6 +100,7 @@ func (u *uncommitted) writePage() error {
 		t.file = file
 	}
 	binary.BigEndian.PutUint32(u.page, uint32(len(u.page)-pageHeader))
+	binary.BigEndian.PutUint32(u.page[4:], crc32.ChecksumIEEE(u.page[pageHeader:]))
 	n, err := t.file.Write(u.page)
 	t.size += int64(n)
 	u.page = u.page[:0]
@@ -112,9 +116,7 @@ func (u *uncommitted) abort(xid, sub uint32) {
 	}
 }
 
-// errPartlyRolledBack refuses the frames of a transaction. It would not be enough to leave out those of the
-// subtransaction. A server that notices the rollback while it sends a block discards the rest of that block, including
-// the news that others have changed the catalog. It can then omit later rows, such as those of a new partition.
+// errPartlyRolledBack refuses the frames of a transaction.
 var errPartlyRolledBack = errors.New("a large transaction was rolled back to a savepoint")
 
 // pages returns a reader of a transaction's frames.
@@ -167,6 +169,9 @@ func (r *pageReader) next() ([]keptFrame, error) {
 	r.page = slices.Grow(r.page[:0], int(size))[:size]
 	if _, err := io.ReadFull(&r.rest, r.page); err != nil {
 		return nil, err
+	}
+	if crc32.ChecksumIEEE(r.page) != binary.BigEndian.Uint32(header[4:]) {
+		return nil, errDamagedPage
 	}
 	r.frames = r.frames[:0]
 	for rest := r.page; len(rest) > 0; {

@@ -82,6 +82,8 @@ type Message struct {
 	// LSN is where the commit record begins for Begin, and where it ends for Commit. For Keepalive, it is the end of
 	// the log that the server has decoded. For Logical, it is the result of pg_logical_emit_message.
 	LSN LSN
+	// Start is the position of the block's first change, for StreamStart. It is 0 if a replication origin follows.
+	Start LSN
 	// CommitStart is where the commit record begins, for Commit. StreamCommit has all the fields of Commit.
 	CommitStart LSN
 	// Time is that of the commit, for Commit.
@@ -130,7 +132,8 @@ func (m *Message) decode(frame []byte, inBlock bool) error {
 		r.uint64() // the server's clock
 		m.Reply = r.byte() != 0
 	case 'w':
-		r.take(3 * 8) // two positions and the server's clock
+		m.Start = LSN(r.uint64())
+		r.take(2 * 8) // the end of the log and the server's clock
 		m.decodeKind(&r, inBlock)
 		m.decodePlugin(&r)
 	default:
