@@ -238,6 +238,10 @@ func TestUnknownVersions(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(appendEntry(nil, &goldenEntry))
+	latest := goldenEntry.Clone()
+	latest.HeldSinks = []string{"out"}
+	latest.Suspensions = []txstate.Suspension{{Operator: "join.1", Cause: "is late"}}
+	f.Add(appendEntry(nil, &latest))
 	f.Add(appendPosition(nil, &goldenPosition))
 	f.Add(appendStatic(nil, &StaticTable{Parts: []StaticPart{{Partition: goldenPartition, Fields: []string{"a"}}}}))
 	f.Add(floorMark{txid: 3}.encode())

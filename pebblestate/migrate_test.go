@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -11,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/txstatetest"
@@ -159,15 +161,25 @@ func TestAGarbledPlanIsRefused(t *testing.T) {
 	}
 }
 
+// FuzzDecodePlan checks that a plan survives a round trip. Its bytes may differ, because compression is optional.
 func FuzzDecodePlan(f *testing.F) {
 	p := Plan{Sum: 7, Definition: []byte(`{"states":[]}`)}
 	f.Add(planKey(7), appendPlan(nil, &p))
+	compressed := enc.AppendBytes([]byte{compressedPlanVersion}, compressPlan(p.Definition))
+	f.Add(planKey(7), enc.AppendUint64(compressed, p.check()))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if len(key) == 0 {
 			return
 		}
-		if p, err := decodePlan(key, value); err == nil && string(appendPlan(nil, &p)) != string(value) {
-			t.Errorf("%x is read as %+v", value, p)
+		p, err := decodePlan(key, value)
+		if err != nil {
+			return
+		}
+		if !bytes.HasSuffix(value, enc.AppendUint64(nil, p.check())) {
+			t.Errorf("%x is read as %+v, which has another checksum", value, p)
+		}
+		if again, err := decodePlan(key, appendPlan(nil, &p)); err != nil || !bytes.Equal(again.Definition, p.Definition) {
+			t.Errorf("%+v came back as %+v, %v", p, again, err)
 		}
 	})
 }
