@@ -49,6 +49,39 @@ func TestKafkaJournalNeedsNoDirectory(t *testing.T) {
 	j.refused(2, "either postgres or kafka")
 }
 
+func TestAnEmptyReplicaStartsFirstAfterAJournalIsAdded(t *testing.T) {
+	t.Parallel()
+	addJournal := func(t *testing.T) (*job, *brokers) {
+		t.Helper()
+		b := fakeBrokers(t)
+		b.topic("t", 1)
+		j := newJob(t, b, strings.Replace(wordsOnKafka, "ledger: {kafka: {lease: 60s}}\n", "", 1))
+		b.produce("t", "a", "b")
+		j.run(0)
+		b.deleteBelow("t", -1) // only the store has these records now
+		j.rewrite(b, wordsOnKafka)
+		return j, b
+	}
+	t.Run("its refusal leaves the journal empty", func(t *testing.T) {
+		j, b := addJournal(t)
+		empty := j.replica()
+		empty.haltsWith(batch.CodeStoreMissing)
+		empty.failsWith(batch.CodeStoreMissing, empty.runArgs("--standby")...)
+		b.produce("t", "a")
+		j.run(0)
+		empty.run(0)
+		empty.holds("counts", "a,2", "b,1")
+	})
+	t.Run("if it has begun the journal, the remedy keeps the data", func(t *testing.T) {
+		j, b := addJournal(t)
+		j.replica().run(0, "--fresh")
+		j.haltsWith(batch.CodeStoreForeign).says("keep this directory", "remove the journal")
+		b.drop(kafkajournal.Name("words"))
+		j.run(0)
+		j.replica().holds("counts", "a,1", "b,1")
+	})
+}
+
 func TestRemedyForStoreDamagedByALostKafkaJournal(t *testing.T) {
 	t.Parallel()
 	b, topic := fakeBrokers(t), kafkajournal.Name("words")

@@ -81,9 +81,15 @@ func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, 
 
 // diverged returns the error for a database whose history differs from that of the journal.
 func (db *DB) diverged(head txstate.JournalHead, why string) error {
+	const replaceJournal = "stop all processes of the pipeline, remove the journal and start this one first, " +
+		"as docs/reference/no-disk.md describes"
+	remedy := "to continue from the journal, move the directory away; to continue from the directory, " + replaceJournal
+	if head.End.Txid == 0 {
+		remedy = "the journal has no committed batch, so keep this directory unless you are starting over: " + replaceJournal
+	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 		fmt.Errorf("%s, at txid %d, is not a copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
-		"to continue from the journal, move the directory away; to continue from the directory, stop all processes of the pipeline, remove the journal and start this one first, as docs/reference/no-disk.md describes")
+		remedy)
 }
 
 func damagedJournal(o *Options, err error) error {

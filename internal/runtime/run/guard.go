@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -140,4 +141,37 @@ func (g guard) missing(mirror string, carried []txstate.Carried) error {
 		remedy.StoreMissing)
 	e.Pipeline = g.pipeline
 	return e
+}
+
+// guardJournal refuses to begin an empty journal with a new store while a mirror shows that the pipeline has run. The
+// term's guard would refuse that store too, but by then the journal would hold it, and would reject the real store.
+func (s *Supervisor) guardJournal(ctx context.Context) error {
+	journal := s.store.options.Journal
+	if journal == nil || s.cfg.Fresh || pebblestate.Present(s.cfg.Dir) {
+		return nil
+	}
+	if err := s.store.checkAside(ctx); err != nil {
+		return err
+	}
+	var head txstate.JournalHead
+	err := journal.Read(ctx, func(v txstate.JournalView) error {
+		head = v.Head()
+		return nil
+	})
+	if err != nil || !head.Empty() || head.End.Txid > 0 { // opening the store reports an interrupted image
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, directoryCheckLimit)
+	defer cancel()
+	ms, err := openMirrors(ctx, PlanOf(s), nil, s.log)
+	if err != nil {
+		return err
+	}
+	defer ms.close(ctx, s.log)
+	g := guard{mirrors: ms, dir: s.cfg.Dir, pipeline: s.cfg.Plan.Name, log: s.log}
+	err = g.neverRan(ctx)
+	if code := batch.CodeOf(err); code == batch.CodeStoreMissing || code == batch.CodeUnauthorized {
+		return err
+	}
+	return nil // the term retries an unreachable mirror, within the pipeline's limits
 }

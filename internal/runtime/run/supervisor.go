@@ -203,6 +203,9 @@ func (s *Supervisor) serve(ctx context.Context) error {
 
 // openStore opens the store for the next term. If check is not nil and fails, the store is closed again.
 func (s *Supervisor) openStore(ctx context.Context, check func(context.Context, *pebblestate.DB) error) error {
+	if err := s.guardJournal(ctx); err != nil {
+		return err
+	}
 	var snap txstate.Snapshot
 	db, err := s.promote(ctx)
 	if db != nil {
