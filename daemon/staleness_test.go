@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -70,6 +71,29 @@ func TestRemedyForStale(t *testing.T) {
 	j.succeeds("resume")
 	j.tells(readAfter(t, conn, "now", "SELECT 'sum ' || units FROM plain"), "sum 12")
 	j.awaitAnswer(conn, "SELECT 'sum ' || units FROM plain", "sum 12")
+}
+
+func TestARemovedViewExceedsEveryStalenessLimit(t *testing.T) {
+	t.Parallel()
+	j := salesJob(t, "CREATE MATERIALIZED VIEW total AS SELECT sum(units) AS units FROM sales;")
+	j.run(0)
+	j.put(filepath.Base(j.file), salesTable)
+	j.sells("2", "4,south,jam,1,2026-03-03T12:00:00Z")
+	j.run(0)
+	p := j.holding(anyPostgresPort)
+	conn := j.session()
+	j.awaitAnswer(conn, "SELECT 'sum ' || units FROM total", "sum 11")
+
+	j.acceptsStaleness(conn, "1h")
+	j.awaitAnswer(conn, "SELECT 'sum ' || sum(units) FROM sales", "sum 12")
+	j.tells(readAfter(t, conn, "off", "SELECT total.units FROM sales, total"), "total is no longer in the pipeline", "55000")
+	for _, path := range []string{"states/total", "states/total/rows", "states/total/download", "sql?q=TABLE+total"} {
+		for limit, want := range map[string]int{"1h": http.StatusServiceUnavailable, "": http.StatusOK} {
+			if status, _ := p.stalenessOf(path, limit); status != want {
+				t.Errorf("%s with the limit %q: status %d, want %d", path, limit, status, want)
+			}
+		}
+	}
 }
 
 // stalenessOf requests rows with a limit, and returns the status and the staleness of the response.

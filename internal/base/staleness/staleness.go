@@ -167,8 +167,15 @@ func FromContext(ctx context.Context) *Reader {
 	return new(Reader)
 }
 
-// Check fails with batch.CodeStale unless the reader accepts rows that depend on some sources.
-func (r *Reader) Check(sources []string) error {
+// Check fails with batch.CodeStale unless the reader accepts rows that depend on some sources. removed names the
+// states being read that are no longer in the pipeline. Nothing updates those, so their staleness is unknown.
+func (r *Reader) Check(sources []string, removed ...string) error {
+	if r.Limit > 0 && len(removed) > 0 {
+		return batch.NewError(batch.Transient, batch.CodeStale, "query",
+			fmt.Errorf("max_staleness is %s, and %s is no longer in the pipeline, so its rows are not up to date",
+				r.Limit, removed[0]),
+			"add it to the pipeline again, or set the limit to 0 to read its last rows")
+	}
 	if r.Rewound && len(sources) > 0 {
 		for name, s := range r.Report.Sources { // order: only the stalest counts
 			if s.Condition == Suspended {
@@ -177,6 +184,7 @@ func (r *Reader) Check(sources []string) error {
 		}
 	}
 	m := r.Report.Measure(sources, r.At)
+	m.Known = m.Known && len(removed) == 0
 	if r.Limit > 0 && (!m.Known || m.Age > r.Limit) {
 		return batch.NewError(batch.Transient, batch.CodeStale, "query", fmt.Errorf("max_staleness is %s, and %s", r.Limit, m),
 			"retry, read from the source itself, or raise the limit; tridentd.sources shows the status of each source")

@@ -69,6 +69,7 @@ type Table struct {
 
 	rows     *execute.Table
 	sources  func() []string
+	removed  func() (bool, error)
 	warnings func() ([]string, error)
 }
 
@@ -111,6 +112,7 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 		stored := new(inSnapshot.At(nil))
 		t := &Table{Relation: relationOf(stored), Stored: stored, warnings: sync.OnceValues(stored.Warnings)}
 		t.sources = sync.OnceValue(stored.Sources)
+		t.removed = sync.OnceValues(stored.IsRemoved)
 		t.rows = execute.Stored(t.Columns, stored, snap)
 		c.add(t)
 	}

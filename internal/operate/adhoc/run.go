@@ -54,7 +54,7 @@ func (e *Engine) run(
 	if err := q.admit(ctx, snap); err != nil {
 		return err
 	}
-	if err := staleness.FromContext(ctx).Check(q.sources); err != nil {
+	if err := q.checkStaleness(staleness.FromContext(ctx)); err != nil {
 		return err
 	}
 	staleness.FromContext(ctx).WarnOfDrift(q.named...)
@@ -71,6 +71,21 @@ func (e *Engine) run(
 	}
 	_, err = q.plan.Run(ctx, e.limits, snap, values, emit)
 	return q.catalog.blameView(err)
+}
+
+// checkStaleness returns an error if the rows that q reads may be older than the reader accepts.
+func (q *compiled) checkStaleness(r *staleness.Reader) error {
+	var removed []string
+	for _, t := range q.tables {
+		isRemoved, err := t.removed()
+		if err != nil {
+			return err
+		}
+		if isRemoved {
+			removed = append(removed, t.Stored.Schema.Name)
+		}
+	}
+	return r.Check(q.sources, removed...)
 }
 
 // Rows is a statement that runs as far as its rows are taken. It is for one goroutine at a time.

@@ -177,7 +177,7 @@ func (b *Backend) Query(ctx context.Context, name string, keys []string, w serve
 	if warning != "" {
 		query.Warn(w, warning)
 	}
-	if err := reader.Check(t.Sources()); err != nil {
+	if err := t.CheckStaleness(reader); err != nil {
 		return cmp.Or(t.Check(ctx), err)
 	}
 	reader.WarnOfDrift(t.Schema.Name)

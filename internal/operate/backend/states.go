@@ -130,7 +130,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 func (b *Backend) withRows(ctx context.Context, sel server.Selection, f func(view) error) error {
 	reader := b.beginRead(ctx)
 	return b.withView(ctx, (*version).find, sel, func(v view) error {
-		if err := reader.Check(v.table.Sources()); err != nil {
+		if err := v.table.CheckStaleness(reader); err != nil {
 			return err
 		}
 		reader.WarnOfDrift(v.schema.Name)

@@ -35,7 +35,7 @@ func (t *Table) Warnings() ([]string, error) {
 	if warning := t.answers.Replaced(t.Schema.Name); warning != "" {
 		return append([]string{warning}, t.notices...), nil
 	}
-	if removed, err := t.isRemoved(); !removed {
+	if removed, err := t.IsRemoved(); !removed {
 		return t.notices, err
 	}
 	warning := t.answers.Speller().Sprintf("%s is no longer in the pipeline, so its rows are not up to date; %s",
@@ -45,7 +45,7 @@ func (t *Table) Warnings() ([]string, error) {
 
 // CheckLive returns an error if the table has been removed. It is for readers that cannot be given a warning.
 func (t *Table) CheckLive() error {
-	if removed, err := t.isRemoved(); !removed {
+	if removed, err := t.IsRemoved(); !removed {
 		return err
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "view "+t.Schema.Name,
@@ -60,7 +60,7 @@ func (t *Table) explainRemoval(unreadable error) error {
 	if !ok {
 		return unreadable
 	}
-	if removed, err := t.isRemoved(); !removed {
+	if removed, err := t.IsRemoved(); !removed {
 		return cmp.Or(err, unreadable)
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeViewFailed, "view "+t.Schema.Name, failed,
@@ -83,7 +83,8 @@ func dropRemedy(name string) phrase.Phrase {
 	return phrase.Of("to delete them, %s", cmdline.Migrate.With(cmdline.Drop.Set(name)).Run())
 }
 
-func (t *Table) isRemoved() (bool, error) {
+// IsRemoved reports whether the table is no longer in the pipeline, so that nothing updates its rows.
+func (t *Table) IsRemoved() (bool, error) {
 	name := t.Schema.Name
 	if t.Stream != nil || plan.IsEngineState(name) {
 		return false, nil

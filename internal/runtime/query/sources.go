@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -41,3 +42,15 @@ func sourcesOf(d *plan.Definition, states ...string) (sources []string) {
 
 // Sources names the sources that the table's rows depend on.
 func (t *Table) Sources() []string { return t.answers.SourcesOf(t.states()...) }
+
+// CheckStaleness returns an error if the table's rows may be older than the reader accepts.
+func (t *Table) CheckStaleness(r *staleness.Reader) error {
+	removed, err := t.IsRemoved()
+	if err != nil {
+		return err
+	}
+	if removed {
+		return r.Check(t.Sources(), t.Schema.Name)
+	}
+	return r.Check(t.Sources())
+}
