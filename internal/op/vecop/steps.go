@@ -47,11 +47,7 @@ func (t *task) newBranch(s *stages.Step, f *frame) branch {
 	case *rel.Filter:
 		first = &filterStep{site: at, condition: f.compile(n.Condition)}
 	case *rel.Project:
-		var into []*vec.Column
-		for _, c := range n.Into {
-			into = append(into, f.define(c.ID))
-		}
-		first = newSet(at, n.Exprs, into...)
+		first = newProject(at, n)
 	case *rel.SetTime:
 		first = newSetTime(at, n)
 	case *rel.GetTime:
@@ -213,34 +209,4 @@ func (s *filterStep) run(sel []int32) []int32 {
 	s.t.tc.Filtered += int64(len(sel) - len(s.kept) - len(s.t.ctx.Errs))
 	s.kept = s.t.rejectFailed(s.f, s.kept)
 	return s.kept
-}
-
-type setStep struct {
-	site
-	programs []*scalar.Program
-	in       vec.Rows // the frame's rows without the columns that the step computes
-	into     []*vec.Column
-}
-
-func newSet(at site, exprs []*scalar.Expr, into ...*vec.Column) *setStep {
-	s := &setStep{site: at, into: into}
-	for _, x := range exprs {
-		s.programs = append(s.programs, s.f.compile(x))
-	}
-	s.in.Cols = slices.Clone(s.f.rows.Cols)
-	for i, c := range s.in.Cols {
-		if slices.Contains(into, c) {
-			s.in.Cols[i] = nil
-		}
-	}
-	return s
-}
-
-func (s *setStep) run(sel []int32) []int32 {
-	s.in.N = s.f.rows.N
-	for i, p := range s.programs {
-		p.Eval(s.t.evaluating(s.f, s.label), &s.in, sel, s.into[i])
-		sel = s.t.withoutFailed(s.f, sel)
-	}
-	return sel
 }

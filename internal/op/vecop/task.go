@@ -32,6 +32,9 @@ type task struct {
 	changes    map[*stages.Operator]plan.RowChanges // see neededChanges
 	tombstones []*upsertStep                        // the steps that take records without a value
 
+	conversions map[rel.ColumnID]*conversion
+	pass        int // counts the calls of run
+
 	tc       *plan.TaskContext
 	ctx      scalar.Context
 	unusable error // set by a step that cannot run or continue in this batch
@@ -73,6 +76,7 @@ func (c compiler) newTask(s *stages.Stage) *task {
 	} else if s.Timed {
 		t.times = new(vec.Column)
 	}
+	t.conversions = map[rel.ColumnID]*conversion{}
 	t.changes = neededChanges(s)
 	t.branches = t.newBranches(s.Steps, t.root)
 	t.fork = (forkStep{t: t, branches: t.branches})
@@ -160,6 +164,7 @@ func (t *task) run(sel []int32) {
 		t.tc.Rows.Emitted += int64(len(sel))
 	}
 	t.tc.Meter.Check()
+	t.pass++
 	t.fork.run(sel)
 	for _, c := range t.collectors {
 		c.endBlock()
