@@ -56,7 +56,7 @@ type Index struct {
 	shard int
 	key   []byte
 	parts []*Rows
-	page  []byte // the memory of the pending writes
+	pages pages // the memory of the pending writes
 	err   error
 	reads int64
 
@@ -110,24 +110,14 @@ func (x *Index) Writes() (all []state.Write) {
 	for _, r := range x.parts {
 		all = r.sorted().take(all)
 	}
+	x.pages.forget()
 	return all
 }
 
-// Pages begin small, as most batches of a pipeline that has caught up are.
-const (
-	minPage = 512
-	maxPage = 64 << 10
-)
-
-// join returns a and b as one slice that is never modified and never nil.
+// join returns a and b as one slice that is never nil. It is not modified until the writes have left the memory.
 func (x *Index) join(a, b []byte) []byte {
-	if size := len(a) + len(b); x.page == nil || cap(x.page)-len(x.page) < size {
-		x.page = make([]byte, 0, max(min(4*cap(x.page), maxPage), minPage, size))
-	}
-	at := len(x.page)
 	x.size += len(a) + len(b)
-	x.page = append(append(x.page, a...), b...)
-	return x.page[at:len(x.page):len(x.page)]
+	return x.pages.join(a, b)
 }
 
 // Rows are the rows of one key in one part of an index, in the order of their bytes. Methods copy what they keep.

@@ -28,6 +28,7 @@ func (x *Index) wrote() {
 	x.size += 2 * spill.WriteBytes
 	if x.account.Over(x.size) {
 		x.freeze()
+		x.pages.forget() // a scan may be in progress
 	}
 }
 
@@ -53,6 +54,7 @@ func (x *Index) Spilled() (runs []*spill.Run) {
 	}
 	if frozen || !x.account.Keep(x.size) {
 		x.freeze()
+		x.pages.reuse(space.Piece())
 	}
 	for _, r := range x.parts {
 		if p := &r.pending; len(p.layers) > 0 {

@@ -73,3 +73,43 @@ func TestSpillingChangesNoReadAndNoWrite(t *testing.T) {
 		}
 	}
 }
+
+// Shards that stay in memory alternate with shards that spill, whose pages the next ones reuse.
+func TestSpilledShardsLeaveOtherWritesIntact(t *testing.T) {
+	const shards, rows, budget = 12, 500, 64 << 20
+	valueOf := func(shard, row int) []byte { return fmt.Appendf(nil, "%0500d", shard*rows+row) }
+	space := spilltest.Space(t, budget)
+	pressure := space.Account()
+	var x index.Index
+	x.Bind(space)
+	var written [shards][]state.Write
+	for shard := range shards {
+		x.Select(shard, []byte("key"))
+		for row := range rows {
+			x.Part(0).Set(fmt.Appendf(nil, "%03d", row), valueOf(shard, row))
+		}
+		spills := shard%3 > 0
+		if spills {
+			pressure.Keep(budget)
+		}
+		runs := x.Spilled()
+		if (runs != nil) != spills {
+			t.Fatalf("shard %d has %d runs", shard, len(runs))
+		}
+		written[shard] = x.Writes()
+		for piece := range spill.Pieces(runs, shard) {
+			written[shard] = append(written[shard], piece...)
+		}
+		pressure.Release()
+	}
+	for shard, writes := range written {
+		if len(writes) != rows {
+			t.Fatalf("shard %d has %d writes", shard, len(writes))
+		}
+		for row, w := range writes {
+			if !slices.Equal(w.Value, valueOf(shard, row)) {
+				t.Fatalf("shard %d, row %d has the value %s", shard, row, w.Value)
+			}
+		}
+	}
+}
