@@ -18,7 +18,12 @@ func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
 	return o.worker.old.output.Get(o.worker.ctx, key)
 }
 
-func (o *operatorOutput) Put(key, value []byte) { o.write(key, o.worker.mem.copy(value)) }
+func (o *operatorOutput) Put(key, value []byte) {
+	if value == nil {
+		value = []byte{}
+	}
+	o.write(key, value)
+}
 
 func (o *operatorOutput) Delete(key []byte) { o.write(key, nil) }
 
@@ -30,18 +35,29 @@ func (o *operatorOutput) Expire(key []byte) {
 	o.write(key, nil)
 }
 
-// write sets a row to a value that is already in the worker's memory, or deletes it if that is nil.
+// write sets a row to a value, or deletes it if that is nil.
 func (o *operatorOutput) write(key, value []byte) {
 	w, k := o.worker, o.keys
 	w.meter.Tick()
-	if k.out.rows == nil {
-		k.out.rows = w.lists.take(w.sorted.Keys())
+	if !k.out.spillInOrder(writeOf(key, value), w.stages.Shards) {
+		o.keep(key, value)
 	}
-	k.out.rows = append(k.out.rows, writeOf(w.mem.copy(key), value))
 	if !w.growth.Fits(len(value)) {
 		k.deferError(w.pin(k.key, len(value)))
 	}
 	k.deferError(w.spillIfNeeded(k.out))
+}
+
+// keep copies a write to the worker's memory.
+func (o *operatorOutput) keep(key, value []byte) {
+	w, out := o.worker, o.keys.out
+	if value != nil {
+		value = w.mem.copy(value)
+	}
+	if out.rows == nil {
+		out.rows = w.lists.take(w.sorted.Keys())
+	}
+	out.rows = append(out.rows, writeOf(w.mem.copy(key), value))
 }
 
 func (o *operatorOutput) Extend(key []byte, deltas [][]byte) ([]byte, error) {
@@ -54,7 +70,7 @@ func (o *operatorOutput) NeedsWholeRows() bool {
 
 func (o *operatorOutput) PutAs(key, value, short []byte) {
 	mem, out := &o.worker.mem, o.keys.out
-	o.write(key, mem.copy(short))
+	o.Put(key, short)
 	out.stored = append(out.stored, writeOf(mem.copy(key), mem.copy(value)))
 }
 

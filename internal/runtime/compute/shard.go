@@ -154,6 +154,7 @@ type shardBatch struct {
 	sends    bool           // see shardInput.sends
 
 	sawMovedKey bool // see warnOfMovedKey
+	hasSpilled  bool // the output of a shard is on disk
 
 	inTask  bool // a task of the next stage has begun, and has not ended
 	mem     arena
@@ -213,6 +214,9 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	}
 	out.digest = seedChange
 	out.account = w.job.Space.Account()
+	if w.hasSpilled { // spillAll would move this output to disk anyway
+		w.spill(out)
+	}
 	w.mem.size = w.sorted.PieceBytes()
 	w.old.open(w.in, out.shard, w.sorted.ExpectedKeys())
 	defer w.old.close()

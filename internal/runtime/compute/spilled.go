@@ -52,6 +52,7 @@ func (w *shardWorker) spillIfNeeded(out *shardOutput) error {
 func (w *shardWorker) spill(out *shardOutput) {
 	out.spill(w.exchange, w.stages.Shards)
 	w.mem.size = 0
+	w.hasSpilled = true
 }
 
 // spill moves all that the output holds in memory to disk, except for the writes to the index.
@@ -76,10 +77,10 @@ func (out *shardOutput) spill(e *plan.Exchange, shards int) {
 		return runs
 	}
 	add := func(key, value []byte) { entries = append(entries, spill.WriteEntry(writeOf(key, value))) }
-	if s.rows == nil && len(out.stored) == 0 && s.ordered.continuesWith(out.rows, out.shard, shards) {
-		s.ordered.add(out.rows, out.shard)
-		out.rows = nil
+	for s.rows == nil && len(out.rows) > 0 && s.ordered.add(out.rows[0], out.shard, shards) {
+		out.rows = out.rows[1:]
 	}
+	s.ordered.writer.Flush()
 	for _, row := range out.rows {
 		add(row.Key, row.Value)
 	}

@@ -12,30 +12,28 @@ import (
 // before. Tables and aggregates write that way. The commit can take such a run as it is.
 type orderedRows struct {
 	writer *spill.Writer
-	run    *spill.Run // nil if there are no writes
-	digest uint64     // their part of a summed digest
+	writes int
+	last   []byte // the key of the last write
+	digest uint64 // their part of a summed digest
 }
 
-// continuesWith reports whether further writes keep the order.
-func (o *orderedRows) continuesWith(writes []state.Write, shard, shards int) bool {
-	if len(writes) == 0 || o.run != nil && bytes.Compare(o.run.Last(), writes[0].Key) >= 0 {
+// add adds a write if that keeps the order, and reports whether it did.
+func (o *orderedRows) add(w state.Write, shard, shards int) bool {
+	if o.writes > 0 && bytes.Compare(o.last, w.Key) >= 0 || state.ShardOf(w.Key, shards) != shard {
 		return false
 	}
-	for i := range writes {
-		key := writes[i].Key
-		if state.ShardOf(key, shards) != shard || i > 0 && bytes.Compare(writes[i-1].Key, key) >= 0 {
-			return false
-		}
-	}
+	o.writer.Add(shard, spill.WriteEntry(w))
+	o.writes++
+	o.last = append(o.last[:0], w.Key...)
+	o.digest += digest(seedChange).bytes(w.Key).nullable(w.Value).sum()
 	return true
 }
 
-func (o *orderedRows) add(writes []state.Write, shard int) {
-	for _, w := range writes {
-		o.writer.Add(shard, spill.WriteEntry(w))
-		o.digest += digest(seedChange).bytes(w.Key).nullable(w.Value).sum()
-	}
-	o.run = o.writer.Flush()
+// spillInOrder adds a write to the orderedRows of an output that has spilled, which saves a copy in memory. It reports
+// whether that was possible.
+func (out *shardOutput) spillInOrder(w state.Write, shards int) bool {
+	s := out.spilled
+	return s != nil && s.rows == nil && len(out.rows) == 0 && s.ordered.add(w, out.shard, shards)
 }
 
 // spilledRows returns what shards that have all spilled have written to an operator's output, or nil.
@@ -45,8 +43,8 @@ func (w *Writes) spilledRows(output *plan.State, shards []shardOutput, n int) *s
 	inOrder := true
 	for i := range shards {
 		s := shards[i].spilled
-		if s.ordered.run != nil {
-			runs = append(runs, s.ordered.run)
+		if s.ordered.writes > 0 {
+			runs = append(runs, s.ordered.writer.Flush())
 			sum += s.ordered.digest
 		}
 		runs = append(runs, s.rows...)
