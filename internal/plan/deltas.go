@@ -299,11 +299,12 @@ const prefetchedBytes = 512
 // Prefetch brings the entries of a shard into the processor's cache. Its loop is short, so that many misses overlap.
 func (d *Deltas) Prefetch(shard int) {
 	for _, e := range d.Shard(shard) {
-		d.prefetchEntry(e)
+		d.PrefetchEntry(e)
 	}
 }
 
-func (d *Deltas) prefetchEntry(e Delta) {
+// PrefetchEntry is Prefetch for one entry.
+func (d *Deltas) PrefetchEntry(e Delta) {
 	mem.Prefetch(d.arena[e.key:][:min(e.keyLen+e.valLen, prefetchedBytes)])
 }
 

@@ -31,7 +31,7 @@ func (d *Deltas) writeRun(space *spill.Space, inOrder bool) {
 		const ahead = 16 // the entries of a shard are scattered over the arena
 		for i, e := range d.sorted {
 			if i+ahead < len(d.sorted) {
-				d.prefetchEntry(d.sorted[i+ahead])
+				d.PrefetchEntry(d.sorted[i+ahead])
 			}
 			w.Add(e.Shard(), spill.Entry{Key: d.Key(&e), Value: d.Value(&e)})
 		}
