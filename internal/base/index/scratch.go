@@ -8,7 +8,9 @@ func (x *Index) Reset(like *Index) {
 	x.size = 0
 	x.err = nil
 	x.Meter = like.Meter
+	x.pages.forget()
 	for _, r := range x.parts {
 		r.pending = pending{}
+		r.unsorted = nil
 	}
 }
