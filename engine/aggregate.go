@@ -44,10 +44,11 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	}
 	windows := g.windows.settings()
 	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
+	mergeable := a.Exact() || lists && agg.Appendable(zero(a))
 	e := aggregate.Persistent{
 		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
-		Zero: func() []byte { return zero(a) }, Mergeable: a.Exact() || lists && agg.Appendable(zero(a)), Appends: lists,
+		Zero: func() []byte { return zero(a) }, Mergeable: mergeable, Appends: lists,
 		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e
@@ -86,7 +87,8 @@ func aggregateNames(cols []state.Column) string {
 	return s.String()
 }
 
-// exchange adds e to the pipeline and attaches the map-side combine to the stream.
+// exchange adds e to the pipeline. It gives each task of the stream a combine, which aggregates the task's values by
+// key before it sends them to e.
 func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Exchange) {
 	p := g.s.p
 	index := len(p.exchanges)
@@ -102,7 +104,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 			}
 		}
 		c.lists = a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
-		c.regroups = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
+		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
 		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: phrase.Plain("lower the batch's MaxRecords")}
 		if w := g.windows; w != nil && w.late.n != nil && w.late.from.exchange == e {
 			c.late = w.late.n.build(b)
@@ -114,19 +116,22 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 			return c.add
 		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
-			return c.addSpread
+			return c.addToOpenWindows
 		}
 		return c.addWindowed
 	})
 }
 
-// groupKey is a key within a window. Without windows, start is the number of a run (ttl.Runs), or 0.
+// groupKey identifies a group of values in a combine. With windows, start is the start of the window. With a TTL in
+// event time, start numbers a run of values during which the key cannot expire (see ttl.Runs). Otherwise it is 0.
 type groupKey[K comparable] struct {
 	start int64
 	key   K
 }
 
-// combine is the map-side combine of one task for one exchange.
+// combine pre-aggregates the values that one task sends to an exchange, like a combiner in MapReduce. It keeps the
+// partial aggregate of each group in a numbered slot of its table. When the task ends, it sends each partial aggregate
+// to the exchange as a delta.
 type combine[K comparable, T any] struct {
 	g       Grouped[K, T]
 	name    string
@@ -137,7 +142,7 @@ type combine[K comparable, T any] struct {
 	table    agg.Table[T]
 	newTable func() agg.Table[T]
 	slots    map[groupKey[K]]int32
-	texts    keytable.Table // replaces slots if the key is one string and groupKey.start is unused
+	texts    keytable.Table // replaces slots for plain string keys, without windows or event-time TTL
 	keys     []byte         // the encoded keys, concatenated
 	ends     []int          // by slot: where its key ends in keys
 	live     []bool         // by slot: whether a value has been added; false only after a failure
@@ -145,8 +150,8 @@ type combine[K comparable, T any] struct {
 
 	combineMemory
 
-	timed  bool      // each delta begins with event times, for a TTL
-	latest ttl.Times // by slot: those times, if timed is set
+	timed  bool      // the state has a TTL in event time, so each delta begins with its values' times
+	latest ttl.Times // by slot: the event times of the group's values, if timed is set
 	ttl    int64
 	runs   ttl.Runs
 	runKey []byte
@@ -160,22 +165,24 @@ type combine[K comparable, T any] struct {
 
 // combineMemory estimates the memory that a combine uses.
 type combineMemory struct {
-	regroups bool // any grouping of merges gives the same cells, so the groups may be sent early
-	lists    bool // the cells grow with each value
-	account  spill.Account
-	content  spill.Content
+	// canFlushEarly is true if sending a group in several parts gives the same result as sending it whole.
+	canFlushEarly bool
+	// lists is true if the aggregate collects lists, so that a group grows with each value.
+	lists   bool
+	account spill.Account
+	content spill.Content
 
-	added                 int // values since the groups were last sent
-	sampledAt, groupBytes int // the value of added at the last sample, and the size of a group then
+	added                 int // the number of values added since the last flush
+	sampledAt, groupBytes int // the value of added when the groups were last measured, and the size of one group
 	valueBytes            int // the sampled size of one value, if lists is set
 }
 
 // checkEvery is the number of values between two checks of a combine's size.
 const checkEvery = 256
 
-// relieve estimates the size of the groups. If memory is short, it sends them early, provided that this cannot change a
-// result. Groups that cannot be sent early stay in memory, and the batch fails if they do not fit.
-func (c *combine[K, T]) relieve(rc *rec) {
+// checkMemory estimates the size of the groups. If memory is short, it sends them early, provided that this cannot
+// change a result. Groups that cannot be sent early stay in memory, and the batch fails if they do not fit.
+func (c *combine[K, T]) checkMemory(rc *rec) {
 	const perGroup, copies = 192, 3
 	if n := len(c.ends); n > 0 && c.added > 2*c.sampledAt {
 		samples, size := min(n, 4), math.MaxInt
@@ -189,7 +196,7 @@ func (c *combine[K, T]) relieve(rc *rec) {
 		}
 	}
 	size := len(c.keys) + len(c.ends)*(perGroup+c.groupBytes) + c.added*c.valueBytes
-	if !c.regroups {
+	if !c.canFlushEarly {
 		if err := c.account.Pin(size, &c.content); err != nil {
 			rc.fail(err)
 		}
@@ -240,7 +247,7 @@ func (c *combine[K, T]) add(rc *rec, v T) { c.put(rc, 0, v) }
 func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	c.added++
 	if c.added%checkEvery == 0 && rc.tc.Space != nil {
-		c.relieve(rc)
+		c.checkMemory(rc)
 		if c.timed {
 			rc.fail(c.runs.Check())
 		}
@@ -260,7 +267,8 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	text, byText := any(&k.key).(*string)
 	byText = byText && c.g.windows == nil && !c.timed
 	if byText {
-		// Encoding a string cannot fail, so each new number in texts gets the slot with the same number below.
+		// texts numbers its keys from 0, as the table numbers its slots. The two stay in step, because encoding a
+		// string cannot fail and so each new key gets a slot below.
 		slot = c.texts.Number(mem.Bytes(*text))
 		known = int(slot) < len(c.ends)
 	} else {

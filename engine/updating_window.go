@@ -13,14 +13,17 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// AggregateWindows is [AggregateRows] in windows. [FromState] returns the results.
+// AggregateWindows is like [AggregateRows], but keeps the measures of each group separately for each window.
+// [FromState] returns the results.
 //
 // The watermark of the stream's sources closes tumbling, sliding and session windows, so each source needs a
-// [Stream.EventTime]. A row is retracted from such windows while they are open, which can split a session. Once all have
-// closed, a change to it is late and goes to the state _rejected. [Closed] returns the closed windows.
+// [Stream.EventTime]. While a window is open, a row that is updated or deleted is retracted from it, which can split a
+// session in two. Once all windows of a row have closed, a change to that row is late and goes to the state _rejected.
+// [Closed] returns the closed windows.
 //
-// Count windows divide the current rows of a group in the order of their times, and then of the measures' arguments. They
-// never close. A row that is added or removed changes all later windows of its group.
+// Count windows sort the current rows of a group by time, and count them in that order. Rows with the same time are
+// sorted by the values that the measures take from them. These windows never close: adding or removing a row changes
+// all later windows of its group.
 func AggregateWindows[K comparable, T any](
 	g GroupedRows[K, T], name string, w RowWindows[T], measures ...Measure[T],
 ) *State[K] {
@@ -38,7 +41,8 @@ func AggregateWindows[K comparable, T any](
 	a := aggregate.Retracting{Functions: functions}
 	s.exchange = aggregate.Persistent{State: name, Key: g.codec.Columns(), Values: columns, Windows: &w.windows}.Exchange(name)
 	if w.windows.Keyed() {
-		s.keyed, s.neverCloses = &w.windows.Shape, !w.windows.ByEventTime()
+		s.keyed = &w.windows.Shape
+		s.neverCloses = !w.windows.ByEventTime()
 		a.InstallKeyed(s.exchange, aggregate.Keyed{Windows: &w.windows, Step: name})
 		o.retract(g.u.producers, slices.Concat(g.codec.Columns(), s.exchange.OwnState().Schema.Values))
 		o.e = s.exchange
@@ -90,7 +94,8 @@ type RowWindows[T any] struct {
 	at      func(T) time.Time
 }
 
-// WindowsBy assigns each row to the windows of w that contain the time which at returns for it.
+// WindowsBy returns the windows for [AggregateWindows]. The function at returns the time of a row, and the row belongs
+// to every window of w that contains that time.
 func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOption) RowWindows[T] {
 	set := windowSettings{retention: DefaultRetention}
 	for _, o := range opts {
@@ -121,7 +126,8 @@ type windowedRow[T any] struct {
 	row      T
 }
 
-// spread returns each row of u once for each of its windows.
+// spread returns a stream with one copy of each row of u for every tumbling or sliding window that contains it. For
+// sessions and count windows it emits each row once, because their bounds depend on the group's other rows.
 func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T]] {
 	out := derive[identified[windowedRow[T]]](u.s)
 	attach(u.s, func(b *builder) push[identified[T]] {
@@ -144,7 +150,9 @@ func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T
 				starts = layout.Starts(starts[:0], at)
 			}
 			for n, start := range starts {
-				next(rc, identified[windowedRow[T]]{r.ID, windowedRow[T]{start, r.ID.Key, aggregate.Reported.In(n, len(starts)), r.Row}})
+				lateness := aggregate.Reported.In(n, len(starts))
+				row := windowedRow[T]{at: start, identity: r.ID.Key, lateness: lateness, row: r.Row}
+				next(rc, identified[windowedRow[T]]{ID: r.ID, Row: row})
 			}
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // windows holds the window settings of a Grouped.
 type windows[T any] struct {
 	plan.Windows
-	time *state.Window // Windows.Fixed
+	time *state.Window // the cached result of Windows.Fixed
 	late lateValues[T]
 }
 
@@ -32,7 +32,8 @@ func (w *windows[T]) settings() *plan.Windows {
 	return &w.Windows
 }
 
-// handling returns what the aggregate s of the group does with late values.
+// handling returns what the aggregate with state s does with late values. Without LateOf, every aggregate rejects them.
+// With it, the group's first aggregate forwards them and the others drop them.
 func (l *lateValues[T]) handling(s *stateRows) aggregate.LateRows {
 	switch {
 	case l.n == nil:
@@ -59,7 +60,7 @@ func Retention(d time.Duration) WindowOption { return func(w *windowSettings) { 
 // ByBatchTime. Count windows need no time. name is the key's column name, as for [GroupBy], and may be empty.
 //
 // The state's key begins with the column window_start, followed by window_end unless the windows tumble. For count
-// windows these hold the numbers of the key's values.
+// windows, these columns hold positions instead of times: the values of each key are numbered from 0.
 func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(T) K, name string, opts ...WindowOption) Grouped[K, T] {
 	var names []string
 	if name != "" {
@@ -91,12 +92,13 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	return g
 }
 
-// LateOf returns the values that are too late for the windows of g, which otherwise go to the state _rejected. Call it
-// after the Aggregate of g; with several aggregates, the first one emits the late values. They keep their event times.
+// LateOf returns a stream of the values that arrive too late for the windows of g. Without it, they go to the state
+// _rejected. Call it after the [Aggregate] of g. If g has several aggregates, only the first emits the late values. The
+// values keep their event times.
 //
-// A value is late if the watermark that the previous batch left has reached the end of all its windows. For sessions,
-// it is late if that watermark has reached the end of the session that the value would form alone, and no open session
-// includes it. All fields of T must then be exported.
+// Lateness is decided by the watermark as of the end of the previous batch. A value is late if that watermark has
+// reached the end of all the value's windows. With sessions, a value is late if no open session includes it and the
+// watermark has reached its time plus the session gap. Sessions also require all fields of T to be exported.
 func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	p := g.s.p
 	out := derive[T](g.s)
@@ -125,7 +127,8 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 		p.errorf("LateOf: %w", err)
 		return out
 	}
-	w.late.wire, p.inflows.hidden = wire, true // the values come from the tasks after the aggregate
+	w.late.wire = wire
+	p.inflows.hidden = true // the values come from the tasks after the aggregate
 	w.late.from.lateRows(func(b *builder) push[stateRow] {
 		next := out.n.build(b)
 		return func(rc *rec, row stateRow) {
@@ -154,8 +157,8 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 	rc.reject(plan.RejectLate, c.name, c.mark.ClosedCause(start, rc.time))
 }
 
-// addSpread adds a value to each of its windows that is open.
-func (c *combine[K, T]) addSpread(rc *rec, v T) {
+// addToOpenWindows adds a value to each open window that contains it. If all of them have closed, the value is late.
+func (c *combine[K, T]) addToOpenWindows(rc *rec, v T) {
 	w := c.g.windows.time
 	at := rc.time
 	if w.ByBatch {

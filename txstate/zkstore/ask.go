@@ -62,7 +62,7 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 		case name == recordName:
 			rec, err := parseRecord(node.data)
 			if err != nil {
-				return nil, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
+				return nil, corruptNodeError(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 			}
 			pipeline = rec.Pipeline
 			if pipeline != r.cfg.Pipeline {
@@ -72,7 +72,7 @@ func (r *Record) Carried(ctx context.Context) ([]txstate.Carried, error) {
 			empty.Epoch = rec.Epoch
 		default:
 			if _, err := parsePage(node.data); err != nil && there[recordName].data == nil {
-				return nil, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
+				return nil, corruptNodeError(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 			}
 		}
 	}

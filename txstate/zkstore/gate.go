@@ -43,7 +43,7 @@ func (r *Record) Holding() error {
 	if r.cfg.WhileAway == Continue {
 		return nil
 	}
-	if err := r.away(); err != nil {
+	if err := r.connectionError(); err != nil {
 		return err
 	}
 	r.mu.Lock()

@@ -76,7 +76,7 @@ func foreign(path, pipeline, text string, fix phrase.Phrase) *batch.Error {
 	return e
 }
 
-func garbled(path, pipeline string, cause error) *batch.Error {
+func corruptNodeError(path, pipeline string, cause error) *batch.Error {
 	e := phrase.NewError(batch.Permanent, batch.CodeRecordGarbled, "record",
 		fmt.Errorf("ZooKeeper's node %s can't be read, and the data directory is empty, so the pipeline's position is unknown: %w", path, cause),
 		remedy.StoreMissing)
@@ -120,14 +120,14 @@ func list(n int, at func(i int) (batch.Partition, int64)) string {
 
 // findings are the anomalies among znodes that may be overwritten.
 type findings struct {
-	garbled map[string]held // nodes whose content can't be read, by path below the base
+	corrupt map[string]held // nodes whose content can't be read, by path below the base
 	lost    []string        // nodes that this run had written and that are gone
 	changed []string        // znodes that another client has written since, and that are treated as ours
 }
 
 // judgeAll judges every znode. mine is what this run has written or tried to write.
 func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[string]held, mine map[string]mark, rewind bool) (f findings, err error) {
-	f.garbled = map[string]held{}
+	f.corrupt = map[string]held{}
 	// An empty store needs the znodes to show whether the pipeline has run. A readable record is enough for that, even
 	// if a page is corrupt.
 	_, unread := parseRecord(there[recordName].data)
@@ -168,9 +168,9 @@ func (r *Record) judgeAll(ctx context.Context, s *txstate.Standing, there map[st
 		}
 		switch {
 		case err != nil && unknown:
-			return f, garbled(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
+			return f, corruptNodeError(r.full(name), r.cfg.Pipeline, describeUnreadable(node.data, err))
 		case err != nil:
-			f.garbled[name] = node
+			f.corrupt[name] = node
 		case pipeline != r.cfg.Pipeline:
 			return f, foreign(r.full(name), r.cfg.Pipeline, "it holds positions of pipeline "+pipeline,
 				remedyShared(r.cfg.Chroot+r.base))

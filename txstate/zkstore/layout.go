@@ -21,8 +21,8 @@ const layoutVersion = 1
 const (
 	recordName  = "record"
 	sourcesName = "sources"
-	// garbledInfix is part of the name of a znode that keeps a copy of corrupt content. See garbledName.
-	garbledInfix = ".garbled-"
+	// corruptCopyInfix is part of the name of a znode that keeps a copy of corrupt content. See corruptCopyName.
+	corruptCopyInfix = ".garbled-"
 )
 
 // Sizes in bytes.
@@ -165,13 +165,13 @@ func parsePage(b []byte) (*pageNode, error) {
 // pageName is the name of a page's node.
 func pageName(page int) string { return fmt.Sprintf("%04d", page) }
 
-// garbledName returns the name of the znode that keeps a copy of a corrupt znode. mzxid is the transaction that wrote
-// the corrupt content, so a retry does not make a second copy.
-func garbledName(name string, mzxid int64) string {
-	return name + garbledInfix + strconv.FormatInt(mzxid, 16)
+// corruptCopyName returns the name of the znode that keeps a copy of a corrupt znode. mzxid is the transaction that
+// wrote the corrupt content, so a retry does not make a second copy.
+func corruptCopyName(name string, mzxid int64) string {
+	return name + corruptCopyInfix + strconv.FormatInt(mzxid, 16)
 }
 
-func isGarbledName(name string) bool { return strings.Contains(name, garbledInfix) }
+func isCorruptCopyName(name string) bool { return strings.Contains(name, corruptCopyInfix) }
 
 // pages divides a source's sorted positions into pages. A partition's page depends on the set of partitions, and not on
 // their offsets. A page whose partitions have not advanced therefore keeps the same bytes.

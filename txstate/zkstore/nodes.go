@@ -267,7 +267,7 @@ func (r *Record) changes(there map[string]held, want *content, over bool) []chan
 			continue
 		}
 		page, err := parsePage(there[name].data)
-		// In a run, keepGarbled has already copied an unreadable page.
+		// In a run, copyCorruptNodes has already copied an unreadable page.
 		if over || err != nil || page.Pipeline == r.cfg.Pipeline {
 			all = append(all, change{op: &zk.DeleteRequest{Path: r.base + "/" + name, Version: there[name].version}, name: name, gone: true})
 		}
@@ -336,28 +336,29 @@ func markConflict(err error) error {
 	return err
 }
 
-// keepGarbled copies each unreadable znode before it is overwritten. REQUIRES: r.work is held.
-func (r *Record) keepGarbled(ctx context.Context) error {
-	if len(r.garbled) == 0 {
+// copyCorruptNodes copies each unreadable znode before it is overwritten. REQUIRES: r.work is held.
+func (r *Record) copyCorruptNodes(ctx context.Context) error {
+	if len(r.corrupt) == 0 {
 		return nil
 	}
-	for _, name := range names(r.garbled) {
-		node := r.garbled[name]
+	for _, name := range names(r.corrupt) {
+		node := r.corrupt[name]
 		if len(node.data) == 0 {
 			r.log.Warn("a znode is empty and cannot be read; rewriting it",
 				"node", r.full(name), "code", string(batch.CodeRecordGarbled))
 			continue
 		}
-		beside := garbledName(name, node.mzxid)
-		keep := &zk.CreateRequest{Path: r.base + "/" + beside, Data: node.data[:min(len(node.data), maxRequest)], Acl: r.cfg.ACL}
+		copyName := corruptCopyName(name, node.mzxid)
+		data := node.data[:min(len(node.data), maxRequest)]
+		keep := &zk.CreateRequest{Path: r.base + "/" + copyName, Data: data, Acl: r.cfg.ACL}
 		err := r.conn.Multi(ctx, append(r.guard(), keep)...)
 		if err != nil && !errors.Is(err, zk.ErrNodeExists) { // an earlier attempt may have made the copy
 			return markConflict(err)
 		}
 		r.log.Warn("a znode cannot be read; keeping a copy and rewriting it",
-			"node", r.full(name), "kept", r.full(beside), "code", string(batch.CodeRecordGarbled))
+			"node", r.full(name), "kept", r.full(copyName), "code", string(batch.CodeRecordGarbled))
 	}
-	r.garbled = nil
+	r.corrupt = nil
 	r.count(batch.CodeRecordGarbled)
 	return nil
 }

@@ -123,7 +123,7 @@ func TestRealRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range children {
-		if isGarbledName(c) {
+		if isCorruptCopyName(c) {
 			kept++
 			if data, _, err := by.Get(chroot + base + "/" + c); err != nil || string(data) != "rubbish" {
 				t.Errorf("kept beside: %q, %v", data, err)

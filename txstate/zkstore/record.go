@@ -59,7 +59,7 @@ type Record struct {
 
 	there   map[string]held // the znodes, as last read or written
 	known   bool            // the znodes have been read, and nothing has failed since
-	garbled map[string]held // the corrupt znodes that keepGarbled has yet to copy
+	corrupt map[string]held // the corrupt znodes that copyCorruptNodes has yet to copy
 	mine    map[string]mark
 	round   uint64 // the latest wanted.seq that was written
 	roundAt time.Time
@@ -270,7 +270,8 @@ func (r *Record) renewed() <-chan struct{} {
 }
 
 // reread schedules a round that compares all znodes, so that an ensemble that has lost its data gets the record back
-// even if no batch commits. A lock ends with its session, so its next holder does this instead.
+// even if no batch commits. Under a lock it schedules no round: the lock ends with its session, and the next holder
+// compares the znodes.
 func (r *Record) reread() {
 	r.work.Lock()
 	defer r.work.Unlock()
@@ -309,7 +310,7 @@ func (r *Record) next() (wait time.Duration, ok bool) {
 func (r *Record) due() bool {
 	r.work.Lock()
 	defer r.work.Unlock()
-	return r.retryAt.IsZero() || !r.cfg.Now().Before(r.retryAt) || r.wasDown && r.away() == nil
+	return r.retryAt.IsZero() || !r.cfg.Now().Before(r.retryAt) || r.wasDown && r.connectionError() == nil
 }
 
 // runRound runs a round and records its outcome.
@@ -332,7 +333,7 @@ func (r *Record) runRound() {
 	standing.Epoch = p.Epoch
 	standing.Positions = p.Positions
 	// Fail at once without a connection, instead of letting a call wait for one.
-	err := r.away()
+	err := r.connectionError()
 	if err == nil {
 		err = r.attempt(r.ctx, &standing, p, working, rewind)
 	}
@@ -344,8 +345,9 @@ func (r *Record) runRound() {
 	}
 }
 
-// away returns why nothing can be written now. A slow server still accepts writes.
-func (r *Record) away() error {
+// connectionError returns the error that keeps the connection from writing, or nil. It ignores an overloaded server,
+// which is slow but still accepts writes.
+func (r *Record) connectionError() error {
 	if err := r.conn.Err(); err != nil && batch.CodeOf(err) != batch.CodeZKOverloaded {
 		return err
 	}
@@ -370,7 +372,7 @@ func (r *Record) attempt(ctx context.Context, s *txstate.Standing, p *txstate.Po
 		if err := r.readAndJudge(ctx, s, rewind); err != nil {
 			return err
 		}
-		err := r.keepGarbled(ctx)
+		err := r.copyCorruptNodes(ctx)
 		if err == nil {
 			err = r.apply(ctx, r.there, r.mine, r.changes(r.there, &want, false))
 		}
@@ -412,7 +414,7 @@ func (r *Record) readAndJudge(ctx context.Context, s *txstate.Standing, rewind b
 		r.count(batch.CodeRecordForeign)
 	}
 	r.there = there
-	r.garbled = f.garbled
+	r.corrupt = f.corrupt
 	r.known = true
 	return nil
 }
@@ -463,7 +465,7 @@ func (r *Record) fail(err error) {
 	r.backoff = min(max(2*r.backoff, r.cfg.RetryMin), r.cfg.RetryMax)
 	e := failure(err)
 	// An oversized request breaks the connection itself, so reconnecting is no reason to skip the backoff.
-	r.retryAt, r.wasDown = now.Add(r.backoff), r.away() != nil && e.Code != batch.CodeZKTooLarge
+	r.retryAt, r.wasDown = now.Add(r.backoff), r.connectionError() != nil && e.Code != batch.CodeZKTooLarge
 	r.mu.Lock()
 	if r.status.Err == nil {
 		r.status.Since = now.UTC()
@@ -513,12 +515,14 @@ func (r *Record) expired(e *batch.Error, lasted time.Duration) error {
 	return err
 }
 
-// renewing reports whether a failure only lasts until the connection has opened its next session. It never ends a run.
+// renewing reports whether a failure only lasts until the connection has opened its next session. Such a failure never
+// ends a run.
 func renewing(e *batch.Error) bool {
 	return e.Code == batch.CodeZKExpired || e.Code == batch.CodeZKRolledBack
 }
 
-// refuses reports whether an error rejects the content of the znodes, which stops a run under either policy.
+// refuses reports whether e means that the stored record is ahead of the store, belongs to another process or is
+// corrupt. Such an error stops the run under either policy.
 func refuses(e *batch.Error) bool {
 	return e.Kind == batch.Permanent && (e.Code == batch.CodeRecordAhead || e.Code == batch.CodeRecordForeign || e.Code == batch.CodeRecordGarbled)
 }

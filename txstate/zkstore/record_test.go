@@ -206,7 +206,7 @@ func TestReconcile(t *testing.T) {
 				}
 				var beside []string
 				for _, p := range f.paths(base) {
-					if isGarbledName(p) {
+					if isCorruptCopyName(p) {
 						beside = append(beside, f.get(base+"/"+p))
 					}
 				}
@@ -411,7 +411,7 @@ func TestGarbledIsKeptByTheWrite(t *testing.T) {
 		shut(t, r)
 		var kept []string
 		for _, p := range f.paths(base) {
-			if isGarbledName(path.Base(p)) {
+			if isCorruptCopyName(path.Base(p)) {
 				kept = append(kept, f.get(base+"/"+p))
 			}
 		}

@@ -40,7 +40,7 @@ func KeyOf[T any](names ...string) (*Codec[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Codec[T]{l, reach[T](l.fields)}, nil
+	return &Codec[T]{l, fieldAccessors[T](l.fields)}, nil
 }
 
 // RowOf returns the codec of rows of type T, with the rules of KeyOf; a scalar's column is "value" by default.
@@ -49,7 +49,7 @@ func RowOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, reach[T](l.fields)}, nil
+	return &Row[T]{l, fieldAccessors[T](l.fields)}, nil
 }
 
 // CellOf is RowOf with always exactly one column: a struct that isn't a scalar becomes JSON text as a whole.
@@ -58,7 +58,7 @@ func CellOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, reach[T](l.fields)}, nil
+	return &Row[T]{l, fieldAccessors[T](l.fields)}, nil
 }
 
 // Columns describes the encoded columns.
@@ -75,7 +75,8 @@ func (c *Codec[T]) Encode(dst []byte, t T) ([]byte, error) {
 	return c.appendKey(dst, &t)
 }
 
-// Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
+// Append is like Encode, but panics with a *batch.Error instead of returning an error. It is for callers that cannot
+// attribute the error to a record.
 func (c *Codec[T]) Append(dst []byte, t T) []byte {
 	dst, err := c.appendKey(dst, &t)
 	if err != nil {
@@ -84,7 +85,7 @@ func (c *Codec[T]) Append(dst []byte, t T) []byte {
 	return dst
 }
 
-// Decode reads a key that Encode wrote, and nothing behind it.
+// Decode reads a key that Encode wrote. No other bytes may follow it.
 func (c *Codec[T]) Decode(b []byte) (T, error) {
 	var t T
 	err := c.decode(b, reflect.ValueOf(&t).Elem(), DecodeKey)
@@ -102,7 +103,8 @@ func (r *Row[T]) Encode(dst []byte, t T) ([]byte, error) {
 	return r.appendRow(dst, &t)
 }
 
-// Append is Encode for callers that can't tell which record is to blame: it panics with a *batch.Error.
+// Append is like Encode, but panics with a *batch.Error instead of returning an error. It is for callers that cannot
+// attribute the error to a record.
 func (r *Row[T]) Append(dst []byte, t T) []byte {
 	dst, err := r.Encode(dst, t)
 	if err != nil {
@@ -115,7 +117,7 @@ func cannotHold(err error) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "encode", err, "filter such values out before they are grouped or kept")
 }
 
-// Decode reads a row that Encode wrote, and nothing behind it.
+// Decode reads a row that Encode wrote. No other bytes may follow it.
 func (r *Row[T]) Decode(b []byte) (T, error) {
 	var t T
 	err := r.decode(b, reflect.ValueOf(&t).Elem(), DecodeBinary)
@@ -127,7 +129,7 @@ func (r *Row[T]) DecodeInto(b []byte, t *T) error {
 	return r.decode(b, reflect.ValueOf(t).Elem(), DecodeBinary)
 }
 
-// layout is a compiled type: where its fields lie and how each is encoded.
+// layout describes where the fields of a Go type are and how each is encoded.
 type layout struct {
 	typ    reflect.Type
 	fields []field
@@ -204,7 +206,7 @@ func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
 	return field{kind: kindJSON, typ: t}, true
 }
 
-// encodable tells whether encoding/json can bring a value of type t back as it was.
+// encodable reports whether a value of type t survives a round trip through encoding/json.
 func encodable(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
@@ -321,8 +323,8 @@ func unsupported(t reflect.Type, where string, row bool) error {
 	return fmt.Errorf("%stype %s can't be (part of) a key; use strings, numbers, bools, decimals, times, bytes, or a flat struct of these", where, t)
 }
 
-// reach returns what reads each of the fields of a T.
-func reach[T any](fields []field) []mem.Field[T] {
+// fieldAccessors returns an accessor for each of the given fields of T.
+func fieldAccessors[T any](fields []field) []mem.Field[T] {
 	at := make([]mem.Field[T], len(fields))
 	for i, f := range fields {
 		if f.null == pair {
@@ -436,8 +438,8 @@ func (f *field) appendJSON(dst []byte, v reflect.Value) ([]byte, error) {
 	return AppendBinary(dst, JSONOf(mem.Text(text))), nil
 }
 
-// replaced tells whether encoding/json put U+FFFD in place of bytes that aren't UTF-8: it writes that as an escape,
-// and a U+FFFD that was there before as it is.
+// replaced reports whether encoding/json has replaced invalid UTF-8 with U+FFFD in text. It writes such a replacement
+// as an escape, whereas it copies a U+FFFD from its input unescaped.
 func replaced(text []byte) bool {
 	for {
 		i := bytes.IndexByte(text, '\\')

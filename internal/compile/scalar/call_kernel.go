@@ -50,7 +50,7 @@ type callKernel struct {
 	args  []kernel
 	names []string
 	text  string
-	site  int // of an impure function: which of the calls in its expression
+	site  int // numbers the calls of impure functions within one expression
 
 	inView error // a ViewError, or nil
 
@@ -77,7 +77,7 @@ func (k *callKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column 
 	return out
 }
 
-// withoutNulls settles the rows with a null argument and returns the others.
+// withoutNulls applies the function's rule for nulls to the rows that have a null argument, and returns the other rows.
 func (k *callKernel) withoutNulls(m *machine, sel []int32, out *vec.Column) []int32 {
 	k.some = k.some[:0]
 rows:
@@ -121,8 +121,8 @@ func (k *callKernel) fail(r int32, err error) {
 	k.m.failWith(r, pgerror.CodeOf(err), cause, func() string { return k.text + ": " + err.Error() })
 }
 
-// dynamicCall calls an overload as the types of a row's arguments turn out to be, for all rows of the same types at
-// once.
+// dynamicCall calls a function whose argument types are known only at run time. It groups the rows by those types, and
+// calls the matching overload once for each group.
 type dynamicCall struct {
 	candidates []*overload
 	have       []vec.Type
@@ -144,13 +144,13 @@ func (d *dynamicCall) run(c *callKernel, m *machine, args []*vec.Column, sel []i
 		}
 		d.same, d.rest = d.same[:0], d.rest[:0]
 		for _, r := range sel {
-			if d.alike(args, r) {
+			if d.hasCurrentTypes(args, r) {
 				d.same = append(d.same, r)
 			} else {
-				d.rest = append(d.rest, r) // overtakes sel, which may be d.rest itself, nowhere
+				d.rest = append(d.rest, r) // sel may be d.rest, but only entries already read are overwritten
 			}
 		}
-		d.alikes(c, m, args, out)
+		d.callGroup(c, m, args, out)
 		sel = d.rest
 	}
 }
@@ -166,8 +166,8 @@ func typeAt(c *vec.Column, r int32) vec.Type {
 	return t
 }
 
-// alike tells whether the arguments of row r have the types in d.have.
-func (d *dynamicCall) alike(args []*vec.Column, r int32) bool {
+// hasCurrentTypes reports whether the arguments of row r have the types in d.have.
+func (d *dynamicCall) hasCurrentTypes(args []*vec.Column, r int32) bool {
 	for i, a := range args {
 		if a.Type.Kind == vec.Any && vec.KindOf(a.Any[r]) != d.have[i].Kind {
 			return false
@@ -176,8 +176,8 @@ func (d *dynamicCall) alike(args []*vec.Column, r int32) bool {
 	return true
 }
 
-// alikes computes the rows in d.same, whose arguments have the types in d.have.
-func (d *dynamicCall) alikes(c *callKernel, m *machine, args []*vec.Column, out *vec.Column) {
+// callGroup computes the rows in d.same, whose arguments have the types in d.have.
+func (d *dynamicCall) callGroup(c *callKernel, m *machine, args []*vec.Column, out *vec.Column) {
 	defer func() { c.out = out }()
 	o := fittest(d.candidates, d.have)
 	if o == nil {

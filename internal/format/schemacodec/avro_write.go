@@ -46,13 +46,13 @@ func NewAvroWriter(s *AvroSchema, fields []Field, cols []*vec.Column) (*AvroWrit
 // avroOut says how one field of a record, or an entry of a map, is written.
 type avroOut struct {
 	path   string
-	key    []byte // of an entry: its name as a string of Avro
+	key    []byte // for an entry of a map: its name, encoded as an Avro string
 	typ    *avroType
-	from   *origin // nil: it is always the same
+	from   *origin // nil if every row gets the bytes in always
 	always []byte
-	null   int // the option of a union that null is; -1: there is none
-	// Of a record or a map that rows have fields of:
-	option int // of a union; -1: typ is none
+	null   int // the index of the union's null branch, or -1
+	// These are set for a record or a map whose members come from separate columns.
+	option int // its index among the branches of typ, or -1 if typ is not a union
 	isMap  bool
 	inner  []avroOut
 }
@@ -134,12 +134,12 @@ func planAvroValue(m *misfits, t *avroType, o *origin, path string) avroOut {
 	return out
 }
 
-// nullOption is the option of a union that null is; -1 if there is none.
+// nullOption returns the index of a union's null branch, or -1 if there is none.
 func (t *avroType) nullOption() int {
 	return slices.IndexFunc(t.options, func(o *avroType) bool { return o.kind == avroNull })
 }
 
-// text is a type as errors name it.
+// text describes the type for an error message.
 func (t *avroType) text() string {
 	switch {
 	case t.kind == avroUnion:
@@ -162,7 +162,7 @@ var logicalNames = map[avroLogical]string{
 	logicalDate: "date", logicalMillis: "timestamp-millis", logicalMicros: "timestamp-micros", logicalNanos: "timestamp-nanos", logicalUUID: "uuid",
 }
 
-// fits tells how values of a kind go into t, which is no union.
+// fits returns whether t holds values of kind k directly, after a conversion, or not at all. t must not be a union.
 func (t *avroType) fits(k vec.Kind) fit {
 	own, also := vec.Null, []vec.Kind(nil)
 	switch t.logical {
@@ -195,14 +195,14 @@ func (t *avroType) fits(k vec.Kind) fit {
 	}
 	switch {
 	case k == own:
-		return asItIs
+		return fitsDirectly
 	case slices.Contains(also, k):
 		return converted
 	}
-	return passes
+	return doesNotFit
 }
 
-// takes tells whether a column's values may go into t; what they are row by row may still not.
+// takes reports whether a column of type c can be written as t. Individual values may still fail to fit.
 func (t *avroType) takes(c vec.Type) bool {
 	if t.kind == avroUnion {
 		return slices.ContainsFunc(t.options, func(o *avroType) bool { return o.takes(c) })
@@ -213,7 +213,7 @@ func (t *avroType) takes(c vec.Type) bool {
 	case vec.List:
 		return t.kind == avroArray && t.of.takes(vec.Type{Kind: c.Elem})
 	default:
-		return t.fits(c.Kind) != passes
+		return t.fits(c.Kind) != doesNotFit
 	}
 }
 
@@ -282,7 +282,7 @@ func appendAvro(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 		return dst, nil
 	}
 	kind := vec.KindOf(v)
-	if v.IsNull() || t.fits(kind) == passes {
+	if v.IsNull() || t.fits(kind) == doesNotFit {
 		return dst, mismatch(article(v), t.text())
 	}
 	switch t.logical {
@@ -348,7 +348,8 @@ func appendAvro(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	}
 }
 
-// appendAvroOption appends a value as the first option of a union that is just of its kind, or else the first that can hold it.
+// appendAvroOption appends a value of a union. It uses the first branch that holds the value directly, or else the
+// first that holds it after a conversion.
 func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	n := len(dst)
 	if v.IsNull() {
@@ -358,7 +359,7 @@ func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 		return dst, mismatch("null", t.text())
 	}
 	var first error
-	for _, how := range []fit{asItIs, converted} {
+	for _, how := range []fit{fitsDirectly, converted} {
 		for k, o := range t.options {
 			if o.kind == avroNull || o.fits(vec.KindOf(v)) != how {
 				continue
@@ -379,7 +380,7 @@ func appendAvroOption(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	return dst, first
 }
 
-// floatOf is a float, or an int where a float holds it.
+// floatOf converts a float or an int to a float64. It fails if that would change the int's value.
 func floatOf(v value.Value) (float64, error) {
 	if v.Kind() == value.Float {
 		return v.Float(), nil
@@ -392,7 +393,7 @@ func floatOf(v value.Value) (float64, error) {
 	return f, nil
 }
 
-// float32Of is floatOf where 32 bits hold the number.
+// float32Of converts a float or an int to a float32. It fails if that would change the value.
 func float32Of(v value.Value) (float32, error) {
 	f, err := floatOf(v)
 	if err != nil {
@@ -446,7 +447,7 @@ func appendAvroDecimal(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 	if more < 0 {
 		return dst, fmt.Errorf("%s has more than the %d digits behind the point that %s holds", d, t.scale, t.text())
 	}
-	// A schema's scale is at most its precision: what has no digits before the point fits.
+	// A number without digits before the point always fits, because a schema's scale is at most its precision.
 	if n := d.IntDigits(); n > 0 && n+t.scale > t.digits {
 		return dst, fmt.Errorf("%s has more digits than %s holds", d, t.text())
 	}
@@ -476,7 +477,7 @@ func appendAvroDecimal(dst []byte, t *avroType, v value.Value) ([]byte, error) {
 
 var powersOfTen = [19]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
 
-// fitsTimes tells whether n*m is an int64. m is positive.
+// fitsTimes reports whether n*m fits in an int64. m must be positive.
 func fitsTimes(n, m int64) bool { return n <= math.MaxInt64/m && n >= math.MinInt64/m }
 
 // appendTwos appends n in two's complement, the most significant byte first, in as few bytes as hold it.

@@ -39,13 +39,13 @@ func (s *AvroSchema) ClassOf(path string) FieldClass {
 		}
 		for _, t := range elements {
 			switch {
-			case t.fits(vec.String) == asItIs, t.kind == avroDouble:
+			case t.fits(vec.String) == fitsDirectly, t.kind == avroDouble:
 				return OtherField
-			case t.fits(vec.Bytes) == asItIs:
+			case t.fits(vec.Bytes) == fitsDirectly:
 				class = BytesField
 			case t.isTime() && t.local:
 				class = WallTimeField
-			case t.fits(vec.Time) == asItIs:
+			case t.fits(vec.Time) == fitsDirectly:
 				class = TimeField
 			case t.hasMembers():
 				class = ObjectField

@@ -12,10 +12,11 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
-// origin is where what a path leads to is taken from: a column of the rows, or others below.
+// origin is a node in the tree that the dotted names of a row's fields form. A leaf takes its value from a column, and
+// any other node is a record of its members.
 type origin struct {
 	name    string
-	at      int // of the column; -1: none
+	at      int // the index of the column; -1 unless this is a leaf
 	typ     vec.Type
 	members []*origin
 }
@@ -55,7 +56,7 @@ func (o *origin) take(name string) *origin {
 	return nil
 }
 
-// null tells whether nothing at or below o has a value in row i.
+// null reports whether all columns at or below o are null in row i.
 func (o *origin) null(cols []*vec.Column, i int) bool {
 	if o.at >= 0 {
 		return cols[o.at].IsNull(i)
@@ -71,14 +72,14 @@ func (o *origin) null(cols []*vec.Column, i int) bool {
 // ErrNoSuchField says that the rows have a field which the schema lacks.
 var ErrNoSuchField = errors.New("no such field")
 
-// misfits are what keeps rows from being written by a schema.
+// misfits collects the reasons why rows cannot be written with a schema.
 type misfits struct{ errs []error }
 
 func (m *misfits) add(path, format string, args ...any) {
 	m.errs = append(m.errs, fmt.Errorf("field %s: "+format, append([]any{path}, args...)...))
 }
 
-// unplaced notes the members of o that a record has no field for; known are the fields that it has.
+// unplaced adds an error for each member of o that the schema's record lacks. known lists that record's fields.
 func (m *misfits) unplaced(o *origin, prefix, where string, known []string) {
 	for _, c := range o.members {
 		switch near, ok := names.Nearest(c.name, known); {
@@ -91,7 +92,7 @@ func (m *misfits) unplaced(o *origin, prefix, where string, known []string) {
 	}
 }
 
-// err joins what was noted: each has its own place behind Unwrap() []error.
+// err joins the collected errors. Callers can get them individually through Unwrap() []error.
 func (m *misfits) err() error { return errors.Join(m.errs...) }
 
 // mismatch is the error for a value or a type that a schema does not take.
@@ -110,7 +111,7 @@ func decimalOf(v value.Value) decimal.Decimal {
 	return v.Decimal()
 }
 
-// article is what a value is, for sentences.
+// article names the type of a value for a message, as in "an int".
 func article(v value.Value) string {
 	if v.IsNull() {
 		return "null"
@@ -118,7 +119,7 @@ func article(v value.Value) string {
 	return vec.Type{Kind: vec.KindOf(v)}.Article()
 }
 
-// typeText is a column's type, for sentences.
+// typeText describes a column's type for a message.
 func typeText(t vec.Type) string {
 	switch t.Kind {
 	case vec.Null:
@@ -130,11 +131,11 @@ func typeText(t vec.Type) string {
 	}
 }
 
-// fit says how a value of one kind goes into a type.
+// fit says whether a type of a schema can hold values of some kind.
 type fit uint8
 
 const (
-	asItIs    fit = iota // it is what the type holds
-	converted            // the type can hold it as something else
-	passes               // it can't
+	fitsDirectly fit = iota // the type holds them directly
+	converted               // the type holds them after a conversion
+	doesNotFit              // the type cannot hold them
 )

@@ -18,27 +18,28 @@ func joinsOf(d *plan.Definition, name string) []string {
 	return nil
 }
 
-// goesOn tells whether a join is before a state that had it before, and is neither renamed nor dropped.
-func (r *resolver) goesOn(join string) bool {
+// staysInUse reports whether a join is upstream of the same state in both definitions, and that state is neither
+// renamed nor dropped.
+func (r *resolver) staysInUse(join string) bool {
 	return slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool {
 		name := r.roles.Owner(s.Schema.Name)
 		return slices.Contains(s.Joins, join) && slices.Contains(joinsOf(&r.was, name), join) && !r.leaves(name)
 	})
 }
 
-// leaves tells whether the rows that the store has under a name won't be there afterwards.
+// leaves reports whether the stored state with that name is renamed or dropped.
 func (r *resolver) leaves(name string) bool {
 	return r.d.Rename[name] != "" || slices.Contains(r.d.Drop, name)
 }
 
-// followDrops adds what belongs to the dropped states.
+// followDrops extends the drops to the companions of the dropped states, and to their joins that are no longer used.
 func (r *resolver) followDrops() {
-	said := r.d.Drop
-	r.d.Drop = slices.Clone(said)
-	for _, owner := range said {
+	requested := r.d.Drop
+	r.d.Drop = slices.Clone(requested)
+	for _, owner := range requested {
 		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner) // order: only membership counts
 		for _, name := range r.storedNames() {
-			// Of a state that the last plan didn't have any more, only the joins of its own stream are known.
+			// If the previous plan had already removed the state, only the joins of its own stream can be identified.
 			ownJoin := r.roles[r.roles.Owner(name)] == plan.Identity{Role: plan.RoleJoin, Owner: owner}
 			join := ownJoin || slices.Contains(joinsOf(&r.was, owner), name)
 			used := r.is.State(name) != nil && r.was.State(name) != nil
@@ -49,19 +50,19 @@ func (r *resolver) followDrops() {
 	}
 }
 
-// followRenames adds what belongs to the renamed states.
+// followRenames extends the renames to the companions and the joins of the renamed states.
 func (r *resolver) followRenames() {
-	said := r.d.Rename
-	r.d.Rename = maps.Clone(said)
-	for _, owner := range slices.Sorted(maps.Keys(said)) {
+	requested := r.d.Rename
+	r.d.Rename = maps.Clone(requested)
+	for _, owner := range slices.Sorted(maps.Keys(requested)) {
 		var from, to []string
 		for _, role := range plan.CompanionRoles {
-			if old, name := role.Of(owner), role.Of(said[owner]); r.roles.Is(old, role) && r.roles.Is(name, role) {
+			if old, name := role.Of(owner), role.Of(requested[owner]); r.roles.Is(old, role) && r.roles.Is(name, role) {
 				from = append(from, old)
 				to = append(to, name)
 			}
 		}
-		if was, is := joinsOf(&r.was, owner), joinsOf(&r.is, said[owner]); len(was) == len(is) {
+		if was, is := joinsOf(&r.was, owner), joinsOf(&r.is, requested[owner]); len(was) == len(is) {
 			from = append(from, was...)
 			to = append(to, is...)
 		}
@@ -69,13 +70,14 @@ func (r *resolver) followRenames() {
 			if r.roles.IsOperator(old) && r.roles.Owner(old) != owner { // its name says what it computes
 				continue
 			}
-			if old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil && !r.goesOn(old) && !r.goesOn(to[i]) {
+			canRename := old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil
+			if canRename && !r.staysInUse(old) && !r.staysInUse(to[i]) {
 				r.d.Rename[old] = to[i]
 			}
 		}
 	}
-	r.followUnusedCompanions(said)
-	r.dropOrphans(said)
+	r.followUnusedCompanions(requested)
+	r.dropOrphans(requested)
 }
 
 // renamedWithOtherRows returns a difference for each renamed view in SQL that cannot keep its rows. Either they have

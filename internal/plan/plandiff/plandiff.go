@@ -14,14 +14,14 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Need is what a difference asks of the user.
+// Need is the kind of decision that a difference requires from the user.
 type Need uint8
 
 const (
 	Nothing Need = iota // a compatible change
 	Accept              // kept states mean something else from now on
-	Rebuild             // what is kept can't be read as what is declared
-	Rename              // what is gone and what is new look like the same thing
+	Rebuild             // the stored rows cannot be read under the new declaration
+	Rename              // a removed part and a new one appear to be the same
 )
 
 // String is the need in a word.
@@ -280,7 +280,7 @@ func required(p *plan.Part) []plan.Setting {
 
 func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value == b.Value }
 
-// removedLike finds a state that is gone and made just as s is.
+// removedLike returns the name of a removed state that has the same steps and stored form as s, or "".
 func (c *comparison) removedLike(s *plan.StateDefinition) string {
 	for i := range c.was.States {
 		w := &c.was.States[i]
@@ -302,13 +302,14 @@ func isIdentical(a, b *state.Schema) bool {
 	return sameWindow && a.Kind == b.Kind && slices.Equal(a.Key, b.Key) && slices.Equal(a.Values, b.Values)
 }
 
-// sameForm tells whether the bytes of one state can be read as those of the other.
+// sameForm reports whether the bytes of one state can be read as those of the other.
 func sameForm(a, b *state.Schema) bool {
-	a, b = told(a, b)
+	a, b = comparableSchemas(a, b)
 	return formOf(a) == formOf(b) && !moved(a, b)
 }
 
-// moved tells whether a column stands elsewhere in b than in a: its bytes would be taken for another's.
+// moved reports whether a column has a different position in b than in a, so that its bytes would be read as another
+// column.
 func moved(a, b *state.Schema) bool {
 	was := slices.Concat(a.Key, a.Values)
 	for i, c := range slices.Concat(b.Key, b.Values) {
@@ -319,7 +320,8 @@ func moved(a, b *state.Schema) bool {
 	return false
 }
 
-// Fit tells whether rows of was can become rows of is. order is nil where they are that already, else what agg.Reorder needs.
+// Fit reports whether rows with the schema was can be converted to the schema is. order is nil if they need no
+// conversion, and is otherwise the argument for agg.Reorder.
 func Fit(was, is *state.Schema) (order []int, ok bool) {
 	if sameForm(was, is) {
 		return nil, true
@@ -339,8 +341,9 @@ func Fit(was, is *state.Schema) (order []int, ok bool) {
 	return order, true
 }
 
-// told leaves out what opaque values consist of where one of two schemas doesn't tell.
-func told(a, b *state.Schema) (x, y *state.Schema) {
+// comparableSchemas returns a and b without their value columns if both are opaque and at least one does not list those
+// columns. Otherwise it returns them unchanged.
+func comparableSchemas(a, b *state.Schema) (x, y *state.Schema) {
 	if a.Kind != "opaque" || b.Kind != "opaque" || len(a.Values) > 0 && len(b.Values) > 0 {
 		return a, b
 	}
@@ -354,7 +357,7 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 		return
 	}
 	name := is.Schema.Name
-	a, b := told(&was.Schema, &is.Schema)
+	a, b := comparableSchemas(&was.Schema, &is.Schema)
 	d := Difference{Kind: State, Name: name, Was: schemaText(a), Is: schemaText(b), States: []string{name}}
 	switch order, fits := Fit(a, b); {
 	case fits && !sameCells(was.Cells, is.Cells, order):
@@ -411,7 +414,7 @@ func (c *comparison) keepsByPosition(name string) bool {
 
 func (c *comparison) paths(was, is *plan.StateDefinition) {
 	if len(was.Paths) == 0 || len(is.Paths) == 0 {
-		return // of one of them it isn't known
+		return // one of the definitions does not record its paths
 	}
 	d := Difference{Kind: State, Name: is.Schema.Name, Need: Accept, States: []string{is.Schema.Name}}
 	if is.NeedsAllInput {
@@ -469,7 +472,7 @@ func dropsLateChanges(d *plan.Definition, s *plan.StateDefinition) bool {
 	return w != nil && !w.ByBatch && d.Companion(s.Schema.Name, plan.RoleGroups) != nil
 }
 
-// middle leaves out what two lists of steps begin and end with alike.
+// middle removes the common prefix and the common suffix of two lists of steps. at is the length of the prefix.
 func middle(a, b []string) (at int, x, y []string) {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		a = a[1:]
@@ -504,7 +507,8 @@ func CompareFlows(was, is plan.Definition) []FlowDifference {
 	return all
 }
 
-// SameResults tells whether is makes of the batches that was has made just what that did: what differs has no part in them.
+// SameResults reports whether the definition is would reproduce the results of the batches that ran under the
+// definition was, because none of the differences affects those batches.
 func SameResults(was, is plan.Definition) bool {
 	fresh := func(source string) bool { return part(was.Sources, source) == nil }
 	for _, d := range CompareFlows(was, is) {
@@ -519,7 +523,7 @@ func SameResults(was, is plan.Definition) bool {
 		switch {
 		case d.Kind == Source && d.Aspect == "added", d.Kind == Table && d.Aspect == "removed":
 		case d.Kind == Source && d.Aspect == "on_bad_record" && d.Was == "stop" && (d.Is == "skip" || d.Is == "fail_view"):
-			// no bad record has come so far
+			// Under the policy stop, no committed batch can have had a bad record.
 		case d.Kind == State && d.Aspect == "added":
 			s := is.State(d.Name)
 			if len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(w plan.Path) bool { return !fresh(w.Source) }) {

@@ -9,16 +9,18 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 )
 
-// minWindow is how many records of a partition are read ahead even if batches are smaller.
-const minWindow = 1024
+// minReadAhead is the lowest limit on the number of records that scan reads ahead in a partition. It applies when
+// batches are smaller.
+const minReadAhead = 1024
 
-// scan reads ahead in each partition that has less than a batch's worth, or that may have more of the transaction that
-// is next. It reports whether there was anything to read.
+// scan reads ahead in the partitions, and queues their records. It skips a partition whose queue already fills a batch,
+// unless the next transaction to commit may need more of that partition's records. It reports whether it has read
+// anything.
 func (g *Group) scan(ctx context.Context, limit emitter.Limit) (grown bool, _ error) {
-	limit.Records = max(limit.Records, minWindow)
+	limit.Records = max(limit.Records, minReadAhead)
 	for p := range g.all() {
-		p.full = int64(len(p.queue)) >= limit.Records || limit.Bytes > 0 && p.queued >= limit.Bytes
-		p.full = p.full && !g.needsMore(p)
+		fillsBatch := int64(len(p.queue)) >= limit.Records || limit.Bytes > 0 && p.queued >= limit.Bytes
+		p.full = fillsBatch && !g.needsMore(p)
 		if p.full {
 			continue
 		}
@@ -37,7 +39,8 @@ func (g *Group) scan(ctx context.Context, limit emitter.Limit) (grown bool, _ er
 		if err != nil {
 			return false, err
 		}
-		p.scanned, grown = r.End, true
+		p.scanned = r.End
+		grown = true
 	}
 	for _, s := range g.sources {
 		g.noteStatus(s)
@@ -45,12 +48,15 @@ func (g *Group) scan(ctx context.Context, limit emitter.Limit) (grown bool, _ er
 	return grown, nil
 }
 
-// noteStatus notes what a source says about its partitions, now that they have been planned as far as they are read.
+// noteStatus updates two facts from the source's status after a scan: which partitions have been scanned to their end,
+// and whether the source reads its partitions one after another.
 func (g *Group) noteStatus(s *source) {
 	s.sequence = false
 	for _, st := range s.Status() {
 		if p := g.partitions[st.Partition]; p != nil {
-			p.atEnd, s.sequence = st.AtEnd && p.scanned >= st.End || st.Dormant, s.sequence || st.Dormant
+			scannedAll := st.AtEnd && p.scanned >= st.End
+			p.atEnd = scannedAll || st.Dormant
+			s.sequence = s.sequence || st.Dormant
 		}
 	}
 }
@@ -99,8 +105,9 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 		return nil, err
 	}
 	g.noteTopic(stream{m.Server, m.Table}, p.id.Topic)
-	t, known := g.transaction(g.servers.keyOf(m)), slices.Index(s.seen, m.Table)
-	if known < 0 {
+	t := g.transaction(g.servers.keyOf(m))
+	tableIndex := slices.Index(s.seen, m.Table)
+	if tableIndex < 0 {
 		if t == nil && m.ID != "" && !s.reads(m.Table) {
 			g.cfg.Logger.Warn("a source transaction has been applied without its events for a table, because nothing showed "+
 				"that the source reads it; list such tables "+underTables.Spell(g.cfg.Speller),
@@ -109,16 +116,17 @@ func (g *Group) noteEvent(ctx context.Context, p *partition, r *batch.Record) (*
 		if err := g.cfg.Learn(ctx, s.ID(), len(s.seen), strings.Clone(m.Table)); err != nil {
 			return nil, err
 		}
-		known = len(s.seen)
+		tableIndex = len(s.seen)
 		s.seen = append(s.seen, strings.Clone(m.Table))
 	}
-	if t != nil && t.add(p, r.Offset, s.seen[known], m.Order) {
+	if t != nil && t.add(p, r.Offset, s.seen[tableIndex], m.Order) {
 		t.bytes += int64(len(r.Key) + len(r.Value))
 	}
 	return t, nil
 }
 
-// transaction returns the open transaction with a key, or nil if its ID is empty or has been applied.
+// transaction returns the open transaction with key k, and creates it if this is its first record. It returns nil if
+// the ID is empty or the transaction has already been applied.
 func (g *Group) transaction(k key) *transaction {
 	t := g.open[k]
 	if t == nil && k.id != "" && !g.applied.has(k.hash()) {

@@ -14,20 +14,21 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file fills the tables that the correction plan.ColumnTypes has made outdated, and the states after them.
+// This file migrates tables whose columns an earlier release has read incorrectly (see plan.ColumnTypes). It corrects
+// their rows, and recomputes the states downstream of them.
 
-// addTableCorrection corrects the tables, and adds the step that computes the states after them.
+// addTableCorrection corrects the tables, and adds the fill step that recomputes the states downstream of them.
 func (f *filling) addTableCorrection(ctx context.Context) error {
-	way := f.r.correction
-	db, err := f.correctedTables(ctx, way)
+	correction := f.r.correction
+	db, err := f.correctedTables(ctx, correction)
 	if err != nil {
 		return err
 	}
-	for _, t := range way.Tables {
+	for _, t := range correction.Tables {
 		f.provide(db, f.statesOfTable(f.edits.Filled, t.Source)...)
 	}
-	if way.Rest != nil {
-		db, err = f.addOperators(ctx, f.withPolicies(way.Rest), f.inputOf)
+	if correction.Rest != nil {
+		db, err = f.addOperators(ctx, f.withPolicies(correction.Rest), f.inputOf)
 	} else {
 		db, err = f.stage(ctx)
 	}
@@ -35,20 +36,23 @@ func (f *filling) addTableCorrection(ctx context.Context) error {
 	return err
 }
 
-// correctedTables returns a store with the tables. They come from their stored rows if these leave no doubt, or if the
-// recorded input is gone. Otherwise they come from that input.
-func (f *filling) correctedTables(ctx context.Context, way *definition.TableCorrection) (*pebblestate.DB, error) {
+// correctedTables returns a staged store that holds the corrected tables. It first corrects their stored rows. If some
+// of the results may still be wrong, it replays the recorded input instead. If the replay fails permanently, for
+// example because the input is gone, it returns the first result and warns the user.
+func (f *filling) correctedTables(
+	ctx context.Context, correction *definition.TableCorrection,
+) (*pebblestate.DB, error) {
 	db, err := f.stage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var warnings []string
-	for _, t := range way.Tables {
-		left, err := correctTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Filled, t.Source))
+	for _, t := range correction.Tables {
+		remaining, err := correctTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Filled, t.Source))
 		if err != nil {
 			return nil, err
 		}
-		warnings = append(warnings, describeDoubts(t, left)...)
+		warnings = append(warnings, describeDoubts(t, remaining)...)
 	}
 	if len(warnings) == 0 {
 		return db, nil
@@ -68,7 +72,7 @@ func (f *filling) correctedTables(ctx context.Context, way *definition.TableCorr
 	return rerun, err
 }
 
-// statesOfTable returns a table's own state, and then its companions.
+// statesOfTable selects the states that belong to a table: first the state with its rows, then its companion states.
 func (m *migration) statesOfTable(all []state.Schema, table string) (states []state.Schema) {
 	for _, s := range all {
 		if s.Name == table {
@@ -80,7 +84,8 @@ func (m *migration) statesOfTable(all []state.Schema, table string) (states []st
 	return states
 }
 
-// describeDoubts says what stays wrong if a table is corrected from its stored rows.
+// describeDoubts returns a warning for each kind of error that may remain in a table after it has been corrected from
+// its stored rows.
 func describeDoubts(t *plan.Misread, d doubts) (all []string) {
 	if len(d.columns) > 0 {
 		all = append(all, fmt.Sprintf("table %s keeps values that may be wrong in the columns %s: the source must send those rows again",
