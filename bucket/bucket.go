@@ -139,7 +139,7 @@ func IsURL(where string) bool { return Scheme(where) != "" }
 // Redacted returns a location without the parts that may hold secrets.
 func Redacted(where string) string {
 	where, _, _ = strings.Cut(where, "?")
-	where = secret.MaskPasswords(where) // also where the password keeps the URL from being parsed
+	where = secret.MaskPasswords(where) // this also works if the password makes the URL invalid
 	if u, err := url.Parse(where); err == nil {
 		return u.Redacted()
 	}

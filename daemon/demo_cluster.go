@@ -49,7 +49,8 @@ func demoWorker(n int) string { return "worker-" + strconv.Itoa(n) }
 // startDemoWorkers runs the workers after the first, each with its own data directory and control socket. stop shuts
 // them down and returns their errors. A worker that fails stops the demo.
 //
-// They outlast the first worker, whose last batches need their slots. Then they stop without waiting for batches.
+// These workers stop after the first one, because its last batches need their slots. They then stop without waiting for
+// batches.
 func startDemoWorkers(
 	ctx context.Context, o *demoOptions, first *command.Stopper, load func(data string) (*datadir.Target, error),
 	stderr io.Writer,

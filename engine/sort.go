@@ -123,8 +123,8 @@ func arrange(m *mover, kind string, limit int, order rowChoice) {
 	m.receive(order)
 }
 
-// limited sends at most n values of each key from one task, as no more can pass the next stage. A value that cannot be
-// sent does not count.
+// limited wraps place so that a task sends at most n values for each key. The next stage would drop any further ones. A
+// value that cannot be sent does not count towards n.
 func limited[T any](b *builder, n int, place placer[T]) placer[T] {
 	l := &plan.Limiter{Rows: int64(n)}
 	b.begin = append(b.begin, func(*rec) { l.Reset() })

@@ -193,7 +193,8 @@ func joinRows[K comparable, A, B, R any](
 	return out
 }
 
-// sideEncoder encodes a row of join.Unbounded. at is nil unless times must match. Without a wire the row has no fields.
+// sideEncoder returns the encoder for the rows of one side of a join.Unbounded. at returns a row's time, and is nil
+// unless this is an interval join. If wire is nil, the row's fields are left out.
 func sideEncoder[T any](o *operator, x Expiry, side byte, at func(T) time.Time, wire *value.Wire[T]) encoder[T] {
 	return func(rc *rec, dst []byte, row T) ([]byte, error) {
 		dst = append(dst, side)

@@ -40,7 +40,8 @@ func (p *producer) changed(rc *rec, key []byte, buf *[]byte) identity {
 	return identity{p.id, key}
 }
 
-// notify sends a delta of updating.Retractor for a row to the followers.
+// notify sends a delta about the row with the given key to each retractor that follows this producer. The delta has the
+// format of updating.Retractor.
 func (p *producer) notify(rc *rec, key, delta []byte, buf *[]byte) {
 	if rc.tc.Out == nil { // the task computes rows for a reader
 		return
@@ -375,7 +376,7 @@ func TTL(d time.Duration) Expiry { return Expiry{d, plan.ClockEvent} }
 // TTLByBatch is an [Expiry] in processing time, measured by the batch timestamps.
 func TTLByBatch(d time.Duration) Expiry { return Expiry{d, plan.ClockBatch} }
 
-// rowsExpire is why an operator with a TTL needs a copy of its input.
+// rowsExpire is the reason that is reported when an operator needs a copy of its input because it has a TTL.
 const rowsExpire = "its rows expire"
 
 // expiry validates the optional TTL argument of an operator. It returns the zero Expiry if that is missing or invalid.

@@ -11,10 +11,11 @@ import (
 	"github.com/tridentd/tridentd/internal/base/atleast"
 )
 
-// A standby or a worker may be behind the one that a client has asked before. A client that sends the highest txid that
-// it has seen never reads an earlier one.
+// A client may reach a standby or a worker that lags behind the process that answered its previous request. If the
+// client sends the highest txid that it has seen, the request waits for that txid, so it never reads older data.
 
-// waitsFirst reports whether a route needs atLeast. Queries wait themselves, within the timeout of their computation.
+// waitsFirst reports whether a route must be wrapped in atLeast. The routes for queries are not, because they wait for
+// the txid within their own timeout.
 func waitsFirst(rt route) bool {
 	path, reads := strings.CutPrefix(rt.pattern, "GET /api/v1/")
 	return reads && rt.role == RoleReader && !strings.HasPrefix(path, "queries/") && !strings.HasPrefix(path, "sql")

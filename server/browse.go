@@ -153,7 +153,8 @@ func (s *Server) download(b Browser, w http.ResponseWriter, r *http.Request) {
 		return a
 	}
 	s.streamRows(w, r, encode, func(ctx context.Context, rows RowWriter) error {
-		// A filter can scan the whole state without filling the buffer.
+		// Take a download slot now. With a filter, the request could otherwise scan the whole state without one,
+		// because its response may never fill the buffer.
 		if err := response.takeSlot(); err != nil {
 			return err
 		}

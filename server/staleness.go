@@ -17,7 +17,8 @@ const (
 	maxStalenessHeader = "Tridentd-Max-Staleness"
 )
 
-// reportingStaleness applies both headers to the requests in which the backend reads current rows.
+// reportingStaleness wraps a handler that reads current rows. It enforces the request's maxStalenessHeader, and sets
+// stalenessHeader and any warnings in the response.
 func (s *Server) reportingStaleness(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		limit, err := stalenessLimit(r)

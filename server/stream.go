@@ -127,7 +127,7 @@ func (p progressWriter) Write(b []byte) (int, error) {
 			return 0, err
 		}
 	}
-	p.setWriting(true) // before the check, so that interrupt cannot fall between them
+	p.setWriting(true) // before ctx is checked, so that an interrupt right after the check is not missed
 	defer p.setWriting(false)
 	if p.ctx.Err() != nil {
 		return 0, context.Cause(p.ctx)

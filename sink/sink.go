@@ -159,7 +159,8 @@ func (b *Buffer) Add(r Record) {
 		}
 		r.Headers = hs
 	}
-	if len(b.Records) == cap(b.Records) { // append grows a long slice by a quarter, and so copies it five times
+	// Double the capacity. append would grow a long slice by only a quarter, and copy each record about five times.
+	if len(b.Records) == cap(b.Records) {
 		b.Records = slices.Grow(b.Records, len(b.Records))
 	}
 	b.Records = append(b.Records, r)

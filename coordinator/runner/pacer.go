@@ -15,10 +15,10 @@ const (
 	spacing = 7 * time.Millisecond
 	// cheap is the processing time below which a batch needs no spacing.
 	cheap = 150 * time.Microsecond
-	// burst is how far batches may run ahead of their spacing.
+	// burst is how far batches may get ahead of the schedule that spacing sets before new input has to wait.
 	burst = 4 * spacing
-	// streamBatches is for how many batches the input counts as a steady stream, once some input has arrived while a
-	// batch was in flight.
+	// streamBatches is the number of batches for which the input counts as a steady stream. The count starts when input
+	// arrives while a batch is in flight.
 	streamBatches = 16
 	// manyRecords is the size from which a batch needs no spacing, because its fixed cost no longer matters.
 	manyRecords = 1000
@@ -30,7 +30,7 @@ const (
 // Only Run's goroutine uses a pacer, except for processed.
 type pacer struct {
 	processing atomic.Int64 // how long the latest call of Process took
-	// spacedUntil is when the next batch would start if all so far had kept their spacing.
+	// spacedUntil is the time at which the next batch would start if the earlier batches had started spacing apart.
 	spacedUntil time.Time
 	// streaming counts down from streamBatches. At zero, the writer may be waiting for each commit before it sends more,
 	// and a wait would collect nothing.

@@ -38,7 +38,8 @@ func uncompressed(name string) string {
 	return name
 }
 
-// stem returns what a.json, a.gz and a.json.gz have in common. A number, as in a.1, is not an extension.
+// stem returns a file name without its extensions for format and compression, so a.json, a.gz and a.json.gz all have
+// the stem a. An extension that contains a digit, as in a.1, is kept.
 func stem(name string) string {
 	name = uncompressed(name)
 	if ext := path.Ext(name); !strings.ContainsAny(ext, "0123456789") {

@@ -64,7 +64,7 @@ type partition struct {
 	through bool // this file and those before it are planned to their ends
 }
 
-// low is the first record that can be planned without going back.
+// low returns the lowest offset that can be planned without reading the file again.
 func (f *partition) low() int64 {
 	if len(f.blocks) > 0 {
 		return max(f.blocks[0].base, f.from)

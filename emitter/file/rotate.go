@@ -197,7 +197,8 @@ func (s *search) choose(ctx context.Context, g *generation) *logFile {
 	if len(candidates) == 0 {
 		return nil
 	}
-	// Several files can start with the same lines, such as a banner.
+	// Several files can start with the same lines, such as a banner. Narrow the candidates down by applying one
+	// preference after another, and skip any preference that none of them meets.
 	prefer := func(good func(*logFile) bool) {
 		if slices.ContainsFunc(candidates, good) {
 			candidates = slices.DeleteFunc(candidates, func(file *logFile) bool { return !good(file) })

@@ -134,7 +134,7 @@ func (e *Emitter) stop(p *partition, err *batch.Error) {
 	e.halt(p, err)
 }
 
-// halt is stop for a caller that holds p.mu.
+// halt stops reading a partition after a permanent failure. Unlike stop, it requires the caller to hold p.mu.
 func (e *Emitter) halt(p *partition, err *batch.Error) {
 	p.failed = true
 	p.fail(err, e.now())

@@ -70,7 +70,8 @@ type SASL struct {
 	Profile         string // in CredentialsFile; default DefaultAWSProfile
 }
 
-// settings lists what may be set besides the mechanism, as users write it, and which mechanisms it belongs to.
+// settings lists the SASL settings other than the mechanism. Each entry has the name that users write, whether it is
+// set, and the mechanisms that accept it.
 func (s *SASL) settings() []saslSetting {
 	passwords := []string{mechanismPlain, mechanismSHA256, mechanismSHA512}
 	withKRB5 := append(slices.Clone(passwords), mechanismKRB5)

@@ -156,8 +156,8 @@ func (e *poller) collect(ctx context.Context) {
 	if len(fetched) == 0 {
 		return
 	}
-	// If a partition has been recreated since the last listing, these are not its records. If it has been trimmed, the
-	// listing has the real cause of a failed read.
+	// List the partitions again before using the fetched records. If a partition has been recreated since the last
+	// listing, the records must be discarded. If it has been trimmed, the new listing explains why the read failed.
 	confirmed := e.refresh(ctx) == nil
 	e.mu.Lock()
 	defer e.mu.Unlock()

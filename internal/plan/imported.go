@@ -82,7 +82,8 @@ func (i *Import) Covers(later *Import) bool {
 	return i.File == later.File
 }
 
-// Failing returns a copy that stands in for a later import which cannot be applied. What differs gives the cause.
+// Failing returns a copy of i to use in place of a later import that cannot be applied. The copy refuses each relation
+// that is new or changed in later, with the given cause.
 func (i *Import) Failing(later *Import, cause string) *Import {
 	c := i.Withdrawing(later)
 	c.Digest = later.Digest

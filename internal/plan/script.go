@@ -13,7 +13,7 @@ type ScriptPart struct {
 
 // Versions relates a plan to other versions of its file. It is zero unless the pipeline is in SQL, and has no cluster.
 type Versions struct {
-	// Script returns that of the plan's own file. It may return nil.
+	// Script returns the script of the plan's own file. It may return nil.
 	Script func() Script
 	// Compile compiles another script with the settings and options of the plan's own file.
 	Compile func(Script) (*Plan, error)

@@ -40,7 +40,7 @@ type SinkCorrection struct {
 	DependsOnTable bool
 }
 
-// SinkCorrections lists those that can affect the plan, sorted by sink.
+// SinkCorrections lists the corrections of sinks that can affect the plan, sorted by sink.
 func (p *Plan) SinkCorrections() (all []SinkCorrection) {
 	if p.Definition == nil {
 		return nil

@@ -15,7 +15,7 @@ const (
 // them, and the case in which it adds another.
 const CaptureExchanges = 4
 
-// KeylessExchanges is that number for a table without a key.
+// KeylessExchanges is the number of exchanges of a table without a key.
 const KeylessExchanges = 3
 
 // Table returns the Fold of a table of latest rows, in which the last delta of each key replaces its row.

@@ -28,7 +28,7 @@ type exchanging interface {
 
 // replacing is a Dialect that can delete and insert rows in one statement, which a plain foreign key to them allows.
 type replacing interface {
-	// replace returns that statement. It takes a JSON array of records.
+	// replace returns the statement that deletes and inserts the rows. It takes a JSON array of records.
 	replace(cfg *Config, columns []Column) string
 	// waitingForEachOther returns the rows that may need a unique value that another of the given rows still holds. It
 	// only reads the table.

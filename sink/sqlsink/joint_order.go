@@ -6,9 +6,10 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// A joint transaction writes parents before their children, and deletes them afterwards. A child that changes its parent
-// then violates no foreign key, and no cascade takes it. In a table that several sinks write, all deletions come first,
-// unless they cascade to another sink's table. If that order fails, the transaction starts over with another one.
+// A joint transaction writes parent rows before their children, and deletes parent rows after their children. A child
+// that moves to another parent then violates no foreign key, and is not deleted by a cascade from its old parent. In a
+// table that several sinks write, all deletions come first, unless they cascade to another sink's table. If that order
+// fails, the transaction starts over with another one.
 
 // order says when the tables that others refer to delete their rows.
 type order uint8
@@ -118,7 +119,8 @@ func (j *joint) parentsFirst() (sorted []*member) {
 	return sorted
 }
 
-// mayNeedDeletes reports whether the rows that were just refused may need a value that a remaining deletion frees.
+// mayNeedDeletes reports whether the rows that were just refused might be accepted after the remaining deletions in
+// their table, for example because those free a unique value.
 func (j *joint) mayNeedDeletes() bool {
 	m := j.current
 	conflicts := m.shape.competing || m.shape.interdependent || m.cfg.holdsState()
@@ -133,7 +135,7 @@ func (j *joint) mayNeedOtherRows() bool {
 }
 
 // awaits reports whether a remaining step of a sink could satisfy a foreign key that the current step has violated.
-// isParent says on which side of that key the sink is.
+// isParent is true if the sink's table is the one that the key refers to.
 func (j *joint) awaits(other *Sink, isParent bool) bool {
 	return slices.ContainsFunc(j.remaining, func(st step) bool { return st.Sink == other && (st.writes || !isParent) })
 }

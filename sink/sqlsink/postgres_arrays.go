@@ -55,9 +55,10 @@ func postgresRows(cfg *Config, columns []Column, source string) string {
 		list(cfg.Columns, sqldb.QuoteColumn) + ", " + extra + ")) AS r"
 }
 
-// postgresStatements returns the statements that write the records which the functions in source produce and which meet
-// a condition. Only the last record of each key counts, as the key's index compares, because no statement may change a
-// row twice. With anyOrder the rows are written in key order, which makes the index lookups local.
+// postgresStatements returns the statements that write a chunk of records. source is the SQL that produces the records,
+// and condition selects among them. No statement may change a row twice, so only the last record of each key is used.
+// Keys are compared as the table's index compares them. With anyOrder the rows are written in key order, which makes
+// the index lookups local.
 func postgresStatements(cfg *Config, columns []Column, source, condition string, anyOrder bool) Statements {
 	table := sqldb.Quote(cfg.Table)
 	names := list(cfg.Columns, sqldb.QuoteColumn)

@@ -17,7 +17,7 @@ import (
 // Bytes are base64 in a record. The statements decode a bytea column, but cannot reach into arrays and composite values.
 // The sink therefore rewrites the bytes in those to PostgreSQL's hex format.
 
-// nesting is a Dialect with bytes inside other values.
+// nesting is implemented by a Dialect whose arrays and composite values can contain bytes.
 type nesting interface {
 	// nestedBytes returns shape.nested.
 	nestedBytes(ctx context.Context, q Queryer, cfg *Config) ([]*bytesPaths, error)
@@ -111,7 +111,7 @@ func (p *bytesPaths) toHex(value []byte) (_ []byte, err error) {
 		for name, field := range fields {
 			if inner := p.fields[name]; inner != nil {
 				if fields[name], err = inner.toHex(field); err != nil {
-					return nil, errNotBase64 // the same for any order of the fields
+					return nil, errNotBase64 // not err, which would depend on the iteration order
 				}
 			}
 		}

@@ -14,8 +14,9 @@ var (
 	_ explaining = postgres{}
 )
 
-// layout assumes that the order of rows matters if the table has triggers (which include foreign keys), rules, policies,
-// partitions, defaults (which include sequences) or a second unique index.
+// layout queries the table's column types, row security, and whether rows may be written in any order. It assumes that
+// the order of rows matters if the table has triggers (which include foreign keys), rules, policies, partitions,
+// defaults (which include sequences) or a second unique index.
 func (postgres) layout(ctx context.Context, q Queryer, cfg *Config) (l layout, err error) {
 	err = q.QueryRowContext(ctx, `SELECT coalesce(string_agg(atttypid || ':' || atttypmod, ' ' ORDER BY attnum), ''),
 	coalesce(NOT bool_or(atthasdef OR attidentity <> ''), false)
@@ -45,8 +46,9 @@ FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(
 		Scan(&of.interdependent, &of.linked, &of.triggered, &of.selfCascading, &of.competing, &of.identity, &of.relation)
 }
 
-// checkDeferred leaves out the constraints that need rows which another sink of the pipeline has prepared: a foreign key
-// to or from its table, and triggers that read it. This transaction sees those rows only after that sink has committed.
+// checkDeferred checks the deferred constraints now, and reports whether it had to skip any. It skips those that need
+// rows which another sink of the pipeline has prepared: foreign keys to or from that sink's table, and triggers that
+// read it. This transaction sees those rows only after that sink has committed.
 func (postgres) checkDeferred(ctx context.Context, tx *transaction, s *Sink) (unchecked bool, err error) {
 	names := "ALL"
 	othersWait := tx.joint != nil && tx.unchecked // ALL would include the constraints of an earlier sink
@@ -71,7 +73,8 @@ SELECT coalesce(bool_or(waits), false), coalesce(string_agg(name, ', ') FILTER (
 	return unchecked, err
 }
 
-// deferAgain is needed because a rollback does not undo a SET CONSTRAINTS whose inner savepoint has been released.
+// deferAgain makes the table's deferred constraints deferred again after a check. That is needed because a rollback
+// does not undo a SET CONSTRAINTS whose inner savepoint has been released.
 func (postgres) deferAgain(ctx context.Context, tx *transaction, cfg *Config) error {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()

@@ -95,8 +95,8 @@ func (s *Sink) deletion(key []byte) ([]byte, error) {
 	return json.Marshal(fields) // it sorts the names
 }
 
-// appendFound appends an object with those of s.found that keep selects. A database parses every field that it is sent,
-// and must not refuse a row for one that is not written.
+// appendFound appends a JSON object with the fields of s.found for which keep returns true. The others must be left
+// out: the database parses every field that it receives, and could refuse the row because of one that is not written.
 func (s *Sink) appendFound(dst []byte, keep func(field int) bool) []byte {
 	dst = append(dst, '{')
 	empty := len(dst)

@@ -117,8 +117,8 @@ func (r rekeyer) Rekey(former sinkport.Form, migration batch.Txid) {
 	r.t.rekeyedAt = migration
 }
 
-// Claim implements sink.Sink. A sink cannot be refilled: if entries were lost, its progress is zero, which stops a run
-// that is not fresh.
+// Claim implements sink.Sink. If the hash has lost entries, Claim returns zero progress. Unlike a state, a sink cannot
+// be refilled, so that stops the run unless it is a fresh start.
 func (s hashSink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	p, err := s.t.Claim(ctx, epoch)
 	s.t.stale = false

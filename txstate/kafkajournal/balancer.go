@@ -20,8 +20,8 @@ import (
 type balancer struct {
 	kgo.GroupBalancer
 	protocol string // Kafka admits only members with the same protocol name
-	// partitions replaces the group leader's metadata, in which a lagging broker could omit a topic. All of its
-	// partitions would then be revoked.
+	// partitions holds the number of partitions of each topic. It is used instead of the group leader's metadata,
+	// because a lagging broker could omit a topic there, and all partitions of that topic would then be revoked.
 	partitions map[string]int32
 
 	mu     sync.Mutex // guards the fields below; a leaf

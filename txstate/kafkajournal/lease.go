@@ -82,7 +82,7 @@ func (l *lease) renew(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		_ = l.Confirm(ctx) // Lost reports a loss, and Pass a failure that lasts
+		_ = l.Confirm(ctx) // Lost reports a lost lease, and Pass reports a lasting failure
 	}
 }
 

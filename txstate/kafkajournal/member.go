@@ -162,7 +162,8 @@ func (m *member) state() (standing, error) {
 	}
 }
 
-// standing returns the result of the election. A nil member stands for a journal that has none, and is always elected.
+// standing returns the result of the election. A journal without an election has a nil member, which always counts as
+// elected.
 func (m *member) standing() standing {
 	if m == nil {
 		return elected

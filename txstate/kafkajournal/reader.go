@@ -33,7 +33,8 @@ type reader struct {
 	cursors  []cursor // of recent heads, in order
 }
 
-// cursor says that all writes after a mark's offset are at or after a position.
+// cursor maps an offset of the journal (txstate.Mark) to a position in the topic. All writes after that offset are
+// stored at or after the position.
 type cursor struct {
 	offset int64
 	position

@@ -129,7 +129,7 @@ func (l *lease) renew(ctx context.Context) {
 		}
 		// Give up on a hanging connection early enough for another one to renew the lease.
 		call, cancel := context.WithTimeout(ctx, max(l.j.term/2, time.Second))
-		_ = l.Confirm(call) // Lost reports a loss, and Pass a lasting failure
+		_ = l.Confirm(call) // Lost reports a lost lease, and Pass reports a lasting failure
 		cancel()
 	}
 }

@@ -90,7 +90,8 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 	if q.Probe { // dial has found the directory
 		return nil, nil, ctx.Err()
 	}
-	// Starting at the prefix's directory follows symbolic links up to there, as Open and Create do.
+	// Start the walk in the directory that the prefix names. Symbolic links in the prefix are then followed, as they
+	// are by Open and Create.
 	start := "."
 	if i := strings.LastIndexByte(q.Prefix, '/'); i > 0 {
 		if dir, err := d.path(q.Prefix[:i]); err == nil {

@@ -1,5 +1,5 @@
-// Package enc writes and reads the byte layouts of the store. What is appended is read back equal; garbage gives
-// an error and never a panic or an allocation beyond the input's length.
+// Package enc writes and reads the byte layouts of the store. Every value reads back as it was written. Malformed input
+// causes an error, and never a panic or an allocation larger than the input.
 //
 // Integers are LEB128 varints (encoding/binary), byte strings are led by their length. The Key functions encode
 // strings so that the bytes sort as the strings do and no encoding is the prefix of another.
@@ -87,7 +87,8 @@ func PrefixEnd(prefix []byte) []byte {
 	return nil
 }
 
-// Reader takes an encoding apart. After the first error every method returns zero values; Err or Done tells.
+// Reader decodes values in the order in which they were appended. After the first error every method returns zero
+// values, and Err and Done return that error.
 type Reader struct {
 	b   []byte
 	err error
@@ -235,8 +236,8 @@ func (r *Reader) Time() time.Time {
 	return time.Unix(sec, int64(nsec)).UTC()
 }
 
-// Count reads the number of elements that follow, each of at least size bytes (1 or more): a count that the rest
-// can't hold is an error, so that a caller may allocate by it.
+// Count reads the length of a list whose elements each take at least size bytes. size must be positive. It fails if the
+// remaining input is too short for such a list, so the caller can safely allocate that many elements.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if r.err == nil && n > uint64(len(r.b)/size) {

@@ -145,7 +145,8 @@ func mergeLayers(space *spill.Space, layers []layer, shard int, final bool) *spi
 	return out
 }
 
-// followedBy returns the write that two writes of a key make in memory. A new weight is encoded in buf.
+// followedBy combines two consecutive writes of one key into one, by the same rules as for writes in memory. It encodes
+// a new weight in buf.
 func followedBy(older, newer state.Write, buf *[]byte) state.Write {
 	if newer.Op != state.Merge {
 		return newer

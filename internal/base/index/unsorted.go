@@ -12,7 +12,8 @@ import (
 // writes would miss the processor's caches many times, so they are collected, and sorted when they are needed.
 
 const (
-	// minScattered is the number of chunks that shows that writes are many, and do not arrive in order.
+	// minScattered is the number of chunks from which writes are collected. So many chunks show that many writes arrive
+	// out of order.
 	minScattered = 16
 	// minSorted is the least number of collected writes that are sorted instead of inserted.
 	minSorted = 256

@@ -7,8 +7,8 @@ package invariant
 
 import "fmt"
 
-// Check panics with the formatted text if cond does not hold. The arguments are evaluated either way: keep them
-// to values at hand.
+// Check panics with the formatted text if cond does not hold. The arguments are evaluated even if it holds, so they
+// should be cheap.
 func Check(cond bool, format string, args ...any) {
 	if !cond {
 		panic("broken invariant: " + fmt.Sprintf(format, args...))

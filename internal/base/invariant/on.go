@@ -2,5 +2,5 @@
 
 package invariant
 
-// Enabled tells whether costly checks are compiled in.
+// Enabled reports whether costly checks are compiled in.
 const Enabled = true

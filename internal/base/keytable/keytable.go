@@ -8,12 +8,15 @@ import (
 	"math/bits"
 )
 
-// Table has open addressing, no pointer per key, and one arena of key bytes; once grown, as many keys again allocate nothing. The zero
-// value is empty. It holds up to 2³¹ keys.
+// Table is a hash table with open addressing. It stores all keys in one buffer, without a pointer for each. It keeps
+// its memory across Reset, so refilling it to the same size allocates nothing. The zero value is empty. It holds up to
+// 2³¹ keys.
 type Table struct {
-	// buckets hold the upper half of a key's hash and, below it, its number plus one; 0 is empty. At most half are used.
+	// A bucket has the upper half of a key's hash in its high 32 bits, and the key's number plus one in its low 32
+	// bits. An empty bucket is 0. At most half of the buckets are used.
 	buckets []uint64
-	// By number. Frequent keys tend to come early, so theirs lie close together.
+	// briefs and ends are indexed by a key's number. Frequent keys tend to get low numbers, so their entries are close
+	// together in memory.
 	briefs []brief
 	ends   []int // of each key in keys
 	keys   []byte
@@ -28,7 +31,8 @@ const (
 	long       = ^uint64(0) // brief.hi of a longer key
 )
 
-// brief is what is compared first. Of a short key it holds all bytes and the length, so that it decides; of a long one a hash.
+// brief is a fixed-size summary of a key, which a lookup compares first. For a short key it holds all bytes and the
+// length, so no further comparison is needed. For a long key it holds a hash.
 type brief struct{ lo, hi uint64 }
 
 // The seeds differ from process to process, so that no input can be made to collide. Numbers don't depend on them.
@@ -64,7 +68,8 @@ func (b brief) hash() uint64 {
 // Reset forgets all keys.
 func (t *Table) Reset() {
 	if len(t.briefs) < len(t.buckets)/64 {
-		// Behind a backlog batches are small again, and shouldn't pay for clearing what that needed.
+		// Shrink a mostly empty table, so that the small batches after a backlog need not clear all the buckets that
+		// the backlog needed.
 		t.buckets = t.buckets[:minBuckets]
 	}
 	clear(t.buckets)
@@ -100,7 +105,7 @@ func (t *Table) Key(n int) []byte {
 	return t.keys[start:t.ends[n]]
 }
 
-// Number returns the key's number. One that hasn't come before is copied and gets Len.
+// Number returns the key's number. A new key is copied into the table and gets the next number.
 func (t *Table) Number(key []byte) int32 {
 	if 2*len(t.briefs) >= len(t.buckets) {
 		t.grow()

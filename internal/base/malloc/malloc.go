@@ -7,15 +7,18 @@ import (
 	"sync"
 )
 
-// largeBytes lie above the blocks of tables and below memtables of the default size.
+// largeBytes is the size from which an allocation counts as large. It is above the size of an SSTable block and below
+// the default size of a memtable.
 const largeBytes = 1 << 20
 
 var once sync.Once
 
-// ReturnLarge has large blocks go back to the kernel when they are freed, in the whole process, unless its environment has a say in that.
+// ReturnLarge makes the C allocator return large blocks to the kernel when they are freed. It affects the whole
+// process, and does nothing if an environment variable already sets the threshold.
 //
-// glibc does so until the first is freed, and then raises its threshold (mallopt(3), M_MMAP_THRESHOLD): each thread's arena keeps the
-// memtables that it has once held, a hundred megabytes in all that no limit knows of.
+// By default, glibc raises its threshold once the first large block is freed (see M_MMAP_THRESHOLD in mallopt(3)). Each
+// thread's arena then keeps the memory of freed memtables, about a hundred megabytes in all, which no memory limit
+// counts.
 func ReturnLarge() {
 	once.Do(func() {
 		if os.Getenv("MALLOC_MMAP_THRESHOLD_") == "" && !strings.Contains(os.Getenv("GLIBC_TUNABLES"), "malloc.mmap_threshold") {

@@ -95,7 +95,8 @@ func (p *Part[T, I]) In(t *T) I {
 // Flags is a list of bytes within a T. The zero Flags is empty.
 type Flags[T any, F ~uint8] struct{ at []offset[T] }
 
-// With returns the list with one more: the byte that lies in each T where flag does in *t. It panics if that is outside.
+// With returns the list with one more flag. flag must point into *t, or With panics. The list stores only its offset,
+// so it applies to every T.
 func (f Flags[T, F]) With(t *T, flag *F) Flags[T, F] {
 	at := uintptr(unsafe.Pointer(flag)) - uintptr(unsafe.Pointer(t))
 	if t == nil || at >= unsafe.Sizeof(*t) {
@@ -104,7 +105,7 @@ func (f Flags[T, F]) With(t *T, flag *F) Flags[T, F] {
 	return Flags[T, F]{append(slices.Clip(f.at), offset[T](at))}
 }
 
-// Any tells whether some flag of *t isn't 0.
+// Any reports whether some flag of *t isn't 0.
 func (f Flags[T, F]) Any(t *T) bool {
 	_ = *t
 	for _, at := range f.at {

@@ -2,8 +2,9 @@ package mem
 
 import "unsafe"
 
-// Ref holds in two words one of: 64 bits, bytes, a []E, a *P. Its holder knows which; asked for memory that it doesn't
-// refer to, it panics or returns none. The zero Ref is 64 zero bits. An E must be larger than two bytes.
+// Ref is a union of two words that holds 64 bits, a byte string, a []E or a *P. The caller must know which. An accessor
+// for the wrong form panics or returns nothing, and never reads unrelated memory. The zero Ref is 64 zero bits. An E
+// must be larger than two bytes.
 //
 // The forms are told apart by the checks that unsafe.String and unsafe.Slice make anyway: they refuse a length
 // without a pointer, a negative one, and one beyond the address space.

@@ -31,7 +31,8 @@ const (
 	Decimal // decimal.Decimal itself
 )
 
-// word is what the kinds of int and uint are above those of 32 bits.
+// word is 1 on a 64-bit machine and 0 on a 32-bit one. Adding it to a 32-bit integer kind gives the kind of int or
+// uint.
 const word = Kind(unsafe.Sizeof(uintptr(0)) / 8)
 
 var kinds = [reflect.UnsafePointer + 1]Kind{
@@ -58,13 +59,13 @@ func KindOf(t reflect.Type) Kind {
 	return None
 }
 
-// Signed tells whether k is an integer with a sign.
+// Signed reports whether k is an integer with a sign.
 func (k Kind) Signed() bool { return Int8 <= k && k <= Int64 }
 
-// Unsigned tells whether k is an integer without a sign.
+// Unsigned reports whether k is an integer without a sign.
 func (k Kind) Unsigned() bool { return Uint8 <= k && k <= Uint64 }
 
-// Float tells whether k is a float.
+// Float reports whether k is a float.
 func (k Kind) Float() bool { return k == Float32 || k == Float64 }
 
 // Type knows the kind of T, in one byte. The zero Type has kind None.
@@ -110,7 +111,7 @@ func (s Scalar) as(k Kind) unsafe.Pointer {
 // Kind returns the kind of the variable.
 func (s Scalar) Kind() Kind { return s.kind }
 
-// IsNull tells whether there is no variable to read.
+// IsNull reports whether there is no variable to read.
 func (s Scalar) IsNull() bool { return s.ptr == nil }
 
 // Bool reads a Bool.
@@ -170,7 +171,7 @@ func (s Scalar) Time() time.Time { return *(*time.Time)(s.as(Time)) }
 // Decimal reads a Decimal.
 func (s Scalar) Decimal() decimal.Decimal { return *(*decimal.Decimal)(s.as(Decimal)) }
 
-// SetTime writes a Time; also one that is embedded under an unexported name, which reflection refuses.
+// SetTime writes a Time. Unlike reflection, it can also write one that is embedded under an unexported name.
 func (s Scalar) SetTime(t time.Time) { *(*time.Time)(s.as(Time)) = t }
 
 // SetDecimal is SetTime for a Decimal.

@@ -11,8 +11,8 @@ import (
 // Savepoints is the default savepoint directory, next to the pipelines' data directories.
 const Savepoints = "savepoints"
 
-// Reserved tells whether a pipeline can't have that name: its data directory would be something else's. Letter case doesn't count,
-// as it doesn't to every file system.
+// Reserved reports whether a pipeline name is forbidden because its data directory would be the savepoint directory. It
+// ignores case, as some file systems do.
 func Reserved(pipeline string) bool { return strings.EqualFold(pipeline, Savepoints) }
 
 // Snake returns the snake_case form of a Go identifier: DepDelay gives dep_delay, ID gives id, HTTPPort gives
@@ -31,7 +31,7 @@ func Snake(goName string) string {
 	return b.String()
 }
 
-// beginsWord tells whether the capital at i, which is not the first rune, begins a word.
+// beginsWord reports whether the capital at i, which is not the first rune, begins a word.
 func beginsWord(rs []rune, i int) bool {
 	if !unicode.IsUpper(rs[i-1]) {
 		return true

@@ -3,7 +3,7 @@ package pool
 import "sync"
 
 // Recycled buffers keep the size of the largest batch that they have held, which is usually one of a backlog. They are
-// dropped once, for QuietBatches batches, each use has needed less than the peak divided by quietShare.
+// dropped after QuietBatches batches in which every use has needed less than 1/quietShare of that peak.
 const (
 	QuietBatches = 64
 	quietShare   = 4

@@ -67,7 +67,7 @@ func (p *Pool) Usage() (held, waiting int) {
 	return held, len(p.queue)
 }
 
-// admits reports whether the shared part may have used bytes, of which one reader holds some.
+// admits reports whether a reader may hold held bytes if that brings the usage of the shared part to used bytes.
 func (p *Pool) admits(used, held int) bool {
 	switch {
 	case held <= Guaranteed:

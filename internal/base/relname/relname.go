@@ -93,7 +93,8 @@ func Escape(name string) string {
 	return special.ReplaceAllStringFunc(name, func(c string) string { return fmt.Sprintf("%%%02X", c[0]) })
 }
 
-// SuggestQuoted returns the hint for a name with capital letters, which SQL finds only in quotes. spelled has them.
+// SuggestQuoted returns the hint for a name with capital letters, which SQL finds only in quotes. spelled is the name
+// with those quotes.
 func SuggestQuoted(spelled string) string {
 	return "did you mean " + spelled + "? Write the double quotes too: SQL reads a name without them in lower case"
 }

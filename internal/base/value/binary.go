@@ -211,7 +211,7 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 			return Value{}, nil, corrupt("lists nested deeper than %d", maxDepth)
 		}
 		b = b[w:]
-		// What the count promises is believed only as far as it costs little.
+		// The count may be corrupt, so preallocate only a few elements.
 		vs := make([]Value, 0, min(n, 64))
 		for range n {
 			if v, b, err = decodeBinary(b, depth+1, shared); err != nil {

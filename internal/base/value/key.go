@@ -21,8 +21,8 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// Tags that begin a value within a key. Their order is the order of the kinds. 0 and 0xff are no tags: 0 ends a
-// list, and a string's end relies on nothing beginning with 0xff.
+// Tags that begin a value within a key. Their order is the order of the kinds. No value may begin with 0, which ends a
+// list, or with 0xff, on which the encoding of a string's end relies.
 const (
 	keyEnd      byte = 0x00
 	keyNull     byte = 0x02

@@ -27,7 +27,8 @@ func AppendSortKey(dst []byte, v Value) []byte {
 	}
 }
 
-// appendSortNumber appends the nearest float, the side of it on which the number is, and the number if it is another.
+// appendSortNumber appends the sort key of a number: the nearest float, a byte that says whether the number is below,
+// equal to or above that float, and the exact number unless the two are equal.
 func appendSortNumber(dst []byte, v Value) []byte {
 	var (
 		d    decimal.Decimal

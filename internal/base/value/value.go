@@ -148,16 +148,16 @@ func ListOf(vs []Value) Value {
 // Kind returns the kind of v.
 func (v Value) Kind() Kind { return v.kind }
 
-// IsNull tells whether v is null.
+// IsNull reports whether v is null.
 func (v Value) IsNull() bool { return v.kind == Null }
 
-// IsInteger tells whether v was made as an integer: an Int, or a Decimal of WideIntOf.
+// IsInteger reports whether v was made as an integer: an Int, or a Decimal of WideIntOf.
 func (v Value) IsInteger() bool { return v.kind == Int || v.kind == Decimal && v.raw }
 
-// IsJSON tells whether v was made by JSONOf.
+// IsJSON reports whether v was made by JSONOf.
 func (v Value) IsJSON() bool { return v.kind == String && v.raw }
 
-// want panics if v isn't of kind k: asking a value for what it isn't is a mistake of the caller.
+// want panics if v is not of kind k, which is a bug in the caller.
 func (v Value) want(k Kind) {
 	if v.kind != k {
 		v.wrong(k)
@@ -205,7 +205,8 @@ func (v Value) String() string {
 	return string(AppendText(nil, v))
 }
 
-// Clone returns v with memory of its own: a view of a column or of encoded bytes is gone when these are.
+// Clone returns a deep copy of v. Use it to keep a value that refers to a column or to encoded bytes after their memory
+// is reused.
 func (v Value) Clone() Value {
 	switch v.kind {
 	case String, Bytes:
@@ -309,7 +310,7 @@ func compareNumbers(a, b Value) int {
 	case math.IsInf(f, -1):
 		return -1
 	}
-	// Rounding keeps the order, so only a decimal that rounds to f itself needs an exact look.
+	// Rounding preserves order, so an exact comparison is needed only if the decimal rounds to f.
 	if c := compareFloats(f, d.Float64()); c != 0 {
 		return c
 	}

@@ -68,7 +68,7 @@ func (c *AnyWire) DecodeInto(b []byte, pointer any) (rest []byte, err error) {
 type wire struct {
 	enc func(dst []byte, v reflect.Value, depth int) ([]byte, error)
 	dec func(b []byte, v reflect.Value) ([]byte, error)
-	// nullable: null stands for one of the type's values.
+	// nullable is true if some value of the type is encoded as null.
 	nullable bool
 }
 
@@ -166,7 +166,7 @@ func (w *wire) scalar(f *field) {
 	}
 }
 
-// bytes tells nil and empty apart, which a column doesn't.
+// bytes sets up w for a byte slice. Unlike a column, it distinguishes nil from empty.
 func (w *wire) bytes() {
 	w.nullable = true
 	w.enc = func(dst []byte, v reflect.Value, _ int) ([]byte, error) {
@@ -190,7 +190,7 @@ func (w *wire) bytes() {
 	}
 }
 
-// listOf reads the beginning of a list; null is a list that isn't there.
+// listOf reads the header of a list and returns its length. null is true if b has a null instead of a list.
 func listOf(b []byte) (n int, null bool, rest []byte, err error) {
 	switch {
 	case len(b) > 0 && b[0] == binNull:
@@ -314,7 +314,8 @@ func (w *wire) pairs(t reflect.Type, key, elem *wire) {
 	}
 }
 
-// pointer writes what it points to, in a list of its own if that may be null.
+// pointer sets up w for a pointer type. A nil pointer is encoded as null, and any other as its target. If the target
+// can be null too, it is wrapped in a list of one element to keep the two cases apart.
 func (w *wire) pointer(t reflect.Type, elem *wire) {
 	w.nullable = true
 	w.enc = func(dst []byte, v reflect.Value, depth int) ([]byte, error) {
@@ -391,8 +392,8 @@ func (c *wireCompiler) structure(w *wire, t reflect.Type, path string) error {
 	return nil
 }
 
-// marshaled makes w use what t brings to marshal itself; false if that is nothing. It comes last: a struct that embeds a
-// time.Time has its methods, and they know nothing of its other fields.
+// marshaled sets up w to use the marshaling methods of t, and returns false if t has none. It is the last resort,
+// because a struct that embeds a time.Time inherits methods that ignore its other fields.
 func marshaled(w *wire, t reflect.Type) bool {
 	if t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer {
 		return false

@@ -23,10 +23,10 @@ type Span struct{ Start, Len int32 }
 //	Any                  Any
 //	List                 List, with the elements in Elems
 //
-// What stands in it at a null row is undefined.
+// The value at a null row is undefined.
 type Column struct {
 	Type Type
-	// Null tells the null rows. It is empty where no row is null, and has Len entries otherwise.
+	// Null marks the null rows. It is empty where no row is null, and has Len entries otherwise.
 	Null []bool
 
 	Bool  []bool
@@ -109,10 +109,10 @@ func reserve[T any](s []T, n int) []T {
 	return append(make([]T, 0, max(len(s)+n, 2*cap(s))), s...)
 }
 
-// IsNull tells whether row i is null.
+// IsNull reports whether row i is null.
 func (c *Column) IsNull(i int) bool { return len(c.Null) != 0 && c.Null[i] }
 
-// HasNulls tells whether a row may be null.
+// HasNulls reports whether a row may be null.
 func (c *Column) HasNulls() bool { return len(c.Null) != 0 }
 
 // SetNull makes row i null.
@@ -148,7 +148,7 @@ func (c *Column) extend() {
 	}
 }
 
-// Appended tells that n rows, not null, were appended to the slice that holds the values.
+// Appended updates the column's length after the caller has appended n non-null values directly to its slice.
 func (c *Column) Appended(n int) {
 	c.n += n
 	if len(c.Null) != 0 {

@@ -12,7 +12,7 @@ type Kind uint8
 
 const (
 	Null    Kind = iota // nothing but nulls: the type of the literal nil
-	Any                 // a value of any kind, told row by row: an undeclared field of a JSON document
+	Any                 // values whose kind varies by row, such as an undeclared field of a JSON document
 	Bool                //
 	Int                 // 64 bits
 	Float               //
@@ -47,7 +47,8 @@ func (t Type) String() string {
 	return t.Kind.String()
 }
 
-// Article writes a type with its article, for sentences. What is said of Null and Any depends on the sentence.
+// Article returns the type's name with its indefinite article, as in "an int". Callers choose their own wording for
+// Null and Any.
 func (t Type) Article() string {
 	switch t.Kind {
 	case Int:

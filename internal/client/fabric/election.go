@@ -55,8 +55,8 @@ type Candidate struct {
 	Heard Verdict
 	// Counted is set once an election has seen Checked.
 	Counted bool
-	// Ran is set once its version has run. It then counts for a waiting version only if the running one cannot work, or
-	// two would take turns.
+	// Ran is set once the candidate's version has run. If that version waits later, the candidate counts for it only if
+	// the running version cannot work. Otherwise two versions would keep replacing each other.
 	Ran bool
 	// Yields is set by the master when no batch is left for Heard.Successor to finish, or when it cannot find out. It does
 	// not count if the candidate is about to lose the lock to a worker of its version, which then decides.

@@ -25,9 +25,9 @@ const connectTimeout = 10 * time.Second
 // go-redis logs to standard error. Everything of importance is also returned as an error.
 func init() { quiet.Register(logging.Disable) }
 
-// DB is a database of Redis. It is for one goroutine at a time. Close it.
+// DB is a client of one Redis database. It is not safe for concurrent use, and the caller must close it.
 type DB struct {
-	Place string // what people call it by, without secrets: host:port/database
+	Place string // host:port/database, for messages; it has no secrets
 
 	options redis.UniversalOptions
 	client  redis.UniversalClient // nil until the first call
@@ -72,14 +72,14 @@ func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "redis", fmt.Errorf(format, args...), remedy)
 }
 
-// Reply is what a command is answered: a string, an int64, nil or a []Reply.
+// Reply is the result of a command: a string, an int64, nil or a []Reply.
 type Reply = any
 
-// Command is one with its arguments.
+// Command is the name of a Redis command, followed by its arguments.
 type Command []string
 
-// Do sends all commands at once and returns the answers, in order. After an error it isn't known which have been carried out; in a
-// cluster, where they follow their slot, they may have been twice.
+// Do sends all commands at once and returns the answers, in order. After an error it is unknown which commands have
+// run. In a cluster they may even have run twice, because they are redirected when their slot moves.
 func (db *DB) Do(ctx context.Context, commands ...Command) ([]Reply, error) {
 	replies, err := db.try(ctx, commands)
 	if redis.HasErrorPrefix(err, "MOVED ") && !db.options.IsClusterMode {
@@ -104,7 +104,8 @@ func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
 		}
 		sent[i] = pipe.Do(ctx, args...)
 	}
-	// The client heeds a context's deadline while it waits, and not its being cancelled.
+	// While the client waits, it honours the context's deadline but not its cancellation. Close the client to interrupt
+	// it.
 	client := db.client
 	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 	_, err := pipe.Exec(ctx)
@@ -122,7 +123,7 @@ func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
 	return replies, nil
 }
 
-// Close gives up the connections. The next call makes others.
+// Close closes the connections. The next call reconnects.
 func (db *DB) Close() {
 	if db.client != nil {
 		db.client.Close() //nolint:errcheck // nothing is left to be sent
@@ -130,7 +131,7 @@ func (db *DB) Close() {
 	}
 }
 
-// Failure says of an error what it means.
+// Failure classifies an error as transient or permanent, and adds a code and a remedy.
 func (db *DB) Failure(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
@@ -162,7 +163,7 @@ func (db *DB) Failure(op string, err error) *batch.Error {
 		kind = batch.Permanent
 		code = batch.CodeConfiguration
 		remedy = "use another key: this one holds a different type"
-	case "ERR": // also what passes, such as too many clients
+	case "ERR": // this prefix also covers transient errors, such as too many clients
 		if strings.HasPrefix(rest, "unknown command") || strings.HasPrefix(rest, "DB index") || strings.HasPrefix(rest, "SELECT") {
 			kind = batch.Permanent
 			code = batch.CodeConfiguration

@@ -110,7 +110,7 @@ func PostgresSession(url, passwordFile string) (*pgconn.Config, error) {
 	return &cfg.Config, err
 }
 
-// hasPassword tells whether a readable URL or string of settings holds a password.
+// hasPassword reports whether a readable URL or string of settings holds a password.
 func hasPassword(url string) bool {
 	if u, err := neturl.Parse(url); err == nil && u.Scheme != "" {
 		_, has := u.User.Password()
@@ -119,7 +119,7 @@ func hasPassword(url string) bool {
 	return slices.ContainsFunc(strings.Fields(url), func(s string) bool { return strings.HasPrefix(s, "password=") })
 }
 
-// PostgresPlace is what people call the database by: host:port/database.
+// PostgresPlace returns host:port/database, which names the database in messages.
 func PostgresPlace(cfg *pgx.ConnConfig) string {
 	return net.JoinHostPort(cfg.Host, strconv.Itoa(int(cfg.Port))) + "/" + cfg.Database
 }
@@ -187,7 +187,7 @@ JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.num WHERE i.inde
 	})
 }
 
-// Failure implements Dialect: what the class of the SQLSTATE says.
+// Failure implements Dialect. It classifies an error by its SQLSTATE.
 func (Postgres) Failure(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
@@ -300,7 +300,7 @@ func explainObjectState(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, r
 	return batch.Permanent, batch.CodeConfiguration, "correct the table, view or function that the message names"
 }
 
-// noAnswer is a failure that the database didn't name.
+// noAnswer returns a transient error for a failure without an error code from the database, such as a lost connection.
 func noAnswer(op string, err error, remedy string) *batch.Error {
 	code := batch.CodeUnavailable
 	if errors.Is(err, context.DeadlineExceeded) {

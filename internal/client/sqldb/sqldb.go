@@ -19,13 +19,13 @@ import (
 type Dialect interface {
 	// Param is the placeholder of a statement's nth parameter, from 1.
 	Param(n int) string
-	// TableExists tells whether a table of a quoted name is there.
+	// TableExists reports whether the table with the given quoted name exists.
 	TableExists(ctx context.Context, q Queryer, table string) (bool, error)
 	// Columns lists a table's columns in their order; none if there is no such table.
 	Columns(ctx context.Context, q Queryer, table string) ([]Column, error)
 	// Unique lists the sets of columns of which no two rows have the same values: primary keys and unique indexes without conditions.
 	Unique(ctx context.Context, q Queryer, table string) ([][]string, error)
-	// Failure says of an error what it means.
+	// Failure classifies an error as transient or permanent, and adds a code and a remedy.
 	Failure(op string, err error) *batch.Error
 }
 
@@ -59,10 +59,10 @@ func (c Column) BaseType() string { return cmp.Or(c.Base, c.Type) }
 type DB struct {
 	*sql.DB
 	Dialect
-	Place string // what people call it by, without secrets: host:port/database, or a file
+	Place string // host:port/database or a file name, for messages; it has no secrets
 }
 
-// QuoteColumn writes a column's name, in which a dot is nothing special.
+// QuoteColumn quotes a column's name. Unlike Quote, it does not split the name at dots.
 func QuoteColumn(name string) string { return relname.Quote(name) }
 
 // Literal writes a string as a constant.
@@ -88,12 +88,12 @@ func Pairs(rows *sql.Rows, err error) (map[string]string, error) {
 	return pairs, err
 }
 
-// collect reads a result whose rows are scanned into what into names.
+// collect scans each row of a result into a T. into returns pointers to the fields that receive the columns.
 func collect[T any](rows *sql.Rows, err error, into func(*T) []any) ([]T, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close() //nolint:errcheck // Err tells
+	defer rows.Close() //nolint:errcheck // rows.Err reports any failure
 	var all []T
 	for rows.Next() {
 		var v T

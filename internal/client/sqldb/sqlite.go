@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// OpenSQLite returns the database in a file, which is made if it isn't there. A write waits for others' for five seconds, and is synced.
+// OpenSQLite opens the database in a file, which is created if it is missing. Each write is synced, and waits up to
+// five seconds for other writers.
 func OpenSQLite(path string) (*DB, error) {
 	if path == "" {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "sqlite", errors.New("path: none is given"), "name the database's file")
@@ -21,7 +22,7 @@ func OpenSQLite(path string) (*DB, error) {
 	return openSQLite(path, "_pragma=busy_timeout(5000)&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)&_txlock=immediate")
 }
 
-// AskSQLite returns the database in a file for questions: it is neither made nor changed.
+// AskSQLite opens the database in a file for queries only. It neither creates nor changes the file.
 func AskSQLite(path string) (*DB, error) {
 	return openSQLite(path, "mode=rw&_pragma=busy_timeout(5000)&_pragma=query_only(1)")
 }
@@ -51,8 +52,9 @@ func (d SQLite) TableExists(ctx context.Context, q Queryer, table string) (bool,
 
 // Columns implements Dialect.
 func (SQLite) Columns(ctx context.Context, q Queryer, table string) ([]Column, error) {
-	// hidden: 1 of a virtual table, 2 and 3 computed. A primary key that is an integer alone is given by the database; others take nulls
-	// unless they say that they don't.
+	// hidden is 1 for a hidden column of a virtual table, and 2 or 3 for a generated column. SQLite assigns the values
+	// of a primary key that is a single integer column, so that is never null. Other primary keys accept nulls unless
+	// they are declared NOT NULL.
 	return columns(q.QueryContext(ctx, `SELECT name, type, "notnull" OR pk > 0 AND lower(type) = 'integer' AND max(pk) OVER () = 1, "notnull" AND dflt_value IS NULL AND pk = 0, hidden > 1, '' FROM pragma_table_xinfo(`+Literal(BareName(table))+`) WHERE hidden <> 1 ORDER BY cid`))
 }
 
@@ -76,7 +78,7 @@ func (SQLite) Unique(ctx context.Context, q Queryer, table string) ([][]string, 
 	return all, err
 }
 
-// Failure implements Dialect: what SQLite's result code says.
+// Failure implements Dialect. It classifies an error by SQLite's result code.
 func (SQLite) Failure(op string, err error) *batch.Error {
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		return e
@@ -88,7 +90,7 @@ func (SQLite) Failure(op string, err error) *batch.Error {
 	kind := batch.Transient
 	code := batch.CodeUnavailable
 	remedy := "check the database file and its disk"
-	const primary = 0xff // the rest of a result code says more of the same
+	const primary = 0xff // the higher bits of an extended result code only add detail
 	switch se.Code() & primary {
 	case lib.SQLITE_BUSY, lib.SQLITE_LOCKED:
 		code, remedy = batch.CodeStoreInUse, "stop the process that holds the database's lock"

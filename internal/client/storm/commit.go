@@ -36,5 +36,5 @@ func Committed(offset int64, metadata string) (int64, string, error) {
 
 var errNotSpout = errors.New("the commit isn't a KafkaSpout's")
 
-// Inclusive tells whether a commit's metadata says that its offset has been processed already: see Committed.
+// Inclusive reports whether a commit's metadata says that its offset has been processed already: see Committed.
 func Inclusive(metadata string) bool { return strings.HasPrefix(metadata, "{topic-partition=") }

@@ -12,9 +12,9 @@ import (
 	"strconv"
 )
 
-// ReadFile reads positions from a file called name: JSON objects with the fields topic, partition and next, the offset to be
-// processed next, one behind the other, in an array or in the field positions of an object (the form of offsets export); or
-// CSV with a header of these three. Other fields are passed over.
+// ReadFile reads positions from r, which errors refer to as name. A position has the fields topic, partition and next,
+// which is the next offset to process. Other fields are ignored. The input is CSV with a header line, or JSON: a
+// sequence of objects, an array of them, or the output of offsets export, which has them in its field positions.
 func ReadFile(name string, r io.Reader) (*Left, error) {
 	b := bufio.NewReader(r)
 	first, err := peek(b)
@@ -49,7 +49,7 @@ func peek(b *bufio.Reader) (byte, error) {
 
 const jsonRemedy = "write positions as {\"topic\":\"words\",\"partition\":0,\"next\":120}"
 
-// addObject adds the position that a JSON object says.
+// addObject adds the position that a JSON object describes.
 func (f *findings) addObject(o object, where string) {
 	topic, err := o.text("topic")
 	var number int64

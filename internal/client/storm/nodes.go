@@ -13,7 +13,7 @@ import (
 // object is a node's JSON, whose numbers keep all their digits.
 type object map[string]any
 
-// parse reads what Storm writes by json-simple or Jackson: one JSON value and nothing behind it.
+// parse decodes exactly one JSON value, as Storm writes it with json-simple or Jackson.
 func parse(data []byte) (any, error) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
@@ -92,7 +92,7 @@ func (o object) topology() string {
 	return name
 }
 
-// next is one past an inclusive offset.
+// next converts the last processed offset to the next offset to process.
 func next(last int64) (int64, error) {
 	if last == math.MaxInt64 {
 		return 0, errors.New("ends at the largest possible offset")

@@ -73,12 +73,12 @@ func (f *findings) fail(where, remedy, format string, args ...any) {
 	f.errs = append(f.errs, failure(where, remedy, format, args...))
 }
 
-// failure says what is wrong with what was found at a place.
+// failure returns the error for malformed content. where names the znode or the line of a file.
 func failure(where, remedy, format string, args ...any) error {
 	return batch.NewError(batch.Permanent, batch.CodeRecordGarbled, "import", fmt.Errorf("%s "+format, append([]any{where}, args...)...), remedy)
 }
 
-// result is what has been found, in order.
+// result returns the collected positions, sorted. It fails if any error was collected, or if there is no position.
 func (f *findings) result(where, remedy string) (*Left, error) {
 	if len(f.errs) > 0 {
 		return nil, errors.Join(f.errs...)

@@ -103,7 +103,8 @@ func spoutPosition(data []byte, topic string, partition int32) (Position, error)
 	return p, err
 }
 
-// place returns the fields topic and partition, which must be what the node's path says.
+// place returns the fields topic and partition, and checks that they match the arguments, which come from the znode's
+// path.
 func (o object) place(topic string, partition int32) (string, int32, error) {
 	t, err := o.text("topic")
 	if err != nil {

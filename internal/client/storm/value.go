@@ -34,12 +34,12 @@ func ParseFormat(name string) (Format, error) {
 	return 0, fmt.Errorf("%q: it is plain, transactional or opaque", name)
 }
 
-// Settle returns what a stored value was before transaction current, the first that isn't known to have committed: the value
-// that belongs to the positions that ReadTrident returns. ok is false if the key wasn't there yet.
+// Settle returns a stored value as it was before the transaction current, which is the first that is not known to have
+// committed. That value matches the positions that ReadTrident returns. ok is false if the key did not exist then.
 //
-// The rule (class OpaqueValue, get): a value stamped with a transaction before current is itself; one stamped with current
-// counts that transaction in, and the previous one is taken; a later stamp is of another history. A transactional value has no
-// previous one: once stamped with current it can't be taken back, and the topology must commit first.
+// It follows Storm's OpaqueValue.get. A value with a txid before current is used as it is. One with the txid current
+// includes that transaction, so its previous value is used. A later txid is an error. A transactional value has no
+// previous value, so the txid current is an error there too: the topology must commit first.
 func (f Format) Settle(stored json.RawMessage, current int64) (value json.RawMessage, ok bool, err error) {
 	if f == Plain {
 		return stored, true, nil

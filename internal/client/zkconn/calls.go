@@ -15,8 +15,8 @@ import (
 // call is one request.
 type call struct {
 	name  string // of the operation
-	path  string // the whole one
-	right string // that it needs, and of which node
+	path  string // including the chroot
+	right string // the permission that the request needs, and on which znode
 	write bool
 	size  int
 }
@@ -127,7 +127,7 @@ func (c *Conn) enter(ctx context.Context, op call) (*generation, <-chan struct{}
 	return c.gen, nil, nil
 }
 
-// leave ends what connection began.
+// leave frees the slot that the method connection has taken for a call.
 func (c *Conn) leave() {
 	<-c.places
 	c.wg.Done()
@@ -209,7 +209,7 @@ func (c *Conn) current() *line {
 	return c.line
 }
 
-// breakLine ends a line that lets a request wait.
+// breakLine closes a connection on which a request has had no answer within CallTimeout.
 func (c *Conn) breakLine(l *line) {
 	f := &failure{code: batch.CodeZKNoAnswer, text: "a request had no answer within " + rounded(c.cfg.CallTimeout)}
 	if _, answering := l.waiting(); answering {

@@ -26,11 +26,13 @@ type Config struct {
 	Servers []string // host:port
 	// Chroot is the path below which everything lies; empty, or "/a/b". MakePath creates it.
 	Chroot         string
-	SessionTimeout time.Duration // asked for; the server has the last word
+	SessionTimeout time.Duration // as requested; the server may grant another value
 	ConnectTimeout time.Duration // of one connection, with its handshake
 	// CallTimeout bounds each call, waiting for a connection included.
 	CallTimeout time.Duration
-	MaxBytes    int // of one request: what is larger is refused here with CodeZKTooLarge, before the server cuts the line
+	// MaxBytes limits the size of a request. A larger one fails with CodeZKTooLarge without being sent, because the
+	// server would close the connection.
+	MaxBytes int
 	// User and Password are a digest identity, sent on each new connection.
 	User, Password string
 	TLS            *tls.Config

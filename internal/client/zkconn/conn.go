@@ -131,7 +131,7 @@ func New(cfg Config) (*Conn, error) {
 		failures: make(map[string]*failure),
 		aside:    make(map[string]*failure),
 		known:    make(map[string]bool),
-		// Not all processes of a fleet begin with the same server.
+		// Start at different servers, to spread the processes of a fleet over the ensemble.
 		first: os.Getpid() % len(cfg.Servers),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -345,7 +345,7 @@ func (c *Conn) lost(l *line, f *failure) {
 	if l.gen != c.gen || c.session.State == Closed || l.gen.ctx.Err() != nil {
 		return
 	}
-	if l != c.line { // it never stood
+	if l != c.line { // the connection was never established
 		c.failures[l.server] = f
 		c.abandonIfRolledBack(l.server, f)
 		return
@@ -493,7 +493,7 @@ func (c *Conn) Close(ctx context.Context) error {
 	if l != nil {
 		hangUp(l.Conn)
 	}
-	// The library waits no longer than this for an answer to its leave.
+	// The library waits at most this long for the answer to its request to close the session.
 	const leave = 4 * time.Second
 	t := time.NewTimer(leave)
 	defer t.Stop()

@@ -100,7 +100,7 @@ func ask(ctx context.Context, cfg *Config, address string) (s Server, members []
 	if f == nil || f.code == batch.CodeZKNoAuth || f.code == batch.CodeZKOverloaded || f.code == batch.CodeZKNoAnswer {
 		// A server that refuses or delays the session may still answer srvr.
 		limit := cfg.ConnectTimeout
-		if f != nil && f.code == batch.CodeZKNoAnswer { // it has had that long already
+		if f != nil && f.code == batch.CodeZKNoAnswer { // do not wait for the full timeout a second time
 			limit = probeLimit
 		}
 		if answer, f := word(ctx, cfg, address, "srvr", limit); f == nil {
@@ -158,7 +158,7 @@ func parseMembers(config []byte) []string {
 	return out
 }
 
-// parse takes what it knows from the answer to srvr.
+// parse fills in s from the server's answer to the command srvr.
 func (s *Server) parse(answer string) {
 	for line := range strings.Lines(answer) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), ": ")

@@ -46,7 +46,8 @@ func (*hosts) Init([]string) error { return nil }
 // Len implements zk.HostProvider.
 func (h *hosts) Len() int { return len(h.servers) }
 
-// Next implements zk.HostProvider. With true the library gives up the requests that it hasn't sent, and pauses for a second.
+// Next implements zk.HostProvider. If the second result is true, the library fails the requests that it has not sent,
+// and pauses for a second.
 func (h *hosts) Next() (string, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -55,7 +56,7 @@ func (h *hosts) Next() (string, bool) {
 	if h.shut {
 		return server, true
 	}
-	if !h.since.IsZero() { // a line stood, and has ended
+	if !h.since.IsZero() { // an established connection has ended
 		if h.now().Sub(h.since) < h.soon {
 			h.quick++
 		} else {

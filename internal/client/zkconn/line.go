@@ -44,12 +44,14 @@ type line struct {
 	server   string
 	deadline time.Time // of the handshake
 
-	// Of the library's goroutine that connects, before it starts the two that read and write.
+	// These belong to the library's goroutine that connects, which uses them before it starts its reader and its
+	// writer.
 	ready bool
 	seen  int64  // the last zxid that the session has seen
-	hello []byte // the server's answer, as far as the library hasn't read it
+	hello []byte // the part of the server's answer that the library has not read yet
 
-	// Of the goroutine that reads: the beginning of a frame, and how much of the frame is still to come.
+	// These belong to the goroutine that reads. They hold the first bytes of the current frame, and the number of its
+	// bytes that are still to come.
 	head [8]byte
 	have int
 	skip int
@@ -114,7 +116,7 @@ func (l *line) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the line as the library wants it.
+// Close implements net.Conn for the client library.
 func (l *line) Close() error {
 	l.end(&failure{code: batch.CodeZKCut, text: "the connection has been closed"})
 	return nil
@@ -281,7 +283,7 @@ func (l *line) take(b []byte, after string) *failure {
 func (l *line) explainHandshake(err error, after string) *failure {
 	switch {
 	case isTimeout(err):
-		// A web server waits for the end of a line that never comes.
+		// A web server would not answer either, because it waits for the end of an HTTP request line.
 		if !l.owner.knows(l.server) && isWeb(l.gen.ctx, &l.owner.cfg, l.server) {
 			return &failure{code: batch.CodeZKNotZK, text: "something else answers there: a web server (HTTP)"}
 		}
@@ -289,7 +291,7 @@ func (l *line) explainHandshake(err error, after string) *failure {
 			code: batch.CodeZKNoAnswer,
 			text: fmt.Sprintf("accepts connections, but has not answered %s within %v", after, l.owner.cfg.ConnectTimeout),
 		}
-	case isAlert(err): // TLS 1.3 tells only now
+	case isAlert(err): // with TLS 1.3, a refusal arrives only after the TLS handshake
 		return refusedTLS(err)
 	case l.gen.ctx.Err() != nil:
 		return &failure{code: batch.CodeZKCut, text: "the connection has been closed"}

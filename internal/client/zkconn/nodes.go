@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// checkPath tells whether p is a path of a node, "/" or "/a/b".
+// checkPath returns an error unless p is a valid znode path, such as "/" or "/a/b".
 func checkPath(p string) error {
 	switch {
 	case p == "/":
@@ -73,7 +73,7 @@ func (c *Conn) GetW(ctx context.Context, path string) ([]byte, *zk.Stat, <-chan 
 	return n.data, n.stat, n.events, err
 }
 
-// Exists tells whether a node is there.
+// Exists reports whether a node is there.
 func (c *Conn) Exists(ctx context.Context, path string) (bool, *zk.Stat, error) {
 	n, err := c.read(ctx, "exists", path, func(z *zk.Conn, full string) (n node, err error) {
 		n.there, n.stat, err = z.Exists(full)
@@ -287,7 +287,7 @@ func (c *Conn) chrootMissing(ctx context.Context, err error) error {
 	return newError(batch.Transient, batch.CodeZKNoChroot, fmt.Errorf("the chroot %s does not exist: %w", c.cfg.Chroot, err))
 }
 
-// cause is what an error says without its remedy.
+// cause returns the cause of a *batch.Error, which omits the remedy. It returns any other error unchanged.
 func cause(err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Err != nil {
 		return e.Err

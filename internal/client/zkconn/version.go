@@ -42,8 +42,8 @@ func parseVersion(text string) (version, bool) {
 // oldest is the first version that has Multi.
 var oldest = version{3, 4, 0}
 
-// faults are versions in which acknowledged writes can be lost or servers can come to differ. from is the first with the
-// fault, fixed the first of the same minor version without it.
+// faults lists the ZooKeeper versions in which acknowledged writes can be lost or servers can diverge. from is the
+// first version with the fault, and fixed is the first patch release without it.
 var faults = []struct {
 	from, fixed version
 	issue, text string
@@ -58,7 +58,8 @@ var faults = []struct {
 // maintained is the first version that still gets corrections.
 var maintained = version{3, 8, 0}
 
-// complaint is what is wrong with a version: tooOld tells that it can't be used at all. Empty if nothing is known.
+// complaint describes a known problem of the version, or returns "". tooOld is true if the version cannot be used at
+// all.
 func (v version) complaint() (text string, tooOld bool) {
 	if v.before(oldest) {
 		return fmt.Sprintf("version %s has no multi-znode transactions; %s is the oldest that works", v, oldest), true

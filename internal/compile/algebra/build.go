@@ -20,8 +20,8 @@ type Columns struct {
 	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
 	// operators in that form. Later rules that would change those operators leave them alone.
 	Frozen map[string]Age
-	// Hints has those by which the joins of each view and shared subtree are ordered, by its name. One without an entry has
-	// those of its reader.
+	// Hints holds the hints for ordering joins, by the name of a view or a shared subtree. One that has no entry uses
+	// the hints of the query that reads it.
 	Hints map[string]Hints
 	// PlanLayer returns the plan of a bound layer. Without it, a plan keeps its bound layers, and cannot be run.
 	PlanLayer func(*Layer) (*Layer, error)

@@ -84,7 +84,7 @@ func (n *Node) Narrowed(used map[ID]bool) *Layer {
 	})
 }
 
-// References lists those of a tree, without those in their layers.
+// References lists the Reference nodes of a tree. It does not descend into their layers.
 func (n *Node) References() (all []*Node) {
 	n.Contains(func(n *Node) bool {
 		if n.Op == Reference {

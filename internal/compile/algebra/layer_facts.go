@@ -5,13 +5,15 @@ import (
 	"slices"
 )
 
-// The facts of a tree speak of all columns that it has ever computed. A layer restates them over its own Columns, so
-// that they do not pile up from one layer to the next.
+// The facts of a tree (its keys and functional dependencies) can mention any column that was computed anywhere in it. A
+// layer restates them in terms of its own Columns, so that they do not accumulate from one layer to the next.
 
-// hidden stands in a key or a dependency for a column that a Reference lacks. Nothing determines it.
+// hidden is a placeholder, in a key or a dependency, for a column that a Reference does not expose. No set of columns
+// determines it.
 const hidden ID = -1
 
-// maxDeterminants limits the alternative sets of columns that are known to determine another, which multiply.
+// maxDeterminants limits how many alternative determining sets are kept for a column. Their number would otherwise
+// multiply whenever columns are combined.
 const maxDeterminants = 8
 
 // refer sets the facts of a Reference.
@@ -27,7 +29,7 @@ func (f *facts) refer(n *Node) {
 	}
 }
 
-// over returns what the facts imply for some columns.
+// over returns the keys and dependencies that f implies among the visible columns.
 func (f *facts) over(visible []ID) *facts {
 	known := f.determinantsAmong(visible)
 	result := &facts{unfiltered: f.unfiltered}
@@ -52,7 +54,8 @@ func (f *facts) over(visible []ID) *facts {
 	return result
 }
 
-// merge is add for facts that have one dependency for each sorted set of columns.
+// merge records that the columns from, which must be sorted, determine the columns to. Unlike add, it extends an
+// existing dependency on the same columns, and skips a trivial one.
 func (f *facts) merge(from, to []ID) {
 	switch i := slices.IndexFunc(f.dependencies, func(d dependency) bool { return slices.Equal(d.from, from) }); {
 	case isSubset(to, from):
@@ -63,7 +66,8 @@ func (f *facts) merge(from, to []ID) {
 	}
 }
 
-// determinants has, for a column, sorted sets of visible columns that each determine it. A visible one has only itself.
+// determinants maps a column to the sets of visible columns that each determine its value. Every set is sorted. A
+// visible column has a single set, which holds that column.
 type determinants map[ID][][]ID
 
 func (f *facts) determinantsAmong(visible []ID) determinants {
@@ -90,7 +94,7 @@ func (f *facts) determinantsAmong(visible []ID) determinants {
 	return known
 }
 
-// ofAll returns the sets that determine all of some columns.
+// ofAll returns the sets of visible columns that determine all the given columns.
 func (known determinants) ofAll(columns []ID) [][]ID {
 	sets := [][]ID{nil}
 	for _, id := range columns {
@@ -107,7 +111,8 @@ func (known determinants) ofAll(columns []ID) [][]ID {
 	return sets
 }
 
-// withMinimal adds a set in place of those that contain it, unless it contains one itself or there is no room.
+// withMinimal adds set to a list of minimal sets, and removes its supersets. It adds nothing if the list already has a
+// subset of set, or is full.
 func withMinimal(sets [][]ID, set []ID) (_ [][]ID, added bool) {
 	if slices.ContainsFunc(sets, func(other []ID) bool { return isSubset(other, set) }) {
 		return sets, false

@@ -73,7 +73,7 @@ func (n *Node) properties() *properties {
 	return p
 }
 
-// passed lists the columns of its inputs that a node has.
+// passed lists the columns that the node passes through from its inputs.
 func (n *Node) passed() []Column {
 	switch {
 	case len(n.In) == 0, n.Op == Union, n.Op == Recursive:
@@ -128,7 +128,8 @@ func (n *Node) Size() int { return n.properties().size }
 // that declare one.
 func (n *Node) EventTime() ID { return n.eventTime(true) }
 
-// eventTime is EventTime. Rows keep their event time through one Lookup, which lookups allows.
+// eventTime implements EventTime. Rows keep their event time through at most one Lookup, and lookups is false once the
+// search has passed one.
 func (n *Node) eventTime(lookups bool) ID {
 	switch {
 	case n.Op == Table && len(n.Keys) == 0:
@@ -179,11 +180,11 @@ type facts struct {
 // dependency says that rows which agree on the columns from also agree on the columns to.
 type dependency struct{ from, to []ID }
 
-// maxKeys limits the alternative keys of a join, which multiply.
+// maxKeys limits the number of keys that are derived for a join, which would otherwise multiply with each further join.
 const maxKeys = 4
 
-// Unique reports whether no two rows are known to agree on all of the columns. Without columns, it reports whether there
-// is at most one row.
+// Unique reports whether the columns are known to identify a row: no two rows can agree on all of them. Without
+// columns, it reports whether there is at most one row.
 func (n *Node) Unique(columns ...ID) bool { return n.facts().covers(columns) }
 
 func (f *facts) covers(columns []ID) bool {
@@ -193,15 +194,16 @@ func (f *facts) covers(columns []ID) bool {
 	return slices.ContainsFunc(f.keys, f.determinedBy(columns))
 }
 
-// KeepsKeys reports whether some columns determine every column of a key that more columns determine, without relying
-// on a filter or a constant.
+// KeepsKeys reports whether the column list some determines every key column that the list more determines. It ignores
+// the facts that follow from filters and constants.
 func (n *Node) KeepsKeys(some, more []ID) bool {
 	f := n.factsOf(true)
 	bySome, byMore := f.determinedBy(some), f.determinedBy(more)
 	return !slices.ContainsFunc(slices.Concat(f.keys...), func(id ID) bool { return byMore([]ID{id}) && !bySome([]ID{id}) })
 }
 
-// determinedBy returns the test whether rows that agree on the given columns also agree on others.
+// determinedBy returns a function that reports whether the given columns determine others: rows that agree on the given
+// columns then also agree on those.
 func (f *facts) determinedBy(columns []ID) func(others []ID) bool {
 	known := map[ID]bool{}
 	add := func(ids []ID) {

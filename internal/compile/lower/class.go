@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-// label stands for a column by what it holds, so the copies of a subtree have the same labels. It is an index in labels,
-// plus one.
+// label identifies a column by how its values are computed, so the copies of a subtree have the same labels. It is an
+// index in labels, plus one.
 type label = algebra.ID
 
 type labels struct {
@@ -86,7 +86,7 @@ func (ls *labels) digests(list []label) (all []digest) {
 	return all
 }
 
-// text writes expressions over labels without what depends on their spelling.
+// text returns a canonical text of expressions over labels, which does not depend on how the query spells them.
 func (ls *labels) text(exprs ...*scalar.Expr) string {
 	b := ls.scratch[:0]
 	for _, e := range exprs {
@@ -242,7 +242,7 @@ func (k *classifier) class(n *algebra.Node, in []*class, identity ...any) *class
 	return k.classWith(digestOf(n.Op, n.Settings, identity), n, in)
 }
 
-// classWith is class for a known digest.
+// classWith returns the class with digest d and the given inputs, and creates it if necessary.
 func (k *classifier) classWith(d digest, n *algebra.Node, in []*class) *class {
 	for _, c := range k.classes[d] {
 		if isSameLayer(c.node.Layer, n.Layer) && slices.Equal(c.in, in) {

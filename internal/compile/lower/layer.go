@@ -12,7 +12,7 @@ type layerDigests struct {
 	kept    []digest // at most one, for all of classifier.kept
 }
 
-// digestsOf returns those of a layer that is read at a classifier.depth.
+// digestsOf returns the digests of a layer that is read within depth correlated subqueries.
 func digestsOf(layer *algebra.Layer, depth int) layerDigests {
 	type key int
 	return algebra.Derive(layer, key(depth), func() layerDigests {
@@ -55,7 +55,8 @@ func (l *Lowerer) lowered(layer *algebra.Layer) *class {
 	return c
 }
 
-// isSameLayer accepts nil. It goes by the digests of plans, so that new and stored ones are lowered alike.
+// isSameLayer reports whether two layers are the same. Either may be nil. It compares the digests of their plans, so
+// that a stored plan is lowered in the same way as a new one.
 func isSameLayer(a, b *algebra.Layer) bool {
 	return a == b || a != nil && b != nil && a.Digest != "" && a.Digest == b.Digest
 }

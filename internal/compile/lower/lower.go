@@ -217,7 +217,8 @@ func (l *Lowerer) called(c *class) []label {
 	return l.needed(c, func(d definition, _ bool) bool { return d.call != nil })
 }
 
-// physical identifies the rows of a class together with the columns that it, and each class before it, passes on.
+// physical returns a digest of a class that covers not only its rows, but also the columns that it and all classes
+// upstream of it pass on.
 func (l *Lowerer) physical(c *class) digest {
 	if c.node.Op == algebra.Reference {
 		return l.physical(l.lowered(c.node.Layer))

@@ -219,7 +219,7 @@ func (o *building) join() rel.Operator {
 	return j
 }
 
-// allVersions is a history that no event time outlasts.
+// allVersions is a history so long that in practice a table keeps every version of its rows.
 const allVersions = 200 * 365 * 24 * time.Hour
 
 // lookup adds a table of the versions of the second input, and returns the lookup in it.
@@ -299,7 +299,8 @@ func (o *building) over() rel.Operator {
 	return w
 }
 
-// ordering describes an order. An empty one is that of a constant, because for the operators it would mean event time.
+// ordering converts a sort order to a rel.Ordering. An empty order becomes a sort by one constant, because the
+// operators would take an empty one to mean event time.
 func (o *building) ordering(order []algebra.Sort) (described rel.Ordering) {
 	if len(order) == 0 {
 		return rel.Ordering{Descending: []bool{false}, Text: "any order"}

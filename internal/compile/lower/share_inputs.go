@@ -162,7 +162,8 @@ func arrange(was plan.JoinIndex, sides []*tableSide) plan.JoinIndex {
 	return x
 }
 
-// withElement adds an element to a list that lacks it, in the first position that is zero.
+// withElement adds e to a list unless it is already there. It reuses the first position that holds the zero value, and
+// otherwise appends.
 func withElement[T comparable](list []T, e T) []T {
 	if slices.Contains(list, e) {
 		return list

@@ -108,7 +108,7 @@ func (s *Surveyor) newSurvey() *survey {
 	return &survey{Surveyor: s, work: Work{}, ofStream: map[*class]bool{}, added: map[classColumn]bool{}}
 }
 
-// inputs returns those of a class. That of a reference is its layer.
+// inputs returns the classes that c reads. The input of a reference is the root of its layer.
 func (v *survey) inputs(c *class) []*class {
 	layer := c.node.Layer
 	if layer == nil {

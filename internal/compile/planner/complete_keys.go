@@ -11,8 +11,9 @@ import (
 // then distinct, so the join can retract one without reading how many copies it has. It is a last rule for the planned
 // queries whose joins store their rows.
 //
-// Equal rows share one stored key, and telling them apart would multiply those. The rule therefore leaves a side alone if
-// it stores nothing of the primary key, or only the join's key. It adds only integers, which take a few bytes.
+// A join stores equal rows as one entry, so making them distinct can multiply the number of entries. The rule therefore
+// leaves a side alone if it stores nothing of the primary key, or only the join's key. It adds only integers, which
+// take a few bytes.
 func CompleteKeys(root *algebra.Node, columns *algebra.Columns) *algebra.Node {
 	c := keyCompleter{columns: columns, used: map[id]bool{}}
 	return c.complete(root)

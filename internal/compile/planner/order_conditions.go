@@ -50,7 +50,8 @@ func orderOperands(e *expr) *expr {
 	}
 }
 
-// orderChain is orderOperands for a tree of one operator. A tree that is in order keeps its shape, and so its digest.
+// orderChain reorders the operands of a chain of ANDs or of ORs, so that those which can fail come last. It returns a
+// chain that is already in order unchanged, which preserves its digest.
 func orderChain(chain *expr, operands []*expr, combine func(...*expr) *expr) *expr {
 	late, early := split(operands, sqlfunc.CanFailOnValues)
 	ordered := slices.Concat(early, orderEach(late))

@@ -71,9 +71,9 @@ func isSelection(n *node, column id) bool {
 	return isRowByRow(n) && keptBy(n) <= maxKeptToShare && n.Unique(column) && !n.Contains(varies)
 }
 
-// replaceTable returns n with the table that a column comes from replaced by what f returns for it. The column must be a
-// key of an aggregate on the way, unless grouped says that one has been passed, and the table must have no filter. The
-// result is nil otherwise, or if that of f is.
+// replaceTable finds the table below n that a column comes from, and returns n with that table replaced by the result
+// of f. The table must have no filter, and the path to it must pass an aggregate that groups by the column; grouped is
+// true once it has. replaceTable returns nil if there is no such table or f returns nil.
 func replaceTable(n *node, column id, grouped bool, f func(table *node, column id) *node) *node {
 	switch {
 	case !n.Has(column):

@@ -15,10 +15,12 @@ func pushFilters(root *node, columns *algebra.Columns) *node {
 	return pusher{columns.Limit}.push(root, nil, nil)
 }
 
-// pusher has the limit of the planning, because a condition that moves may become a constant, which is computed.
+// pusher moves conditions down a tree. It needs the planner's limit, because a condition may become a constant as it
+// moves, and is then evaluated.
 type pusher struct{ limit *scalar.Limit }
 
-// push returns the rows of n that satisfy the conditions. Joins further up drop the rows that do not satisfy later.
+// push returns n filtered by the conditions, with each condition moved as far down as possible. later holds further
+// conditions that joins above n will apply.
 func (p pusher) push(n *node, conditions, later []*expr) *node {
 	if p.limit.Reached() {
 		return algebra.Where(n, conditions...)
@@ -44,7 +46,8 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 	case algebra.Recursive: // a row that fails a condition may lead to rows that satisfy it
 		return algebra.Where(n.On(p.push(n.In[0], nil, nil), p.push(n.In[1], nil, nil)), slices.Concat(conditions, above)...)
 	case algebra.Project:
-		// Just above a table there is no operator to spare, and a condition that moved would compute a column again.
+		// Keep conditions on computed columns above the Project if only row-by-row steps are below it. Moving them
+		// would save no operator any rows, and would compute those columns twice.
 		repeats := isRowByRow(n) && !n.In[0].HasAll(algebra.ColumnsOf(conditions...))
 		inlined := map[*expr]*expr{}
 		pass(func(c *expr) bool {
@@ -174,7 +177,8 @@ func factorAll(conditions []*expr) (all []*expr) {
 	return algebra.Conjuncts(all...)
 }
 
-// implied returns what the ORs among the conditions demand of one side alone. (a1 AND b1) OR (a2 AND b2) implies a1 OR a2.
+// implied derives conditions on one side of a join from the ORs among the conditions. For example, (a1 AND b1) OR (a2
+// AND b2) implies a1 OR a2.
 func implied(conditions []*expr, side *node) (all []*expr) {
 	for _, c := range conditions {
 		terms := sqlfunc.Disjuncts(c)

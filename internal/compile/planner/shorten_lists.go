@@ -99,7 +99,7 @@ func (s shortener) replaceCalls(n *node) {
 	n.Calls = calls
 }
 
-// percentiles returns those that the tree takes of a list, in ascending order.
+// percentiles returns the distinct percentiles that the tree computes from a list, in ascending order.
 func (s shortener) percentiles(list id) (all []aggfunc.Percentile) {
 	for _, use := range s.uses[list] {
 		if use.Fn == aggfunc.Percentiles {

@@ -122,7 +122,8 @@ func (t clockTracker) filter(in *node, conditions []*expr) *node {
 	return algebra.Where(in, after...)
 }
 
-// required notes that only the rows of n matter for which an outcome is true.
+// required returns n with a condition of its Track marked as required: the readers drop every row for which the column
+// outcome is not true.
 func required(n *node, outcome id) *node {
 	if n.Op == algebra.Filter || n.Op == algebra.Project {
 		return n.On(required(n.In[0], outcome))

@@ -12,7 +12,8 @@ import (
 // hourly, such as current_date, becomes the outcome of a Track too. That replaces every row when the value changes, so
 // a view that needs only conditions does without it.
 
-// trackByView tracks the clock in a View and in those below it. Each gets the plan that it has on its own.
+// trackByView tracks the clock separately in each View of a tree, so that a view's plan does not depend on the query
+// that reads it.
 func trackByView(root *node, columns *algebra.Columns) *node {
 	return root.Rewrite(func(n *node) *node {
 		if n.Op != algebra.View {

@@ -29,7 +29,7 @@ type subqueryTracker struct {
 	copies map[id]algebra.Renaming
 }
 
-// computedWith returns subqueryTracker.computed.
+// computedWith returns the columns that a tree reads other than in a comparison.
 func computedWith(root *node) map[id]bool {
 	all := map[id]bool{}
 	var visit func(e *expr)

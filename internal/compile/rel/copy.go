@@ -10,7 +10,8 @@ import (
 const zoneRules = "the rules of a time zone can change"
 
 // NeedsCopy returns why an operator that receives retractions must store the rows that it receives. It returns "" if
-// the retractions can be recomputed: each producer emits its old rows, and the steps make of them what they made before.
+// the retractions can be recomputed: each producer emits its old rows, and the steps in between compute the same
+// results from them as before.
 func (d *Deriver) NeedsCopy(op Operator) (reason string) {
 	x := op.Base()
 	switch a, aggregates := op.(*Aggregate); {

@@ -54,7 +54,8 @@ func (j *Join) keyHolds(key []ColumnID, c Column) bool {
 	return at >= 0 && at < len(j.Key) && j.Key[at].Type.Type == t && t.Kind != vec.Any && t.Elem != vec.Any
 }
 
-// lastingKey returns the key of a table or an aggregate that retracts every row which it loses, and nil for other nodes.
+// lastingKey returns the key of a table or an aggregate whose rows never disappear without a retraction. It returns nil
+// for any other node.
 func lastingKey(n Node) []Column {
 	switch op := n.(type) {
 	case *Latest:

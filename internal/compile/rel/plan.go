@@ -47,7 +47,7 @@ type Query struct {
 type Node interface {
 	// Defines lists the columns that the node adds.
 	Defines() []Column
-	// Uses lists what the node reads whichever of its columns are needed.
+	// Uses lists what the node always reads, regardless of which of its output columns are needed.
 	Uses() Uses
 	// link replaces each node that this one refers to, or nil for an optional one, by what f returns.
 	link(f func(Node) Node)

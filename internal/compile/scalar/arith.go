@@ -44,7 +44,8 @@ func subInt(a, b int64) (int64, bool) {
 
 func mulInt(a, b int64) (int64, bool) {
 	hi, lo := bits.Mul64(uint64(a), uint64(b))
-	// The signed product's high word is the unsigned one's, less each operand where the other is negative.
+	// Convert the high word of the unsigned product to that of the signed one: subtract b if a is negative, and a if b
+	// is negative.
 	h := int64(hi) - a>>63&b - b>>63&a
 	return int64(lo), h == int64(lo)>>63
 }
@@ -188,7 +189,8 @@ func decimals2(op func(a, b decimal.Decimal) (decimal.Decimal, error)) overload 
 	return overload{params: params(tDecimal, tDecimal), result: tDecimal, run: map2(decs, decs, decs, op)}
 }
 
-// The arithmetic operators. Of two numbers of different types the int is widened; a float and a decimal don't mix.
+// The arithmetic operators. An int is widened to the type of the other operand. A float cannot be combined with a
+// decimal.
 var (
 	operators = map[string]*Function{
 		"+": arithmetic("+", ints2(addInts), floats2(addFloats), decimals2(decimal.Decimal.Add),
@@ -236,7 +238,8 @@ func floats(c *vec.Column) []float64       { return c.Float }
 func decs(c *vec.Column) []decimal.Decimal { return c.Dec }
 func strs(c *vec.Column) [][]byte          { return c.Str }
 
-// map1 makes a loop of a function of one argument; map2 and map3 of two and three.
+// map1 returns a loop that applies a function of one argument to each selected row. map2 and map3 do the same for two
+// and three arguments.
 func map1[A, R any](a func(*vec.Column) []A, result func(*vec.Column) []R, f func(A) (R, error)) loop {
 	return func(c *callKernel, _ *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 		x, o := a(args[0]), result(out)

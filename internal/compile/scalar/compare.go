@@ -10,7 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
-// outcome of a comparison, as a bit. A comparison operator is the set of the outcomes for which it is true.
+// outcome is the result of a comparison, with one bit for each possible result. A comparison operator is the set of the
+// outcomes for which it is true.
 type outcome uint8
 
 const (
@@ -82,7 +83,7 @@ func compareIntFloat(a int64, b float64) outcome {
 	return outcomeOf(cmp.Compare(0, b-float64(whole)))
 }
 
-// compareValues compares what isn't null. ok is false where the kinds don't go together.
+// compareValues compares two values that are not null. ok is false if their kinds cannot be compared.
 func compareValues(a, b value.Value) (o outcome, ok bool) {
 	ka, kb := a.Kind(), b.Kind()
 	switch {
@@ -98,8 +99,8 @@ func compareValues(a, b value.Value) (o outcome, ok bool) {
 	return 0, false
 }
 
-// equalValues is == on values whose types show at run time: null is equal to null only, and values of types that
-// don't go together are unequal.
+// equalValues implements == for values whose types are known only at run time. Null equals only null, and values whose
+// kinds cannot be compared are unequal.
 func equalValues(a, b value.Value) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()
@@ -239,12 +240,12 @@ func filterNulls(dst []int32, null []bool, sel []int32, want bool) []int32 {
 	return out[:n]
 }
 
-// compareAny compares values whose types show at run time.
+// compareAny compares values whose types are known only at run time.
 type compareAny struct {
 	l, r       kernel
 	op         outcome
 	constant   bool        // the right side is the same at every row
-	decimal    value.Value // what a float literal on the right stands for beside a decimal
+	decimal    value.Value // a float literal on the right, converted for comparisons with decimals
 	text       string
 	bufL, bufR vec.Column
 }
@@ -377,12 +378,12 @@ func (k *compareKernel) compare(m *machine, a *vec.Column, sel []int32, out *vec
 	return out
 }
 
-// nulls is the result where a side, or both, are null.
+// nulls returns the result of the comparison if at least one operand is null. l and r say which ones are.
 func (k *compareKernel) nulls(l, r bool) bool {
 	return k.op == equal && l && r || k.op == notEqual && l != r
 }
 
-// compareStrings spares the order where only equality is asked for.
+// compareStrings applies a comparison operator to two strings. For == and != it only tests equality, which is faster.
 func compareStrings(a, b []byte, op outcome) bool {
 	switch op {
 	case equal:
@@ -451,8 +452,8 @@ func (k *compareKernel) filter(m *machine, sel, dst []int32) []int32 {
 	return truths(k.compare(m, a, sel, &k.result), sel, dst)
 }
 
-// filterConst appends the rows whose value compares to b as wanted. It writes each row and counts it if it is one:
-// a branch would be mispredicted.
+// filterConst appends to dst each selected row r for which "a[r] op b" is true. To avoid an unpredictable branch, it
+// writes every row, and advances the output position only for a match.
 func filterConst[T int64 | float64](dst []int32, a []T, b T, sel []int32, op outcome) []int32 {
 	n, out := len(dst), room(dst, len(sel))
 	switch op {
@@ -490,7 +491,7 @@ func filterConst[T int64 | float64](dst []int32, a []T, b T, sel []int32, op out
 	return out[:n]
 }
 
-// room returns dst with n more elements of undefined content, in place where there is room.
+// room extends dst by n elements of undefined content. It allocates only if the capacity is too small.
 func room(dst []int32, n int) []int32 {
 	if cap(dst)-len(dst) >= n {
 		return dst[:len(dst)+n]

@@ -27,15 +27,15 @@ const (
 
 func (p Purity) String() string { return [...]string{"pure", "of the batch", "outside"}[p] }
 
-// Call is what a Go function may know of the row that it is called for: all of it is recorded, and the same in a replay. It may be
-// used until the function returns.
+// Call gives a Go function the batch timestamp and random numbers for its current row. Both are the same in a replay. A
+// Call is valid until the function returns.
 type Call struct {
 	ctx  *Context
 	step string
 	row  int32
 }
 
-// Time is the batch's clock, UTC.
+// Time returns the batch timestamp, in UTC.
 func (c *Call) Time() time.Time { return c.ctx.Batch.Time }
 
 // Rand is a source of random numbers for this call at this record. Each call of Rand begins the same sequence again.
@@ -50,7 +50,7 @@ type Custom struct {
 	purity Purity
 }
 
-// Name is what expressions call it by.
+// Name returns the name by which expressions call the function.
 func (c *Custom) Name() string { return c.f.name }
 
 // Purity is what its result depends on.
@@ -84,7 +84,8 @@ func Versions(called []*Custom) string {
 	return strings.Join(slices.Compact(all), "")
 }
 
-// Functions are the Go functions that the expressions of a pipeline may call besides the built-in ones. nil: none.
+// Functions are the Go functions that the expressions of a pipeline may call besides the built-in ones. A nil
+// *Functions is an empty set.
 type Functions struct{ byName map[string]*Custom }
 
 // NewFunctions returns a set of functions; two of one name are an error.
@@ -134,10 +135,10 @@ var (
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// NewCustom makes a function of f, a Go function. Its parameters and its result are string, int64, int, float64, bool,
-// decimal.Decimal, time.Time, []byte, or slices of these but []byte; a pointer to one of them takes, or gives, null. The last parameter may be
-// variadic. A first parameter *Call, which a function OfBatch must have and no other may, describes the batch. A second result may be
-// an error, which makes the record a bad one, as a panic does.
+// NewCustom wraps the Go function f so that expressions can call it. Its parameters and its result must be string,
+// int64, int, float64, bool, decimal.Decimal, time.Time, []byte, or slices of these except []byte. A pointer to one of
+// them accepts or returns null. The last parameter may be variadic. The first parameter must be a *Call if, and only
+// if, purity is OfBatch. An optional second result is an error. An error or a panic makes the record a bad record.
 func NewCustom(name string, f any, purity Purity) (*Custom, error) {
 	bad := func(format string, args ...any) (*Custom, error) {
 		return nil, fmt.Errorf("function %s: %s", name, fmt.Sprintf(format, args...))
@@ -249,7 +250,7 @@ type goFunc struct {
 	fails    bool
 }
 
-// text describes the function: its name, its types as `types` and the reference call them.
+// text returns the function's signature, with the type names that pipeline files use.
 func (u *goFunc) text(name string) string {
 	of := func(g goType) string {
 		s := g.vec.String()
@@ -269,7 +270,7 @@ func (u *goFunc) text(name string) string {
 	return fmt.Sprintf("%s(%s) %s", name, strings.Join(in, ", "), of(u.out))
 }
 
-// loop is how rows are computed: without reflection where the function has one of the usual types.
+// loop returns the loop that calls the function for each row. It avoids reflection for the most common signatures.
 func (u *goFunc) loop() loop {
 	switch f := u.fn.Interface().(type) {
 	case func(string) string:
@@ -369,7 +370,8 @@ rows:
 	}
 }
 
-// argument is row r of a column as an argument: a copy, which the function may keep.
+// argument converts row r of a column to an argument of the Go function. It copies the value, so the function may keep
+// it.
 func (g *goType) argument(c *vec.Column, r int) reflect.Value {
 	if c.IsNull(r) {
 		return reflect.Zero(reflect.PointerTo(g.typ))
@@ -440,7 +442,7 @@ func (g *goType) store(out *vec.Column, r int, v reflect.Value) error {
 	return out.SetValue(r, value.ListOf(elems))
 }
 
-// textOfResult are the bytes of a string that a function returned.
+// textOfResult converts a string that a Go function has returned to bytes. It fails if the string is not valid UTF-8.
 func textOfResult(s string, err error) ([]byte, error) {
 	if err == nil && !utf8.ValidString(s) {
 		err = errInvalidUTF8

@@ -24,8 +24,8 @@ func now(_ *callKernel, m *machine, _ []*vec.Column, sel []int32, out *vec.Colum
 	}
 }
 
-// uuid draws a version 4 UUID for each record. Its halves come of two sequences: one has 64 bits of state, too few to keep billions of
-// records apart.
+// uuid generates a version 4 UUID for each record. Each half comes from a separate random sequence, because one
+// sequence has only 64 bits of state, which would cause collisions among billions of records.
 func uuid(c *callKernel, m *machine, _ []*vec.Column, sel []int32, out *vec.Column) {
 	step := m.ctx.Step + "#uuid" + strconv.Itoa(c.site)
 	for _, r := range sel {
@@ -43,8 +43,8 @@ func uuid(c *callKernel, m *machine, _ []*vec.Column, sel []int32, out *vec.Colu
 
 const uuidLength = 36
 
-// random draws a number for each record, from the batch's seed, the step, the record's place, and the place of the
-// call among those of its expression.
+// random generates a number for each record. The number depends only on the batch's seed, the step, the record's
+// location, and which call in the expression this is.
 func random(c *callKernel, m *machine, _ []*vec.Column, sel []int32, out *vec.Column) {
 	step := m.ctx.Step
 	if c.site > 0 {

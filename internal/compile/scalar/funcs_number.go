@@ -67,7 +67,8 @@ func roundDecimal(d decimal.Decimal, scale int64) (decimal.Decimal, error) {
 	if err != nil {
 		return decimal.Decimal{}, err
 	}
-	// |d| + half, cut off at the scale: floor((|d| + half) / shift) * shift, of which the division only moves the point.
+	// Add half a unit to |d| and truncate at the scale: floor((|d| + half) / shift) * shift. The division is exact,
+	// because it only moves the decimal point.
 	up, err := d.Abs().Add(half)
 	if err != nil {
 		return decimal.Decimal{}, err
@@ -100,7 +101,7 @@ func quo(a, b decimal.Decimal, scale int64) (decimal.Decimal, error) {
 	return a.Quo(b, int32(scale))
 }
 
-// extreme is min or max. NaN is the result if one is.
+// extreme returns the function min or max. If an argument is NaN, so is the result.
 func extreme(name string, want outcome) *Function {
 	return &Function{name: name, reduces: true, overloads: []overload{
 		{params: params(tInt, tInt), result: tInt, run: map2(ints, ints, ints, func(a, b int64) (int64, error) {

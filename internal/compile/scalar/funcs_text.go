@@ -78,14 +78,15 @@ const (
 	highs = 0x80 * ones
 )
 
-// letters marks, by the high bit of each byte, the ASCII letters within first to first+25 of a word that is all ASCII.
+// letters takes eight ASCII bytes, and returns a mask with the high bit of each byte that is in the range from first to
+// first+25.
 func letters(w uint64, first byte) uint64 {
 	fromFirst := w + uint64(0x80-first)*ones
 	beyondLast := w + uint64(0x80-first-26)*ones
 	return (fromFirst ^ beyondLast) & highs
 }
 
-// caseOf tells whether s is all ASCII, and whether it has a letter within first to first+25.
+// caseOf reports whether s is all ASCII, and whether it has a letter in the range from first to first+25.
 func caseOf(s []byte, first byte) (ascii, found bool) {
 	var all, marks uint64
 	for ; len(s) >= 8; s = s[8:] {
@@ -147,7 +148,8 @@ func indexOf(s, sub []byte) (int64, error) {
 	return int64(utf8.RuneCount(before)), nil
 }
 
-// substr counts characters; what lies beyond s is left out. A negative from counts from the end.
+// substr returns up to length characters of s, starting at the character with index from. A negative index counts from
+// the end.
 func substr(s []byte, from, length int64) ([]byte, error) {
 	if length < 0 {
 		return nil, fmt.Errorf("the length is %d", length)

@@ -86,8 +86,8 @@ func (o *overload) takes(n int) bool {
 	return n == len(o.params) || o.variadic && n >= len(o.params)
 }
 
-// match is the cost of an argument of type arg for a parameter: 0 if it fits exactly, 1 if it is widened, seenLater
-// if it shows at run time, -1 if it doesn't fit.
+// match returns the cost of passing an argument of type arg to a parameter: 0 if it fits exactly, 1 if it must be
+// widened, seenLater if its type is known only at run time, and -1 if it does not fit.
 func match(arg, param vec.Type) int {
 	lists := arg.Kind == vec.List && param.Kind == vec.List
 	switch {
@@ -137,7 +137,8 @@ func fittest(os []*overload, args []vec.Type) (best *overload) {
 // seenLater is the cost of an argument whose type shows at run time; it exceeds that of any number of widened ones.
 const seenLater = 1 << 16
 
-// cost tells how well types suit the overload: 0 exactly, -1 not at all.
+// cost adds up the results of match for all arguments, so 0 is an exact fit. It returns -1 if any argument does not
+// fit.
 func (o *overload) cost(args []vec.Type) int {
 	sum := 0
 	for i, a := range args {

@@ -303,7 +303,7 @@ func convertRows(dst, src *vec.Column, sel []int32, failed func(r int32)) {
 	}
 }
 
-// articleOf describes a value that isn't what it should be: an int (5).
+// articleOf describes a value of an unexpected type for an error, as in "an int (5)".
 func articleOf(v value.Value) string {
 	switch v.Kind() {
 	case value.List:

@@ -102,7 +102,7 @@ func (m moments) spread(u, v Value) Value {
 	return op("-", op("*", m.n, m.total(op("*", u, v))), op("*", m.total(u), m.total(v)))
 }
 
-// pairs is what spread is divided by to get a variance.
+// pairs returns the divisor that turns spread into a variance: n*(n-1) for a sample, and n*n for a population.
 func (m moments) pairs(sample bool) Value {
 	n := convert(m.n, Numeric)
 	if sample {

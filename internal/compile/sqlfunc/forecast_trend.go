@@ -159,7 +159,8 @@ func equalityTrend(operands []Range) shape {
 	return irregular
 }
 
-// shiftTrend is that of a time plus the interval in operand i. plain is its shape for an interval without months.
+// shiftTrend returns the trend of a time plus the interval in operand i. plain is its shape for an interval without
+// months.
 func shiftTrend(i int, plain, withMonths shape) trend {
 	return func(operands []Range) shape {
 		by := operands[i]
@@ -177,7 +178,7 @@ func shiftTrend(i int, plain, withMonths shape) trend {
 	}
 }
 
-// timeOfDayTrend is that of a time of day plus or minus an interval, which starts again at midnight.
+// timeOfDayTrend returns the trend of a time of day plus or minus an interval, which starts again at midnight.
 func timeOfDayTrend(operator string) trend {
 	return func(operands []Range) shape {
 		at, by := operands[0], operands[1]
@@ -199,7 +200,8 @@ func timeOfDayTrend(operator string) trend {
 	}
 }
 
-// ageTrend is that of the difference of two times in months and days. Its length falls when 31 days become a month.
+// ageTrend returns the trend of the difference of two times in months and days. Its length falls when 31 days become a
+// month.
 func ageTrend(s shape) trend {
 	s.sameMonths = true
 	return func(operands []Range) shape {
@@ -259,7 +261,7 @@ func fieldTrend(f *function, name string) trend {
 	}
 }
 
-// templateTrend is that of to_char of a time, which is constant within the least unit of its template.
+// templateTrend returns the trend of to_char of a time, which is constant within the least unit of its template.
 func templateTrend(e *scalar.Expr) trend {
 	if e.Args[0].Type.Kind != vec.Time || !isConstant(e.Args[1]) || isNull(e.Args[1]) {
 		return nil
@@ -280,7 +282,7 @@ func templateTrend(e *scalar.Expr) trend {
 	return always(shape{period: pgtext.Day})
 }
 
-// castTrend is that of a conversion between numbers and times.
+// castTrend returns the trend of a conversion between numbers and times.
 func castTrend(e *scalar.Expr) trend {
 	isQuantity := func(x *scalar.Expr) bool {
 		return slices.Contains([]vec.Kind{vec.Int, vec.Float, vec.Decimal, vec.Time}, x.Type.Kind)

@@ -150,7 +150,7 @@ func unlessNull(container, index Value) Value {
 	return index
 }
 
-// elements returns those of an array, and none for null.
+// elements returns the elements of an array, or nil for null.
 func elements(v value.Value) list {
 	if v.IsNull() {
 		return nil

@@ -130,8 +130,8 @@ func (d Dialect) opensQuote(data []byte, i int) bool {
 	return i < len(data) && data[i] == '"' && d.Quotes != NoQuotes
 }
 
-// Swallows reports whether a record is not a row of the file, and has such rows after its first line. A stray quote
-// then seems to close the one that the first line left open.
+// Swallows reports whether a record of several lines seems to result from an unclosed quote: it is not a valid row
+// itself, but valid rows follow its first line. The quote that ended it then belongs to another row.
 func (c Cutter) Swallows(rec []byte) bool {
 	_, size := Line(rec, c.CR)
 	return size > 0 && c.RowsFollow(rec[size:]) && !c.isRow(rec)

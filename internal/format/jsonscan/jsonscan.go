@@ -18,10 +18,10 @@ import (
 	"unicode/utf8"
 )
 
-// MaxDepth is how many objects and arrays may lie within each other, the outermost included.
+// MaxDepth is the maximum nesting depth of objects and arrays, counting the outermost one.
 const MaxDepth = 512
 
-// Kind is what stands for a field.
+// Kind is the type of a field's JSON value.
 type Kind uint8
 
 const (
@@ -117,8 +117,8 @@ func (s *Scanner) Nest(field int, inner *Scanner) {
 // Found returns where the fields are in the last object that a nested scanner was given.
 func (s *Scanner) Found() []Span { return s.spans }
 
-// Scan checks doc and sets out[i] for each wanted field, to Kind Missing where the object hasn't got it. out has
-// room for all fields; after an error its content means nothing. The error is an *Error.
+// Scan validates doc and stores the ith wanted field in out[i], with the Kind Missing if the object lacks it. out must
+// have room for all fields. After an error, which is an *Error, its content is undefined.
 func (s *Scanner) Scan(doc []byte, out []Field) error {
 	spans, err := s.Locate(doc)
 	out = out[:len(spans)]

@@ -193,8 +193,8 @@ func lastDigits(x uint64, n int) int64 {
 	return int64(x * (10000<<32 + 1) >> 32)
 }
 
-// ParseFloat reads a number's text, rounded to the nearest float64. ok is false for what is no number and for what
-// would be infinite.
+// ParseFloat reads a number's text, rounded to the nearest float64. ok is false if the text is not a number or the
+// result would be infinite.
 func ParseFloat(raw []byte) (f float64, ok bool) {
 	f, err := strconv.ParseFloat(string(raw), 64)
 	return f, err == nil && !math.IsInf(f, 0) && !math.IsNaN(f)

@@ -2,7 +2,7 @@ package pgtext
 
 import "strings"
 
-// Attributes returns those of a composite value, as PostgreSQL has written it. A null attribute is nil.
+// Attributes splits PostgreSQL's text of a composite value into its attributes. A null attribute is nil.
 func Attributes(s string) []*string { return fields(s, ",)") }
 
 // Bounds returns all bounds of a range or a multirange, as PostgreSQL has written it. An infinite bound is nil.

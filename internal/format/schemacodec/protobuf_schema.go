@@ -355,7 +355,7 @@ func protoColumn(f protoreflect.FieldDescriptor) vec.Type {
 		case protoreflect.FloatKind, protoreflect.DoubleKind:
 			kind = vec.Float
 		case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-			// Beyond int64 it is no int: what the value is tells its size.
+			// The kind varies by value, because those beyond the range of int64 are not ints.
 		default:
 			kind = vec.Int
 		}

@@ -51,7 +51,7 @@ type protoOut struct {
 	keys  []protoOutEntry  // of a map
 }
 
-// protoShape is what of a field decides how its values are written.
+// protoShape holds the properties of a field that decide how its values are written.
 type protoShape struct {
 	desc    protoreflect.FieldDescriptor
 	kind    protoreflect.Kind
@@ -61,8 +61,8 @@ type protoShape struct {
 	list    bool
 	isMap   bool
 	packed  bool
-	always  bool             // it is written also where its value is what a reader finds that finds none
-	zero    string           // of an enum: the name that it is read as where it isn't there
+	always  bool             // the field is written even if it has its default value
+	zero    string           // for an enum: the name that a reader sees if the field is absent
 	numbers map[string]int32 // of an enum, by its names
 	known   known
 	fields  []*protoShape // of a message; see members
@@ -185,7 +185,8 @@ func appendProtoKey(dst []byte, s *protoShape, text string) ([]byte, error) {
 	return appendProto(append(dst, s.tag...), s, v)
 }
 
-// nullable is nil where a field can say that it has no value: a reader finds null.
+// nullable returns an error unless null can be written by omitting the field, which requires that a reader then sees
+// null too.
 func nullable(f protoreflect.FieldDescriptor) error {
 	switch {
 	case f.Cardinality() == protoreflect.Required:
@@ -201,7 +202,7 @@ func nullable(f protoreflect.FieldDescriptor) error {
 	return nil
 }
 
-// protoText is a field's type as errors name it.
+// protoText describes a field's type for an error message.
 func protoText(f protoreflect.FieldDescriptor) string {
 	text := f.Kind().String()
 	switch {
@@ -218,7 +219,8 @@ func protoText(f protoreflect.FieldDescriptor) string {
 	return text
 }
 
-// protoKind is the kind of column whose values a single field holds; vec.Null if it holds none. also is one that it takes as well.
+// protoKind returns the kind of value that one element of a field holds directly, or vec.Null if there is none. also
+// lists the kinds that it accepts after a conversion.
 func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 	switch f.Kind() {
 	case protoreflect.BoolKind:
@@ -232,7 +234,7 @@ func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		return vec.Float, []vec.Kind{vec.Int}
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		return vec.Int, []vec.Kind{vec.Decimal} // what is beyond an int is one
+		return vec.Int, []vec.Kind{vec.Decimal} // integers beyond int64 are decimals
 	case protoreflect.GroupKind:
 		return vec.Null, nil
 	case protoreflect.MessageKind:
@@ -257,7 +259,7 @@ func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 	}
 }
 
-// protoTakes tells whether a column's values may go into a field; what they are row by row may still not.
+// protoTakes reports whether a column of type t can be written to a field. Individual values may still fail to fit.
 func protoTakes(f protoreflect.FieldDescriptor, t vec.Type) bool {
 	if f.IsMap() {
 		return t.Kind == vec.Any
@@ -374,13 +376,15 @@ func appendProtoField(dst []byte, s *protoShape, v value.Value) (_ []byte, err e
 	return dst, nil
 }
 
-// beginProto begins a field whose length comes before it. Its content goes behind at, with room for a length of one byte.
+// beginProto appends the tag of a length-delimited field, and reserves one byte for its length. The content starts at
+// the index at.
 func beginProto(dst []byte, num protowire.Number) (_ []byte, at int) {
 	dst = append(protowire.AppendTag(dst, num, protowire.BytesType), 0)
 	return dst, len(dst)
 }
 
-// endProto sets the length of the content behind at.
+// endProto writes the length of the content that starts at the index at. It moves the content if the length needs more
+// than one byte.
 func endProto(dst []byte, at int) []byte {
 	n := len(dst) - at
 	if more := protowire.SizeVarint(uint64(n)) - 1; more > 0 {
@@ -391,7 +395,7 @@ func endProto(dst []byte, at int) []byte {
 	return dst
 }
 
-// isZero tells whether a value is what a field is read as that isn't there.
+// isZero reports whether v is the value that a reader assumes if the field is absent.
 func (s *protoShape) isZero(v value.Value) bool {
 	switch v.Kind() {
 	case value.Bool:

@@ -94,8 +94,8 @@ func newRedisSink(c connector.Config) (connector.Sink, error) {
 // redisSink writes rows to a hash.
 type redisSink struct{ redisstate.Hash }
 
-// SetOutput keeps the keys of an upsert apart. A sink that only appends keeps the fields that its readers know from
-// earlier releases, where the document "1" is the field 1.
+// SetOutput makes a sink that upserts write distinct hash fields for the jsonb keys 1 and "1". A sink that only appends
+// writes both as the field 1, as earlier releases did, because its readers rely on that.
 func (r *redisSink) SetOutput(o Output) {
 	if o.Upsert {
 		r.Untyped = o.JSONB

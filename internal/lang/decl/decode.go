@@ -53,12 +53,14 @@ type Decode struct {
 	nulls         []string
 	unquotedNulls bool
 	Types         []Type
-	// Of files: what detection may rely on, and catalog.Format's Optional and WholeTo.
+	// These apply only to files. content guides the detection of their format. For optional and WholeTo, see
+	// catalog.Format.
 	content  emitter.Content
 	optional []string
 	WholeTo  string
 	Renamed  bool // a column of the header line has lost its spaces
-	// Of avro and protobuf: what stands in the file, nil for nothing, and what became of it.
+	// For Avro and Protobuf, Settings holds the format's settings from the pipeline file, or nil if it has none. Schema
+	// is the schema that was loaded from them.
 	Settings     *setting.Node
 	Schema       *Schema
 	Changes      *debezium.Options // nil unless the kind is debezium

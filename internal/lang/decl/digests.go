@@ -11,7 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// Digests returns plan.RunSettings.Declared. A section has one for each of its members.
+// Digests returns a digest of each top-level setting, by name, for plan.RunSettings.Declared. For a section, it returns
+// a digest of each member instead, under the name "section.member".
 func (d *Declaration) Digests() map[string]uint64 {
 	all := map[string]uint64{}
 	for name, n := range d.Settings.All() {

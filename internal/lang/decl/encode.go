@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// encodeFormats are the forms of records that follow a schema, as encode takes them.
+// encodeFormats returns the grammar of the setting encode for the formats that have a schema.
 func encodeFormats() []*setting.Field {
 	return []*setting.Field{
 		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro binary encoding.", Fields: []*setting.Field{
@@ -65,8 +65,8 @@ type Encode struct {
 	Form     string        // json, avro, protobuf, bytes, string
 	settings *setting.Node // of avro and protobuf; nil: none are given
 	Schema   *Schema
-	Names    []string        // of the fields that rows have, on any way
-	Subject  *schema.Subject // nil: records begin with no id
+	Names    []string        // the fields that the sink writes, from all paths that lead to it
+	Subject  *schema.Subject // nil if records have no schema ID
 }
 
 func encodeOf(n *setting.Node) Encode {
@@ -83,7 +83,7 @@ func encodeOf(n *setting.Node) Encode {
 // Plain reports whether a record's value is one field as it is.
 func (d *Encode) Plain() bool { return d.Form == "bytes" || d.Form == "string" }
 
-// text says what decides the bytes.
+// text returns the encoding's part of the plan text: its format and its schema.
 func (d *Encode) text() string {
 	if d.Schema == nil {
 		return d.Form
@@ -91,7 +91,7 @@ func (d *Encode) text() string {
 	return d.Form + d.Schema.text()
 }
 
-// encodeSchema reads the schema that a sink writes by.
+// encodeSchema checks that the sink supports its encoding, and loads its writer schema.
 func (b *reader) encodeSchema(s *Sink, dir string) {
 	d := &s.Encode
 	switch {
@@ -110,7 +110,8 @@ func (b *reader) encodeSchema(s *Sink, dir string) {
 	}
 }
 
-// subject reads where the registry of a sink has its schema.
+// subject returns the registry subject of a sink's schema. It returns nil if the sink has no registry or its settings
+// are invalid.
 func (b *reader) subject(s *Sink) *schema.Subject {
 	d := s.Encode.Schema
 	n := s.Encode.settings
@@ -143,7 +144,7 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 	return d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register)
 }
 
-// rowWriterOf makes a writer of rows with fields, or tells what keeps them from being written.
+// rowWriterOf returns a writer for rows with the given fields, or an error if they do not fit the schema.
 func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (catalog.RowWriter, error) {
 	if d.Form == "avro" {
 		return schemacodec.NewAvroWriter(d.Schema.avro, fields, cols)
@@ -151,7 +152,8 @@ func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (ca
 	return schemacodec.NewProtoWriter(d.Schema.proto, fields, cols)
 }
 
-// Writer is rowWriterOf for what was checked.
+// Writer returns a writer for rows whose fields have already been checked against the schema. It panics if they do not
+// fit.
 func (d *Encode) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
 	w, err := d.rowWriterOf(fields, cols)
 	if err != nil {
@@ -160,7 +162,7 @@ func (d *Encode) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.
 	return w
 }
 
-// fitsSchema checks that the rows which a sink takes on one way can be written by its schema.
+// fitsSchema checks that the fields on one path to the sink fit the sink's schema.
 func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 	for _, f := range fields {
 		if !slices.Contains(s.Encode.Names, f.Name) {

@@ -110,7 +110,8 @@ func (in fileInput) content() emitter.Content {
 	return c
 }
 
-// expecting tells a source that detects how its input is written what the pipeline declares about it.
+// expecting passes the declared content to a source that detects the format of its input, and returns the resulting
+// source. It returns any other source unchanged.
 func (d *Decode) expecting(src emitter.Source) emitter.Source {
 	if s, ok := d.withContainer(src).(emitter.Detecting); ok {
 		return s.Expect(d.content)

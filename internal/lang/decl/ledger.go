@@ -108,7 +108,8 @@ func (c *connecting) journal(ledger *setting.Node) plan.JournalService {
 	return place
 }
 
-// ledgerOf reads the setting ledger. Nothing in it is its default.
+// ledgerOf reads the setting ledger. Omitted settings stay zero, which selects their defaults. A retention age or size
+// of 0 in the file means no limit, which the plan writes as -1.
 func ledgerOf(n *setting.Node) plan.Ledger {
 	l := plan.Ledger{Changes: n.Get("changes").Str() == "keep"}
 	r := n.Get("retention")

@@ -15,7 +15,7 @@ const ReplicatedRows = "rows"
 // Replicated reports whether the source replicates a database's table: see plan.Received.
 func (s *Source) Replicated() bool { return s.Decode.Kind == ReplicatedRows }
 
-// readReplicated completes such a source, and reports the settings that it cannot have.
+// readReplicated completes a source that replicates a database's table, and reports the settings that it cannot have.
 func (b *reader) readReplicated(s *Source, n *setting.Node) {
 	s.Decode.Kind = ReplicatedRows
 	if d := n.Get("decode"); d != nil {
@@ -37,7 +37,7 @@ func (b *reader) readReplicated(s *Source, n *setting.Node) {
 	}
 }
 
-// replicatedFormat completes the format of such a source. It has only the declared fields.
+// replicatedFormat completes the format of a source that replicates a table. It has only the declared fields.
 func replicatedFormat(f *catalog.Format) {
 	declared := slices.Clone(f.Types)
 	f.Replicated, f.Schema.Has = true, func(name string) bool { return types.Index(declared, name) >= 0 }

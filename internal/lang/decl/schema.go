@@ -61,7 +61,7 @@ func registryField() *setting.Field {
 	}
 }
 
-// schemaFormats are the forms of records that follow a schema, as decode takes them.
+// schemaFormats returns the grammar of the setting decode for the formats that have a schema.
 func schemaFormats() []*setting.Field {
 	return []*setting.Field{
 		{
@@ -116,7 +116,7 @@ func (d *Schema) fields() []schemacodec.Field {
 	return nil
 }
 
-// has tells whether a field may be in a record.
+// has reports whether a record can have the field at path. Without a schema file, it can have any field.
 func (d *Schema) has(path string) bool {
 	switch {
 	case d == nil:
@@ -128,7 +128,7 @@ func (d *Schema) has(path string) bool {
 	return true
 }
 
-// text says what decides the values.
+// text returns the schema's part of the plan text: its digest, and whether it uses a registry.
 func (d *Schema) text() string {
 	text := ""
 	if d.avro != nil || d.proto != nil {
@@ -140,7 +140,8 @@ func (d *Schema) text() string {
 	return text
 }
 
-// readSchemas reads the schemas of sources and sinks, so that a misspelt field is a mistake of the pipeline's file.
+// readSchemas reads the schemas of sources and sinks, so that a misspelt field is reported when the pipeline file is
+// loaded.
 func (b *reader) readSchemas(dir string) {
 	for _, s := range b.d.Sources {
 		d := &s.Decode

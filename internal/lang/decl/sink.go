@@ -60,11 +60,11 @@ type Sink struct {
 	Connector string
 	Settings  *setting.Node
 	Key       *Expr
-	Remove    *Expr      // of a table: which rows remove that of their key; nil: none
+	Remove    *Expr      // for a table: selects the rows that delete their key; may be nil
 	Deletes   *expr.Expr // with changes: upsert, the rows that delete their key; otherwise nil
 	Fields    []*setting.Node
-	Table     bool   // of a database, which the target's text describes wholly
-	File      *Files // nil: another connector
+	Table     bool   // the sink writes to a database table
+	File      *Files // nil unless the sink writes files
 	Encode    Encode
 	Record    Record
 	BySlots   *setting.Node // the setting delivered_by, if it is slots
@@ -125,7 +125,7 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 	return s
 }
 
-// Text says what the sink does, without what has no effect on its output.
+// Text returns the sink's part of the plan text. It omits the settings that do not affect the output.
 func (s *Sink) Text() string {
 	return s.Destination() + ", from " + strings.Join(slices.Sorted(slices.Values(setting.TextsOf(s.From))), ", ")
 }

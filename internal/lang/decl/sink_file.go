@@ -19,7 +19,7 @@ type Files struct {
 	scale  int           // of decimals in Parquet
 	By     *setting.Node // the field whose time names the folder; nil: no folders
 	Unit   filesink.Unit
-	first  string // where the rows come from that gave the format its columns
+	first  string // names the path whose fields became the format's columns
 }
 
 // fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
@@ -110,7 +110,7 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 	}
 }
 
-// text lists the columns as files have them: those of CSV have no types.
+// text lists the columns for a message. It includes their types only for Parquet.
 func (d *Files) text(columns []filesink.Column) string {
 	all := make([]string, len(columns))
 	for i := range columns {

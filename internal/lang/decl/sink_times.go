@@ -44,7 +44,8 @@ func (s *Sink) timeOfSchema(column string, t sqlfunc.Type) (to sqlfunc.Type, cro
 	return to, true
 }
 
-// inZone returns that cast of a column's output, or nil if it needs none.
+// inZone casts a column's output to the time type that the sink's schema has for it, using the pipeline's time zone. It
+// returns nil if no such cast is needed.
 func (s *Sink) inZone(column string, output *scalar.Expr) *scalar.Expr {
 	t := s.SQLTypes[column]
 	to, crosses := s.timeOfSchema(column, t)

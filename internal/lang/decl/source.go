@@ -67,7 +67,7 @@ type Source struct {
 	Time      *plan.EventTime
 	TimeField *setting.Node // time.field or time.expr
 	TimeExpr  *Expr         // nil with time.field
-	// Header holds the columns of a CSV file that could be looked at.
+	// Header holds the columns in the header line of the source's CSV files, if one of them could be read.
 	Header []string
 	Load   bool // the other sources wait until it has been read
 
@@ -154,7 +154,7 @@ type Input struct {
 	Inputs   []string      // topics or files, as in describe
 	Mirrored []string      // what the source's mirror writes; nil if it has none
 	Kafka    *kafka.Config // nil for other sources
-	Mirror   []string      // mirrored if the mirror is the consumer group kafka.Group, otherwise nil
+	Mirror   []string      // equals Mirrored if the mirror is the consumer group Kafka.Group; otherwise nil
 }
 
 // MirroredSource has the methods that engine.MirroredSource adds to a source.

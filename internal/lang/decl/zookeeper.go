@@ -103,7 +103,8 @@ func keeperField() *setting.Field {
 	}
 }
 
-// keeper makes what keeps the pipeline's record; nil if nothing does. It reports settings that can't be used.
+// keeper builds the pipeline's connect.Keeper from n, and reports the settings that are invalid. It returns nil if the
+// pipeline does not use ZooKeeper.
 func (c *connecting) keeper(n *setting.Node) *connect.Keeper {
 	if n == nil || len(n.Failed) > 0 || !n.Has("servers") {
 		return nil // not given, or reported already

@@ -79,7 +79,7 @@ type Problems []Problem
 
 func (ps Problems) Error() string { return Report(ps, "nothing was started") }
 
-// Report returns the problems, followed by their number and by what has come of them.
+// Report formats the problems, followed by a summary with their number and the given outcome.
 func Report(ps Problems, outcome string) string {
 	var b strings.Builder
 	for i := range ps {

@@ -32,7 +32,7 @@ func (e *Expr) Fields() []string {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// Name returns the name that e is, if it is nothing else.
+// Name returns the name that e refers to. ok is false unless the whole expression is a single name.
 func (e *Expr) Name() (name string, ok bool) { return pathOf(e.node) }
 
 // envName is the record of all fields, for names that are not identifiers: $env["user-id"].

@@ -99,9 +99,9 @@ func leftmost(n ast.Node) ast.Node {
 	}
 }
 
-// at is the byte offset of the token that n is named by: an operator, a name, a literal.
+// at returns the byte offset of the main token of n: its operator, its name or its literal.
 func (e *Expr) at(n ast.Node) int {
-	if c, ok := n.(*ast.ConditionalNode); ok { // the parser places it behind its end
+	if c, ok := n.(*ast.ConditionalNode); ok { // the parser gives it the location of the following token
 		n = leftmost(c)
 	}
 	return e.byteOffset(n.Location().From)
@@ -184,7 +184,8 @@ func isWord(r rune) bool {
 	return r == '_' || r == '$' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || r >= utf8.RuneSelf
 }
 
-// unbalanced tells which bracket of s is missing, outside of string literals.
+// unbalanced returns a hint that names the closing bracket which s lacks, or "". It ignores brackets in string
+// literals.
 func unbalanced(s string) string {
 	var open []byte
 	for i := 0; i < len(s); i++ {
@@ -289,7 +290,8 @@ func children(n ast.Node, f func(ast.Node)) {
 	}
 }
 
-// middle returns b of a < b < c, which the parser hands over as a < b && b < c with one node b; nil for anything else.
+// middle returns the operand b of a chained comparison a < b < c, and nil for any other expression. The parser
+// represents the chain as a < b && b < c, where both comparisons share the node b.
 func middle(x *ast.BinaryNode) ast.Node {
 	left, ok := x.Left.(*ast.BinaryNode)
 	if ok && left.Operator == "&&" {
@@ -302,8 +304,8 @@ func middle(x *ast.BinaryNode) ast.Node {
 	return nil
 }
 
-// hasComparison tells whether n holds a comparison. Chains within the middle of chains would make the work grow
-// with the power of their depth.
+// hasComparison reports whether n contains a comparison. The middle operand of a chained comparison is visited twice,
+// so nesting chains there would take exponential time.
 func hasComparison(n ast.Node, seen map[ast.Node]bool) bool {
 	if seen[n] {
 		return false

@@ -23,8 +23,8 @@ type Field struct {
 type Scope struct {
 	fields map[string]Field
 
-	// Unknown is asked for names that aren't declared, and declares them by returning true: the fields of a JSON
-	// document. It must give equal answers to equal questions. nil: such a name is an error.
+	// Unknown resolves names that are not declared, such as the fields of a JSON document. It returns true to accept a
+	// name, and must always return the same result for the same name. If it is nil, undeclared names are errors.
 	Unknown func(name string) (Field, bool)
 }
 

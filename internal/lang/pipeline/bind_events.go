@@ -15,7 +15,8 @@ import (
 
 // This file binds the operator that turns the updates of a stream into events, which sinks with `changes` read.
 
-// PartitionBy ends a path at an operator, whose tasks get the rows by the listed fields. by may be nil.
+// PartitionBy makes the rows of e an input of op, partitioned among its tasks by the fields that by lists. by may be
+// nil.
 func (b *Binder) PartitionBy(op rel.Operator, by *setting.Node, e *bind.Env, end rel.Exit) *rel.Input {
 	in := e.Send(end, op, 0)
 	if by == nil {
@@ -31,15 +32,15 @@ func (b *Binder) PartitionBy(op rel.Operator, by *setting.Node, e *bind.Env, end
 	return in
 }
 
-// KeyBy is PartitionBy for an operator whose key consists of those fields. Conflicting types are reported at the given
-// position.
+// KeyBy is like PartitionBy, and also makes the listed fields the operator's key. If an earlier input gave a field a
+// conflicting type, it reports that at the position at.
 func (b *Binder) KeyBy(op rel.Operator, by *setting.Node, e *bind.Env, end rel.Exit, at diag.Pos) *rel.Input {
 	x := op.Base()
 	first := len(x.Inputs) == 0
 	in := b.PartitionBy(op, by, e, end)
 	for i, name := range by.Texts() {
 		f, ok := e.Scope.Lookup(name)
-		if !ok { // it has been reported
+		if !ok { // PartitionBy has reported the missing field
 			f.Type = types.Any
 		}
 		if first {
@@ -51,15 +52,16 @@ func (b *Binder) KeyBy(op rel.Operator, by *setting.Node, e *bind.Env, end rel.E
 	return in
 }
 
-// CheckOperationField checks that the rows of a path do not yet have the field that takes the operation of an event.
+// CheckOperationField reports an error if the rows already have a field with the name that was chosen for the operation
+// of each event.
 func (b *Binder) CheckOperationField(name string, e *bind.Env, at diag.Pos) {
 	if _, taken := e.Scope.Declared(name); taken {
 		b.Add(at, "choose another name for op", "the rows already have a field %s", name)
 	}
 }
 
-// AddEventsInput ends a path at an operator that makes events. key lists the fields that identify a row, and may be
-// nil.
+// AddEventsInput makes the rows of e an input of op, which turns updates into events. key lists the fields that
+// identify a row, and may be nil.
 func (b *Binder) AddEventsInput(op *rel.Events, key *setting.Node, e *bind.Env, end rel.Exit, at diag.Pos) {
 	b.KeyBy(op, key, e, end, at)
 	if key != nil && e.Rows().Updating() {
@@ -67,7 +69,8 @@ func (b *Binder) AddEventsInput(op *rel.Events, key *setting.Node, e *bind.Env, 
 	}
 }
 
-// AfterEvents returns the fields of the events of an operator that has all its inputs. opField takes their operation.
+// AfterEvents returns the environment of the events that op emits, in which the field opField holds each event's
+// operation. Call it after all inputs of op have been added.
 func (b *Binder) AfterEvents(op *rel.Events, opField string) *bind.Env {
 	return b.Builder.AfterShuffle(op, "", nil, types.Field{Name: opField, Type: types.String.NotNull()})
 }
@@ -80,7 +83,8 @@ func EventsText(opField string, key *setting.Node) string {
 	return "to_events " + opField + " by " + strings.Join(key.Texts(), ", ")
 }
 
-// DescribeEvents returns the line that describes that operator for people. step is its EventsText.
+// DescribeEvents returns a readable line about an operator that turns updates into events. step is the result of
+// EventsText.
 func DescribeEvents(x *stages.Operator, step string) string {
 	if x.State != nil {
 		return DescribeStateful(x, step)

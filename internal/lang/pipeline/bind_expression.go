@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
-// Typed binds an expression and returns its type. If it is invalid, or always null, that type is Any, so that uses of
-// its value are not reported as well.
+// Typed binds an expression and returns it with its type. An expression that is invalid or always null gets the type
+// Any, so that its uses cause no further errors.
 func (b *Binder) Typed(x decl.Expr, e *bind.Env) (*scalar.Expr, types.Type) {
 	switch bound, errs := x.Parsed.Bind(e.Scope); {
 	case len(errs) > 0:
@@ -40,7 +40,7 @@ func (b *Binder) Condition(x decl.Expr, what string, e *bind.Env) *scalar.Expr {
 	return cmp.Or(bound, scalar.Null())
 }
 
-// key is Typed for an expression that must be a single value.
+// key binds the expression of a key, and reports an error if its value is a list.
 func (b *Binder) key(x decl.Expr, e *bind.Env) (*scalar.Expr, types.Type) {
 	bound, t := b.Typed(x, e)
 	if t.Kind == vec.List {
@@ -60,7 +60,7 @@ func NearestField(name string, e *bind.Env) string {
 	return diag.Nearest(name, all)
 }
 
-// KeyHint returns a hint for a name that is not a field although a key needs one.
+// KeyHint returns the hint for the error that a key lists a name which is not a field.
 func KeyHint(name string, e *bind.Env) string {
 	if e.Scope.IsRecord(name) {
 		return "set a field to it first"

@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// AddWrite checks what a sink takes from the rows of one path, and adds that to the plan. It does not modify e.
+// AddWrite adds a node to the plan that writes the rows of e to a sink. It does not modify e.
 func (b *Binder) AddWrite(s *decl.Sink, e *bind.Env) {
 	b.warnOfDeletes(s, e)
 	e = e.Clone()
@@ -25,7 +25,7 @@ func (b *Binder) AddWrite(s *decl.Sink, e *bind.Env) {
 	b.Written.Outputs = append(b.Written.Outputs, b.write(s, e))
 }
 
-// write checks what a sink takes from the rows of one path.
+// write binds a sink's fields and expressions to the rows of e, and returns the node that writes them.
 func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 	w := &rel.Write{Exit: e.Exit(s.Label()), Sink: s.Name}
 	var names []string
@@ -121,7 +121,7 @@ func (b *Binder) folderTime(by *setting.Node, e *bind.Env) rel.ColumnID {
 	return f.ID
 }
 
-// record checks the expressions of d, and adds them to w.
+// record binds the expressions for a record's topic, timestamp, headers and tombstone condition, and adds them to w.
 func (b *Binder) record(d *decl.Record, w *rel.Write, e *bind.Env) {
 	typed := func(x *decl.Expr, want, hint string, kinds ...vec.Kind) *scalar.Expr {
 		if x == nil {
@@ -172,7 +172,7 @@ func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
 	}
 }
 
-// ProducerNames lists, for messages, the streams of some operators.
+// ProducerNames joins the names of the operators' streams for use in a message.
 func ProducerNames(all []rel.Operator) string {
 	var names []string
 	for _, x := range all {

@@ -16,7 +16,7 @@ import (
 // NewSource returns the source for a declaration, with its event time.
 func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	outdated := slices.Contains(b.Kept.Outdated, plan.OutdatedSource(d.Name))
-	d.Decode.IgnoresZones = outdated && d.SQLColumns == nil // SQL is younger than that correction
+	d.Decode.IgnoresZones = outdated && d.SQLColumns == nil // pipelines in SQL have never ignored zones
 	d.Decode.InSQL = d.SQLColumns != nil
 	format := d.Decode.Format(b.Reporter, d.Header)
 	for _, c := range d.SQLColumns {
@@ -114,10 +114,10 @@ func (b *Binder) checkTransactions(s *decl.Source) {
 	}
 }
 
-// TTLInEventTime is the reason that NeedsSourceTime gives for a TTL.
+// TTLInEventTime describes a TTL in event time, for the argument what of NeedsSourceTime.
 var TTLInEventTime = phrase.Of("ttl (without %s)", phrase.Option("ttl_by", "batch"))
 
-// NeedsSourceTime reports that the records of a source lack the event time which something needs. what names that.
+// NeedsSourceTime reports the error that a feature needs event time and the source s has none. what names the feature.
 func (b *Binder) NeedsSourceTime(what string, at diag.Pos, s *bind.Source) {
 	if d := b.Decl.Source(s.Scan.Source); d.TimeField == nil { // otherwise the field is invalid, which has been reported
 		b.Add(at, "", "%s needs event time, and %s (line %d) has no %s",

@@ -23,8 +23,9 @@ func NewTable(t *decl.Table, x rel.Exchange) *rel.Latest {
 	return l
 }
 
-// AddTableInput ends a path at a table. The first path defines the table's columns, and the others widen their types.
-// If the table lists no fields, it stores those that unlisted returns for the first path.
+// AddTableInput makes the rows of e an input of a table. The first input defines the table's columns, and later ones
+// widen their types. If the declaration lists no fields, the table stores those that unlisted returns for the first
+// input.
 func (b *Binder) AddTableInput(l *rel.Latest, t *decl.Table, e *bind.Env, end rel.Exit, unlisted func() []string) *rel.Input {
 	l.Tombstones = e.Source != nil && b.Decl.Source(t.From.Text) != nil
 	l.Captured = l.Tombstones && e.Source.Format.Changes != nil
@@ -80,7 +81,7 @@ func (b *Binder) checkCapturedKey(t *decl.Table) {
 	for _, x := range t.Key {
 		name, ok := x.Parsed.Name()
 		if name == catalog.Topic && b.Decl.Source(t.From.Text).Decode.Changes != nil {
-			continue // it keeps the rows of several shards apart
+			continue // the topic distinguishes the rows of different database shards
 		}
 		if !ok || catalog.IsProperty(name) || name == catalog.OpField {
 			b.Add(x.Node.At, "name the columns of the primary key",
@@ -114,7 +115,7 @@ func (b *Binder) storedFields(t *decl.Table, e *bind.Env, unlisted func() []stri
 	return all
 }
 
-// AfterTable returns the fields of the rows of a table that has all its inputs.
+// AfterTable returns the environment of a table's rows. Call it after all inputs of the table have been added.
 func (b *Binder) AfterTable(l *rel.Latest) *bind.Env {
 	return b.Builder.After(l, slices.Concat(l.Key, l.Values))
 }

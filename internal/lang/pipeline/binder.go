@@ -15,14 +15,14 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Binder builds the relational plan of a pipeline. It adds what is declared: sources, tables and sinks. A computation
-// calls it for those, and adds its own nodes between them.
+// Binder builds the relational plan of a pipeline. Its methods add the declared sources, tables and sinks. A
+// Computation calls these methods, and adds its own nodes in between.
 type Binder struct {
 	*decl.ExprReader
 	Decl    *decl.Declaration
 	Builder *bind.Builder
 	Kept    Choices
-	Written rel.Plan // as the file has it
+	Written rel.Plan // the plan as the file states it, before optimization
 	Catalog catalog.Catalog
 	Report  plan.Report
 
@@ -41,7 +41,8 @@ func newBinder(r *decl.ExprReader, d *decl.Declaration, kept Choices) *Binder {
 	}
 }
 
-// Optimize rewrites a plan in which no problem was found, and cuts it into stages.
+// Optimize applies the rewrite rules to the written plan, and cuts the result into stages. The plan must have no
+// errors.
 func (b *Binder) Optimize() {
 	for _, d := range b.Decl.ExternalStates {
 		b.ownerOf(d.Name).Base().State.External = true
@@ -57,7 +58,7 @@ func (b *Binder) ownerOf(name string) rel.Operator {
 	})]
 }
 
-// Stage returns what an operator of the written plan has become. It is valid after Optimize.
+// Stage returns the operator in Stages that corresponds to an operator in Written. It is valid after Optimize.
 func (b *Binder) Stage(op rel.Operator) *stages.Operator {
 	return b.Stages.Operators[slices.Index(b.Written.Operators, op)]
 }

@@ -5,7 +5,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// checkCluster reports what the pipeline's cluster, if it has one, cannot run.
+// checkCluster reports the settings and sources that do not work in a cluster. It does nothing if the pipeline has no
+// cluster.
 func (p *Pipeline) checkCluster() {
 	n := p.Decl.Cluster
 	if n == nil {

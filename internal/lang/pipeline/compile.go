@@ -45,7 +45,8 @@ func (p *Pipeline) versions(c Scripted) plan.Versions {
 	return plan.Versions{Script: sync.OnceValue(c.Script), Compile: compile}
 }
 
-// retype implements plan.Following.Retype. It uses the text that the pipeline was read from.
+// retype implements plan.Following.Retype. It parses the pipeline's original text again with the given import and
+// column types, and compiles the result.
 func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption) (*plan.Plan, error) {
 	retyped, err := p.reparse(Choices{Adopted: adopted, Import: imported})
 	if err != nil {
@@ -55,7 +56,7 @@ func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption) (*
 	return retyped.Compile()
 }
 
-// compileWith is Compile for a store that has the named copies.
+// compileWith compiles the pipeline so that its operators keep the named copies of their input (see plan.Copy).
 func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	p.compiling.Lock()
 	defer p.compiling.Unlock()
@@ -111,7 +112,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	return pl, nil
 }
 
-// compileFor is the pipeline's plan.Compiler. Choices that change the relational plan need the file to be read again.
+// compileFor implements plan.Compiler. If the choices affect the relational plan, it parses the file's text again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)

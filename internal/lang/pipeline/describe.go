@@ -75,7 +75,8 @@ func (p *Pipeline) lines(computed Description) []string {
 	return lines
 }
 
-// readingLines say how a source's records are taken in.
+// readingLines describes the settings that control how a source is read, such as event time and the policy for bad
+// records.
 func readingLines(s *decl.Source) (lines []string) {
 	if t := s.Time; t != nil {
 		lines = append(lines, fmt.Sprintf("event time %s, lateness %s, idle after %s, at most %s ahead", s.TimeField.Text, t.Lateness,
@@ -99,8 +100,8 @@ func readingLines(s *decl.Source) (lines []string) {
 	}[s.OnBad])
 }
 
-// completeOutline adds to the outline of a plan, if it has one, what the declaration says. settings are its lines about
-// the whole pipeline.
+// completeOutline adds the details of each source to o, and settings, which are the lines that describe the whole
+// pipeline. It does nothing if o is nil.
 func (p *Pipeline) completeOutline(o *plan.Outline, settings []string) {
 	if o == nil {
 		return
@@ -111,7 +112,7 @@ func (p *Pipeline) completeOutline(o *plan.Outline, settings []string) {
 	}
 }
 
-// settingLines describe what applies to the whole pipeline.
+// settingLines describes the pipeline's dead letters and coordination service, and lists its notes.
 func (p *Pipeline) settingLines() (lines []string) {
 	if d := p.Decl.Dead; d != nil {
 		lines = append(lines, fmt.Sprintf("dead letters: %s; at most %s; ranges are made durable before output leaves, batches commit one by one", p.Decl.Dead.Sink.Describe, d.Limit))
@@ -137,7 +138,8 @@ func ColumnsText(cols []state.Column) string {
 // FieldsText describes fields for people.
 func FieldsText(fields []types.Field) string { return ColumnsText(types.StateColumns(fields)) }
 
-// DescribeState returns the line that describes a state for people: how it is written, and which rows are sent on.
+// DescribeState returns a readable line about the state of x. how says how the state is written, and sent says which
+// rows are emitted downstream.
 func DescribeState(x *stages.Operator, how, sent string) string {
 	s, rows := x.State, stored.Of(x).Rows
 	if s.TTL != nil {
@@ -152,7 +154,8 @@ func DescribeStateful(x *stages.Operator, step string) string {
 	return fmt.Sprintf("stage %s: %s; in state %s; %d shards", x.Name, step, x.State.Name, plan.DefaultShards)
 }
 
-// DescribeStateless is DescribeStateful for an operator that works on each batch separately, in the given tasks.
+// DescribeStateless returns the line that describes an operator which works on each batch separately. step is its plan
+// text, and tasks describes the tasks that run it.
 func DescribeStateless(x *stages.Operator, step, tasks string) string {
 	return fmt.Sprintf("stage %s: %s; of each batch; %s", x.Name, step, tasks)
 }

@@ -30,7 +30,8 @@ func (f Func) Version(version string) Func {
 	return f
 }
 
-// Versions is scalar.Versions for the functions that some expressions call. An expression may be nil.
+// Versions returns the versions of the Go functions that the expressions call, as scalar.Versions formats them. It
+// skips nil expressions.
 func Versions(exprs ...*decl.Expr) string {
 	var called []*scalar.Custom
 	for _, x := range exprs {
@@ -41,7 +42,7 @@ func Versions(exprs ...*decl.Expr) string {
 	return scalar.Versions(called)
 }
 
-// functions are those of the options, or what is wrong with them.
+// functions validates o.Functions. It returns the valid functions, and a problem for each invalid one.
 func (o *Options) functions(file string) (*scalar.Functions, diag.Problems) {
 	var all []*scalar.Custom
 	var wrong diag.Problems
@@ -62,7 +63,7 @@ func (o *Options) functions(file string) (*scalar.Functions, diag.Problems) {
 	return fs, wrong
 }
 
-// Customs lists the functions of Go that the pipeline calls, by name.
+// Customs lists the user's Go functions that the pipeline calls, sorted by name.
 func (p *Pipeline) Customs() []*scalar.Custom {
 	all := p.Computation.Customs()
 	add := func(x *decl.Expr) {
@@ -81,7 +82,8 @@ func (p *Pipeline) Customs() []*scalar.Custom {
 	return slices.Compact(all)
 }
 
-// noteUnreplayable notes the functions that a replay can't be sure of.
+// noteUnreplayable adds a note for each function that depends on external data, because a replay may get other results
+// from it.
 func (p *Pipeline) noteUnreplayable() {
 	for _, c := range p.Customs() {
 		if c.Purity() == scalar.Outside {

@@ -12,9 +12,9 @@ import (
 // Language is a front end: YAML or SQL.
 type Language struct {
 	Dialect diag.Dialect
-	// Read checks the settings of a file against decl.Grammar, passes them to File.Declare, and reads the
-	// rest of the file as the computation. It calls the declaration's CheckDeadLetters and SortByName, and lists the
-	// fields that the computation names in its sources and static tables.
+	// Read checks the settings of a file against decl.Grammar, passes them to File.Declare, and reads the rest of the
+	// file as the computation. It calls the declaration's CheckDeadLetters and SortByName, and records in each source
+	// and static table which of its fields the computation uses.
 	//
 	// It reports mistakes to f and continues. It returns an error only if it cannot continue.
 	Read func(f *File) (*decl.Declaration, Computation, error)
@@ -22,7 +22,7 @@ type Language struct {
 
 // File is a file that a language reads.
 type File struct {
-	*decl.ExprReader // has its text, and takes its problems
+	*decl.ExprReader // holds the file's text and collects its errors
 	Env              func(name string) (string, bool)
 	Kept             Choices
 	dir              string
@@ -46,42 +46,45 @@ type Computation interface {
 	Bind(b *Binder)
 	// Finish calls the binder's Optimize, and completes its report. It is called only if there is no problem so far.
 	Finish()
-	// Customs lists the functions of Go that it calls, in any order and possibly with repetitions.
+	// Customs lists the user's Go functions that the computation calls, in any order and possibly with duplicates.
 	Customs() []*scalar.Custom
 	// Describe sets the fields of a new plan that depend on the language, and describes the computation.
 	Describe(pl *plan.Plan) Description
-	// Define adds its flows and its states to a definition that has the sources, static tables and sinks.
+	// Define adds the computation's flows and states to d, which already has the sources, static tables and sinks.
 	Define(d *plan.Definition)
-	// Correct declares, in a plan that is otherwise complete, the corrections that have changed its meaning since an
-	// earlier release.
+	// Correct adds to pl the corrections that make the computation's results differ from those of an earlier release.
+	// It is called when the plan is otherwise complete.
 	Correct(pl *plan.Plan)
 }
 
-// Scripted is a Computation whose plans have plan.Versions.
+// Scripted is a Computation that consists of statements, from which other versions of the pipeline can be compiled. See
+// plan.Versions.
 type Scripted interface {
 	Script() plan.Script
-	// TextOf returns a file with the statements of another script, and with the settings and options of this one's file.
+	// TextOf returns the text of a pipeline file that combines the statements of the given script with the settings and
+	// options of the current file.
 	TextOf(plan.Script) (string, error)
 }
 
 // Description is a computation's part of a plan's description and settings.
 type Description struct {
-	Text     string            // of plan.Plan.Text
-	Lines    []string          // of plan.Plan.Lines
+	Text     string            // the computation's part of plan.Plan.Text
+	Lines    []string          // the computation's part of plan.Plan.Lines
 	Policies plan.StepPolicies // the steps that have an on_bad_record of their own
 	OneSlot  []string          // the operators that send all rows to one slot of a cluster
-	// LostColumnRemedy says what to write when change events cease to have a column. It is a format, whose arguments
-	// are the column and the source.
+	// LostColumnRemedy is the remedy for the error that change events no longer have a column. It is a format string,
+	// whose arguments are the names of the column and the source.
 	LostColumnRemedy string
 }
 
-// Choices are the earlier meanings and plans that a store has kept. They are zero for a new store.
+// Choices make a file compile to the plan that an existing store needs, for example with the semantics or the query
+// plans of an earlier release. They are zero for a new store.
 type Choices struct {
 	plan.Choices
-	// RetractingTTLs names the states with a TTL that retract in the corrected plan. If an outdated state upstream
-	// makes their input append-only, their TTLs have the old meaning too.
+	// RetractingTTLs names the states that have a TTL and receive retractions in the corrected plan. If an outdated
+	// state upstream makes the input of such a state append-only, its TTL also keeps the old behaviour.
 	RetractingTTLs []string
-	// Adopted has the types that replace declared ones.
+	// Adopted lists the column types that are taken from the database instead of the file.
 	Adopted []receiver.Adoption
 	// Import has the views of the database that the file follows. It may be nil.
 	Import *plan.Import

@@ -34,7 +34,8 @@ func Parse(l Language, name string, src []byte, opts Options) (*Pipeline, error)
 	spelling := new(decl.ColumnSpelling)
 	p, err := parse(l, name, src, opts, spelling, Choices{})
 	if err != nil && spelling.Differs {
-		// The names of a header line are tried as written first, so that a valid pipeline keeps its meaning.
+		// A header line spells some columns differently than the pipeline does. Retry with the pipeline's spelling. The
+		// header's own spelling is tried first, so that a pipeline that is valid with it keeps its meaning.
 		spelling.AsPipeline = true
 		p, err = parse(l, name, src, opts, spelling, Choices{})
 	}
@@ -47,7 +48,8 @@ func Parse(l Language, name string, src []byte, opts Options) (*Pipeline, error)
 	return p, err
 }
 
-// keepingLast makes reparse reuse its last result. Each check of a start or a reload asks for the choices of the store.
+// keepingLast wraps reparse in a cache of its last result. A start or a reload makes several checks, which all compile
+// the pipeline with the same choices.
 func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipeline, error) {
 	var last atomic.Pointer[Pipeline]
 	return func(kept Choices) (*Pipeline, error) {
@@ -64,11 +66,12 @@ func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipel
 			return nil, err
 		}
 		last.Store(p)
-		return new(*p), nil // retype changes it
+		return new(*p), nil // return a copy, because retype modifies the result
 	}
 }
 
-// parse reads a file once. kept gives some of its parts the meaning that they have in a store.
+// parse reads and checks a file with one spelling of its columns. kept holds the choices that an existing store
+// requires.
 func parse(l Language, name string, src []byte, opts Options, spelling *decl.ColumnSpelling, kept Choices) (*Pipeline, error) {
 	r, err := diag.NewReporter(name, src, l.Dialect)
 	if err != nil {
@@ -116,7 +119,7 @@ type Pipeline struct {
 	Computation Computation
 
 	functions *scalar.Functions
-	reparse   func(Choices) (*Pipeline, error) // see parse
+	reparse   func(Choices) (*Pipeline, error) // parses the same text with other choices
 	// parseOther reads another version of the file.
 	parseOther func(text string) (*Pipeline, error)
 	// compiling guards the caches of Binder and Computation, because a reader can compile while the run does. Copies of

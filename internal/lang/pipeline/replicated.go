@@ -15,7 +15,8 @@ import (
 
 // This file has the checks and the wiring of the sources that replicate a database's table.
 
-// receivedOf returns the plan.Received of a source, without what its table adds, or nil.
+// receivedOf returns the plan.Received of a source that replicates a database's table, or nil for any other source. It
+// leaves unset the fields that depend on the pipeline's table for that source.
 func receivedOf(s *decl.Source) *plan.Received {
 	src, ok := s.Input.Source.(receiver.Source)
 	if !ok {
@@ -44,7 +45,8 @@ func columnLayouts(all decl.Decode) map[string]string {
 	return layouts
 }
 
-// checkReplicatedTable checks a table that reads such a source. It is a copy of the database's, and nothing else.
+// checkReplicatedTable checks a table that replicates a database's table. It must be an exact copy, so it cannot have
+// settings that remove or add rows, or columns for record properties.
 func (b *Binder) checkReplicatedTable(t *decl.Table) {
 	b.checkCapturedKey(t)
 	for _, key := range []string{"ttl", "history", "remove"} {
@@ -57,7 +59,8 @@ func (b *Binder) checkReplicatedTable(t *decl.Table) {
 	}
 }
 
-// checkReplicated checks the sources once the computation is finished.
+// checkReplicated checks the sources that replicate a database's table. It needs the stages, so it must follow
+// Computation.Finish.
 func (p *Pipeline) checkReplicated() {
 	var earlier []*plan.Received
 	for _, stage := range p.Binder.Stages.Sources {
@@ -86,7 +89,8 @@ func (p *Pipeline) checkReplicated() {
 	}
 }
 
-// checkNotWritten reports what writes to a table that is read. Each change would cause another.
+// checkNotWritten reports an error for each sink, external state or dead-letter queue that writes to the table that r
+// replicates. Each write would come back as a change and cause another write.
 func (p *Pipeline) checkNotWritten(r *plan.Received) {
 	db, _ := r.Server.(pgsource.Database)
 	check := func(what, defaultTable string, settings *setting.Node) {

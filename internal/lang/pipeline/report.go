@@ -12,9 +12,10 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// This file holds what validate reports about results that can differ from those of SQL over the same records.
+// This file collects the warnings and remarks of the command validate. They point out where a pipeline's results can
+// differ from those of an SQL query over the same records.
 
-// Warn adds a warning that validate shows, once.
+// Warn adds a warning for the command validate, unless the report already has it.
 func (b *Binder) Warn(format string, args ...any) {
 	if text := b.Speller.Sprintf(format, args...); !slices.Contains(b.Report.Warnings, text) {
 		b.Report.Warnings = append(b.Report.Warnings, text)
@@ -97,8 +98,8 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 
 func isLag(v rel.Value) bool { return v.Call().LooksBack }
 
-// functionCauses is OperatorCauses for one function. An aggregate that retracts sums floats exactly, and breaks ties by
-// value.
+// functionCauses lists why the result of one aggregate function depends on the order of its rows. An aggregate that
+// retracts sums floats exactly, and breaks ties by value.
 func functionCauses(v rel.Value, retracts bool) []string {
 	switch order := v.Call().Order; {
 	case order == aggfunc.Arrival:

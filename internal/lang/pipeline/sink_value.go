@@ -57,7 +57,8 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 	return append(out, '}'), nil
 }
 
-// withDocuments returns an encoded row with each document in place of its text, as a view shows it.
+// withDocuments rewrites a sink's JSON row so that the documents which the sink writes as strings become nested JSON,
+// as a view shows them.
 func withDocuments(s *decl.Sink, row []byte) (_ []byte, err error) {
 	if len(row) == 0 || s.SQLTypes == nil {
 		return row, nil
@@ -68,7 +69,7 @@ func withDocuments(s *decl.Sink, row []byte) (_ []byte, err error) {
 			out = append(out, ',')
 		}
 		out = fmt.Appendf(out, `"%s":`, name.Raw)
-		column, _ := jsonscan.Unescape(nil, name.Raw) // the encoder has written it
+		column, _ := jsonscan.Unescape(nil, name.Raw) // our own encoder wrote the name, so it is valid
 		switch t := s.SQLTypes[string(column)]; {
 		case s.WritesDocumentText(t):
 			out, err = jsonvalue.AppendDocument(out, field, t.Array)

@@ -24,13 +24,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// sinkValues is the correction of the sinks that have written some types as if their format were JSON.
+// sinkValues corrects how sinks write documents and bytes. Earlier releases wrote them as if every sink's format were
+// JSON.
 var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
 
-// dottedColumns is the correction of the sinks in SQL that have taken a column "a.b" for a member of a later column a.
+// dottedColumns corrects sinks in SQL that have a column "a.b" followed by a column a. Earlier releases treated the
+// first as a member of the second.
 var dottedColumns = plan.Correction{Name: "dotted-columns", Since: txstate.Semantics5}
 
-// followsDottedColumn reports whether one of the columns is a, and an earlier one is "a.b".
+// followsDottedColumn reports whether a column such as a comes after a column such as "a.b".
 func followsDottedColumn(columns []*setting.Node) bool {
 	for i, c := range columns {
 		if strings.Contains(c.Text, ".") { // only a name without a dot was taken for a record
@@ -58,7 +60,7 @@ func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
 	}
 }
 
-// planSinks returns the sinks of a plan, that of dead letters among them, sorted by name.
+// planSinks returns the sinks of the plan, including the dead-letter sink, sorted by name.
 func (p *Pipeline) planSinks() []*catalog.Sink {
 	var all []*catalog.Sink
 	for _, s := range p.Decl.Sinks {
@@ -93,8 +95,9 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	return all
 }
 
-// sharedRows returns plan.SinkTraits.SharedRows. Only the database knows whether two names mean one table, so it ignores their
-// schemas, quotes and case.
+// sharedRows returns the name of the state that holds the rows of s if another sink may upsert to the same table, and
+// otherwise "". Only the database knows whether two names mean one table, so the comparison ignores schemas, quotes and
+// case. See plan.SinkTraits.SharedRows.
 func (p *Pipeline) sharedRows(s *decl.Sink) string {
 	tableOf := func(s *decl.Sink) string {
 		if !s.Table || s.Deletes == nil || s.Settings.Get("table") == nil {
@@ -114,7 +117,7 @@ func (p *Pipeline) sharedRows(s *decl.Sink) string {
 	return ""
 }
 
-// planSink wires a connector and the optional methods that it has.
+// planSink builds the plan.Sink for a sink's connector, including the optional methods that the connector has.
 func (p *Pipeline) planSink(name, describe string, s *decl.Sink) plan.Sink {
 	target := s.Target
 	out := plan.Sink{Name: name, Describe: describe, Check: p.checkOf(target)}

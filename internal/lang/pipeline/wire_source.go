@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// watchColumns stops the pipeline when the events of a source cease to have a column.
+// watchColumns makes the plan stop if a column disappears from the change events of a source.
 func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 	sources := map[string]cdc.ChangeSource{}
 	for _, s := range p.Decl.Sources {
@@ -26,7 +26,7 @@ func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 	cdc.WatchColumns(pl, sources)
 }
 
-// wireSource returns a source of a plan. The compiler adds its tasks.
+// wireSource builds the plan.Source for a declared source. The compiler adds its tasks later.
 func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
 	src.OnBad = s.OnBad
@@ -42,7 +42,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	return src
 }
 
-// planSource wires a connector and the optional interfaces that it implements.
+// planSource builds a plan.Source from a connector, including the optional interfaces that the connector implements.
 func (p *Pipeline) planSource(id string, in decl.Input, decode string) plan.Source {
 	framing := emitter.Lines
 	if decode == "csv" {
@@ -106,7 +106,8 @@ func (p *Pipeline) correctSchemas(pl *plan.Plan) {
 	}
 }
 
-// planTransactions makes batches end at the commits of the sources that ask for it.
+// planTransactions makes batches end between the database's transactions, for the sources that have the setting
+// transactions.
 func (p *Pipeline) planTransactions(pl *plan.Plan) {
 	sources := map[string]*debezium.Transactions{}
 	for _, s := range p.Decl.Sources {

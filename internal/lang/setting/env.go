@@ -7,7 +7,7 @@ import (
 
 // expandEnv replaces ${NAME} and ${NAME:-default} in one scalar value. It works on values that YAML has already
 // parsed: a variable's content is never read as YAML, and comments are never looked at. $${ stands for a plain ${.
-// changed tells whether anything was replaced.
+// changed reports whether anything was replaced.
 func expandEnv(s string, lookup func(string) (string, bool)) (out string, changed bool, err error) {
 	if !strings.Contains(s, "${") {
 		return s, false, nil

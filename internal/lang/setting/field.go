@@ -13,7 +13,7 @@ const (
 	Bool                  // true or false
 	Duration              // "500ms", "24h", "7d"
 	Size                  // bytes: "64MiB"
-	Share                 // more than none of a whole, and at most all: "1%", 0.01
+	Share                 // a fraction above 0 and at most 1: "1%", 0.01
 	Enum                  // one of enum
 	Expr                  // an expression over the row's fields
 	Aggregate             // a call of an aggregate function
@@ -42,14 +42,15 @@ type Field struct {
 	Keys     Kind // of a map: Name, FieldName or FieldRef
 	Fields   []*Field
 
-	// Operator marks the settings of an object of which exactly one must be given: a source's connector, a step's
-	// operator. of names the operator that a setting is an option of; empty: of any.
+	// Operator marks alternative settings, of which an object must have exactly one, such as a source's connector or a
+	// step's operator. Of restricts a setting to the named operator. If it is empty, the setting applies to all of
+	// them.
 	Operator bool
 	Of       string
 	// Registered marks an entry of a table of package connector.
 	Registered bool
 
-	// EnumOr gives, for an enum or a number, the object that may stand in its place.
+	// EnumOr is the grammar of an object that may be written instead of this enum or number.
 	EnumOr *Field
 }
 

@@ -15,10 +15,10 @@ type Node struct {
 	At    diag.Pos // of the value
 	KeyAt diag.Pos // of the key; of the value where there is none
 
-	Text     string // of a scalar, with the environment put in
+	Text     string // of a scalar, with environment variables expanded
 	Int      int64  // of Int and Size
 	Duration time.Duration
-	Share    float64 // of Share: of 1
+	Share    float64 // of Share, as a fraction: 0.01 for "1%"
 	Bool     bool
 	// Exact says that the file has text unchanged at TextAt, so that an offset in it maps to a position.
 	Exact  bool

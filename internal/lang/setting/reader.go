@@ -38,13 +38,13 @@ type Raw struct {
 	// Reread reads the same value as another field, such as the item of a list of one.
 	Reread ReadFunc
 
-	// Of a scalar; see node.
+	// These describe a scalar. See Node.
 	Text   string
 	Exact  bool
 	TextAt diag.Pos
 	Indent int
 
-	// Of a list or a mapping. The keys of a mapping's members are distinct.
+	// These describe a list or a mapping. The keys of a mapping's members are distinct.
 	Count   int
 	Members iter.Seq[Member]
 	// Prefix is what the file writes before each key of a mapping, in a language that spells out paths.

@@ -74,7 +74,8 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 	return all
 }
 
-// text covers the plan as well as the query, because two plans have different states.
+// text returns the query's part of the plan text. It includes the chosen plan, because different plans for one query
+// have different states.
 func (q *query) text() string {
 	return fmt.Sprintf("query %s, plan %s, columns %q", q.chosen.Query, q.result.Fingerprint, q.columnNames())
 }

@@ -10,7 +10,7 @@ import (
 
 // This file adapts problems to a file in SQL. It works on the text, because that may not be valid SQL.
 
-// sqlOption finds a name and its value, also if the = or the closing quote is missing. Its groups are these two.
+// sqlOption matches an option and captures its name and its value, even if the = or the closing quote is missing.
 var sqlOption = regexp.MustCompile(`(?i)([\w.\-"]+)(?:\s*=\s*|\s+TO\s+|\s*)(E?'(?:[^'\n]|'')*'?|\$\w*\$.*)|([\w.\-"]+)\s*=\s*([^\s,;)]+)`)
 
 // redact implements diag.Dialect.Redact.

@@ -16,7 +16,7 @@ import (
 
 // This file turns the statements SET and CREATE TABLE into settings.
 
-// declaredBySQL has the sections of the grammar that a file in SQL has other means for.
+// declaredBySQL maps each section of the grammar that SET cannot change to a hint that says what to write instead.
 var declaredBySQL = map[string]string{
 	"sources": "use CREATE TABLE ... WITH (...)", "states": "use CREATE TABLE with a PRIMARY KEY",
 	"streams": "use CREATE VIEW",
@@ -162,7 +162,8 @@ func group(f *setting.Field, parent *option, path []string, except ...string) op
 	return g
 }
 
-// route puts each option into the first group that has it. The caller reads those named own.
+// route puts each option into the first group that accepts its name, and reports unknown options. It skips those listed
+// in own, which the caller reads itself.
 func (s *script) route(options []sqlfile.Option, own []string, groups ...optionGroup) {
 	known := slices.Clone(own)
 	for _, g := range groups {

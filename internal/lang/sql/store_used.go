@@ -23,7 +23,8 @@ func storesOnlyUsed(settings *setting.Node, table string) bool {
 	return postgresOption(settings, table, storeOption).Str() == storeUsed
 }
 
-// maintainedTrees returns those of the materialized views and the sinks, as they are written and as they are planned.
+// maintainedTrees returns the trees of the materialized views and the sinks, as they are written and as they are
+// planned.
 func (s *script) maintainedTrees() (roots []*algebra.Node) {
 	for _, q := range s.queries {
 		roots = append(roots, q.Bound.Root, q.root)

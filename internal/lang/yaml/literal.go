@@ -23,7 +23,7 @@ type Literal struct {
 	Fields map[string]*Literal
 
 	at    diag.Pos // of the value
-	keyAt diag.Pos // of the key that it stands at; of the value where there is none
+	keyAt diag.Pos // of its key in a mapping; the same as at if it has no key
 }
 
 // LiteralKind is the type of a Literal.
@@ -156,8 +156,9 @@ func (p *treeParser) literal(y ast.Node, keyAt diag.Pos) *Literal {
 	return l
 }
 
-// scalar takes what stands without quotes: a number if it is one in JSON, so that a record means what it means in a
-// file of records, and otherwise a text, whatever YAML holds it to be (0x1f, 1_000, +1, 007).
+// scalar sets l from an unquoted scalar. That is a number only if JSON would read it as one, so that a record in a test
+// means the same as in a file of records. Anything else is a text, even if YAML reads it as a number (0x1f, 1_000, +1,
+// 007).
 func (l *Literal) scalar(text string) {
 	l.Kind, l.Text = LiteralText, text
 	if text != "" && (text[0] == '-' || '0' <= text[0] && text[0] <= '9') && json.Valid([]byte(text)) {

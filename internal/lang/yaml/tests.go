@@ -161,7 +161,7 @@ func testsField() *setting.Field {
 	}
 }
 
-// testGrammar is the whole of what a file of tests may hold.
+// testGrammar returns the grammar of a test file.
 func testGrammar() *setting.Field {
 	return &setting.Field{
 		Name: "test file", Kind: setting.Object,
@@ -200,7 +200,7 @@ func LoadTestFile(path string, opts pipeline.Options) (tests []*Test, of string,
 // testReader reads the tests in a file.
 type testReader struct{ *diag.Reporter }
 
-// tests reads a list of tests, as far as that goes without the pipeline.
+// tests reads a list of tests. It makes only the checks that do not need the pipeline.
 func (r testReader) tests(n *setting.Node) []*Test {
 	if n == nil {
 		return nil
@@ -318,7 +318,7 @@ func (r testReader) testCall(n *setting.Node) (call TestCall, ok bool) {
 	return call, true
 }
 
-// listOf takes a list, or reports that it is none.
+// listOf returns the elements of l, and reports an error if l is not a list.
 func (r testReader) listOf(l *Literal, what string) []*Literal {
 	if l.Kind != LiteralList {
 		r.Add(l.at, "", "%s must be a list, not %s", what, l.Kind)
@@ -326,7 +326,7 @@ func (r testReader) listOf(l *Literal, what string) []*Literal {
 	return l.List
 }
 
-// rowsOf reports what is no list of rows.
+// rowsOf reports an error unless l is a list of mappings.
 func (r testReader) rowsOf(l *Literal) {
 	for _, row := range r.listOf(l, "rows") {
 		if row.Kind != LiteralMap {

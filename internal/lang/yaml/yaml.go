@@ -12,7 +12,7 @@ import (
 
 var dialect = diag.Dialect{Redact: redact, Diagnose: reportLookalikes}
 
-// grammar is the whole of what a pipeline file may hold.
+// grammar returns the grammar of a pipeline file in YAML.
 func grammar() *setting.Field {
 	return decl.Grammar(steps.StreamsField(), steps.QueriesField(), testsField())
 }

@@ -27,7 +27,8 @@ func (s *slab) get(g int32) (b []byte, has bool) {
 	return s.data[p.at:][:p.size], p.has
 }
 
-// set copies b. A slot that moves at least doubles, so its earlier places take less memory than it does.
+// set stores a copy of b for group g. If b does not fit, the slot moves to the end of the buffer and at least doubles,
+// so the space that it has abandoned is always smaller than the slot.
 func (s *slab) set(g int32, b []byte) {
 	p := &s.slots[g]
 	if len(b) > p.room {

@@ -38,7 +38,7 @@ type countWindows struct {
 	val         []byte
 }
 
-// place holds the numbers of the copies of a row.
+// place holds the consecutive row numbers of a row's copies: the first number, and how many there are.
 type place struct{ first, copies int64 }
 
 func placeOf(b []byte) place {
@@ -100,8 +100,9 @@ func (o *countWindows) apply() error {
 	return nil
 }
 
-// renumber numbers the rows from the first mark on, up to an unchanged row that keeps its number, and passes the marks on
-// the way. It returns the range of the numbers whose rows may have changed.
+// renumber assigns new numbers to the rows, starting at the changed row first. It stops at an unchanged row whose
+// number stays the same, and advances o.marks past the changes that it has covered. It returns the range of the numbers
+// whose rows may have changed.
 func (o *countWindows) renumber(first []byte) (from, to int64) {
 	if e, ok := o.rows.Preceding(first); ok {
 		p := placeOf(e.Value)
@@ -149,7 +150,8 @@ type position struct {
 	number int64
 }
 
-// countFrame is the range of numbers whose rows a group has. Its positions are not after the two ends.
+// countFrame is the range of row numbers that a group currently aggregates. leaving and entering are positions in the
+// rows, at or before start and end respectively.
 type countFrame struct {
 	start, end        int64
 	leaving, entering position

@@ -29,9 +29,9 @@ func (o *aggregate) ExpiringByRows() plan.Operator {
 
 // periodAggregate is the operator of a Retracting whose append-only rows have a TTL in event time: see ttl.Periods.
 //
-// The group base has rows of one period, which is usually the only one. All other rows are in the log. If the base does
-// not belong to the last period, the group later also has the rows of that. The number of a row's arrival is its
-// position, so the order in which a group gets its rows does not matter.
+// It keeps two sets of accumulators, base and later. base aggregates rows of one period, which is usually the only one.
+// All other rows are stored in the log. If base does not belong to the last period, later aggregates that period's
+// rows. Each row's position is its arrival number, so the order in which the accumulators get the rows does not matter.
 type periodAggregate struct {
 	described   *aggregate
 	periods     ttl.Periods
@@ -118,7 +118,7 @@ func (o *periodAggregate) apply(c *plan.KeyContext) error {
 	return nil
 }
 
-// settle gives the base to a period that is the only one.
+// settle moves the logged rows to o.base if that is unused and exactly one period remains.
 func (o *periodAggregate) settle(c *plan.KeyContext) error {
 	if o.hasBase || o.periods.Empty() || o.periods.Several() {
 		return nil

@@ -21,9 +21,10 @@ func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
 	return dst
 }
 
-// InstallWindowed is Install for tumbling and sliding windows. It returns the exchange that takes the changes, which must
-// precede results. That keeps its place at index slot, stores the rows that it is sent, and closes their windows as any
-// other aggregate does. Each row begins with a head: see Lateness.AppendHead. step labels late changes.
+// InstallWindowed is Install for tumbling and sliding windows. It returns a new exchange, which receives the changes
+// and must come before the exchange results in the plan. results has the index slot. It stores the rows that the new
+// exchange sends, and closes their windows as any other aggregate does. Each row begins with a head: see
+// Lateness.AppendHead. step labels late changes.
 func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string) *plan.Exchange {
 	rows := results.OwnState()
 	results.Kind = &plan.Fold{State: rows}

@@ -89,7 +89,8 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		}
 		o.versions.Set(versionKey(at), last)
 	}
-	// Rows that Wait releases in this batch may be older than its clock allows for, but not than an earlier one's.
+	// Drop old versions by the clock of the previous write, not by the current one. The rows that Wait releases in this
+	// batch may still need versions that the current clock would drop.
 	if clock > math.MinInt64+o.Keep {
 		if oldest, ok := versionAt(&o.versions, clock-o.Keep); ok {
 			o.versions.DropFrom(append(slices.Clip(oldest.Key), 0))

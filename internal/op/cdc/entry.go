@@ -13,7 +13,8 @@ import (
 // of the table's TTL, if it has one. Otherwise the clock is batch time.
 const memory = 24 * time.Hour
 
-// expiryAt returns when something that is remembered now expires. Whole hours spare batches without data.
+// expiryAt returns when something that is remembered now expires. It rounds up to a whole hour, so that timers start
+// fewer batches without data.
 func expiryAt(now int64) int64 {
 	return opstate.Plus(now-now%int64(time.Hour), int64(memory+time.Hour))
 }

@@ -29,7 +29,8 @@ type group struct {
 	digests []uint64 // of the first maxDigests changes
 	step    int64    // of the last change in a binlog: see stepOf
 	run     uint64   // of the last change: see runOf
-	// repeating says that the connector has gone back. It has since passed so many of the changes again.
+	// repeating is true if the connector has gone back to an earlier position. passed counts the group's changes that
+	// it has sent again since then.
 	repeating bool
 	passed    int64
 }

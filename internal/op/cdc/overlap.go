@@ -14,8 +14,9 @@ import (
 // inserts key 2 before it deletes the row that had this key. The events of such a table have whole old rows, which tell
 // the rows apart.
 //
-// An insert also meets a row that is gone but for a truncate in another partition, or that a snapshot has read too
-// early. An overlap therefore has no effect until a delete names one of its rows.
+// An insert can also find an existing row without a real overlap: the truncate that removed the row may still be
+// waiting in another partition, or a snapshot may have read the row before its insert arrived. An overlap therefore has
+// no effect until a delete names one of its rows.
 type overlap struct {
 	rows   []version // the table shows the last
 	proven bool      // a delete has named one of several rows

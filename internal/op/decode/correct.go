@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file says what release 5435f998, which read SQL's columns like YAML's fields, has made of values. Mostly it has kept
-// them as they were sent, so they can be read again.
+// This file describes how release 5435f998 stored the values of columns in SQL, which it read like fields in YAML. It
+// kept most values as they were sent, so they can be corrected by reading the stored value again.
 
 // SQLSource is a source in SQL, as Misread needs it.
 type SQLSource struct {

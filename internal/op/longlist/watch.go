@@ -16,14 +16,14 @@ import (
 const Copies = 4
 
 // checksPerLimit is how often a row is measured, on average, while it grows to the limit. The chance that it grows by
-// as much again without a check is below e to the minus this.
+// as much again without a check is below exp(-checksPerLimit).
 const checksPerLimit = 16
 
 // Watch refuses a batch that adds to a row which has become too large to be read or compacted in memory.
 //
-// Batches add to a long row without reading it, so its size is unknown. A Watch picks one byte in every so many that are
-// added, from a start that differs for each batch and shard, and the row that gets this byte is measured. That needs no
-// stored count, and works across any number of short runs.
+// Batches add to a long row without reading it, so its size is unknown. A Watch samples the added bytes at a fixed
+// interval, from a start that differs for each batch and shard. A row is measured when it receives a sampled byte. That
+// needs no stored count, and works across any number of short runs.
 type Watch struct {
 	ceiling    int64
 	step, left int64 // bytes between two checks, and until the next one

@@ -12,7 +12,8 @@ import (
 
 // Map is an ordered map that belongs to one key of an operator. Its first entries, the head, are stored in the key's
 // value, so a small map costs no further read or write. The others, the tail, are rows of the operator's index, and are
-// inserted without a read. The bound between the two spares reads of the tail the rows that were deleted before it.
+// inserted without a read. Reads of the tail start at a stored bound between the two, so they need not skip the deleted
+// rows before it.
 //
 // Either all entries have values (Set, Delete), or all have counts (Add). A Map copies what it keeps. What it returns is
 // valid until the next Open. It must not be changed during an iteration. Errors go to the index.

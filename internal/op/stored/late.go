@@ -49,7 +49,7 @@ func Lateness(path *stages.Step, a *rel.Aggregate) aggregate.Lateness {
 	return l
 }
 
-// Horizon returns that of an OVER window, of a lookup as of a time, or of the left side of a join.
+// Horizon returns the opstate.Horizon of an OVER window, of a lookup as of a time, or of the left side of a join.
 func Horizon(x *stages.Operator) opstate.Horizon {
 	return opstate.Horizon{Retention: int64(rel.Retention(x.Node)), Step: x.Inputs[0].Label, Upstream: upstreamExpiry(x, 0)}
 }

@@ -159,7 +159,7 @@ func (l *Periods) setEarlier(period Period) {
 	l.earlier.Set(l.keyOf(period.Start), enc.AppendVarint(end[:0], period.End))
 }
 
-// Number returns that of the values of the latest Add. Numbers ascend from 1.
+// Number returns the number that the latest call of Add gave to its values. Numbers ascend from 1.
 func (l *Periods) Number() uint64 { return l.added }
 
 // Log writes the values of the latest Add to the log.

@@ -64,7 +64,7 @@ func appendTracked(dst []byte, r *stages.Retractor, identity []byte) []byte {
 	return value.AppendKeyBytes(dst, append(binary.AppendUvarint(buf[:0], uint64(position)), identity[n:]...))
 }
 
-// identity returns that of a record of the block, if the path is updating.
+// identity returns the identity of a record of the block, or nil if the path is not updating.
 func (t *task) identity(updates bool, record int32) []byte {
 	if !updates {
 		return nil

@@ -19,8 +19,9 @@ const BlockRows = 2048
 // flat_map apply to each record, so a block of records that each stay within them could still exhaust memory.
 const maxBlockMemory = 32 << 20
 
-// wideFactor is what a byte of a row counts towards maxBlockMemory if it may be repeated in every row of a block, as
-// after a join or a lookup. Sinks and operators copy it for each row, outside any account until the block ends.
+// wideFactor is the weight with which a byte counts towards maxBlockMemory if it may be repeated in every row of a
+// block, as after a join or a lookup. Sinks and operators copy it for each row, outside any account until the block
+// ends.
 const wideFactor = 16
 
 // blockCosts estimates the memory that a stage needs for a record of n bytes, at index bits.Len(n). It is pessimistic,

@@ -16,7 +16,7 @@ type Index struct {
 	Columns     []IndexColumn
 }
 
-// Schema returns that of the index's state.
+// Schema returns the schema of the index's state.
 func (x *Index) Schema() state.Schema { return state.Schema{Name: x.State, Kind: "opaque"} }
 
 // AddIndexes makes a plan maintain the indexes of one of its views. Indexes with the same state share an exchange.

@@ -189,7 +189,7 @@ func sizeOf(n *algebra.Node) int64 {
 const icuWarning = "this query only approximates ICU for initcap after @ or :, for upper in Greek and for lower in " +
 	"Lithuanian, so a few texts may not equal PostgreSQL's"
 
-// warnings returns those of q and of the tables that it reads, sorted.
+// warnings returns the warnings of q and of the tables that it reads, sorted.
 func (q *compiled) warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]string, error) {
 	all := q.differenceWarnings(ctx, snap)
 	for _, t := range q.tables {

@@ -24,7 +24,7 @@ func (b *Backend) FileWarning() string { return b.File().Warning() }
 // IsStandby reports whether the process only follows what another one commits.
 func (b *Backend) IsStandby() bool { return run.IsStandby(b.h.Supervisor()) }
 
-// MemoryLimit returns that of the run, in bytes.
+// MemoryLimit returns the run's memory limit, in bytes.
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 
 // CatchUp blocks until this process has committed everything that the sources hold now.

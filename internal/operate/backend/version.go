@@ -97,7 +97,7 @@ func (b *Backend) targetOf(p *plan.Plan) *datadir.Target {
 	return &datadir.Target{Plan: p, Root: filepath.Dir(b.h.Dir()), Dir: b.h.Dir(), Live: ownStore{b.h}}
 }
 
-// advice returns that of the current version's queries.
+// advice returns the advice about the current version's queries.
 func (b *Backend) advice() []string {
 	latest := b.versions.latest.Load()
 	if latest == nil || latest[0].sql.Advice() == nil { // the usual status needs no snapshot

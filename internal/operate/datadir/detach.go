@@ -92,7 +92,7 @@ func (t *Target) detachServers(ctx context.Context) (detached []string, _ error)
 	return detached, nil
 }
 
-// replicatedServers returns those in which the pipeline may have created something.
+// replicatedServers returns the database servers on which the pipeline may have created something.
 func (t *Target) replicatedServers() (all []receiver.Server) {
 	for _, sources := range t.Plan.ReceivedByServer() {
 		all = append(all, sources[0].Server)

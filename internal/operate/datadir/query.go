@@ -63,7 +63,7 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 	}
 }
 
-// gate returns that of a store which no process has checked against the pipeline.
+// gate returns the query.Gate for a store which no process has checked against the pipeline.
 func (t *Target) gate(ctx context.Context, db definition.Reader) *query.Gate {
 	refusal := sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
 	return query.NewGate(t.Plan, query.GateOptions{Refusal: refusal})

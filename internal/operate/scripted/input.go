@@ -33,14 +33,15 @@ import (
 // Clock is the time reported wherever a time is only informational.
 var Clock = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Input is what batches are made of: the records of each source, by its id, and for each txid from 1 on the ranges, the clock
-// and the seed. Entries of a ledger serve as batches; where one has a Chain, the batch must come to that.
+// Input describes a sequence of batches. Sources has the records of each source, by ID. Batches has the ranges, the
+// timestamp and the seed of each txid from 1 on, and may be taken from a ledger. If an entry has a Chain, Verify checks
+// that the batch reproduces it.
 type Input struct {
 	Sources map[string]*memsource.Source
 	Batches []txstate.Entry
 }
 
-// Circumstances are what no result may depend on.
+// Circumstances are the settings of a run that must not affect its results.
 type Circumstances struct {
 	Procs, Pending int
 	// Check has every batch computed twice.
@@ -61,7 +62,7 @@ type Circumstances struct {
 	// OnCall is called by OnSlots with each call after a batch's source stage: the number of slots that get it, and the bytes
 	// of their frames. May be nil.
 	OnCall func(txid batch.Txid, slots, frameBytes int)
-	// Open, if not nil, brings other emitters than those over Input.Sources; they must serve the same records.
+	// Open, if not nil, supplies the emitters instead of Input.Sources. They must serve the same records.
 	Open func(id string) (emitter.Emitter, error)
 }
 
@@ -84,7 +85,7 @@ func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c C
 func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec.Config {
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: c.Procs, PlanSum: pl.Sum(), Build: "rerun", Notices: c.Notices,
-		// What only informs must not differ between two runs either.
+		// A fixed clock keeps even the informational times equal between two runs.
 		Now:    func() time.Time { return Clock },
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
@@ -150,7 +151,7 @@ type Build func() (*plan.Plan, error)
 
 // Options bound what Verify tries.
 type Options struct {
-	// Crashes is how many crash points are tried, of those that there are, evenly spread; 0: all.
+	// Crashes limits the number of crash points to try, which are spread evenly over the run. 0 tries all of them.
 	Crashes int
 	// More are further circumstances to try.
 	More []Circumstances
@@ -159,13 +160,13 @@ type Options struct {
 // verifySpill is a budget under which all but the smallest batches spill.
 const verifySpill = 16 << 10
 
-// Verify runs the batches in all circumstances and returns how their results differ: for each circumstance in which they do, the
-// first difference. It sets GOMAXPROCS meanwhile.
+// Verify runs the batches under various circumstances. For each run whose results differ from those of the first, it
+// returns the first difference. It changes GOMAXPROCS while it runs.
 func (in *Input) Verify(ctx context.Context, build Build, o Options) (differences []string, err error) {
 	found := func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) }
 	want, err := in.once(ctx, build, vfs.NewMem(), Circumstances{Procs: 1, Pending: 1, Check: true})
 	if batch.CodeOf(err) == batch.CodeNotDeterministic {
-		return []string{err.Error()}, nil // it says more than any comparison of what is left could
+		return []string{err.Error()}, nil // this error is more precise than a comparison of the stores
 	}
 	if err != nil {
 		return nil, err
@@ -215,7 +216,7 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	return differences, nil
 }
 
-// once runs what the store in fs doesn't hold yet and tells what it holds then.
+// once runs the batches that the store in fs does not hold yet, and returns the resulting ledger and digest.
 func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, c Circumstances) (_ *outcome, err error) {
 	pl, err := build()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// outcome is what a run left.
+// outcome holds the store that a run has produced, with its ledger and its digest.
 type outcome struct {
 	pl      *plan.Plan
 	fs      vfs.FS
@@ -27,7 +27,7 @@ type outcome struct {
 	digest  uint64
 }
 
-// diff tells how got differs from o; empty if it doesn't.
+// diff describes the first difference between got and o, or returns "" if there is none.
 func (o *outcome) diff(ctx context.Context, got *outcome) string {
 	if len(o.entries) != len(got.entries) {
 		return fmt.Sprintf("%d batches committed, not %d", len(got.entries), len(o.entries))
@@ -58,7 +58,7 @@ func entryDiff(w, g *txstate.Entry) string {
 	return fmt.Sprintf("what it changed: %v, not %v", g.States, w.States)
 }
 
-// rows tells the first rows of the final states in which they differ.
+// rows describes the first few rows that differ between the final states of o and got.
 func (o *outcome) rows(ctx context.Context, got *outcome) string {
 	const shown = 3
 	var b strings.Builder
@@ -130,11 +130,12 @@ type crashPoint struct {
 	fs   vfs.FS
 }
 
-// crash runs the batches and returns what a crash would have left, at so many of the syncs that the store asks for (0: at each),
-// evenly spread, with so many percent of what wasn't synced lost; and how many syncs there were.
+// crash runs the batches, and returns copies of the file system as a crash just before a sync would have left it. It
+// takes at most limit copies, spread evenly over the syncs, or one for every sync if limit is 0. lost is the percentage
+// of unsynced data that each copy loses. It also returns the number of syncs.
 func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (points []crashPoint, syncs int, err error) {
 	stride := 1
-	if limit > 0 { // a file system takes room: only those that are wanted are copied
+	if limit > 0 { // count the syncs first, so that only the needed copies take memory
 		n, err := in.syncs(ctx, build, vfs.NewMem(), func(int) {})
 		if err != nil {
 			return nil, 0, err
@@ -151,7 +152,8 @@ func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (point
 	return points, syncs, err
 }
 
-// syncs runs the batches, calls each before each sync, with its number, and tells how many there were.
+// syncs runs the batches and returns the number of syncs. Before every sync, it calls the function each with that
+// sync's number.
 func (in *Input) syncs(ctx context.Context, build Build, mem vfs.FS, each func(n int)) (int, error) {
 	var mu sync.Mutex
 	n := 0

@@ -10,7 +10,7 @@ import (
 // Outputs collects what batches have for sinks, for Circumstances.OnOutput.
 type Outputs map[string]map[batch.Txid][]sink.Record
 
-// Add takes a copy.
+// Add stores a copy of a batch's output for the named sink.
 func (o Outputs) Add(name string, out *sink.Output) {
 	if o[name] == nil {
 		o[name] = map[batch.Txid][]sink.Record{}

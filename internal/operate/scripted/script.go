@@ -17,15 +17,15 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Script makes an Input of records that stand in a test, batch by batch. All partitions that any batch names take part from the
-// first one on.
+// Script builds an Input from the records that a test lists, batch by batch. Every partition that any batch names
+// exists from the first batch on.
 type Script struct {
 	in    *Input
-	name  string // seeds are made of it
+	name  string // determines the seeds of the batches
 	clock time.Time
-	mark  time.Time                // to which event time has been brought
+	mark  time.Time                // the latest watermark that a step has set
 	timed map[string]time.Duration // the lateness of sources with event time
-	// marks are event times that batches show in a partition besides those of their records.
+	// marks holds the event times that batches report for a partition in addition to those of its records.
 	marks map[mark]int64
 }
 
@@ -36,14 +36,14 @@ type mark struct {
 
 // Step is one batch of a Script.
 type Step struct {
-	// Clock is the batch's; zero: a second after that of the batch before.
+	// Clock is the batch timestamp. If it is zero, it is one second after that of the previous batch.
 	Clock time.Time
-	// Watermark is where event time has come to before the batch, in every source that has any; zero: where the records have
-	// brought it.
+	// Watermark sets the watermark of every source with event time before the batch runs. If it is zero, the earlier
+	// records determine the watermark.
 	Watermark time.Time
 	// Idle names what is idle in the batch: "lines" is all of source lines, "lines/2" its partition 2.
 	Idle []string
-	// Records are what the batch takes. Their offsets are given to them.
+	// Records holds the batch's input. The script assigns the offsets.
 	Records map[batch.Partition][]batch.Record
 }
 
@@ -172,7 +172,7 @@ func (s *Script) idlePartitions(name string, step *Step) (parts []batch.Partitio
 	return parts, nil
 }
 
-// end is the offset that the batches so far have come to in a partition.
+// end returns the offset that the batches so far have reached in a partition.
 func (s *Script) end(p batch.Partition) int64 {
 	for _, e := range slices.Backward(s.in.Batches) {
 		for _, r := range e.Ranges {
@@ -188,16 +188,17 @@ func entryOf(p batch.Partition, start, end int64) txstate.RangeEntry {
 	return txstate.RangeEntry{Range: batch.Range{Partition: p, Start: start, End: end, LeaderEpoch: batch.NoEpoch}}
 }
 
-// watermarkTopic holds, in each source with event time, a partition without records that brings the time on. Whenever it does, all
-// others count as idle, and at all other times it does itself.
+// watermarkTopic names an extra partition of each source with event time. It has no records and serves only to advance
+// the watermark. In a batch that does so, all other partitions count as idle. In every other batch, this partition
+// does.
 const watermarkTopic = "watermark"
 
 func watermarkOf(source string) batch.Partition {
 	return batch.Partition{Source: source, Topic: watermarkTopic}
 }
 
-// advance lets the last batch leave a watermark: it takes an offset of each watermark partition, at which there is no record, as of
-// a log that was compacted. A markedTask shows the time.
+// advance makes the last batch raise the watermark to the given time. It adds a range of one offset in each watermark
+// partition. That offset has no record, as in a compacted log, so a markedTask reports the event time.
 func (s *Script) advance(to time.Time) error {
 	n := len(s.in.Batches)
 	switch {

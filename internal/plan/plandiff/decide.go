@@ -18,15 +18,15 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Decisions are what a user has said of the differences. The zero value says nothing.
+// Decisions holds the user's choices for settling the differences. The zero value makes no choice.
 type Decisions struct {
 	Accept          bool              // the changes are intended: existing states keep their rows
 	Rename, Sources map[string]string // states and sources with another name, by their old one
 	Rebuild         []string          // existing states to rebuild from the recorded batches
 	RebuildAll      bool              // every state that the pipeline keeps
 	Backfill        []string          // new states to be filled from the recorded batches
-	FromInput       bool              // both from what the sources still hold
-	Drop            []string          // states that nothing changes any more, to be removed with their rows
+	FromInput       bool              // rebuild and backfill from what the sources still hold
+	Drop            []string          // states that the pipeline no longer writes, to be removed with their rows
 
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
 	// before them as they are. It can also name a sink that appends: see replanAppendingSinks.
@@ -62,16 +62,16 @@ const (
 // Step is one thing that a migration does, or that a start does by itself.
 type Step struct {
 	Action string
-	// Kind and Subject are the kind and the name that messages have for what it is done to.
+	// Kind and Subject are the kind and the name of the step's subject, as messages show them.
 	Kind, Subject string
 	Old           string // rename
-	// Difference is what the step is about, where that is one.
+	// Difference is the difference that the step settles, if there is one.
 	Difference *Difference
 	Name       string // of the state or source, as it is afterwards
 	Means      string
 }
 
-// ByItself tells whether a start takes the step without being told.
+// ByItself reports whether a start takes the step automatically, without a decision of the user.
 func (s *Step) ByItself() bool {
 	return s.Action == ActionBegin || s.Action == ActionKeep || s.Action == ActionApply
 }
@@ -79,7 +79,7 @@ func (s *Step) ByItself() bool {
 // What names the step's subject with its kind, as in "state totals".
 func (s *Step) What() string { return s.Kind + " " + s.Subject }
 
-// Resolution is what comes of two definitions and a user's decisions.
+// Resolution is the result of applying a user's decisions to the differences between two definitions.
 type Resolution struct {
 	Differences []Difference // with the renames applied
 	Open        []Difference // those of them that no decision settles
@@ -384,7 +384,7 @@ func (r *resolver) holdsListsOfKeptOwner(name string) bool {
 // newName returns the name that a stored state has after the migration.
 func (r *resolver) newName(name string) string { return cmp.Or(r.d.Rename[name], name) }
 
-// holds tells whether the store has a state of that name, be it one that nothing changes any more.
+// holds reports whether the store has a state with that name, even if the pipeline no longer writes it.
 func (r *resolver) holds(name string) bool {
 	return slices.ContainsFunc(r.stored, func(s state.Schema) bool { return s.Name == name })
 }

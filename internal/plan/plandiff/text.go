@@ -67,7 +67,7 @@ func stepsText(steps []string) string {
 	return strings.Join(steps, " | ")
 }
 
-// schemaText is what a state keeps, but for its name and its window's retention.
+// schemaText describes the columns and the windows of a state. It omits the name and the retention.
 func schemaText(s *state.Schema) string {
 	columns := func(cols []state.Column) string {
 		var parts []string

@@ -12,12 +12,12 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// transaction is what has been seen of a transaction that no batch has yet.
+// transaction tracks a transaction of the source database from its first record until a batch takes it.
 type transaction struct {
 	key
 	seen   time.Time        // the timestamp of the batch that first saw it
 	ended  bool             // its commit has been seen
-	counts []debezium.Count // of that commit
+	counts []debezium.Count // the numbers of events that the commit record announces
 	done   bool             // it has been taken, so its other records are free
 
 	arrived []arrived
@@ -33,7 +33,7 @@ type arrived struct {
 	events int64
 }
 
-// numbered stands for 64 consecutive event numbers in one source.
+// numbered is the key of one word of the bitmap transaction.numbers, which covers 64 consecutive events of a source.
 type numbered struct {
 	source *source
 	word   int64
@@ -112,13 +112,15 @@ func (t *transaction) missing(sources []*source) iter.Seq[shortfall] {
 	}
 }
 
-// isFirst reports whether no other open transaction has a record before one of t.
+// isFirst reports whether t is at the front of all its partitions: no record of another open transaction precedes any
+// of its records.
 func (t *transaction) isFirst() bool {
 	_, other := t.obstacle()
 	return other == nil
 }
 
-// obstacle returns another open transaction that has a record before one of t, and where; nil if there is none.
+// obstacle finds another open transaction whose record precedes a record of t. It returns the partition and that
+// transaction, or nil if there is none.
 func (t *transaction) obstacle() (*partition, *transaction) {
 	for _, p := range t.parts {
 		if other := p.before(p.last, t); other != nil {
@@ -128,7 +130,7 @@ func (t *transaction) obstacle() (*partition, *transaction) {
 	return nil, nil
 }
 
-// fits reports whether the partitions of the transaction's events have room for more.
+// fits reports whether every partition that holds events of the transaction is still below the batch's limit.
 func (t *transaction) fits(limit emitter.Limit) bool {
 	return !slices.ContainsFunc(t.parts, func(p part) bool { return !p.source.commits && p.isFull(limit) })
 }
@@ -139,7 +141,8 @@ func (t *transaction) location() plan.Origin {
 	return plan.Origin{Partition: p.id, Offset: p.last}
 }
 
-// idSet holds the hashed IDs of at least the latest cdc.RememberedOffsets/2 transactions that have been applied.
+// idSet remembers the hashed IDs of the transactions that were applied last. It keeps at least cdc.RememberedOffsets/2
+// of them.
 type idSet struct {
 	recent, earlier map[uint64]struct{}
 }

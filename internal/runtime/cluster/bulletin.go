@@ -68,7 +68,7 @@ func (b *bulletin) setTerm(term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.term, b.heard = term, masterView{}
-	if term == 0 { // the successor's broadcasts have been ignored so far
+	if term == 0 { // as the master, this process has ignored its successor's broadcasts
 		signal(b.doubted)
 	}
 }

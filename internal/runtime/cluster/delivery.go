@@ -66,8 +66,9 @@ func (t *tenure) withdraw(ctx context.Context) {
 	}, t.machine.Withdrawn)
 }
 
-// AwaitDelivery is a deliver.Await. It also notes the txid in the ledger's store, so that later owners need not ask the
-// targets, which the pipeline may no longer have.
+// AwaitDelivery implements deliver.Await: it waits until all slots have delivered their output up to txid, and checks
+// their receipts. It then records the txid in the master's store. Later owners of the slots thus need not query the
+// targets, which may have been removed from the pipeline by then.
 func (m *Master) AwaitDelivery(ctx context.Context, txid batch.Txid, check func([]deliver.Receipts) error) error {
 	if err := m.await(ctx, func(machine *protocol.Master) bool { return machine.Delivered(txid) }); err != nil {
 		return err

@@ -9,13 +9,15 @@ import (
 )
 
 const (
-	// stopSkew is how much later than a worker the master may be told to stop, if all are stopped together.
+	// stopSkew is how long a stopping worker waits before it checks whether the master is stopping too. When a whole
+	// cluster is stopped, the master may get its signal a little later.
 	stopSkew   = time.Second
 	lingerPoll = 50 * time.Millisecond
 )
 
-// Linger lets the slots of a stopping worker run until a master that is stopping too has ended its term, or ctx ends.
-// That master waits for the output of all slots, and would otherwise have to restore them first.
+// Linger keeps the slots of a stopping worker running if the master is also stopping. It returns when the master has
+// ended its term or ctx ends. A stopping master waits for the output of all slots, so it would have to restore any slot
+// that stopped before it.
 func (w *Worker) Linger(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()

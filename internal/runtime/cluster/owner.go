@@ -27,7 +27,8 @@ func newBackOff() *backoff.ExponentialBackOff {
 	return wait
 }
 
-// owner runs a slot for as long as the group assigns it to the worker, in one tenure after another.
+// owner runs a slot for as long as the group assigns it to this worker. A tenure lasts from one claim of the slot to
+// the next failure, after which the owner may claim the slot again.
 type owner struct {
 	worker *Worker
 	member fabric.Member

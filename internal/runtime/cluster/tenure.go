@@ -272,7 +272,8 @@ func (t *tenure) perform(ctx context.Context) error {
 			t.rival = a.Owner
 			return fmt.Errorf("another process has claimed the slot under epoch %d", a.Owner)
 		case protocol.Stop:
-			// An owner that has been fenced lacks the later write sets, and that is no loss.
+			// Check for fencing first. A fenced owner lacks the later write sets because its successor has them, so no
+			// data is lost.
 			return cmp.Or(t.journal.Fence(ctx), dataLost(a.Err))
 		}
 	}

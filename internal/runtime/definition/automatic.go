@@ -28,7 +28,7 @@ func (c *Change) WithFills(given plandiff.Decisions) plandiff.Decisions {
 	return filled
 }
 
-// settled returns the resolution of some decisions, or nil if they do not settle the change.
+// settled resolves the change with the decisions d. It returns nil if they are invalid or leave a difference undecided.
 func (c *Change) settled(d plandiff.Decisions) *plandiff.Resolution {
 	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
 	if err != nil || len(r.Open) > 0 {
@@ -51,8 +51,9 @@ func (c *Change) isAutomatic(given plandiff.Decisions) bool {
 	return r != nil && (!c.Trimmed || !own.NeedsInput(r))
 }
 
-// mayFill reports whether the state of an open difference can be filled without losing anything. A table may be the only
-// copy of its rows. So may a view of a stream that the new query no longer reads.
+// mayFill reports whether the state of an open difference can be filled without losing anything. That excludes tables,
+// because the store may have the only copy of their rows. For the same reason it excludes a view whose new query no
+// longer reads one of its streams.
 func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) || c.awaitsRebuild(d.Name) {
 		return false
@@ -84,8 +85,8 @@ func (c *Change) replacesKeptRows(name string) bool {
 	return !sameColumns || !sameQuery
 }
 
-// RemovedViews returns plan.Definition.RemovedViews of the store after the change. stays reports whether the change leaves
-// the rows that are stored under a name.
+// RemovedViews returns the queries of the views that are no longer in the pipeline but still have stored rows, by name.
+// The result becomes plan.Definition.RemovedViews. stays reports whether a state's rows survive the change.
 func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	removed := map[string]string{}
 	maps.Copy(removed, c.Was.RemovedViews)
@@ -99,9 +100,9 @@ func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	return removed
 }
 
-// WithDrops adds to the given decisions those that delete the states which a pipeline in SQL no longer has, and whose
-// loss costs nothing: the operators of earlier queries, which would be filled again if they returned, and the views that
-// can be computed from the stored tables.
+// WithDrops extends the decisions d to drop the states that a pipeline in SQL no longer has, if no data is lost by
+// that. This applies to the operators of earlier queries, which would be filled again if those queries returned, and to
+// views that can be computed from the stored tables.
 func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 	r := c.settled(d)
 	if r == nil {
@@ -132,8 +133,8 @@ func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
 	return d
 }
 
-// isRemovedView reports whether a state that the pipeline no longer has was a view or an index of the previous one. The state
-// of a sink is not: it says what the destination holds, which matters if the sink returns.
+// isRemovedView reports whether a state that the pipeline no longer has was a view or an index of the previous one. The
+// state of a sink does not count. It records what the destination holds, which is needed if the sink is added again.
 func (c *Change) isRemovedView(name string) bool {
 	return c.Was.State(name) != nil && !plandiff.IsTable(&c.Was, name) && !c.Was.Roles.Is(name, plan.RoleSink)
 }

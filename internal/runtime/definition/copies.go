@@ -13,8 +13,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// CopiesOn returns the plan whose operators keep the copies that a store calls for (see plan.Copy): those that it has,
-// and those of new operators whose producers may have rows already, from earlier batches or from an import.
+// CopiesOn recompiles p with the input copies (see plan.Copy) that it needs to run on db. An operator keeps a copy of
+// its input if the store already has that copy. A new operator also needs one if its producers may already have rows,
+// from earlier batches or from an import.
 func CopiesOn(db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if len(p.Copies) == 0 {
 		return p, nil
@@ -51,8 +52,9 @@ func Holds(stored []state.Schema) func(name string) bool {
 	}
 }
 
-// checkCopies refuses a plan in which an operator without a copy could no longer recompute its retractions, although
-// its definition is the same: a function is no longer pure, or another operator like the previous one feeds it.
+// checkCopies returns an error if a stored operator has no copy of its input and can no longer recompute its
+// retractions. That can happen without a change to its definition: a function may no longer be pure, or its input may
+// now come from a different operator of the same kind.
 func checkCopies(p *plan.Plan, was *plan.Definition, stored []state.Schema) error {
 	holds := Holds(stored)
 	var problems []string

@@ -16,8 +16,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// PlanOn returns the plan that continues a store: p with the store's semantics, with the plans that the store has for its
-// queries in SQL, and with its copies (CopiesOn).
+// PlanOn adapts p to an existing store. The result uses the store's semantics, the store's plans for queries in SQL,
+// and the input copies that CopiesOn selects.
 func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	p, err := Continuing(ctx, db, p, log)
 	if err != nil {
@@ -26,7 +26,7 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 	return CopiesOn(db, p)
 }
 
-// Continuing is PlanOn without the copies, which a migration decides on.
+// Continuing adapts p to a store as PlanOn does, but does not select the input copies. A migration selects them itself.
 func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	p, err := TypesOn(ctx, db, p)
 	if err != nil {
@@ -121,8 +121,8 @@ func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []
 	return notes, nil
 }
 
-// correctedStates returns the notes of the migrations since the last batch. Earlier notes no longer hold, because that
-// batch had the initial semantics.
+// correctedStates returns the notes in which the migrations since the last batch have recorded their corrections.
+// Earlier notes do not count, because that batch ran under the initial semantics again.
 func correctedStates(ctx context.Context, db Reader) (map[plandiff.LedgerStep]bool, error) {
 	snap, err := db.Store().Load(ctx)
 	if err != nil || len(snap.Recorded) > 0 {

@@ -31,8 +31,8 @@ func PrivateOperators(d *plan.Definition) (names []string) {
 	return names
 }
 
-// WithStoredJoinIndexes returns a plan that can run on the shared indexes of a store without a fill, because only the joins
-// that they were written for read them.
+// WithStoredJoinIndexes recompiles p so that it can use the store's shared join indexes without a fill. Only the joins
+// for which an index was written read it, and all other joins keep their own rows.
 func WithStoredJoinIndexes(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	is := Of(p)
 	was, _, err := Stored(ctx, db, is)

@@ -8,8 +8,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// Each state lists all states before it, so the lists of a deep pipeline grow with the square of its depth. A packed
-// definition has each name once, and each list as runs of those names.
+// In a definition, each state lists the states upstream of it, so the total size of the lists grows with the square of
+// the pipeline's depth. A packed definition stores each name once in a table, and each list as ranges of that table.
 
 // maxListed is the length of plan.StateDefinition.Joins up to which a definition is stored without packing.
 const maxListed = 128
@@ -30,7 +30,8 @@ type packed[J any] struct {
 	JoinNames []string         `json:"join_names"`
 }
 
-// packedState keeps the name of the field that it replaces, so that an earlier release fails to decode it.
+// packedState is a state of a packed definition. Its Joins deliberately has the same JSON name as the field that it
+// replaces, so that an earlier release fails to decode it instead of ignoring it.
 type packedState[J any] struct {
 	plan.StateDefinition
 	Joins J `json:"joins,omitempty"`

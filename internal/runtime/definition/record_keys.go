@@ -8,13 +8,14 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// recordKeysOn returns the plan in which the tables that have read unchecked records reject tombstones. Each rejection
-// says how to migrate. See plan.CheckedKeys.
+// recordKeysOn recompiles p so that a table rejects tombstones if it has read earlier records without checking their
+// keys. Each rejection says how to migrate. See plan.CheckedKeys.
 func recordKeysOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	return KeepingUncheckedKeys(ctx, db, p, nil, nil)
 }
 
-// KeepingUncheckedKeys is recordKeysOn for a migration. filled lists the states that it computes from the input, and
+// KeepingUncheckedKeys recompiles p for a migration, so that tables which have read records without checking their keys
+// keep rejecting tombstones. filled lists the states that are exempt because they are computed from the input, and
 // oldNames maps the new name of each renamed source to its old one.
 func KeepingUncheckedKeys(
 	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
@@ -40,8 +41,9 @@ func KeepingUncheckedKeys(
 	return p.Compile(choices)
 }
 
-// RebuiltWithTombstones returns what must be rebuilt along with the given states, which are computed from the input. A
-// table that treats old tombstones differently now gets other rows, and so does all that is computed from it.
+// RebuiltWithTombstones returns the states that must be rebuilt when those in filled are computed from the input. A
+// table that now treats old tombstones differently gets different rows, so every state downstream of it must be rebuilt
+// too.
 func (c *Change) RebuiltWithTombstones(filled []string) []string {
 	var sources []string
 	for _, is := range c.Is.Sources {

@@ -73,7 +73,8 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) phrase.P
 		c.advise(d, needsInput), strings.Join(effects, "; "), flagsOf(new(c.migrationOf(rebuilding))))
 }
 
-// advise names the command and the declaration that make some decisions.
+// advise returns a remedy that shows how to make the decisions d: with the command migrate or, if the language allows
+// it, with a declaration in the pipeline.
 func (c *Change) advise(d plandiff.Decisions, needsInput bool) phrase.Phrase {
 	m := c.migrationOf(d)
 	rest := inputNeeded(d, needsInput)

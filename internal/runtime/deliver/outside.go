@@ -96,7 +96,8 @@ func (c *Targets) claimTables(ctx context.Context, at compute.Head, snap *txstat
 			}
 			continue
 		}
-		// Digests cover the input of a fold, not its result, so they cannot show that this build computes the same rows.
+		// Roll back an uncommitted batch that another build has written. Digests cover the input of an aggregate and
+		// not its result, so they cannot show that this build computes the same rows.
 		if foreign(t.progress.Txid) {
 			c.cfg.Logger.Warn("the state's table holds an uncommitted batch of another build and is rolled back", "state", name, "txid", uint64(t.progress.Txid))
 			if err := c.refill(ctx, t, at); err != nil {

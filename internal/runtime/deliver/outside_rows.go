@@ -37,7 +37,7 @@ func tableRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) 
 // rowsOut encodes the rows of a state as the records of a sink.Table.
 type rowsOut struct {
 	schema state.Schema
-	names  [][]byte // by column: what precedes its value in a JSON object
+	names  [][]byte // for each column, the JSON text before its value
 	row    []value.Value
 	text   []byte
 	buffer sink.Buffer

@@ -108,8 +108,9 @@ func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]tx
 	return rows
 }
 
-// ReopenLetters makes sure that the dead-letter target can still take the letters of an amended batch. It commits last,
-// so it holds the batch only if the refusing database has lost a commit or an earlier release delivered the batch.
+// ReopenLetters makes sure that the dead-letter target can still take the letters of an amended batch. That target
+// commits last, so it normally does not hold the batch yet. It can hold it if the database that refused a row has lost
+// a commit, or if an earlier release delivered the batch.
 func (c *Targets) ReopenLetters(ctx context.Context, head compute.Head, res *compute.Result, refused *RefusedError) error {
 	for i, t := range c.sinks {
 		out := res.Outputs[i]

@@ -66,7 +66,8 @@ func asType(v value.Value, columnType string) value.Value {
 	return v
 }
 
-// recordKeys translates a key of plan.SinkTraits.KeyedByRecord. It returns one for each way to quote its numbers.
+// recordKeys is the translator for sinks with plan.SinkTraits.KeyedByRecord, whose keys contain a JSON object. Another
+// sink may write a number as a string or the reverse, so it returns every combination of quoted and unquoted numbers.
 func recordKeys(key []byte) (keys [][]byte, _ error) {
 	topic, rest, err := value.DecodeKey(key)
 	if err != nil {

@@ -47,7 +47,7 @@ func withRecords(out sink.Output, read source, limit int64, space *spill.Space) 
 	return &out, err
 }
 
-// derivedBytes returns how large the output that is derived from a batch's writes may be in memory; 0 means any size.
+// derivedBytes returns the memory limit for output that is derived from a batch's writes, or 0 for no limit.
 func derivedBytes(space *spill.Space) int64 {
 	switch {
 	case space == nil:

@@ -20,7 +20,8 @@ type transaction struct {
 	prepared   sinkport.Prepared
 }
 
-// connection returns sinkport.Joiner.Connection of a target, or "". Dead letters commit last, and so alone.
+// connection identifies the database connection on which the target can share a transaction, or returns "" if it
+// commits alone. The dead-letter target always commits alone, because it must commit last.
 func (t *target) connection() string {
 	if j, ok := sinkport.As[sinkport.Joiner](t.Sink); ok && t.name != plan.DeadLettersSink {
 		return j.Connection()
@@ -71,7 +72,7 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	if tolerant(c.cfg.Plan) {
 		limit = max(firstSearch, len(j.Refusals()))
 	}
-	tx.setClaimed(false) // unless the call succeeds
+	tx.setClaimed(false) // they count as claimed again only if the call succeeds
 	screened, err := tx.screen(ctx, limit)
 	for _, d := range tx.deliveries {
 		err = cmp.Or(d.out.Err(), err)

@@ -71,7 +71,7 @@ const (
 	pieceTime = 2 * time.Second
 )
 
-// probe makes the pieces small again, for rows of another kind.
+// probe resets the size of pieces to probeRows. It is called before rows of another kind, which may take much longer.
 func (f *feeder) probe() { f.limit, f.probed = probeRows, f.last+1 }
 
 // committed is called for each piece, in the goroutine of run.

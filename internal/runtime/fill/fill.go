@@ -56,7 +56,7 @@ func (m *meter) add(rows int64) {
 
 func (m *meter) show() { m.report("filling " + m.subject + ": " + RowsDone(m.done, m.expected)) }
 
-// RowsDone describes progress. It leaves out an estimate that has been reached.
+// RowsDone formats progress, as in "10 of about 50 rows". It omits the estimate once done has reached it.
 func RowsDone(done, expected int64) string {
 	if expected <= done {
 		return humanize.Count(done, "row", "rows")
@@ -71,7 +71,8 @@ func (m *meter) expect(ctx context.Context, snap *pebblestate.Snapshot, name str
 		m.expected += size.Keys
 		return err
 	}
-	// The state is too large for a quick sample, but one shard is still a small part of what will be read.
+	// The store has no quick estimate for a state this large. Count the rows of one shard and extrapolate, which is
+	// cheap compared with the fill.
 	for _, err := range snap.ScanShard(ctx, name, 0, nil, nil) {
 		if err != nil {
 			return err

@@ -18,10 +18,10 @@ import (
 type Input struct {
 	Store *pebblestate.DB
 	State string
-	// Convert, if set, returns a stored row as the step takes it.
+	// Convert, if set, converts each stored row to the form that the step expects.
 	Convert func(row []byte) ([]byte, error)
 
-	// results is the exchange whose results are read. If it is nil, the rows of State are.
+	// results, if set, makes the step read the results of this exchange instead of the rows of State.
 	results *plan.Exchange
 }
 
@@ -51,9 +51,9 @@ type follower struct {
 	watch  stageport.Watch[*pebblestate.Snapshot]
 	pool   *spill.Pool
 
-	was, is *pebblestate.Snapshot // of the previous round and of the current one
-	changed *keyLog               // between was and is
-	next    *keyLog               // since is
+	was, is *pebblestate.Snapshot // the snapshots of the previous and the current round
+	changed *keyLog               // the keys written between the two snapshots
+	next    *keyLog               // the keys written since the current snapshot
 }
 
 // keyLog collects the keys that commits write. Its parts are numbered like follower.inputs.
@@ -214,7 +214,8 @@ func (f *follower) eachChanged(ctx context.Context, input int, visit func(key []
 	return cmp.Or(log.space.Err(), err)
 }
 
-// eachSum visits each distinct key in a part of sorted runs, with the sum of its tags as signed numbers.
+// eachSum merges one part of the sorted runs. It calls visit once for each distinct key, with the sum of that key's
+// tags, which it reads as signed bytes.
 func eachSum(runs []*spill.Run, part int, visit func(key []byte, sum int) error) error {
 	c := spill.Merge(runs, part)
 	for more := c.Next(); more; {

@@ -141,7 +141,7 @@ func (f *filling) addCopies(ctx context.Context) error {
 	}
 	write.Name = f.Plan.Name
 	for _, s := range write.Sources {
-		s.OnBad = plan.Skip // the operator has not received a row that a step fails on
+		s.OnBad = plan.Skip // a row on which a step fails has never reached the operator
 	}
 	db, err := f.addOperators(ctx, write, func(name string) fill.Input { return fill.Input{Store: f.env.Host, State: name} })
 	if err != nil {

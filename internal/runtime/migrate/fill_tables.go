@@ -277,8 +277,9 @@ func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.Tak
 	}
 }
 
-// addComparison adds the step that compares the copy of a table with its stored rows, in the columns that both have. They
-// differ if the stored rows were stale. The states that are kept need to get that difference, which takes a batch.
+// addComparison adds the step that compares the copy of a table with its stored rows, in the columns that both have.
+// They differ if the stored rows were stale. The step then fails with errNeedsLoad, because only a batch can pass the
+// difference on to the states that keep their rows.
 func (f *filling) addComparison(t *plan.Received) {
 	table := t.State
 	stored, copied := fill.Input{Store: f.env.Host, State: f.edits.oldName(table)}, f.inputOf(table)
@@ -306,7 +307,8 @@ func (f *filling) addComparison(t *plan.Received) {
 	})
 }
 
-// mayHaveLost reports whether the stored values of a column may be outdated without harm to the states that are kept.
+// mayHaveLost reports whether the comparison may ignore a column, whose stored values may be outdated. It may if the
+// table follows the database's schema and none of the states that keep their rows reads the column.
 func (r *resolution) mayHaveLost(t *plan.Received, column string) bool {
 	needs := func(name string) bool { return r.keepsOwner(name) && slices.Contains(t.Readers[name], column) }
 	return t.Table.Follows && !slices.ContainsFunc(r.readersOf(t), needs)

@@ -85,7 +85,7 @@ type Options struct {
 	reloading bool // the migration has a ledger entry even if a start would need none
 	// healing is Reload.Healing.
 	healing *Healing
-	// skipped has the operators that have run away in earlier attempts at the fill.
+	// skipped lists the operators that have exceeded a limit in earlier attempts at the fill.
 	skipped []txstate.Suspension
 }
 
@@ -201,7 +201,8 @@ type migration struct {
 	filled bool
 	// rehearsed is set if the tables of the sinks have accepted their rows while batches ran.
 	rehearsed bool
-	// repeats is set if a failure is retried automatically, so that a new savepoint each time would fill the disk.
+	// repeats is set if a failed migration is retried automatically. Creating a new savepoint for each attempt would
+	// then fill the disk.
 	repeats bool
 	// reconnected is Run.Reconnected.
 	reconnected []string

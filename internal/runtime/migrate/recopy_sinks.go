@@ -13,8 +13,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// The copy of an emptied table brings no deletes for the rows that the database has lost meanwhile. So in YAML and Go too,
-// a sink that upserts remembers what it has written, and the batch that loads the table deletes the keys that are gone.
+// When a migration empties a table and copies it again, the copy has no deletes for the rows that the database has
+// deleted meanwhile. A sink that upserts therefore remembers the keys that it has written, in YAML and Go as well as in
+// SQL. The batch that loads the table deletes those keys that the copy lacks.
 
 // resendRecopied adds the upserting sinks downstream of an emptied table to r.Resends. It returns an error for a sink
 // that cannot delete its obsolete rows, unless the user has accepted that.
@@ -78,7 +79,8 @@ func (r *resolution) emptiedInput(sink string, own *plan.StateDefinition) string
 	return ""
 }
 
-// deletableColumns returns plandiff.Resend.Written for the state of a sink that upserts.
+// deletableColumns returns the columns of the rows that an upserting sink has written, for plandiff.Resend.Written. It
+// returns nil if the sink cannot safely delete those rows after the migration.
 func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
 	c := r.change
 	was := c.Was.State(r.OldName(is.Schema.Name))

@@ -56,8 +56,8 @@ func New(cfg Config) *Board {
 	return b
 }
 
-// Follow makes the board watch the sources of another plan, and forgets the warnings, which may not apply to that. No
-// batch may run meanwhile.
+// Follow switches the board to the sources of a new plan. It clears the warnings, because they may not apply to that
+// plan. No batch may run during the call.
 func (b *Board) Follow(p *plan.Plan) {
 	b.cfg.Plan, b.watches = p, map[string]*watch{}
 	b.plan.Store(p)
@@ -90,7 +90,7 @@ func (b *Board) Warn(w plan.Warning) {
 	}
 }
 
-// Logger returns a logger for which statuslog.Warn calls Warn.
+// Logger wraps log so that the warnings logged with statuslog.Warn go to the board.
 func (b *Board) Logger(log hclog.Logger) hclog.Logger {
 	return statuslog.Attach(log, func(w statuslog.Warning) {
 		b.Warn(plan.Warning{Subject: w.Subject, Text: w.Text, Remedy: w.Remedy.Spell(b.plan.Load().Speller())})

@@ -94,7 +94,7 @@ func (w *watch) read(c *batch.Chunk, inPath hive.Columns) {
 	}
 }
 
-// record returns a record of a chunk, with what is watched as its value.
+// record returns record i of a chunk. If w watches keys, the result has the record's key as its value.
 func (w *watch) record(c *batch.Chunk, i int) *batch.Record {
 	if w.keys != nil {
 		return w.keys.AsValue(&c.Records[i])
@@ -151,7 +151,8 @@ func (w *watch) readJSON(c *batch.Chunk) {
 	}
 }
 
-// begin looks for hidden fields in the first chunk.
+// begin is called with the first chunk. It starts the timer of a continuous run, and warns of any field in the data
+// that is hidden by a record property of the same name.
 func (w *watch) begin(c *batch.Chunk) {
 	w.begun = true
 	if !w.bounded && len(w.unseen) > 0 {

@@ -35,11 +35,12 @@ const (
 	MinKeys      = 8       // in the batch and shard; fewer are not worth a run
 	MaxValue     = 1 << 10 // bytes
 	runLifetime  = 32      // keys are packed if they expire within about this many batches
-	maxRunAge    = 40      // batches of the shard after which the keys of a run get rows
+	maxRunAge    = 40      // after this many batches in its shard, a run is unpacked into rows
 	liveRunEntry = 1       // the bit of a hash that is cleared when the entry leaves its run
 )
 
-// Horizon returns the latest timer for which a key is packed by a batch that moves the clock from before to after.
+// Horizon returns the time up to which a key counts as short-lived: it is packed if its timer is not later. before and
+// after are the clock at the start and the end of the batch, which shows how fast the clock advances.
 func Horizon(legacy plan.Legacy, before, after int64) int64 {
 	switch step := uint64(after - before); {
 	case legacy.OneRowPerKey:

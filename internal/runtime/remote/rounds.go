@@ -74,7 +74,7 @@ func (r *jobRun) schedule(current *compute.Step) {
 			continue
 		}
 		step := r.master.program.StepAhead(current, i, r.tasks)
-		total := -1 // the slot of its only key
+		total := -1 // if the exchange has a single key, the slot that owns it
 		if e.Total != nil {
 			total = state.ShardOf(e.Total.Key, r.master.program.Shards) % slots
 		}
@@ -97,7 +97,8 @@ func (r *jobRun) schedule(current *compute.Step) {
 	}
 }
 
-// waitsFor reports whether an exchange can run in the next round, and returns its inputs that run in the same one.
+// waitsFor reports whether exchange i can run in the next round. running lists the upstream exchanges that run in that
+// same round.
 func (r *jobRun) waitsFor(i int) (running []*progress, ready bool) {
 	e := r.master.plan.Exchanges[i]
 	if e.Upstream == nil {
@@ -144,7 +145,8 @@ func (r *jobRun) round(ctx context.Context) error {
 			}
 		}
 	}
-	// Without windows, the master adds nothing to the write sets.
+	// A small batch can be prepared in its last round, which saves a round trip. That requires a plan without windows,
+	// because only then does the master add nothing to the write sets.
 	kind := protocol.Compute
 	if r.small && last && len(r.master.program.Windowed)+len(r.bySlots) == 0 {
 		kind, r.prepared = protocol.Prepare, true

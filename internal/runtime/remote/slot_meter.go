@@ -39,7 +39,7 @@ func newMeter(r *slotRun, limit int64, ranges int) *meter {
 	return m
 }
 
-// exceeded returns the cuts if a range has ended early. All reads have returned.
+// exceeded returns the cuts if a range has ended early, and otherwise nil. Call it after all reads have returned.
 func (m *meter) exceeded() []cut {
 	if m.excess.Load() >= 0 {
 		return nil

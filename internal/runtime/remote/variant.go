@@ -8,10 +8,10 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
-// The master's store decides the plan.Choices. A worker has compiled its plan before it knows them, so each job names
-// them. A cluster does not run under the initial semantics, so the choices that belong to those are not sent.
+// The plan.Choices depend on the master's store. A worker compiles its plan before it knows them, so the master sends
+// them with each job. It omits the choices for the initial semantics, under which a cluster never runs.
 
-// jobHead returns what begins a run's first call to a slot.
+// jobHead encodes the header of a run's first call to a slot, which carries the plan's choices.
 func jobHead(p *plan.Plan) []byte {
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)

@@ -33,8 +33,9 @@ func (r *run) openStore(ctx context.Context) (*pebblestate.DB, error) {
 	return db, nil
 }
 
-// withCopies returns the plan with the copies (plan.Copy) that the store at the start of the replay calls for. No result
-// depends on them. From an empty store they are chosen so that the final states can be compared.
+// withCopies returns the plan with the input copies (plan.Copy) that it needs to run on db, the store at which the
+// replay starts. No result depends on the copies. If db is empty, they are chosen so that the final states can be
+// compared.
 func (r *run) withCopies(ctx context.Context, db *pebblestate.DB) (*plan.Plan, error) {
 	if _, last := db.Ledger(); last == 0 {
 		return r.withFirstCopies(ctx)

@@ -26,7 +26,8 @@ const leaveGrace = 10 * time.Second
 // SlotsDir returns the directory that holds the local stores of a worker's slots, beside the pipeline's own.
 func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
 
-// membership is a run's part in a cluster. Every worker stands by for the journal's lock, and its holder is the master.
+// membership connects a run to its cluster. Every worker waits for the journal's lock, and the worker that holds it is
+// the master.
 type membership struct {
 	*cluster.Worker
 	s       *Supervisor
@@ -233,7 +234,8 @@ func (m *membership) ownPause() *cluster.Pause {
 	return p
 }
 
-// addMasterPause lists the batches of a paused master in another process that this worker has not seen committed.
+// addMasterPause adds the batches of a paused master in another process to st.InFlight, except those that this worker
+// already knows to be committed.
 func (m *membership) addMasterPause(st *Status) {
 	if p := m.MasterPause(); p != nil {
 		for _, b := range p.Batches {

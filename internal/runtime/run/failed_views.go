@@ -31,13 +31,14 @@ const (
 	failedViewsTimeout = 2 * time.Second
 	// failedViewsDuty is the pause after a refresh, as a multiple of the time that the refresh took.
 	failedViewsDuty = 50
-	// failedViewsPause is the shortest pause. Waking up costs more than a quick reading does.
+	// failedViewsPause is the shortest pause after a refresh. Without it, waking the goroutine would cost more than the
+	// quick refreshes themselves.
 	failedViewsPause = 100 * time.Millisecond
 )
 
 // failedViews caches the list of views that cannot be read, because Status must do no I/O.
 type failedViews struct {
-	mu     sync.Mutex // held during a reading, so that they are published in order; guards read
+	mu     sync.Mutex // guards read; held during a refresh, so that results are published in order
 	read   storeVersion
 	latest atomic.Pointer[[]FailedView]
 	clean  cleanBatches
@@ -71,7 +72,8 @@ func (c *cleanBatches) note(txid batch.Txid, sets []*state.WriteSet, roles plan.
 	c.through = txid
 }
 
-// cover reports whether only clean batches lead from one version of the store to a later one.
+// cover reports whether all batches between the store's versions was and is are clean, with no change of plan or
+// layout.
 func (c *cleanBatches) cover(was, is storeVersion) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 
 const (
 	followPoll = 100 * time.Millisecond
-	// workerWantedPoll replaces followPoll between checks for wantedName in a cluster, whose workers share no directory
-	// unless by mistake.
+	// workerWantedPoll is the interval at which a worker of a cluster checks for the file wantedName. It is longer than
+	// followPoll, because workers share a directory only by mistake.
 	workerWantedPoll = time.Second
 	followPause      = 2 * time.Second // after a failure
 	// reopenAttempts is how often Reopen tries a directory that is in use, with directoryPoll in between.

@@ -71,7 +71,8 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		case !lost || !s.cfg.Standby:
 			return err
 		case isClosed(s.shutdown.requested.c):
-			// A standby survives the loss at any other moment. Its successor repeats the batches that were dropped.
+			// Losing the lock is not an error for a standby at any other time, so it is not one during a stop. The next
+			// leader repeats the batches that were dropped.
 			s.log.Warn("the lock was lost during the stop", "error", err)
 			return nil
 		case isClosed(s.shutdown.draining.c):
@@ -84,7 +85,7 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 			s.log.Warn("waiting for the lock again")
 		}
 		s.store.standBy()
-		s.paused.Store(false) // a standby refuses to resume, and must not come back paused
+		s.paused.Store(false) // a standby refuses the command resume, so the pause must end here
 		s.health.stepDown()
 	}
 }

@@ -100,7 +100,8 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	return m
 }
 
-// collectMissingWatermarks sends a sample for each source with event time, given the watermarks that there are.
+// collectMissingWatermarks sends a gauge for each source with event time: 1 if marks has no watermark for it, and
+// otherwise 0.
 func (m *statusMetrics) collectMissingWatermarks(out samples, sources []*plan.Source, marks []txstate.Watermark) {
 	for _, s := range sources {
 		if s.Time != nil {

@@ -90,7 +90,7 @@ func logTotals(log hclog.Logger, p exec.Profile) {
 func operatorsOf(p *plan.Plan) (all []Operator) {
 	first, taken := 0, map[[2]string]bool{}
 	var states []string
-	// add completes the operator whose own stage is the given one.
+	// add appends an operator that consists of the stages from first to last.
 	add := func(last int, kind, name string, emits bool) {
 		op := Operator{Kind: kind, Name: name, Stage: name, First: first, Last: last, States: states, Emits: emits}
 		for n := 2; taken[[2]string{kind, op.Name}]; n++ {

@@ -348,11 +348,12 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	defer close(stopped)
 	go t.forwardDrain(r, stopped)
 	go when(t.retrier.reloading, stopped, r.Drain)
-	if isClosed(t.abandoned) { // before abandon could see the runner
+	if isClosed(t.abandoned) { // abandon was called before the runner existed, so it could not stop it
 		r.Stop()
 	}
 	if s.cfg.UntilCaughtUp && !t.onlyRecorded {
-		// Batches do not wait for the ends: an unreachable partition delays only the end of the run.
+		// Query the end offsets in the background, so that an unreachable partition delays only the end of the run and
+		// not its batches.
 		asking, cancel := context.WithCancel(ctx)
 		asked := make(chan error, 1)
 		go func() {

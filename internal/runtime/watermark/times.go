@@ -39,9 +39,9 @@ func New(p *plan.Plan) *Times {
 
 // Next returns the times that batch b leaves. seen holds the largest event time of each of its ranges.
 //
-// A source's watermark is the least of the largest event times of its partitions that are not idle, minus the lateness.
-// It never falls, and stays where it is while a partition has shown no time. If all partitions are idle, the largest
-// time of all counts, and the source is idle too: see Follow.
+// A partition's time is the largest event time seen in it. A source's watermark is the lowest time among its partitions
+// that are not idle, minus the lateness. It never decreases, and does not advance while such a partition has no time
+// yet. If all partitions are idle, their highest time is used, and the source is idle too: see Follow.
 func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	timed := t.timedSources(p)
 	if len(timed) == 0 {
@@ -100,8 +100,7 @@ func (t *Times) timedSources(p *plan.Plan) map[string]int {
 // raise lifts the watermark of each source to what its own partitions allow. It returns, indexed like Plan.Sources,
 // whether a source has partitions and all of them are idle.
 func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent []bool) {
-	// bound is the least time of the partitions that are not idle, or the largest of all while there is no such
-	// partition.
+	// For each source, bound is the lowest time of its active partitions, or the highest time if all are idle.
 	bound, held := make([]int64, len(p.Sources)), make([]bool, len(p.Sources))
 	silent = make([]bool, len(p.Sources))
 	for q, et := range t.Parts { // order: minima and maxima
@@ -126,9 +125,10 @@ func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent [
 	return silent
 }
 
-// Follow raises the watermarks of idle sources so that they do not hold back a state with several sources: to the least
-// watermark of those that are not idle, or to the largest if all are. Leaving them out of the state's minimum instead
-// would let it fall when they resume, and let it overtake the windows that feed the state.
+// Follow raises the watermarks of idle sources, so that they do not hold back a state that has several sources. It
+// raises them to the lowest watermark of the state's active sources, or to the highest if all are idle. Simply ignoring
+// idle sources would not work: the state's watermark could fall when they resume, and could overtake the windows that
+// feed the state.
 func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	for raised := slices.Contains(idle, true); raised; {
 		raised = false

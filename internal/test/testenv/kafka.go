@@ -36,7 +36,7 @@ const (
 	FullVar = "TRIDENTD_TEST_FULL"
 )
 
-// Full tells whether the tests are to run their full number of rounds.
+// Full reports whether the tests are to run their full number of rounds.
 func Full() bool { return os.Getenv(FullVar) == "1" }
 
 const (

@@ -47,7 +47,7 @@ func (f *File) SplitAtOptions(raw *ast.RawStmt, used []*ast.Node) (pieces []Piec
 	return append(pieces, Piece{Text: r.between(done, len(text)) + ";\n"})
 }
 
-// firstWords returns those before the first parenthesis or string.
+// firstWords joins the words that precede the first parenthesis or string.
 func firstWords(tokens []token) string {
 	var words []string
 	for _, t := range tokens {

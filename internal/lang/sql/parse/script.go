@@ -7,7 +7,8 @@ import (
 
 // This file handles what a script for psql has besides SQL.
 
-// psqlPart matches the commands that pg_dump writes for psql, and the rows after a COPY. Those are its only group.
+// psqlPart matches the commands that pg_dump writes for psql, and the rows after a COPY. Its only capturing group holds
+// those rows.
 var psqlPart = regexp.MustCompile(
 	`(?m)^\\(?:restrict|unrestrict|connect|encoding)\b.*$|^COPY .* FROM stdin;\n((?:.*\n)*?\\\.)$`)
 

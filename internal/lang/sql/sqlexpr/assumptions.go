@@ -42,5 +42,5 @@ func (b *Binder) Assume(all ...Assumption) {
 	}
 }
 
-// Assumptions returns those that have been noted so far.
+// Assumptions returns the assumptions that the Binder has recorded so far.
 func (b *Binder) Assumptions() []Assumption { return b.assumptions }

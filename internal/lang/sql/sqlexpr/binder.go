@@ -177,7 +177,8 @@ func (b *Binder) report(at int, err error) bool {
 	return err != nil
 }
 
-// at returns a function that takes the results of a function of package sqlfunc, and reports its error.
+// at returns a function that unwraps the results of a call into package sqlfunc. If the call has failed, the function
+// reports the error at offset and returns a bad Value.
 func (b *Binder) at(offset int) func(sqlfunc.Value, error) sqlfunc.Value {
 	return func(v sqlfunc.Value, err error) sqlfunc.Value {
 		if b.report(offset, err) {
@@ -262,7 +263,8 @@ func (b *Binder) checked(v sqlfunc.Value, at int) sqlfunc.Value {
 	return v
 }
 
-// affordable reports a value that exceeds a limit.
+// affordable checks the limits on the size of expressions and constants. If one is exceeded, it reports an error and
+// returns false.
 func (b *Binder) affordable(v sqlfunc.Value, at int) bool {
 	switch {
 	case b.size(v.X, at) > maxNodes || b.size(v.Text, at) > maxNodes || b.allNodes > maxAllNodes:

@@ -139,7 +139,8 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 	return b.Call(name, at, args...)
 }
 
-// isPlain reports the clauses that only an aggregate may have.
+// isPlain checks that a call has only positional arguments, and none of the clauses that only an aggregate may have.
+// Otherwise it reports an error and returns false.
 func (b *Binder) isPlain(call *ast.FuncCall) bool {
 	if call.AggStar || call.AggDistinct || call.AggOrder != nil || call.AggFilter != nil {
 		b.Errorf(pgerror.WrongObjectType, int(call.Location), "",

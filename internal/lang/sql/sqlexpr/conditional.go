@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// IfValue is sqlfunc.If for two values of the same type but for modifiers.
+// IfValue returns yes where the condition is true, and otherwise no. Their types may differ only in their modifiers.
 func IfValue(condition *scalar.Expr, yes, no sqlfunc.Value) sqlfunc.Value {
 	if anyBad(yes, no) {
 		return sqlfunc.Value{}
@@ -15,7 +15,7 @@ func IfValue(condition *scalar.Expr, yes, no sqlfunc.Value) sqlfunc.Value {
 	return sqlfunc.Case([]*scalar.Expr{condition}, []sqlfunc.Value{yes, no})
 }
 
-// CoalesceValues is sqlfunc.Coalesce for two values of the same type but for modifiers.
+// CoalesceValues is sqlfunc.Coalesce for two values whose types differ at most in their modifiers.
 func CoalesceValues(a, b sqlfunc.Value) sqlfunc.Value {
 	if anyBad(a, b) {
 		return sqlfunc.Value{}

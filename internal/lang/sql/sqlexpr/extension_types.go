@@ -28,8 +28,8 @@ func (b *Binder) binary(op string, l, r sqlfunc.Value, at int) sqlfunc.Value {
 	return b.Call(op, at, l, r)
 }
 
-// besideHstore gives a literal with pairs, or a parameter, the type of the other operand of || if that is an hstore.
-// With any other literal, || joins texts.
+// besideHstore converts an operand v of || to an hstore if the other operand is one, and v is a parameter or a literal
+// with key-value pairs. With any other literal, || concatenates texts.
 func (b *Binder) besideHstore(v sqlfunc.Value, other sqlfunc.Type, at int) sqlfunc.Value {
 	if other.Extension() == sqltype.Hstore && (sqlfunc.IsHstoreLiteral(v) || v.Inferred != nil) && b.Corrects(Overloads) {
 		return b.convert(v, other, sqlfunc.Implicit, at)

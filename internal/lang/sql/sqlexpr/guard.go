@@ -23,7 +23,8 @@ func notFalse(x *scalar.Expr) *scalar.Expr { return notTrue(sqlfunc.Not(x)) }
 // dropGuards keeps the first n guards.
 func (b *Binder) dropGuards(n int) { b.guards = b.guards[:n] }
 
-// inTurn binds operands of which each is evaluated only where reached holds for all earlier ones.
+// inTurn binds n operands that are evaluated from left to right with short-circuiting. An operand is evaluated only if
+// the condition that reached returns is true for every earlier one.
 func (b *Binder) inTurn(n int, s Scope, reached func(*scalar.Expr) *scalar.Expr, bind func(i int) sqlfunc.Value) []sqlfunc.Value {
 	defer b.dropGuards(len(b.guards))
 	all := make([]sqlfunc.Value, n)

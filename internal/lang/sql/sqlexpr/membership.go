@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// rowList is those items of (a, b) IN (...) for whose comparison the row is converted in the same way.
+// rowList groups the items of (a, b) IN (...) that need the same type conversions of the row (a, b).
 type rowList struct {
 	row   operand
 	items []operand

@@ -115,7 +115,7 @@ func (b *Binder) notDistinct(l, r operand, at int) sqlfunc.Value {
 	return sqlfunc.Value{X: sqlfunc.And(all...), Type: sqlfunc.Bool}
 }
 
-// nullIf has the type that the comparison converts its first operand to.
+// nullIf binds NULLIF(l, r). The result has the type to which the comparison converts l.
 func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 	if anyBad(l, r) {
 		return sqlfunc.Value{}
@@ -262,7 +262,7 @@ func (b *Binder) logic(e *ast.BoolExpr, s Scope) sqlfunc.Value {
 	return combine(f, b.inTurn(len(e.Args), s, undecided, func(i int) sqlfunc.Value { return b.condition(e.Args[i], s, word) })...)
 }
 
-// nullTest is true for a row if it is true for all of its values.
+// nullTest binds IS NULL or IS NOT NULL. For a row, the test is true if it is true for all of the row's values.
 func (b *Binder) nullTest(e *ast.NullTest, s Scope) sqlfunc.Value {
 	if v, ok := b.rowNullTest(e, s); ok {
 		return v

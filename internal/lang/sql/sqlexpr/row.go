@@ -149,7 +149,7 @@ func (b *Binder) row(n *ast.Node, t sqlfunc.Type, s Scope) (row Row, ok bool) {
 		return rows.Row(n.GetColumnRef())
 	}
 	if cast := n.GetTypeCast(); cast.GetArg().GetRowExpr() != nil && cast.TypeName.ArrayBounds == nil {
-		if _, d := b.FindType(cast.TypeName.Names); d != nil && !d.isConstrained() { // this spares the way through its text
+		if _, d := b.FindType(cast.TypeName.Names); d != nil && !d.isConstrained() { // skips converting through text
 			return b.typedRow(cast.Arg, d.Type, s)
 		}
 	}

@@ -18,7 +18,8 @@ type divided struct {
 	options  map[string]string // by plan.ScriptPart.OptionsOf
 }
 
-// divide returns the zero value if it could not tell afterwards which options belong where.
+// divide separates a file into its script, its settings and the options of its statements. It returns the zero value if
+// the options could not be matched to their statements again.
 func (f *File) divide() divided {
 	if f.Merged != nil { // the store has the import apart from the script
 		return f.withoutImport().divide()
@@ -121,7 +122,7 @@ func withUsedStrings(statement *ast.Node) (used []*ast.Node) {
 	return used
 }
 
-// Script returns that of a valid file, or nil.
+// Script returns the script of a valid file, or nil if that cannot be separated from its options.
 func (f *File) Script() plan.Script { return f.divide().script }
 
 // TextOf returns a file that has the statements of a script, and the settings and options of f.

@@ -23,7 +23,7 @@ func (n names) inputOrder() (all []sortKey) {
 	return all
 }
 
-// inputOrder is that of the scope's names, unless it is over groups.
+// inputOrder returns the order of the scope's input rows, or nil if the scope is over groups.
 func (s *scope) inputOrder() []sortKey {
 	if s.groups != nil {
 		return nil

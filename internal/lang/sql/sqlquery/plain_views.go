@@ -34,7 +34,7 @@ type Declarations struct {
 	Parts  []string
 }
 
-// Hints returns those of the tables that have some.
+// Hints returns the planner's hints by table. It omits the tables that have none.
 func (d *Declarations) Hints() algebra.Hints {
 	all := algebra.Hints{}
 	for _, r := range d.Relations {

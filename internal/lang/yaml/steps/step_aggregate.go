@@ -125,7 +125,7 @@ func (b *modeler) calls(st *stepDecl, calls *setting.Node, parse func(string) (*
 	}
 }
 
-// arguments lists those of the step's aggregate functions.
+// arguments lists the arguments of the step's aggregate functions.
 func (st *stepDecl) arguments() []*expr.Expr {
 	var all []*expr.Expr
 	for _, d := range st.aggs {

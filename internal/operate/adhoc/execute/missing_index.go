@@ -35,7 +35,7 @@ type missingIndexes struct {
 // WatchScans makes a stored table collect MissingIndexes. It must precede all queries. locale is the pipeline's.
 func (t *Table) WatchScans(locale sqlfunc.Locale) { t.missing = &missingIndexes{locale: locale} }
 
-// MissingIndexes returns those that scans have lacked since WatchScans.
+// MissingIndexes returns the indexes that would have helped the scans since WatchScans was called.
 func (t *Table) MissingIndexes() []MissingIndex {
 	t.missing.mu.Lock()
 	defer t.missing.mu.Unlock()

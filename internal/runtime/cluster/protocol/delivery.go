@@ -21,7 +21,8 @@ func (s *Slot) Delivered() {
 	s.advance()
 }
 
-// SetReceipts sets Report.Receipts. It precedes the call of Restored, Seeded or Applied that they belong to.
+// SetReceipts sets the receipts that the slot reports to the master. Call it before the call of Restored, Seeded or
+// Applied that the receipts belong to.
 func (s *Slot) SetReceipts(receipts string) { s.self.Receipts = receipts }
 
 // Withdrawn answers Withdraw.
@@ -40,7 +41,7 @@ func (s *Slot) acquireTargets(w *work) bool {
 	return true
 }
 
-// withdrawDead frees the targets of a run that will not be delivered.
+// withdrawDead requests a Withdraw if the targets are reserved for a run that has ended and will not be delivered.
 func (s *Slot) withdrawDead() {
 	d, w := &s.delivery, s.delivery.holder
 	if w == nil || !w.dead || w.busy || d.busy {

@@ -341,7 +341,8 @@ func (m *Master) decide(probe bool) {
 	}
 }
 
-// tell sends the master's state to a slot. A probe is for every owner, since the latest may not be known yet.
+// tell sends the master's state to a slot. A probe is addressed to any owner of the slot, because the master may not
+// know the latest one yet.
 func (m *Master) tell(slot int, probe bool) {
 	m.decisions++
 	d := Decision{

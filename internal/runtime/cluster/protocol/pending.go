@@ -32,7 +32,8 @@ func (p *Pending[T]) Take(txid batch.Txid) []Prepared[T] {
 	return taken
 }
 
-// Leads reports whether the write sets continue a store at txid from, without a gap, up to the given attempt.
+// Leads reports whether the pending write sets can advance a store from txid from to the attempt to: there must be one
+// for each txid in between, and the last must belong to that attempt.
 func (p *Pending[T]) Leads(from batch.Txid, to Ref) bool {
 	n := p.upTo(to.Txid)
 	return n > 0 && (*p)[n-1].Ref == to && (*p)[0].Txid == from+1 && batch.Txid(n) == to.Txid-from

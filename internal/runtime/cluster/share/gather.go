@@ -74,7 +74,8 @@ func (r *restore) upTo(ctx context.Context, v txstate.JournalView, generation ui
 	if err := r.replay(ctx, v); err != nil {
 		return err
 	}
-	// No record says that the last batch has committed, unless a later one was prepared.
+	// Apply the last batch explicitly. A slot's journal shows that a batch has committed only in the record of a later
+	// batch, and there may be none.
 	if err := r.apply(ctx, last.Txid); err != nil {
 		return err
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A reader's txid may be behind the slot's, so the slot keeps snapshots. They make Pebble keep old values.
+// These limit how long a slot keeps snapshots of earlier txids. It needs them because a reader's txid may be behind the
+// slot's, but each one keeps Pebble from discarding old values.
 const (
 	keepSuperseded = 10 * time.Second // after the next txid was applied
 	keepPaged      = time.Minute      // after a read that will continue
