@@ -48,7 +48,7 @@ func PartOptions(db *DB, name string) Options {
 	o.Lock = nil
 	o.Journal = nil
 	o.Remote = nil
-	o.MaxCacheBytes, o.ResidentBytes = o.CacheBytes, 0 // the memory limit has room for those only once
+	o.MaxCacheBytes, o.ResidentBytes = o.CacheBytes, 0 // the memory limit allows for these only in db itself
 	return o
 }
 
@@ -118,7 +118,8 @@ func (l *loader) put(name string, rows []Row) (err error) {
 	}
 	db := l.w.db
 	if int64(l.w.b.Len()) >= min(loadBytes, db.opts.MemTableBytes) { // the slots of a worker load at the same time
-		// No reader sees these rows yet, so keep the journal's mark, which syncBatch would remove without a journal.
+		// Without a journal, syncBatch would remove the journal's mark. No reader sees these rows yet, so the mark is
+		// still valid, and applyBatch keeps it.
 		write := func(b *pebble.Batch) error { return applyBatch(db, b) }
 		if db.journal != nil || db.opts.ReadOnly {
 			write = func(b *pebble.Batch) error { return syncBatch(db, b, l.w.txid) }

@@ -30,7 +30,8 @@ const (
 // Only Run's goroutine uses a pacer, except for processed.
 type pacer struct {
 	processing atomic.Int64 // how long the latest call of Process took
-	// spacedUntil is the time at which the next batch would start if the earlier batches had started spacing apart.
+	// spacedUntil is the time at which the next batch would start if the interval spacing had been kept between the
+	// starts of all earlier batches.
 	spacedUntil time.Time
 	// streaming counts down from streamBatches. At zero, the writer may be waiting for each commit before it sends more,
 	// and a wait would collect nothing.

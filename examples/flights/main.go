@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/window"
 )
 
-// Flight is one line of the data; what isn't named here isn't decoded.
+// Flight is one line of the data. Fields that the struct lacks are not decoded.
 type Flight struct {
 	Carrier, Origin, Dest string
 	DepDelay, DepTime     codec.Null[int64]
@@ -62,7 +62,7 @@ func Flights() *engine.Pipeline {
 	engine.Aggregate(daily, "daily", agg.Fields(func(a *Day, f Flight) { a.Flights.Inc(); a.Cancelled.If(!f.DepTime.Valid) }))
 
 	routes := engine.Lookup(flights, airlines, func(f Flight) string { return f.Carrier },
-		func(f Flight, a *Airline) Route { // no airline of that carrier: a is nil
+		func(f Flight, a *Airline) Route { // a is nil if the table has no airline for the carrier
 			if a == nil {
 				return Route{Dest: f.Dest}
 			}

@@ -22,7 +22,8 @@ func program() daemon.Program {
 	}}
 }
 
-// family is the program that an agent names, in lower case; null if it names none that counts. A pointer takes null, and gives it.
+// family returns the name of the client in a user agent string, in lower case, or null if the client is unknown. A nil
+// pointer stands for null, both in an argument and in a result.
 func family(agent *string) *string {
 	if agent == nil {
 		return nil
@@ -35,7 +36,7 @@ func family(agent *string) *string {
 	return nil
 }
 
-// section is the first part of a path. An error makes the record a bad one.
+// section returns the first segment of a path. If it returns an error, the record counts as a bad record.
 func section(path string) (string, error) {
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok {
@@ -45,5 +46,6 @@ func section(path string) (string, error) {
 	return first, nil
 }
 
-// chosen is true for one record in n. What c gives is recorded with the batch, so that a replay chooses the same ones.
+// chosen returns true for about one record in n. The seed of c.Rand is recorded with the batch, so a replay chooses the
+// same records.
 func chosen(c *spec.Call, n int64) bool { return c.Rand().Uint64()%uint64(max(n, 1)) == 0 }

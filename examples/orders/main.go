@@ -24,7 +24,7 @@ type Order struct {
 	PlacedAt time.Time       `json:"placed_at"`
 }
 
-// Customer is one line of data/customers.jsonl: what there is to know of a customer from then on.
+// Customer is one line of data/customers.jsonl. It replaces the earlier details of that customer.
 type Customer struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
@@ -80,7 +80,8 @@ func orderID(o Order) string { return o.ID }
 
 func orderOf(p Payment) string { return p.Order }
 
-// Orders finds which orders weren't paid within a day, by customer, sums up those that were, by day, and both by the customers' countries.
+// Orders totals the orders that were not paid within a day by customer, and the paid orders by day. It also totals both
+// kinds by the customer's country.
 func Orders() *engine.Pipeline {
 	p := engine.New("orders")
 	orders := engine.From(p, "orders", file.Paths("data/orders.jsonl"), codec.StdJSON[Order]()).

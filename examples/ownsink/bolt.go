@@ -32,7 +32,7 @@ type File struct {
 	db *bbolt.DB // nil: not opened yet
 }
 
-// open returns the database, which is opened when it is first asked for.
+// open returns the database, and opens it on the first call.
 func (f *File) open() (*bbolt.DB, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func (f *File) To() Lines { return Lines{f} }
 // Lines appends each value as an entry.
 type Lines struct{ file *File }
 
-// Describe implements engine.Target. The path is left out: where the file lies doesn't change what is in it.
+// Describe implements engine.Target. It omits the path, because moving the file does not change its content.
 func (Lines) Describe() string { return "bbolt entries" }
 
 // Encode implements engine.Target.
@@ -94,27 +94,27 @@ func appendEntry(b *bbolt.Bucket, r *sink.Record) error {
 	return b.Put(binary.BigEndian.AppendUint64(nil, n), r.Value)
 }
 
-// Sink writes the output of each batch in one transaction of bbolt, with the progress in it.
+// Sink writes the output of each batch, together with its progress, in one bbolt transaction.
 type Sink struct {
 	file   *File
-	name   []byte // of the progress
-	bucket []byte // of the output
+	name   []byte // the key under which the progress is stored
+	bucket []byte // the name of the bucket that takes the output
 	write  func(*bbolt.Bucket, *sink.Record) error
-	epoch  batch.Epoch // that the file was last claimed for by this sink; 0: it wasn't
+	epoch  batch.Epoch // the epoch with which this sink last claimed the file; 0 without a claim
 
-	prepared *sink.Output // nil: nothing is
+	prepared *sink.Output // the output that awaits Commit, or nil
 }
 
 var _ sink.Sink = (*Sink)(nil)
 
-// progress is how a sink.Progress is written.
+// progress is the stored form of a sink.Progress.
 type progress struct {
 	Txid  batch.Txid  `json:"txid"`
 	Epoch batch.Epoch `json:"epoch"`
 	Chain uint64      `json:"chain"`
 }
 
-// held reads the progress. A file that knows nothing of the sink holds the zero progress.
+// held reads the sink's progress from the file. It returns the zero progress if the file has none for this sink.
 func (s *Sink) held(tx *bbolt.Tx) (p progress, err error) {
 	b := tx.Bucket(progressBucket)
 	if b == nil {

@@ -23,13 +23,13 @@ import (
 	"github.com/tridentd/tridentd/engine"
 )
 
-// Movement is one line of the data: so many pieces came to a shelf, or left it.
+// Movement is one line of the data: a number of pieces that were added to a shelf or taken from it.
 type Movement struct {
 	Shelf  string `json:"shelf"`
 	Pieces int64  `json:"pieces"`
 }
 
-// Stock keeps how many pieces lie on each shelf, in a file too, and enters each change of it there.
+// Stock counts the pieces on each shelf. It copies the counts to f, and appends an entry to f for each changed count.
 func Stock(f *File) *engine.Pipeline {
 	p := engine.New("stock", engine.WithBatching(engine.Batching{MaxRecords: 4}))
 	movements := engine.From(p, "movements", file.Paths("data/movements.jsonl"), codec.StdJSON[Movement]())

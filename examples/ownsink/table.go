@@ -13,10 +13,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// States is a place for the rows of states: an engine.Outside.
+// States returns an engine.Outside that stores the rows of states in the file.
 func (f *File) States() States { return States{f} }
 
-// States gives each state a bucket, with the JSON of a row under that of its key.
+// States stores each state in a bucket of its own. Keys and rows are encoded as JSON.
 type States struct{ file *File }
 
 // Describe implements engine.Outside.
@@ -38,7 +38,7 @@ func replaceRow(b *bbolt.Bucket, r *sink.Record) error {
 	return b.Put(r.Key, r.Value)
 }
 
-// Table is a Sink whose records replace rows, and that can be filled as a whole.
+// Table is a Sink whose records replace rows by key. Refill replaces its content as a whole.
 type Table struct{ Sink }
 
 // Empty implements sink.Table.
@@ -58,7 +58,7 @@ func (t *Table) Empty(context.Context) (empty bool, err error) {
 	return empty, failure("empty", err)
 }
 
-// Refill implements sink.Table. It is one transaction, so that one that is cut off changes nothing.
+// Refill implements sink.Table. It uses a single transaction, so an interrupted refill changes nothing.
 func (t *Table) Refill(_ context.Context, r sink.Refill) error {
 	return t.advance("refill", r.Progress, func(b *bbolt.Bucket) error {
 		c := b.Cursor()
@@ -82,7 +82,7 @@ func (t *Table) Refill(_ context.Context, r sink.Refill) error {
 	})
 }
 
-// beganBefore tells whether a key is that of a window that began before a time, in nanoseconds since 1970.
+// beganBefore reports whether a key belongs to a window that began before a time, given in nanoseconds since 1970.
 func beganBefore(key []byte, nanos int64) bool {
 	var k struct {
 		Start *time.Time `json:"window_start"`

@@ -14,7 +14,7 @@ type Tweet struct{ URL, Person string }
 
 type Follow struct{ Person, Follower string }
 
-// Page is what the query is asked with, Reached what it answers.
+// Page is the argument of the query, and Reached is its result.
 type Page struct{ URL string }
 
 type Reached struct{ People int64 }
@@ -32,7 +32,7 @@ func Reach() *engine.Pipeline {
 		tweeted := engine.StateQuery(pages, tweeters, func(p Page) string { return p.URL }, people)
 		each := engine.FlatMap(tweeted, one)
 		reached := engine.FlatMap(engine.StateQuery(each, followers, self, people), one)
-		// Who follows several of them is counted once.
+		// A person who follows several of those who tweeted the page is counted once.
 		once := engine.BatchAggregate[int64](engine.GroupBy(reached, self, "person"), "once", agg.Count[string]("n"))
 		all := engine.BatchAggregateAll[int64](once, "reach", agg.Count[engine.Total[string, int64]]("n"))
 		return engine.Map(all, func(n int64) Reached { return Reached{n} })

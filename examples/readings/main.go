@@ -24,7 +24,7 @@ type Reading struct {
 	Battery int
 }
 
-// Readings writes what the sensors say, but for that in the shed, which is being repaired, to files in dir.
+// Readings writes the sensors' readings to files in dir. It skips the sensor in the shed, which is being repaired.
 func Readings(dir string) *engine.Pipeline {
 	p := engine.New("readings", engine.WithBatching(engine.Batching{MaxRecords: 50}))
 	// Unlike StdJSON, JSON reads a codec.Null, which Parquet needs for a column with nulls.

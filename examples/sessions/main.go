@@ -41,7 +41,8 @@ type Day struct {
 
 const gap = 30 * time.Minute
 
-// Sessions keeps the visits to a web site, views of one user less than half an hour apart, and daily statistics.
+// Sessions keeps the visits to a web site, and daily statistics about them. A visit is a series of page views by one
+// user that are less than half an hour apart.
 func Sessions() *engine.Pipeline {
 	p := engine.New("sessions")
 	views := engine.From(p, "views", file.Paths("data/views.jsonl"), codec.StdJSON[View]()).

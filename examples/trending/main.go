@@ -31,7 +31,7 @@ type Best struct {
 	Posts agg.Sum[int64]
 }
 
-// Trending keeps, for each five minutes, the three tags with the most posts of the last ten.
+// Trending finds, every five minutes, the three tags with the most posts in the last ten minutes.
 func Trending() *engine.Pipeline {
 	p := engine.New("trending")
 	posts := engine.From(p, "posts", file.Paths("data/posts.jsonl"), codec.StdJSON[Post]()).
@@ -39,8 +39,8 @@ func Trending() *engine.Pipeline {
 	byTag := engine.GroupByWindow(posts, window.Sliding(10*time.Minute, 5*time.Minute), func(p Post) string { return p.Tag }, "tag")
 	counts := engine.Aggregate(byTag, "counts", agg.Count[Post]("n"))
 
-	// The time of a window's rows is the last nanosecond of it, so that each five minutes have the rows of one window: of the one
-	// that ends with them.
+	// The event time of a closed window's rows is the window's last nanosecond. Each tumbling window below therefore
+	// gets the rows of exactly one sliding window: the one that ends at the same time.
 	closed := engine.Closed[int64](counts)
 	engine.Aggregate(engine.GroupByWindow(closed, window.Tumbling(5*time.Minute), everything[Count], "all"), "best",
 		agg.Fields(func(t *Best, c Count) {

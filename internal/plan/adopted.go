@@ -16,8 +16,8 @@ type Following struct {
 	Retype func(*Import, []receiver.Adoption) (*Plan, error)
 	// Views is nil unless the pipeline follows the views of a database. Retype is then set too.
 	Views *FollowedViews
-	// Written is nil, or for a result of Plan.WithTypes the plan with the declared types. The adoptions of a store apply
-	// only to that.
+	// Written is the plan with the types that the file declares, if this plan is a result of Plan.WithTypes. Otherwise
+	// it is nil. The types that a store has adopted are always applied to that original plan.
 	Written *Plan
 	// Edits says, for each of Definition.Adopted, how to bring the file up to date. It is keyed by source.
 	Edits map[string][]string
@@ -46,7 +46,7 @@ func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
 	return p.WithImport(p.Import(), adopted)
 }
 
-// WithImport is WithTypes that also replaces the import. A plan that follows no views ignores it.
+// WithImport is like WithTypes, and also replaces the plan's import with i. A plan that follows no views ignores i.
 func (p *Plan) WithImport(i *Import, adopted []receiver.Adoption) (*Plan, error) {
 	var own []receiver.Adoption
 	for _, a := range adopted {

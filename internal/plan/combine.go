@@ -23,7 +23,7 @@ func (e *Exchange) Combiner() MergeFunc {
 	return e.Merger()
 }
 
-// hasManyValues is false for the key of a global aggregate in Go.
+// hasManyValues reports whether a key column is anything but a boolean, which is the key of a global aggregate in Go.
 func hasManyValues(key state.Column) bool { return key.Type != "bool" }
 
 func dependsOnOrder(c state.Column) bool {

@@ -56,8 +56,8 @@ type Definition struct {
 	// Import has the views that are taken from a database, or is nil. Like Adopted, it is an input of the compilation.
 	Import *Import `json:"import,omitempty"`
 
-	// These three are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results
-	// depend on them has them in its plan, so a change to these two fields is not a change of the pipeline.
+	// These three fields are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results depend
+	// on them has them in its plan, so a change to these fields is not a change of the pipeline.
 	TimeZone    string `json:"timezone,omitempty"`
 	UnicodeCase bool   `json:"unicode_case,omitempty"`
 	Collation   string `json:"collation,omitempty"`

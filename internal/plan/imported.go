@@ -49,7 +49,8 @@ func (i *Import) Equal(o *Import) bool {
 	return reflect.DeepEqual(i.normalized(), o.normalized())
 }
 
-// normalized returns a copy in which no map is nil, because the store does not keep that apart from an empty one.
+// normalized returns a copy of i in which Relations, Refused, Omitted and Held are not nil, because the store does not
+// distinguish a nil map from an empty one.
 func (i *Import) normalized() *Import {
 	c := *i
 	for _, m := range []*map[string]string{&c.Relations, &c.Refused, &c.Omitted, &c.Held} {
@@ -96,7 +97,7 @@ func (i *Import) Failing(later *Import, cause string) *Import {
 	return c
 }
 
-// Holding returns a copy that does without some sinks.
+// Holding returns a copy of i in which the named sinks are held for the given cause. The copy is Partial.
 func (i *Import) Holding(sinks []string, cause string) *Import {
 	c := i.normalized()
 	c.Partial = true
@@ -128,7 +129,7 @@ type ViewSource interface {
 	Close()
 }
 
-// Import returns nil unless the plan has been compiled with the views of a database.
+// Import returns the import that the plan was compiled with, or nil if it has none.
 func (p *Plan) Import() *Import {
 	if p == nil || p.Definition == nil {
 		return nil

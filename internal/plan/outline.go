@@ -60,7 +60,8 @@ type Relation struct {
 	// Unreadable, if it is not empty, says why no query can read it, in words that follow its name. Remedy then says
 	// what to do.
 	Unreadable, Remedy string
-	// These are two such reasons under an Import. A Hidden relation only serves others, and a Refused one has a fault.
+	// Hidden and Refused are two reasons why a relation is Unreadable in a plan with an Import. A Hidden relation
+	// exists only as the input of other relations, and a Refused one has an error.
 	Hidden, Refused bool
 	// Held says why a sink is Refused. It keeps its record of what it has written, and catches up when it returns.
 	Held string

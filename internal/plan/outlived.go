@@ -36,7 +36,7 @@ const (
 	KeptStopped Keeping = "stopped"
 )
 
-// KeepingOf returns "" unless a plan stays although it is an OutlivedPlan.
+// KeepingOf returns how the store keeps q if q is an OutlivedPlan that has not been replaced. Otherwise it returns "".
 func KeepingOf(q QueryPlan) Keeping { return q.keeping }
 
 // SetKeeping sets what KeepingOf returns.

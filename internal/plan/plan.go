@@ -85,7 +85,7 @@ type Computation struct {
 	// Functions are the Go functions that the program has registered, for ad hoc queries. It is nil or a
 	// *scalar.Functions, which this package cannot import.
 	Functions any
-	// Indexes holds those of each view, by the name of its state.
+	// Indexes holds the indexes of each view, by the name of the view's state.
 	Indexes map[string][]Index
 
 	// Corrections lists the corrections of earlier releases' results that can affect this plan. See Correct.

@@ -1,6 +1,6 @@
 package plan
 
-// QueryHistory relates a query in SQL to what earlier releases made of the same text.
+// QueryHistory relates a query in SQL to the plans that earlier releases compiled from the same text.
 type QueryHistory struct {
 	Name string
 	// Query is the QueryPlan.Query that the text has now.
@@ -15,7 +15,8 @@ type QueryHistory struct {
 	// AfterEdit, if set, takes the stored plan of another version of this query. If a new plan would needlessly give up
 	// its states of a stream, it returns a plan of this version that keeps them.
 	AfterEdit func(stored QueryPlan, layers []QueryPlan) (_ QueryPlan, ok bool)
-	// Mistake, if set, is one that earlier releases accepted. Only a store that has the query already may run it.
+	// Mistake, if set, is an error in the query that earlier releases did not report. The query may then run only on a
+	// store that already has it.
 	Mistake error
 	// Reason has the cause and the remedy of Mistake, without its position.
 	Reason string

@@ -52,7 +52,7 @@ type Rejected struct {
 	// From is the source record of a row in a later stage. It is nil if the row results from several.
 	From *Origin
 
-	row, reason string // what NameRow has made Cause of
+	row, reason string // the two parts from which NameRow has built Cause
 }
 
 // NameRow returns r with the name of its row, such as "key 7", in front of its cause. An empty name changes nothing.
@@ -104,7 +104,8 @@ func (tc *TaskContext) CheckRejected() error {
 	return s.account.Pin(s.bytes, &rejectedRows)
 }
 
-// PinRejected is CheckRejected for the rows of a task in another process. The space has any refusal.
+// PinRejected is like CheckRejected, for the rejected rows of a task that ran in another process. If they do not fit in
+// memory, it records the error in space instead of returning it.
 func PinRejected(space *spill.Space, rows []Rejected) {
 	account, size := space.Account(), 0
 	for i := range rows {

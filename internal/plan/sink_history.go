@@ -21,8 +21,8 @@ type SinkHistory struct {
 	Former    sinkport.Form `json:"former,omitzero"`
 }
 
-// Rekey has an open sink delete its former keys with its next output, and reports whether there are any. written is the
-// txid of its last output.
+// Rekey makes the open sink s delete the keys of the former format with its next output. written is the txid of the
+// sink's last output. Rekey returns false if the sink has written since its keys changed, or is not a sinkport.Rekeyer.
 func (h SinkHistory) Rekey(s sink.Sink, written batch.Txid) bool {
 	r, ok := sinkport.As[sinkport.Rekeyer](s)
 	if !ok || written >= h.RekeyedAt {

@@ -36,7 +36,8 @@ type Usage struct {
 	// out. Key must not be modified.
 	Key     []byte
 	KeyRows int64
-	// Expanded counts those of Examined that steps have made of lists. Expander labels the step that has made the most at once.
+	// Expanded counts the examined rows that steps have produced from the elements of lists. Expander is the label of
+	// the step that has produced the most rows at once.
 	Expanded int64
 	Expander string
 }
@@ -86,10 +87,10 @@ type Tally struct {
 type stage struct {
 	usage   Usage // without the time and the bytes since it has last become active
 	widest  int   // the most rows that usage.Expander has made at once
-	meters  int   // that are running
+	meters  int   // the number of meters that are running
 	untimed bool  // see StopClock
 
-	// These were taken when it became active.
+	// These record the time and the bytes on disk when the stage last became active.
 	since   time.Duration
 	disk    Disk
 	written int64
@@ -131,8 +132,8 @@ func (s *stage) current() Usage {
 	return u
 }
 
-// StopClock keeps the time of a stage that has not begun out of Usage.Worked, until resume is called. It is for a stage
-// that runs in the background, and so delays nothing yet.
+// StopClock excludes a stage's time from Usage.Worked until resume is called. Call it before the stage begins. It is
+// for a stage that runs in the background, and so delays nothing yet.
 func StopClock(ctx context.Context, number int) (resume func()) {
 	t, _ := ctx.Value(tallyKey{}).(*Tally)
 	if t == nil {
@@ -150,7 +151,7 @@ func StopClock(ctx context.Context, number int) (resume func()) {
 	}
 }
 
-// Restart forgets the usage of a stage whose work is about to be repeated. That work spills to disk.
+// Restart resets the usage of a stage whose work is about to be repeated. disk is where the repeated work spills.
 func Restart(ctx context.Context, number int, disk Disk) {
 	t, _ := ctx.Value(tallyKey{}).(*Tally)
 	if t == nil {

@@ -31,7 +31,7 @@ type Meter struct {
 	topRows   int64
 
 	expander string
-	widest   int // the most rows that it has made at once
+	widest   int // the most rows that the step named by expander has produced at once
 }
 
 // counter counts down to the next check, so that a row costs one subtraction and one branch.
@@ -117,7 +117,8 @@ func (m *Meter) Emit() {
 	}
 }
 
-// Tick lets a loop be cancelled whose rows have been counted already.
+// Tick checks for cancellation every few calls, without counting a row. It is for loops over rows that are already
+// counted.
 func (m *Meter) Tick() {
 	if m != nil {
 		m.ticks.left--
@@ -127,7 +128,8 @@ func (m *Meter) Tick() {
 	}
 }
 
-// Expand is Examine for the rows that a step makes of lists. Such a step can belong to another view than its stage.
+// Expand is like Examine, for n rows that a step has produced from the elements of lists. It also records the step,
+// which can belong to a different view than the stage does.
 func (m *Meter) Expand(step string, n int) {
 	if m == nil {
 		return

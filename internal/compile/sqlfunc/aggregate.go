@@ -225,7 +225,7 @@ func (a *aggregation) buildCount() (Value, error) {
 	return Value{}, mistake(pgerror.UndefinedFunction, "", "count takes * or one argument")
 }
 
-// some is bool_or.
+// some computes bool_or: whether the condition is true for any row. The result is null if it is null for all rows.
 func (a *aggregation) some(condition *scalar.Expr) *scalar.Expr {
 	return If(positive(a.countIf(present(condition))), positive(a.countIf(condition)), Null(Bool).X)
 }

@@ -142,7 +142,8 @@ func replaceOperands(e *scalar.Expr, f func(*scalar.Expr) *scalar.Expr) *scalar.
 // StandsAlone reports whether a part of an expression reads no element of a lambda that encloses it.
 func StandsAlone(e *scalar.Expr) bool { return !readsElement(e, 0) }
 
-// readsElement reports whether e, which is inside so many lambdas, reads the element of one further out.
+// readsElement reports whether e reads the element of a lambda other than the given number of innermost lambdas that
+// enclose it.
 func readsElement(e *scalar.Expr, lambdas int) bool {
 	if e.Op == scalar.Element {
 		return e.N >= lambdas

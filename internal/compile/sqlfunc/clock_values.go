@@ -71,8 +71,8 @@ func ChangesAtMostHourly(e *scalar.Expr) bool {
 	return step/speedOf(e.Args[operand]) >= tolerance*secondsInHour
 }
 
-// roundingOf returns the operand that a call rounds, and by how much that grows at least between two changes of the
-// result. Times and intervals count in seconds. step is 0 if the call is not known to round.
+// roundingOf returns the index of the operand that a call rounds. step is the least distance between two values of that
+// operand at which the result changes, in seconds for times and intervals. It is 0 if the call is not known to round.
 func roundingOf(e *scalar.Expr) (operand int, step float64) {
 	f := byFunc[e.Func]
 	if f == nil {

@@ -129,7 +129,7 @@ func (l Locale) compare(op string, a, b Value) (Value, error) {
 	return Value{X: compareValues(op, a, b), Type: Bool}, nil
 }
 
-// Extreme is the function Extreme under the values' collation, which must be the same for all.
+// Extreme computes GREATEST or LEAST under the collation of the values. It fails if their collations conflict.
 func (l Locale) Extreme(greatest bool, all ...Value) (Value, error) {
 	all = slices.Clone(all)
 	for i, v := range all {

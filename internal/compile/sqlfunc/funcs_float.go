@@ -101,7 +101,8 @@ func checkFloat(f float64, mayBeInfinite, mayBeZero bool) (float64, error) {
 	return f, nil
 }
 
-// partial is a function that fails where Go's gives NaN.
+// partial returns the kernel of a function that is undefined for some arguments. It fails with the error outside if f
+// returns NaN for an argument that is not NaN.
 func partial(f func(float64) float64, outside error) kernel {
 	return fn1(func(x float64) (float64, error) {
 		y := f(x)

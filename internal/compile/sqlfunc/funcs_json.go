@@ -110,8 +110,8 @@ func init() {
 	variadics["jsonb_build_object"] = buildObject
 }
 
-// document returns the jsonb that a representation stands for. to_jsonb of a numeric is just the number's text, and
-// stored plans have it so. The bare word NaN therefore stands for a string, but only as a whole value.
+// document converts the stored text of a jsonb to valid JSON. Stored plans compute to_jsonb of a numeric as the
+// number's text, which can be the bare word NaN. If that word is the whole text, it stands for the JSON string "NaN".
 func document(s string) jsonb {
 	if s == "NaN" {
 		return `"NaN"`
@@ -124,8 +124,8 @@ func ParsesJSONB(from, to Type) bool {
 	return to.Kind == JSONB.Kind && (from == Unknown || from.IsString() || from.Elem().IsString() && to.Array)
 }
 
-// WithoutZero returns the operand of a cast for which ParsesJSONB holds. It fails where the JSON has the escape \u0000.
-// Sources may have that in a jsonb, as they may have the character in a text, so the parser itself accepts it.
+// WithoutZero wraps the operand of a cast for which ParsesJSONB is true, so that it fails if the JSON contains the
+// escape \u0000. The parser itself must accept that escape, because a jsonb from a source may contain it.
 func WithoutZero(v Value, to Type) Value {
 	v.X = withoutZero.typed(to.Plain().Encode(), v.Type, v.X)
 	return v
@@ -238,7 +238,7 @@ func members(j jsonb) (all []pgtext.Member) {
 	return all
 }
 
-// asElements treats any other value as an array of one.
+// asElements returns the elements of an array. It treats any other value as an array with that one element.
 func asElements(j jsonb) []jsonb {
 	if j.Kind() == "array" {
 		return j.Elements()
@@ -246,7 +246,7 @@ func asElements(j jsonb) []jsonb {
 	return []jsonb{j}
 }
 
-// elementOfJSON counts from 0, or from the end if i is negative.
+// elementOfJSON returns the element at index i, or errNull if there is none. A negative index counts from the end.
 func elementOfJSON(all []jsonb, i int64) (jsonb, error) {
 	if i < 0 {
 		i += int64(len(all))
@@ -276,8 +276,8 @@ func followPath(c scalar.Caller, j jsonb, path list) (jsonb, error) {
 	return j, nil
 }
 
-// setPath replaces the value at a path. If only the last step is missing and create is set, it adds the value: to an
-// array at the nearer end.
+// setPath replaces the value at a path. If only the last step is missing and create is set, it adds the value. An array
+// index that is out of range then adds it at the nearer end of the array.
 func setPath(j jsonb, path list, v jsonb, create bool) (_ jsonb, err error) {
 	switch {
 	case len(path) == 0, !create && (j == "{}" || j == "[]"):
@@ -337,7 +337,7 @@ func containsJSON(c scalar.Caller, a, b jsonb) bool {
 	})
 }
 
-// hasName looks among the names of an object, or the strings of an array.
+// hasName reports whether name is a key of the object j, a string in the array j, or the string j itself.
 func hasName(c scalar.Caller, j jsonb, name string) bool {
 	c.Spend(len(j))
 	_, ok := j.Member(name)

@@ -186,7 +186,8 @@ func Pretty(choice, withBreaks, without Value) (Value, error) {
 	return Value{X: eitherForm.node(choice.X, withBreaks.X, without.X), Type: JSON}, nil
 }
 
-// eitherForm differs from a CASE in that it is null if the choice is, and fails even then if the JSON does.
+// eitherForm returns its second argument if the first is true, and otherwise its third. Unlike a CASE, it returns null
+// if the first argument is null, and an error in the JSON arguments fails the row even then.
 var eitherForm = helper("either(bool,json,json) json", fn3(func(first bool, a, b rawJSON) (rawJSON, error) {
 	if first {
 		return a, nil

@@ -66,7 +66,8 @@ func modulo(name string, n int64) func(time.Time) int64 {
 
 func hour12(t time.Time) int64 { return int64(t.Hour()+11)%12 + 1 }
 
-// patterns has each keyword before those that it begins with. One without a number or a layout is not supported.
+// patterns lists the keywords of to_char. A keyword precedes its prefixes, so the first match is the longest. A keyword
+// with neither a number nor a layout is not supported.
 var patterns = []pattern{
 	{name: "Y,YYY"},
 	{name: "YYYY", width: 4, number: unsigned("year")},

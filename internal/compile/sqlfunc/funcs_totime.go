@@ -86,7 +86,7 @@ func abbreviated(names []string) (all []string) {
 	return all
 }
 
-// timeKeywords has each keyword before those that it begins with.
+// timeKeywords lists the keywords of a format. A keyword precedes its prefixes, so the first match is the longest.
 var timeKeywords = []timeKeyword{
 	{name: "Y,YYY"},
 	{name: "YYYY", part: partYear, digits: 4},

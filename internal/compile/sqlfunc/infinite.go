@@ -74,8 +74,9 @@ func (f *function) withInfinities(k kernel) kernel {
 	}}
 }
 
-// atInfinity returns errNull or the error of a call with an infinite argument that is not also its result. Stored plans
-// know extract to be null only where its argument is, so it fails for an argument that cannot be null.
+// atInfinity decides the outcome of a call that has an infinite argument and does not simply return it. It returns
+// errNull for a null result, and otherwise the call's error. Stored plans assume that extract is null only if its
+// argument is, so extract fails instead of returning null if its argument is not nullable.
 func (f *function) atInfinity(call *scalar.Expr) error {
 	switch {
 	case f.givesNull, f.name == "extract" && call.Type.Nullable && !slices.Contains(growingFields, call.Name):

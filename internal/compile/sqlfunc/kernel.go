@@ -117,7 +117,7 @@ func setValue(c scalar.Caller, out *vec.Column, r int32, v value.Value) error {
 	return out.SetValue(int(r), v)
 }
 
-// affordable fails if a function should not even try to build n bytes.
+// affordable returns an error if a result of n bytes would exceed scalar.MaxMemory.
 func affordable(n int64) error {
 	if n > scalar.MaxMemory {
 		return scalar.ErrTooLarge

@@ -95,7 +95,8 @@ func compileRegex(text, rules string, admit func(translated string) error) (*reg
 	}, nil
 }
 
-// extracts fails if the matching part could differ from PostgreSQL's, or the groups if they are needed.
+// extracts returns an error if the pattern could match another part of a text than in PostgreSQL. If groups is set, it
+// also returns an error if the captured groups could differ.
 func (re *regex) extracts(groups bool) error {
 	switch {
 	case re.lazy:

@@ -72,7 +72,7 @@ var padded = helper("pad(any[],any[]) any[]?", withNulls(func(args list) (list, 
 	return slices.Concat(own, make(list, max(len(other)-len(own), 0))), nil
 }))
 
-// Beside returns a list with nulls after its elements, until it is as long as the set.
+// Beside pads a list with nulls until it is as long as the set.
 func (s *Set) Beside(list *scalar.Expr) *scalar.Expr {
 	return padded.call("", list.Type.Type, []*scalar.Expr{list, s.List})
 }

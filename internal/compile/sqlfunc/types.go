@@ -35,7 +35,8 @@ var (
 	anyEnum = sqltype.AnyEnum
 )
 
-// coerces reports whether an argument converts implicitly to a parameter. Unlike widens it gives no common type.
+// coerces reports whether an argument converts implicitly to the type of a parameter. It allows more conversions than
+// sqltype.Widens, and the additional ones do not give two types a common type.
 func coerces(from, to Type) bool {
 	return sqltype.Widens(from, to) || from.Is(Time) && to == Interval || from.IsEnum() && to == anyEnum
 }

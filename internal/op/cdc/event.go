@@ -35,7 +35,7 @@ type Event struct {
 	Before []byte
 	// Unlogged says that the key of a delete may be a filler: see debezium.Event.Unlogged.
 	Unlogged bool
-	// Unverified says that nothing shows whether it is: see debezium.Event.Unverified.
+	// Unverified says that the event does not show whether its key is a filler: see debezium.Event.Unverified.
 	Unverified bool
 	// Flattened says that a tombstone need not follow a delete. Only such a tombstone may lack Key.
 	Flattened bool
@@ -49,8 +49,8 @@ type Event struct {
 	// Hidden says that the table's condition for removing rows holds for Row.
 	Hidden bool
 
-	// detailed is false in batches before semantics version 3. They know neither Before nor Unlogged, only the basic
-	// position, and Origin only along with Unchanged.
+	// detailed is false in batches before semantics version 3. Their events lack Before and Unlogged, and have only the
+	// basic position. They have an Origin only if Unchanged is not empty.
 	detailed bool
 	// These have a meaning only within a batch.
 	turn    turn
@@ -140,8 +140,8 @@ func readEvent(b []byte) (Event, error) {
 	return e, r.Done()
 }
 
-// describes reports whether the event's old row is the given one. A null in that row matches any value, because a
-// column that is added to a table gets its default without an event.
+// describes reports whether e.Before matches row. A null in row matches any value, because a column that is added to a
+// table gets its default without an event.
 func (e *Event) describes(row []byte) (bool, error) {
 	for old := e.Before; len(row) > 0; {
 		if len(old) == 0 {

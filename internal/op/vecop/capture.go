@@ -17,9 +17,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// decodeChanges is the rest of decode for a source of change events. Tables take all events at once. Only those with a
-// history or a TTL need event times, and not of a delete, which lacks one. The other branches get the returned rows, among which
-// are no tombstones.
+// decodeChanges does the work of decode for a source of change events. It passes all events of the block directly to
+// the source's tables. Only a table with a history or a TTL needs event times, and it needs none for deletes, which
+// have none. decodeChanges returns the rows for the other branches, without tombstones.
 func (in *recordInput) decodeChanges(d *decode.Changes, records []batch.Record) ([]int32, error) {
 	t := in.t
 	for i := range records {
@@ -116,7 +116,7 @@ func (s *captureStep) begin(*plan.TaskContext) { s.err = nil }
 func (*captureStep) endBlock()                 {}
 func (s *captureStep) end() error              { return s.err }
 
-// take sends the events of a block. Of those with a new row, it sends only the ones among sel.
+// take sends the events of a block to the table. It skips an event that has a new row unless that row is in sel.
 func (s *captureStep) take(d *decode.Changes, sel []int32, times *vec.Column) {
 	s.t.countSent(s.sender.Slot, len(d.Taken))
 	s.newRows = d.AppendNewRows(s.newRows[:0], sel)

@@ -26,7 +26,7 @@ import (
 // the row's identity, which is valid until the next call.
 func (s *stage) changed(key []byte) ([]byte, error) { return s.notify(key, nil) }
 
-// final lets those retractors forget a row that can no longer change.
+// final notifies the producer's retractors that the row with the given key can no longer change, so they can forget it.
 func (s *stage) final(key []byte) error {
 	var buf [16]byte
 	_, err := s.notify(key, updating.AppendFinal(buf[:0], s.t.tc.Batch.Time.UnixNano()))

@@ -102,7 +102,8 @@ func (c *combiner) sample() int {
 	return groupOverhead + cellOverhead*len(c.accums) + 2*size/samples
 }
 
-// relieve is called after each block.
+// relieve checks the combiner's memory after each block. If memory is short, it sends the groups early or begins to
+// defer the rows of new groups.
 func (c *combiner) relieve() error {
 	m := &c.memory
 	if m.deferred != nil {

@@ -62,7 +62,7 @@ func (c *stageCosts) of(s *stages.Stage) blockCosts {
 	return costs.(blockCosts)
 }
 
-// expandsRecords reports whether a stage can make much more of a record than it is, and so can meet the limits.
+// expandsRecords reports whether a stage can turn a record into much more data, and so can reach the memory limits.
 func (c compiler) expandsRecords(s *stages.Stage) bool { return c.costs.of(s) != nil }
 
 // Of returns the cost of a record of the given size.
@@ -84,8 +84,8 @@ func (c blockCosts) Block(records []batch.Record) int {
 	return n
 }
 
-// OfResult returns the cost of a row of the given size that an operator emits. Unlike records, those are not bounded
-// together.
+// OfResult returns the cost of a row of the given size that an operator emits. Such a row has a cost even if c is nil,
+// because the total size of an operator's results, unlike that of a batch's records, has no limit.
 func (c blockCosts) OfResult(size int) int {
 	if c == nil {
 		return wideFactor * size

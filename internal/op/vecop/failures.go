@@ -95,7 +95,7 @@ func (t *task) blame(from int, steps []*stages.Step) {
 	if slices.Contains(to, nil) {
 		return
 	}
-	// An index only lacks a failing row. The join that has the same steps reports it.
+	// A join's index omits a failing row without reporting it. The join runs the same steps, and reports the failure.
 	if slices.ContainsFunc(to, (*stages.Operator).IsJoinIndex) {
 		to = slices.DeleteFunc(to, (*stages.Operator).IsJoinIndex)
 		if len(to) == 0 {

@@ -28,7 +28,7 @@ type lookupStage struct {
 	found   []int          // for each, where its fields start in cached; -1 if the state has no such row
 	cached  []value.Value
 	decoded []value.Value
-	bytes   int // of all that
+	bytes   int // the size of the cached keys and rows
 
 	batch  *batch.Batch // the latest
 	probes int          // of checkMiss in that batch

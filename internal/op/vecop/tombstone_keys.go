@@ -34,7 +34,8 @@ func CheckRecordKeys(p *plan.Plan, s *plan.Source) {
 	})
 }
 
-// DoubtRecordKeys leaves the tombstones of a source bad records, whose remedy is a migration.
+// DoubtRecordKeys is for a source whose earlier record keys were not checked. Its tombstones remain bad records, and
+// their error suggests a migration.
 func DoubtRecordKeys(s *plan.Source) {
 	configureInput(s, func(in *recordInput) {
 		in.uncheckedKeys = phrase.WithRemedy(errors.New("the keys of earlier records were not checked"),

@@ -139,7 +139,8 @@ func (s *trackStage) Row(key, b []byte) error {
 	return s.emit(s.key, 0)
 }
 
-// settled is final for the followers that need a row only to retract it. That of a sink also needs it for a migration.
+// settled is like stage.final, but notifies only the retractors that keep a row in order to retract it. The retractor
+// of a sink must keep the row, because a migration needs it.
 func (s *trackStage) settled(key []byte) error {
 	var buf [16]byte
 	delta := updating.AppendFinal(buf[:0], s.t.tc.Batch.Time.UnixNano())

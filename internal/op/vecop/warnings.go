@@ -45,7 +45,7 @@ func (in *recordInput) checkUnits(sel []int32) {
 
 // isNumberIn reports whether a record seems to spell an implausible time as a number, rather than as a date.
 func (in *recordInput) isNumberIn(record int, t time.Time) bool {
-	const secondsDigits = 9 // that the number has in any unit
+	const secondsDigits = 9 // the leading digits, which are the same in any unit
 	digits := strconv.AppendInt(nil, t.UnixNano(), 10)[:secondsDigits]
 	binary := in.format.Encoding == catalog.BySchema
 	return binary || bytes.Contains(in.t.records[record].Value, digits)
@@ -62,7 +62,7 @@ func (s *tableLookupStep) checkMiss(sel []int32) {
 	}
 }
 
-// maxProbes is for how many missing keys of a batch a worker looks under another type.
+// maxProbes is the number of missing keys in a batch that a worker looks up again with another type.
 const maxProbes = 8
 
 // checkMiss warns if a key that finds no row would find one as a string in place of a number, or the other way round.

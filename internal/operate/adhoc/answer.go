@@ -167,7 +167,8 @@ func (r *result) sizeWith(copies int) int {
 
 const aResultRow = "a row of its result"
 
-// finish also makes sure that the writer can have its copies of a row, so that it does not fail after the first rows.
+// finish flushes the pending rows. It also checks that there is enough memory for the writer's copies of the widest
+// row, so that the response does not fail after its first rows.
 func (r *result) finish(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err

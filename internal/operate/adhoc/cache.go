@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// cacheShare divides the memory of queries for each of the two generations of the cache.
+// Each of the cache's two generations may use 1/cacheShare of the memory for queries.
 const cacheShare = 128
 
 // cacheKey is all that a statement's plan depends on, besides the catalog.

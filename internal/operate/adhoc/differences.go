@@ -44,7 +44,7 @@ func (b *binding) settingUses(bound *sqlquery.AdHoc) (u settingUses) {
 	return u
 }
 
-// isAffected takes a difference of one of the sources of t.
+// isAffected reports whether the statement's results can depend on d, a difference in one of the sources of t.
 func (u settingUses) isAffected(t *Table, d receiver.Difference) bool {
 	switch {
 	case d.Styles != nil:
@@ -55,7 +55,7 @@ func (u settingUses) isAffected(t *Table, d receiver.Difference) bool {
 	return u.caseRules // any column of a view may come from d.Column
 }
 
-// differenceWarnings may return the same warning several times.
+// differenceWarnings returns a warning for each difference that affects q. The list may contain duplicates.
 func (q *compiled) differenceWarnings(ctx context.Context, snap *pebblestate.Snapshot) (all []string) {
 	for _, t := range q.uses.tables {
 		bySource := q.catalog.differencesAt(ctx, snap)
@@ -80,7 +80,8 @@ type differenceCache struct {
 	bySource map[string][]receiver.Difference
 }
 
-// differencesAt returns the last result if the store cannot be read, because a warning must not fail a query.
+// differencesAt returns the differences by source, which it caches for differencesMaxAge. If the store cannot be read,
+// it returns the previous result, because a warning must not fail a query.
 func (c *Catalog) differencesAt(ctx context.Context, snap *pebblestate.Snapshot) map[string][]receiver.Difference {
 	last := &c.differences
 	last.mu.Lock()

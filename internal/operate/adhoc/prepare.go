@@ -105,7 +105,7 @@ func (p *Prepared) Warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]
 	return p.compiled.Load().warnings(ctx, snap)
 }
 
-// in returns the same statement for another session. It takes nil.
+// in returns the same statement for the session with the given environment. It returns nil if p is nil.
 func (p *Prepared) in(env *Env) *Prepared {
 	if p == nil || p.env == env {
 		return p

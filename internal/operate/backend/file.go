@@ -84,7 +84,7 @@ func (f *File) Running() Content {
 	return f.running
 }
 
-// status returns nil for a nil File.
+// status compares the file with the running version, and describes any reload. It returns nil if f is nil.
 func (f *File) status() *server.FileStatus {
 	if f == nil {
 		return nil

@@ -51,7 +51,7 @@ type sizes struct {
 	byState map[string]pebblestate.Size // replaced, never modified
 }
 
-// stateSizes leaves out the states that cannot be read now.
+// stateSizes returns cached size estimates by the name of the state. It omits the states that cannot be read now.
 func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 	c := &b.sizes
 	c.mu.Lock()

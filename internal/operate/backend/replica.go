@@ -55,7 +55,8 @@ func readsOnly(h *engine.Handle, st *engine.Status) bool {
 	}
 }
 
-// readFollowed returns nil if the run leads or its store cannot be read, which its status explains.
+// readFollowed reads the store's positions, and adds the batches that have committed since before to the totals. It
+// returns nil if the run is the leader or its store cannot be read; the run's status then says why.
 func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *followed {
 	if !readsOnly(h, new(h.Status())) {
 		return nil

@@ -99,7 +99,7 @@ func (s *sampler) add(now reading, st *engine.Status, master *summary) {
 	s.readings = append(s.readings[max(0, len(s.readings)-rateSamples):], now)
 }
 
-// latest returns nil before the first sample.
+// latest returns a copy of the newest sample, or nil before the first.
 func (s *sampler) latest() *server.Sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,7 +58,7 @@ func (b *Backend) beginRead(ctx context.Context) *staleness.Reader {
 // masterStaleness is the report reportStaleness.
 type masterStaleness struct {
 	Report staleness.Report
-	Txid   batch.Txid // it has all that Report claims
+	Txid   batch.Txid // Report is valid for a store that has reached this txid
 	Now    time.Time  // by the master's clock
 }
 

@@ -23,13 +23,13 @@ type version struct {
 	catalog *server.Catalog
 }
 
-// versions holds the two latest, because readers use both while a reload takes effect.
+// versions holds the two latest versions, because readers use both while a reload takes effect.
 type versions struct {
 	creating sync.Mutex
 	latest   atomic.Pointer[[2]*version] // the newest first; the other one may be nil
 }
 
-// find returns nil if there is none for the answers.
+// find returns the version that a belongs to, or nil if it is not one of the two latest.
 func (vs *versions) find(a *query.Answers) *version {
 	if latest := vs.latest.Load(); latest != nil {
 		for _, v := range latest {
@@ -64,7 +64,7 @@ func (b *Backend) read() (*version, *pebblestate.Snapshot, error) {
 	return b.versionOf(a), snap, nil
 }
 
-// replayShare divides the run's memory limit for a replay in the same process.
+// A replay in the process of a run may use 1/replayShare of the run's memory limit.
 const replayShare = 8
 
 func (b *Backend) versionOf(a *query.Answers) *version {

@@ -77,7 +77,7 @@ func (c *catalog) findings(ctx context.Context, args []string, data string, time
 	return all, err
 }
 
-// verdict returns an error if any finding is one.
+// verdict returns an error if any finding has the level doctor.Error.
 func verdict(findings []doctor.Finding) error {
 	n := 0
 	for _, f := range findings {

@@ -58,7 +58,8 @@ func (a *app) reclaim(ctx context.Context, args []string, data string) (server.R
 	return server.Reclaimed(result), err
 }
 
-// diskUsageOf returns nil if the daemon is of an earlier release, or has no store open.
+// diskUsageOf requests the daemon's disk usage. It returns nil if that fails, as it does if the daemon is of an earlier
+// release or has no store open.
 func diskUsageOf(ctx context.Context, client *server.Client) *server.DiskUsage {
 	usage, err := client.DiskUsage(ctx)
 	if err != nil {

@@ -65,7 +65,7 @@ func (r *Runner) serveFailedStart(ctx context.Context, t *datadir.Target, s *Sto
 type stoppedRun struct {
 	target  *datadir.Target
 	server  *server.Server
-	what    string // has happened, for the log
+	what    string // describes the failure in the log
 	cause   error
 	backend *backend.Backend // nil if the start has failed
 }

@@ -97,7 +97,7 @@ func explain(w io.Writer, pl *plan.Plan) error {
 	return err
 }
 
-// writeSections writes those that have remarks.
+// writeSections writes the sections that have remarks.
 func writeSections(b *strings.Builder, all []section) {
 	for _, s := range all {
 		if len(s.remarks) > 0 {

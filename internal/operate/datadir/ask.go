@@ -41,7 +41,7 @@ func (t *Target) refuseRunning(ctx context.Context) error {
 // question asks a running process. began reports whether it has passed on a part of the answer.
 type question func(*server.Client) (began bool, err error)
 
-// forRows returns the question that ask puts, whose answer goes to w.
+// forRows returns a question that calls ask to write rows to w, and notes whether the answer has begun.
 func forRows(w server.RowWriter, ask func(*server.Client, server.RowWriter) error) question {
 	return func(c *server.Client) (bool, error) {
 		rows := &watchedRows{RowWriter: w}
@@ -111,8 +111,9 @@ func whileInUse(ctx context.Context, try func() error) error {
 	}
 }
 
-// openAfter opens the store offline after a process has refused to read it, or without a refusal if none runs. It waits
-// for a process that is closing the store, and returns the refusal of one that keeps it.
+// openAfter opens the store offline. refusal is the error with which a running process has refused the read, or nil if
+// no process runs. If that process is closing the store, openAfter waits for it. If the process keeps the store open,
+// openAfter returns refusal.
 func openAfter(ctx context.Context, dir string, refusal error) (*pebblestate.DB, error) {
 	if refusal == nil {
 		return openOffline(ctx, dir)

@@ -13,7 +13,8 @@ import (
 	"github.com/tridentd/tridentd/savepoint"
 )
 
-// gather makes a store whole, unless it is. It uses the store's number of slots: the pipeline's may have changed.
+// gather copies the rows of a cluster's slots into db, unless db already has all rows. It takes the number of slots
+// from the store, because the pipeline's setting may have changed.
 func (t *Target) gather(ctx context.Context, db *pebblestate.DB) error {
 	placed := db.Placement()
 	if !placed.Seeded {
@@ -31,8 +32,8 @@ func (t *Target) gather(ctx context.Context, db *pebblestate.DB) error {
 	return share.Gather(ctx, db, f)
 }
 
-// gatherToChange is gather for a command that goes on to change the store. The slots are then seeded again, so they must
-// have delivered their output.
+// gatherToChange is like gather, for a command that then changes the store. It first checks that the slots have
+// delivered their output, because they are seeded again after the change.
 func (t *Target) gatherToChange(ctx context.Context, db *pebblestate.DB) error {
 	if err := deliver.CheckSettled(ctx, t.Plan, quiet().Logger); err != nil {
 		return err
@@ -40,8 +41,8 @@ func (t *Target) gatherToChange(ctx context.Context, db *pebblestate.DB) error {
 	return t.gather(ctx, db)
 }
 
-// withRows calls f with db, a read-only store in t.Dir, if that has its rows. If a cluster's slots have them, f gets a
-// whole, writable and temporary copy.
+// withRows calls f with a store that has all rows. Usually that is db, the read-only store in t.Dir. If the rows are in
+// a cluster's slots, f gets a temporary, writable copy of db into which they have been gathered.
 func (t *Target) withRows(ctx context.Context, db *pebblestate.DB, f func(*pebblestate.DB) error) (err error) {
 	if !db.Placement().Seeded {
 		return f(db)

@@ -86,7 +86,7 @@ func OnlyCopy(ctx context.Context, t *Target, place savepoint.Place, name string
 	}
 	if slices.ContainsFunc(all, func(s savepoint.Info) bool {
 		twin := s.Txid == it.Txid && s.Chain == it.Chain
-		// One that is in the store's history does not descend from one that is not.
+		// The named savepoint is not in the store's history, so no savepoint in that history can descend from it.
 		later := s.Txid > it.Txid && s.Identity == it.Identity && !inStore[s.Name]
 		return s.Name != name && (twin || later)
 	}) {

@@ -22,7 +22,7 @@ type function struct {
 	run        implementation
 }
 
-// implementation returns anything that valueOf takes.
+// implementation computes a function of the catalog. Its result may have any type that valueOf accepts.
 type implementation func(e *env, args []value.Value) (any, error)
 
 // library holds functions by name.
@@ -46,7 +46,7 @@ func always(result any) implementation {
 	return func(*env, []value.Value) (any, error) { return result, nil }
 }
 
-// fromEnv is for a function without parameters.
+// fromEnv returns the implementation of a function that has no parameters.
 func fromEnv(f func(*env) any) implementation {
 	return func(e *env, _ []value.Value) (any, error) { return f(e), nil }
 }

@@ -93,7 +93,7 @@ func dimensions(t sqlfunc.Type) row {
 	return nil
 }
 
-// aboutKey is about for the primary key whose index is k.
+// aboutKey returns a row that names the primary key whose index is k, and its table. more holds the other columns.
 func (c *Catalog) aboutKey(k *class, more row) row {
 	maps.Copy(more, row{"constraint_catalog": c.database, "constraint_schema": k.Schema, "constraint_name": k.Name.Name})
 	return c.about(k.table, more)

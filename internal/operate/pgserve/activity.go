@@ -156,7 +156,7 @@ func (s *session) watchConnection() (stop func()) {
 	}
 }
 
-// runStatement is work for running a statement, which is counted and timed.
+// runStatement runs a statement through session.work. It records the duration, and lists the statement if it was slow.
 func (s *session) runStatement(text string, f func(context.Context) error) error {
 	began := time.Now()
 	err := s.work(text, f)

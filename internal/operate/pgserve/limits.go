@@ -36,14 +36,15 @@ var defaultLimits = limits{
 	slow: time.Second, freeLogins: 10, loginDelay: time.Second,
 }
 
-// All sessions together get a share of the memory limit for prepared statements and savepoints, and one
-// session may take half of it. Idle sessions keep these indefinitely, so they are apart from the budget of readers, for
-// which queries wait. Messages, portals and queries count for that budget.
+// Prepared statements and savepoints have their own budget of 1/memoryShare of the memory limit, of which one session
+// may take half. Idle sessions keep them indefinitely, so they must not use the budget of readers, for which queries
+// wait. Messages, portals and queries do use the budget of readers.
 const (
 	memoryShare   = 16
 	minMemory     = 20 << 20
 	defaultMemory = 128 << 20 // without a memory limit
-	// ownMemory is what a session holds before it draws on the share, so that others cannot keep it from short queries.
+	// ownMemory is the number of bytes that a session may hold outside the shared budget. It lets the session run short
+	// queries even if other sessions have exhausted that budget.
 	ownMemory = 64 << 10
 )
 

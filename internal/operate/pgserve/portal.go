@@ -54,8 +54,8 @@ func sizeOf(args []sqlfunc.Value) (size int64) {
 	return size
 }
 
-// dropPlan is called once a portal has begun. Its memory does not cover a plan that it has got since it was bound, and a
-// query that is suspended pays for its own.
+// dropPlan releases the plan and the arguments of a portal that has begun. The portal's memory account does not cover a
+// plan that was made after Bind, and a suspended query accounts for its plan itself.
 func (p *portal) dropPlan() {
 	if p.isQuery() {
 		p.command = new(command)
@@ -114,7 +114,7 @@ func (q *openQuery) next(ctx context.Context) ([]value.Value, error) {
 	return q.rows.Next()
 }
 
-// pause is called when a statement has read what it needs.
+// pause detaches the query from the statement that has read from it, so that the statement's end does not cancel it.
 func (q *openQuery) pause() {
 	if q.linked != nil {
 		q.unlink()
@@ -241,7 +241,7 @@ func (s *session) advance(ctx context.Context, p *portal, limit int64) error {
 	return nil
 }
 
-// begin starts a portal. Unless it has run it to its end, it has set p.rows.
+// begin starts a portal. If it succeeds and done is false, p.rows supplies the remaining rows.
 func (s *session) begin(ctx context.Context, p *portal, limit int64) (done bool, err error) {
 	if n := p.node.GetExecuteStmt(); n != nil {
 		target, args, err := s.executed(ctx, p.command, n)
@@ -337,7 +337,8 @@ func (s *session) beginQuery(ctx context.Context, p *portal, limit int64) (done 
 	return true, err
 }
 
-// announce is called before the first row of a portal. v may be nil if all columns are text.
+// announce prepares a portal for its first row. It sends the description of the columns, or checks that they still have
+// the promised types, and chooses their encoders. v may be nil if all columns are text.
 func (s *session) announce(p *portal, columns []adhoc.Column, v *view) error {
 	if p.describes {
 		s.sendDescription(columns, p.formats)

@@ -22,7 +22,7 @@ type freshness struct {
 	rewound  bool // see staleness.Reader
 }
 
-// freshness is called after awaitWrites, and before the snapshot is taken.
+// freshness returns how stale the sources are now. Call it after awaitWrites, and before the snapshot is taken.
 func (s *session) freshness(ctx context.Context) freshness {
 	report := s.server.pipeline.Staleness(ctx, s.settings.maxStaleness > 0)
 	return freshness{report: report, at: time.Now(), caughtUp: s.settings.readAfter.now}

@@ -85,7 +85,8 @@ func (s *session) endTransaction(commit bool) {
 	s.settings, s.tx = s.tx.kept, transaction{}
 }
 
-// abort is called after an error.
+// abort handles an error. It ends an implicit transaction. It rolls an explicit one back to its last savepoint, or else
+// to its start, and marks it as failed.
 func (s *session) abort() {
 	switch n := len(s.tx.savepoints); {
 	case !s.tx.explicit:

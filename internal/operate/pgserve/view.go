@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// view is one txid of the pipeline, with what is needed to query it. A transaction shares it with its portals.
+// view is a snapshot of the pipeline at one txid, with the engine and the catalog to query it. It is unrelated to a
+// view in SQL. A transaction shares it with its portals.
 type view struct {
 	snap    *pebblestate.Snapshot
 	engine  *adhoc.Engine
@@ -30,7 +31,7 @@ func (v *view) retain() *view {
 	return v
 }
 
-// release does nothing for a nil v.
+// release drops one reference to v, and closes the snapshot with the last. v may be nil.
 func (v *view) release() {
 	if v == nil {
 		return
@@ -105,10 +106,12 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	return err
 }
 
-// awaitsViews reports whether the names in a query must mean what they now mean in a database whose views are followed.
+// awaitsViews reports whether a query must wait until the pipeline has the current definitions of the database views
+// that it follows. That applies if tridentd.read_after is now, and the transaction has no snapshot yet.
 func (s *session) awaitsViews() bool { return s.settings.readAfter.now && s.tx.view == nil }
 
-// awaitViews is the part of awaitWrites that must precede the binding of a query.
+// awaitViews waits for the current definitions of the followed views, if awaitsViews is true. Unlike awaitWrites, it
+// must run before the query is bound.
 func (s *session) awaitViews(ctx context.Context) error {
 	if !s.awaitsViews() {
 		return nil

@@ -222,7 +222,7 @@ func (s *Script) advance(to time.Time) error {
 	return nil
 }
 
-// idle adds to the partitions that the steps call idle those that must be for the sake of watermark partitions.
+// idle completes each batch's list of idle partitions, by the rule that the comment on watermarkTopic describes.
 func (s *Script) idle() {
 	for i := range s.in.Batches {
 		e := &s.in.Batches[i]
@@ -239,7 +239,8 @@ func (s *Script) idle() {
 	}
 }
 
-// Plan returns a plan whose tasks show the event times that the script brings besides its records. pl itself stays as it is.
+// Plan returns a plan like pl whose source tasks also report the event times with which the script advances the
+// watermark. It does not modify pl.
 func (s *Script) Plan(pl *plan.Plan) *plan.Plan {
 	if len(s.marks) == 0 {
 		return pl
@@ -256,7 +257,7 @@ func (s *Script) Plan(pl *plan.Plan) *plan.Plan {
 	return &other
 }
 
-// markedTask shows event times of its own.
+// markedTask wraps a source task, and also reports the event time that marks has for its partition and batch.
 type markedTask struct {
 	plan.Task
 	marks map[mark]int64
@@ -277,7 +278,7 @@ func (t *markedTask) End() error {
 
 func rfc(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// OpenTable returns what opens a static table with given content.
+// OpenTable returns a function for plan.Static.Open, whose emitter reads the given records.
 func OpenTable(id string, fields []string, records []batch.Record) func(plan.Env) (emitter.Emitter, error) {
 	src := memsource.New(id)
 	src.Fields = fields

@@ -102,8 +102,8 @@ func widens(was, is state.Column, source *plan.Part) bool {
 	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(typeSetting+is.Name) != "real")
 }
 
-// differsOnlyInColumns reports whether a table has the same steps and the same companions as before, and whether it has
-// none whose rows an alteration could not rewrite.
+// differsOnlyInColumns reports whether a table has the same steps and the same companions as before, apart from its
+// columns. It is false for a table with a history, because an alteration cannot rewrite those rows.
 func (r *resolver) differsOnlyInColumns(table string) bool {
 	for _, role := range plan.CompanionRoles {
 		was, is := r.was.Companion(table, role), r.is.Companion(table, role)
@@ -118,7 +118,8 @@ func (r *resolver) differsOnlyInColumns(table string) bool {
 	})
 }
 
-// adoptColumns gives the previous definition the new columns of a table. renames has made its lists the resolver's own.
+// adoptColumns gives the previous definition the new columns of a table. It can modify the lists of r.was in place,
+// because resolver.renames has copied them.
 func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 	for i := range r.was.States {
 		name := r.was.States[i].Schema.Name

@@ -54,17 +54,17 @@ const (
 	ActionAlter        = "alter" // see Alteration
 	ActionCopy         = "copy"  // see plan.Copy
 	ActionCheck        = "check" // a failure state is empty
-	ActionBegin        = "begin" // a new state, source or table, by itself
-	ActionKeep         = "keep"  // what nothing changes any more, by itself
-	ActionApply        = "apply" // a setting that counts from now on, by itself
+	ActionBegin        = "begin" // automatic: a new state, source or table begins
+	ActionKeep         = "keep"  // automatic: the data of a removed part stays in the store
+	ActionApply        = "apply" // automatic: a changed setting applies from now on
 )
 
-// Step is one thing that a migration does, or that a start does by itself.
+// Step is one action of a migration, or one that a starting pipeline takes automatically.
 type Step struct {
 	Action string
 	// Kind and Subject are the kind and the name of the step's subject, as messages show them.
 	Kind, Subject string
-	Old           string // rename
+	Old           string // the previous name, if the step is a rename
 	// Difference is the difference that the step settles, if there is one.
 	Difference *Difference
 	Name       string // of the state or source, as it is afterwards
@@ -227,7 +227,8 @@ type resolver struct {
 	out     *Resolution
 }
 
-// renames gives what was its new names.
+// renames validates the requested renames of sources and states, and applies them to a copy of the previous definition,
+// which replaces r.was.
 func (r *resolver) renames() error {
 	var errs []error
 	w := r.was
@@ -289,7 +290,7 @@ func (r *resolver) renames() error {
 		default:
 			if at := slices.IndexFunc(r.was.States, func(s plan.StateDefinition) bool { return s.Schema.Name == old }); at >= 0 {
 				w.States[at].Schema.Name = name
-			} else { // nothing has changed it for longer than the last plan
+			} else { // the store still has the state, but the previous definition no longer declares it
 				s := r.stored[i]
 				s.Name = name
 				w.States = append(w.States, plan.StateDefinition{Schema: s})
@@ -308,7 +309,8 @@ func (r *resolver) renames() error {
 	return errors.Join(errs...)
 }
 
-// left finds states that come back: their rows have missed whatever was counted in between.
+// left marks the added states that the store still has from an earlier version of the pipeline. They need a decision,
+// because their rows lack the input that was processed while they were removed.
 func (r *resolver) left() {
 	for i := range r.out.Differences {
 		d := &r.out.Differences[i]
@@ -327,7 +329,7 @@ func (r *resolver) left() {
 	}
 }
 
-// check refuses decisions that fit nothing.
+// check returns an error for each decision that cannot apply to the state that it names.
 func (r *resolver) check() error {
 	var errs []error
 	for _, name := range r.d.Rebuild {
@@ -399,13 +401,14 @@ func (r *resolver) storedNames() []string {
 	return all
 }
 
-// settle makes a step of a difference, or leaves it open.
+// settle adds the step that resolves d. If d needs a decision that the user has not made, it adds d to the open
+// differences instead.
 func (r *resolver) settle(d *Difference) {
 	remade := len(d.States) > 0 && !slices.ContainsFunc(d.States, func(s string) bool { return !r.remade(s) })
 	switch {
 	case d.Aspect == "added" && d.Kind == State:
 		if r.remade(d.Name) {
-			return // a step of its own
+			return // the step that fills the state is added separately
 		}
 		if d.Need == Rename && !r.d.Accept && !slices.Contains(r.d.Drop, d.Like) || wouldMiss(&r.was, &r.is, r.is.State(d.Name)) {
 			r.out.Open = append(r.out.Open, *d)
@@ -424,7 +427,7 @@ func (r *resolver) settle(d *Difference) {
 		r.step(Step{Action: ActionKeep, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Nothing:
 		r.step(Step{Action: ActionApply, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
-	case remade: // a step of its own
+	case remade: // the steps that fill the states are added separately
 	case d.Kind == Sink && r.d.Accept:
 		r.step(Step{Action: ActionAccept, Kind: Sink, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Accept && r.d.Accept:

@@ -288,7 +288,8 @@ func (r *resolver) hideFollowers() {
 	})
 }
 
-// retimed lists the sources whose event time is to be that of the fill: it is taken from another field by now, or from another input.
+// retimed lists the sources that must continue with the event times that the fill computes. These are the sources that
+// feed a rebuilt state, and whose setting time or whose input has changed.
 func (r *resolver) retimed() (sources []string) {
 	for _, p := range r.is.Sources {
 		was := part(r.was.Sources, p.Name)
@@ -307,10 +308,10 @@ func (r *resolver) retimed() (sources []string) {
 	return sources
 }
 
-// looksInto matches a step that reads a state, of Go or of YAML, up to the state's name.
+// looksInto matches the text of a step in Go or YAML that looks up a state. Its second group is the state's name.
 var looksInto = regexp.MustCompile(`^(state_query in |lookup in |lookup )(\S+)`)
 
-// renamedIn gives the states that steps look into their new names.
+// renamedIn returns a copy of steps in which each lookup of a renamed state has the new name.
 func (r *resolver) renamedIn(steps []string) []string {
 	steps = slices.Clone(steps)
 	for i, step := range steps {

@@ -40,7 +40,7 @@ const (
 // Difference is one thing in which two definitions differ.
 type Difference struct {
 	Kind, Name string
-	// Aspect is what of the part differs: "added", "removed", "input", "step 2 from lines", "columns".
+	// Aspect says how the part differs, such as "added", "removed", "input", "step 2 from lines" or "columns".
 	Aspect  string
 	Was, Is string // empty where there is nothing
 	Need    Need
@@ -49,7 +49,7 @@ type Difference struct {
 	Means string
 	// Like is the removed part that an added one looks like.
 	Like string
-	// Order tells, of a state whose aggregates have changed places, where each of them stood.
+	// Order is set for a state whose aggregates have been reordered. It holds the previous position of each.
 	Order []int
 	// Sink names the sink in SQL whose rows the state holds. Messages name that instead.
 	Sink string
@@ -183,7 +183,7 @@ func sameList(was, is plan.Setting) bool {
 	return false
 }
 
-// fed lists the states, kept by both, that a part feeds in both.
+// fed lists the states that depend on the named source or static table in both definitions, except for failure states.
 func (c *comparison) fed(kind, name string) []string {
 	uses := func(s *plan.StateDefinition) bool {
 		if kind == Table {
@@ -209,7 +209,7 @@ func (c *comparison) states() {
 		w, i := c.was.State(name), c.is.State(name)
 		switch {
 		case c.was.Roles.Is(name, plan.RoleFailures), c.is.Roles.Is(name, plan.RoleFailures):
-			// it comes and goes with on_bad_record, and otherwise follows its owner
+			// A failure state is added and removed with the setting on_bad_record, and otherwise follows its owner.
 		case w == nil:
 			d := Difference{Kind: State, Name: name, Aspect: "added", Is: schemaText(&i.Schema), States: []string{name}, Means: "it begins empty, with what comes from now on"}
 			if wouldMiss(&c.was, &c.is, i) {
@@ -263,7 +263,7 @@ func (c *comparison) retraction(name string) {
 	}
 }
 
-// removedSource finds a source that is gone and is declared just as p is.
+// removedSource returns the name of a removed source that has the same required settings as p, or "".
 func removedSource(was, is []plan.Part, p *plan.Part) string {
 	for i := range was {
 		if part(is, was[i].Name) == nil && len(p.Settings) > 0 && slices.EqualFunc(required(&was[i]), required(p), sameSetting) {

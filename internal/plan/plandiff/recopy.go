@@ -107,8 +107,8 @@ func (r *resolver) readersOf(t plan.Replica) (names []string) {
 	return names
 }
 
-// empty adds the step that empties a table, in place of any that alters it. It gives the previous definition the table's
-// new declaration. renames has made that definition's lists the resolver's own.
+// empty adds the step that empties a table, and removes any step that alters it. It also gives the previous definition
+// the table's new declaration. It can modify the lists of r.was in place, because resolver.renames has copied them.
 func (r *resolver) empty(t plan.Replica) {
 	for _, s := range r.is.States {
 		if r.roles.Owner(s.Schema.Name) != t.State {

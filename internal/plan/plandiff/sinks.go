@@ -121,8 +121,9 @@ func (r *resolver) compareSinks() {
 	}
 }
 
-// followSharedTables also fills the unchanged sinks that share a table with a filled one. That one may delete a row
-// which they still have, and the row stays only if they write it in the same batch.
+// followSharedTables also fills each unchanged sink that writes to the same table as a filled sink. The filled sink may
+// delete a row that the unchanged sink still has. That row survives only if the unchanged sink rewrites it in the same
+// batch.
 func (r *resolver) followSharedTables() {
 	invalidated := r.invalidated() // these need a decision of their own
 	for _, s := range r.is.Sinks {

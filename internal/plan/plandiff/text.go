@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// namesOf lists the names in both, in order, each once.
+// namesOf returns the names that occur in a or in b, sorted and without duplicates.
 func namesOf[T any](a, b []T, name func(T) string) []string {
 	var all []string
 	for _, list := range [][]T{a, b} {
@@ -103,7 +103,7 @@ func windowText(w *state.Window) string {
 	return text
 }
 
-// formOf is all of a schema that its bytes depend on.
+// formOf returns, as JSON, the parts of a schema that determine how its rows are encoded.
 func formOf(s *state.Schema) string {
 	c := *s
 	c.Name = ""
@@ -115,7 +115,7 @@ func formOf(s *state.Schema) string {
 		return cols
 	}
 	c.Key = blank(c.Key)
-	if c.Kind != "opaque" { // of such values a column says which of their parts it is
+	if c.Kind != "opaque" { // in an opaque value, a column's name identifies a part of the value, so it matters
 		c.Values = blank(c.Values)
 	}
 	if c.Window != nil {

@@ -32,7 +32,7 @@ const (
 	KafkaVar = "TRIDENTD_TEST_KAFKA"
 	// ZooKeeperVar holds host:port of a ZooKeeper server that all tests of the run share.
 	ZooKeeperVar = "TRIDENTD_TEST_ZOOKEEPER"
-	// FullVar asks for the full number of rounds in tests that run a share of them otherwise.
+	// FullVar makes tests run all their rounds. Without it, they run only a fraction.
 	FullVar = "TRIDENTD_TEST_FULL"
 )
 
@@ -44,7 +44,7 @@ const (
 	callTimeout  = time.Minute
 )
 
-// KafkaServer is a Kafka cluster of one broker, or of those that Options ask for.
+// KafkaServer is a Kafka cluster. It has one broker, unless the option Brokers requests more.
 type KafkaServer struct {
 	// Addr is host:port of each broker, comma-separated.
 	Addr string
@@ -52,7 +52,7 @@ type KafkaServer struct {
 	dir string // empty: shared, and not ours to stop
 }
 
-// Option sets up a server of one's own.
+// Option configures a server that a test starts for itself.
 type Option func(*[]string)
 
 // Brokers asks for a cluster of n brokers: 1 or 3.
@@ -76,8 +76,8 @@ func Set(key, value string) Option {
 	return func(args *[]string) { *args = append(*args, "--set", key+"="+value) }
 }
 
-// Kafka returns the broker that the tests of this run share, or one of the test's own where there is none. Tests
-// keep apart by their topics: see Topic.
+// Kafka returns the broker that the tests of this run share. If there is none, it starts one for this test. Use Topic
+// to keep the test's data apart from that of other tests.
 func Kafka(tb testing.TB) *KafkaServer {
 	tb.Helper()
 	if addr := os.Getenv(KafkaVar); addr != "" {
@@ -119,13 +119,14 @@ func OwnKafka(tb testing.TB, opts ...Option) *KafkaServer {
 // Brokers lists the addresses.
 func (k *KafkaServer) Brokers() []string { return strings.Split(k.Addr, ",") }
 
-// Start starts the brokers that don't run, and waits until they answer. nodes limits it to some, from 1.
+// Start starts the brokers that are not running, and waits until they answer. If nodes is not empty, it starts only
+// those brokers, which are numbered from 1.
 func (k *KafkaServer) Start(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	k.control(tb, "start", nodes)
 }
 
-// Stop ends brokers in an orderly way; their data stay.
+// Stop shuts brokers down gracefully, and keeps their data.
 func (k *KafkaServer) Stop(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	k.control(tb, "stop", nodes)
@@ -200,7 +201,7 @@ func (k *KafkaServer) TopicNamed(tb testing.TB, name string, partitions int32, c
 	}
 	AwaitTopic(tb, cl, name)
 	if k.dir != "" {
-		return // it goes with the broker
+		return // the topic is deleted with the test's own broker
 	}
 	tb.Cleanup(func() {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(k.Brokers()...))
@@ -211,7 +212,7 @@ func (k *KafkaServer) TopicNamed(tb testing.TB, name string, partitions int32, c
 		defer cl.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 		defer cancel()
-		// A test may have removed it already: what counts is that it is gone, so the answer doesn't matter.
+		// The error is ignored, because the test may have deleted the topic already.
 		_, _ = kadm.NewClient(cl).DeleteTopics(ctx, name)
 	})
 }

@@ -24,8 +24,8 @@ type PostgresServer struct {
 	URL string
 }
 
-// Postgres returns the server that the tests of this run share, or one of the test's own where there is none. Tests keep apart by
-// their databases: see Database.
+// Postgres returns the server that the tests of this run share. If there is none, it starts one for this test. Use
+// Database to keep the test's data apart from that of other tests.
 func Postgres(tb testing.TB) *PostgresServer {
 	tb.Helper()
 	if at := os.Getenv(PostgresVar); at != "" {
@@ -132,7 +132,7 @@ func execPostgres(ctx context.Context, at, statement string) error {
 	return err
 }
 
-// Through returns at, a URL of one of the server's databases, as clients reach it through proxy.
+// Through rewrites at, the URL of one of the server's databases, so that clients connect through proxy.
 func Through(tb testing.TB, at string, proxy *Proxy) string {
 	tb.Helper()
 	u, err := url.Parse(at)

@@ -19,7 +19,7 @@ func (p process) Dir() string { return p.dir }
 // Start starts the server if it doesn't run.
 func (p process) Start(tb testing.TB) { tb.Helper(); p.control(tb, "start") }
 
-// Stop ends the server in an orderly way: clients are sent away, and the data stay.
+// Stop shuts the server down gracefully. It disconnects the clients, and keeps the data.
 func (p process) Stop(tb testing.TB) { tb.Helper(); p.control(tb, "stop") }
 
 // Kill ends the server by SIGKILL: a crash.
@@ -39,8 +39,8 @@ func (p process) control(tb testing.TB, command string) {
 	control(tb, p.script, p.dir, command, nil)
 }
 
-// ownServer starts a server of one process with a script, in a directory whose name begins with prefix, and returns it with the
-// address. Both go with the test.
+// ownServer uses a script to start a single-process server, and returns the server and its address. The server runs in
+// a temporary directory whose name begins with prefix. When the test ends, it is stopped and the directory is removed.
 func ownServer(tb testing.TB, script, prefix string, opts []Option) (p process, addr string) {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", prefix) //nolint:usetesting // scripts/test knows what to end by this name

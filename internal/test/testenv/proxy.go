@@ -34,8 +34,8 @@ func fourLetters(ctx context.Context, addr, word string) (string, error) {
 // hangUp closes connections that are no longer needed.
 func hangUp(c io.Closer) { _ = c.Close() }
 
-// Proxy stands between clients and one server: it forwards bytes, counts connections, and can delay, swallow and cut.
-// It listens on 127.0.0.1 and ends with the test.
+// Proxy forwards TCP connections to one server, and counts them. It can delay replies, drop traffic and cut
+// connections. It listens on 127.0.0.1 and stops when the test ends.
 type Proxy struct {
 	// Addr is host:port for the clients.
 	Addr string
@@ -44,13 +44,13 @@ type Proxy struct {
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
-	changed  *sync.Cond // of what the pumps wait for: mode, delay, cut
+	changed  *sync.Cond // wakes delayed replies when a setting changes, a connection is cut or a delay ends
 	listener net.Listener
 	links    map[*link]struct{}
 	accepted int
 	closed   bool
-	requests mode // what becomes of bytes to the server
-	replies  mode // what becomes of bytes from the server
+	requests mode // applies to the bytes that clients send
+	replies  mode // applies to the bytes that the server sends
 	delay    time.Duration
 	cutAfter func(ZooKeeperRequest) CutPoint
 	failWith int32 // see FailMulti
@@ -61,10 +61,10 @@ type mode uint8
 
 const (
 	forward mode = iota
-	swallow      // taken and dropped
+	swallow      // the bytes are read and dropped
 )
 
-// link is one client's connection with its counterpart.
+// link pairs a client's connection with the proxy's connection to the server.
 type link struct {
 	client, server net.Conn
 
@@ -142,7 +142,7 @@ func (p *Proxy) Accept(tb testing.TB) {
 	p.listens(l)
 }
 
-// Cut closes all connections. New ones are taken.
+// Cut closes all current connections. The proxy still accepts new ones.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	for l := range p.links {
@@ -153,18 +153,18 @@ func (p *Proxy) Cut() {
 	p.mu.Unlock()
 }
 
-// SwallowReplies takes what the server sends and drops it, or stops doing so. Connections that lost something stay
-// useless.
+// SwallowReplies sets whether the proxy drops what the server sends. A connection that has lost bytes remains unusable
+// afterwards.
 func (p *Proxy) SwallowReplies(on bool) { p.set(func() { p.replies = modeOf(on) }) }
 
-// SwallowRequests takes what clients send and drops it, or stops doing so.
+// SwallowRequests sets whether the proxy drops what clients send.
 func (p *Proxy) SwallowRequests(on bool) { p.set(func() { p.requests = modeOf(on) }) }
 
 // Delay holds everything that the server sends for d.
 func (p *Proxy) Delay(d time.Duration) { p.set(func() { p.delay = d }) }
 
-// CutAfter asks match about each request that passes to ZooKeeper, and cuts the connection where it says. match is called
-// by several goroutines, and not at once.
+// CutAfter makes the proxy call match for each request to ZooKeeper, and cut the connection at the point that match
+// returns. Each connection has its own goroutine, so calls for different connections can be concurrent.
 func (p *Proxy) CutAfter(match func(ZooKeeperRequest) CutPoint) {
 	p.set(func() { p.cutAfter = match })
 }
@@ -242,7 +242,7 @@ func (p *Proxy) serve(client net.Conn) {
 	p.mu.Unlock()
 }
 
-// pumpRequests forwards what the client sends, bytes as they come.
+// pumpRequests forwards the client's bytes as they arrive.
 func (p *Proxy) pumpRequests(l *link) {
 	f := framer{first: XidConnect}
 	buf := make([]byte, 64<<10)
@@ -257,7 +257,7 @@ func (p *Proxy) pumpRequests(l *link) {
 	}
 }
 
-// passRequests forwards chunk, which completes the given frames. It returns false where the connection is to be cut.
+// passRequests forwards chunk, which completes the given frames. It returns false if the connection must be cut.
 func (p *Proxy) passRequests(l *link, frames []frame, chunk []byte) bool {
 	p.mu.Lock()
 	m := p.requests
@@ -324,7 +324,7 @@ func (p *Proxy) pumpReplies(l *link) {
 	}
 }
 
-// passReplies forwards chunk, which completes the given frames. It returns false where the connection is to be cut.
+// passReplies forwards chunk, which completes the given frames. It returns false if the connection must be cut.
 func (p *Proxy) passReplies(l *link, frames []frame, chunk []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -350,10 +350,10 @@ func (p *Proxy) passReplies(l *link, frames []frame, chunk []byte) bool {
 	return err == nil
 }
 
-// frame is what ZooKeeper's protocol sends: a length of four bytes, then that many, which begin with an xid.
+// frame is one message of ZooKeeper's protocol. On the wire, a four-byte length precedes the xid and the body.
 type frame struct {
 	id   int32
-	body []byte // behind the xid
+	body []byte // the bytes after the xid
 }
 
 // framer finds the frames in a stream of bytes. The first has no xid.

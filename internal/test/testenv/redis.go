@@ -17,8 +17,8 @@ type RedisServer struct {
 	Addr string
 }
 
-// Redis returns the server that the tests of this run share, or one of the test's own where there is none. Tests keep apart by keys
-// that begin with a name of their own: see Unique.
+// Redis returns the server that the tests of this run share. If there is none, it starts one for this test. Prefix keys
+// with a result of Unique to keep them apart from those of other tests.
 func Redis(tb testing.TB) *RedisServer {
 	tb.Helper()
 	if addr := os.Getenv(RedisVar); addr != "" {

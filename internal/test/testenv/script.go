@@ -16,7 +16,8 @@ const (
 	zooKeeperScript = "zookeeper.sh"
 )
 
-// run calls a script of scripts/servers. Standard output is returned, and with an error also standard error.
+// run calls a script of scripts/servers and returns its standard output. If the script fails, the result also includes
+// its standard error.
 func run(ctx context.Context, limit time.Duration, script string, args ...string) (string, error) {
 	root, err := Root()
 	if err != nil {
@@ -26,7 +27,7 @@ func run(ctx context.Context, limit time.Duration, script string, args ...string
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(root, "scripts", "servers", script), args...)
 	cmd.Env = append(cmd.Environ(), "TRIDENTD_QUICK_JVM=1")
-	// A server left behind by a script that was ended must not hold Wait up by the pipes it inherited.
+	// A server that outlives a killed script keeps the script's pipes open. That must not block Wait.
 	cmd.WaitDelay = 5 * time.Second
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -36,7 +37,8 @@ func run(ctx context.Context, limit time.Duration, script string, args ...string
 	return out.String(), nil
 }
 
-// control has a script do something to some nodes of the cluster in dir, counted from 1, or to all.
+// control runs a command of a script for the given nodes of the cluster in dir, which are numbered from 1. If nodes is
+// empty, the command applies to the whole cluster.
 func control(tb testing.TB, script, dir, command string, nodes []int) {
 	tb.Helper()
 	calls := make([][]string, 0, len(nodes))

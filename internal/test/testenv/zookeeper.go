@@ -12,8 +12,8 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// ZooKeeperServer is a ZooKeeper ensemble of one node, or of those that Options ask for. Its sessions last at least one
-// second, all four-letter words are allowed, and ACLs are enforced.
+// ZooKeeperServer is a ZooKeeper ensemble. It has one node, unless the option Nodes requests more. Its sessions last at
+// least one second, all four-letter words are allowed, and ACLs are enforced.
 type ZooKeeperServer struct {
 	// Addr is host:port of each node, comma-separated.
 	Addr string
@@ -21,7 +21,7 @@ type ZooKeeperServer struct {
 	dir string // empty: shared, and not ours to stop
 }
 
-// SuperUser is a digest identity that every ACL lets do everything, on the servers that scripts/servers start.
+// SuperUser is a digest identity that bypasses all ACLs on the servers that scripts/servers starts.
 const SuperUser = "super:super"
 
 // Nodes asks for a ZooKeeper ensemble of n nodes: 1 or 3.
@@ -29,8 +29,8 @@ func Nodes(n int) Option {
 	return func(args *[]string) { *args = append(*args, "--nodes", fmt.Sprint(n)) }
 }
 
-// ZooKeeper returns the server that the tests of this run share, or one of the test's own where there is none. Tests keep
-// apart by their chroots: see Chroot.
+// ZooKeeper returns the server that the tests of this run share. If there is none, it starts one for this test. Use
+// Chroot to keep the test's data apart from that of other tests.
 func ZooKeeper(tb testing.TB) *ZooKeeperServer {
 	tb.Helper()
 	if addr := os.Getenv(ZooKeeperVar); addr != "" {
@@ -75,14 +75,14 @@ func OwnZooKeeper(tb testing.TB, opts ...Option) *ZooKeeperServer {
 // Servers lists the addresses, node 1 first.
 func (z *ZooKeeperServer) Servers() []string { return strings.Split(z.Addr, ",") }
 
-// Start starts the nodes that don't run, and waits until they serve. nodes limits it to some, from 1; then there must be
-// a quorum with them.
+// Start starts the nodes that are not running, and waits until they serve. If nodes is not empty, it starts only those
+// nodes, which are numbered from 1. Together with the running nodes they must form a quorum.
 func (z *ZooKeeperServer) Start(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	z.control(tb, "start", nodes)
 }
 
-// Stop ends nodes in an orderly way; their data stay.
+// Stop shuts nodes down gracefully, and keeps their data.
 func (z *ZooKeeperServer) Stop(tb testing.TB, nodes ...int) {
 	tb.Helper()
 	z.control(tb, "stop", nodes)
@@ -198,8 +198,8 @@ func (z *ZooKeeperServer) Cli(tb testing.TB, args ...string) string {
 	return out
 }
 
-// Chroot makes a node with a name of its own, which begins with prefix, directly below the root, and returns its path. It is
-// removed with the test, and all below it.
+// Chroot creates a top-level znode with a unique name that begins with prefix, and returns its path. The znode and its
+// descendants are deleted when the test ends.
 func (z *ZooKeeperServer) Chroot(tb testing.TB, prefix string) string {
 	tb.Helper()
 	path := "/" + Unique(prefix)
@@ -207,7 +207,7 @@ func (z *ZooKeeperServer) Chroot(tb testing.TB, prefix string) string {
 		tb.Fatalf("testenv: making %s: %v", path, err)
 	}
 	if z.dir != "" {
-		return path // it goes with the server
+		return path // the znode is deleted with the test's own server
 	}
 	tb.Cleanup(func() {
 		c, err := z.dial(callTimeout)

@@ -195,8 +195,8 @@ type partitions struct {
 	base  *algebra.Node // with those of the earlier orderings and with the ranks, but no frames
 	node  *algebra.Node // with the results so far
 	keys  []algebra.ID
-	// sorted is the order as it is written. exact and ties also order the rows that tie in it, first as the input has
-	// them, and in the same way for all frames.
+	// sorted is the order that the query specifies. exact and ties extend it to the rows that tie, beginning with the
+	// order of the input. All frames thus see those rows in the same order.
 	sorted, exact []algebra.Sort
 	ties          []algebra.ID
 }

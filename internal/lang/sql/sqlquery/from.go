@@ -263,7 +263,7 @@ func (n names) at(otherwise int) int {
 	return n.items[0].at
 }
 
-// allowNulls is called for the side of an outer join that may have no match.
+// allowNulls makes all columns nullable. It is called for the side of an outer join that may have no match.
 func (n names) allowNulls() {
 	for _, e := range n.entries() {
 		e.Value = withNulls(e.Value, true)

@@ -14,7 +14,7 @@ import (
 // A subquery or a set-returning function gets new columns each time that it is bound. So a key of GROUP BY that has one
 // cannot be recognized by its value, and is recognized by how it is written.
 
-// writtenKey is such a key with its expression.
+// writtenKey is a key of GROUP BY that is recognized by how its expression is written.
 type writtenKey struct {
 	*groupKey
 	expression *ast.Node

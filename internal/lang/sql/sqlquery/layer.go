@@ -15,7 +15,8 @@ const maxCopiedView = 32
 // that reads the previous one twice would otherwise double the work at each level.
 const maxRepeats = 32
 
-// newLayer returns what the readers of a view refer to, or nil if they copy it. ids is as the binding has left it.
+// newLayer returns the layer by which other queries refer to a view, or nil if they must copy the view instead. ids
+// holds the columns that the binding of the view has allocated.
 func newLayer(root *algebra.Node, ids *algebra.Columns, result relation, plain bool) *algebra.Layer {
 	if root.Size() <= maxCopiedView && len(root.References()) == 0 {
 		return nil
@@ -31,7 +32,7 @@ func newLayer(root *algebra.Node, ids *algebra.Columns, result relation, plain b
 	return &algebra.Layer{Root: root, Columns: algebra.Distinct(columns...), Plain: plain, IDs: ids}
 }
 
-// referring says which views a binder refers to, if they are large.
+// referring says which large views a binder refers to by their layers, instead of copying them.
 type referring int
 
 const (
@@ -44,7 +45,7 @@ const (
 	toAll
 )
 
-// referringOf returns that of a relation's own binding.
+// referringOf returns the kind of referring with which the query of r is bound.
 func referringOf(r *Relation) referring {
 	switch {
 	case r.Plain:
@@ -117,7 +118,8 @@ func (q *Query) multiplies() bool {
 	return q.uses.direct > 1 && q.uses.nested > maxRepeats+2*(len(q.Views)+q.uses.direct)
 }
 
-// lacking returns the binding that a binder without some corrections would arrive at, or nil if there is none. q may be nil.
+// lacking returns the one of q's bindings that a binder would produce without the named corrections, or nil if there is
+// none. q may be nil.
 func (q *Query) lacking(corrections []string) *Query {
 	if q == nil {
 		return nil

@@ -73,8 +73,8 @@ func (s *scope) objects(f sqlexpr.RecordFunction, call *ast.FuncCall) (sqlfunc.V
 	return elements[0].Value, byPosition(position)
 }
 
-// itemOfFields is item for the unnest of composite values, which are the first column of r. Their fields take the place
-// of that column, and the name of the item stands for the whole value.
+// itemOfFields is like block.item, for an unnest of composite values, which are the first column of r. It replaces that
+// column with one column for each field. The name of the item refers to the whole value.
 func (k *block) itemOfFields(r relation, fields sqlexpr.Row, alias *ast.Alias) source {
 	whole := r.columns[0]
 	nulls := slices.Repeat([]sqlfunc.Value{sqlfunc.Null(sqlfunc.Text)}, len(fields.Values))

@@ -28,8 +28,8 @@ type ViewOrder struct {
 	// Columns are all of the view's, and Keys is its Query.Order.
 	Columns []Column
 	Keys    []OrderColumn
-	// If those keys are not all, readers prefer one of these. Copy names a view from BindWithSortKeys, and OnRead is for
-	// keys that cannot be maintained.
+	// If Keys is only a part of the ORDER BY, readers prefer Copy or OnRead. Copy names a view from BindWithSortKeys,
+	// which stores all keys. OnRead computes keys that cannot be maintained.
 	Copy   string
 	OnRead *OnRead
 }
@@ -153,7 +153,7 @@ func (k *block) isPlainRead(v *ast.RangeVar) bool {
 	return !k.aggregates() || slices.ContainsFunc(k.functionCalls(), sqlexpr.ListsRows)
 }
 
-// tableInOrder is table with the ORDER BY of a stored view.
+// tableInOrder is like binder.table for a stored view, and also gives the rows the order of the view's ORDER BY.
 func (b *binder) tableInOrder(view *Relation, alias string, at int) relation {
 	switch {
 	case view.inOrder == nil:

@@ -83,7 +83,7 @@ func (k *block) settledQuery(r relation) relation {
 	return r
 }
 
-// computedUnless is computed for the columns whose expressions do not satisfy a condition. The others stay as they are.
+// computedUnless is like binder.computed, but leaves a column unchanged if stays returns true for its expression.
 func (b *binder) computedUnless(r relation, stays func(*expr) bool) relation {
 	all := slices.Clone(r.columns)
 	var positions []int
@@ -112,7 +112,8 @@ func (b *binder) settled(n *algebra.Node) *algebra.Node {
 	return n
 }
 
-// checkCopy reports a tree that may be copied, although shareVarying has had to leave its calls in it.
+// checkCopy reports an error if a tree that may be copied still has volatile calls. That happens in a recursive query,
+// where shareVarying cannot share the tree.
 func (b *binder) checkCopy(n *algebra.Node) {
 	if !b.failed() && n.Contains((*algebra.Node).Volatile) {
 		b.Errorf(pgerror.FeatureNotSupported, b.at, "call it at the end of the SELECT list",

@@ -14,7 +14,7 @@ import (
 
 const (
 	joinParts = 64
-	tagAlone  = 1 // of a row that matches nothing
+	tagAlone  = 1 // marks a row that cannot match any other
 )
 
 // spilledJoin has the sides of a join on disk. left is nil while it has no rows.
@@ -66,7 +66,7 @@ func (j *join) spillTable() error {
 	return nil
 }
 
-// dropTable also frees the buffers of a table that has just failed to reserve them.
+// dropTable empties the hash table and frees its buffers, even if the memory for them could not be reserved.
 func (j *join) dropTable() {
 	j.table.release()
 	j.table = hashTable{account: j.table.account}
@@ -130,7 +130,7 @@ func (p *spilledPart) joinAll() error {
 	return p.eachLeftBlock(p.finish)
 }
 
-// joinPiece joins the right rows in the table, and empties that.
+// joinPiece joins the right rows in the hash table with all left rows of the part, and then empties the table.
 func (p *spilledPart) joinPiece() error {
 	if len(p.table.rows) == 0 {
 		return nil

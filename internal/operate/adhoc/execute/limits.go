@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// busyShare divides the cores: while the pipeline is busy, all long queries together take one in so many.
+	// While the pipeline is busy, all long queries together may use 1/busyShare of the cores.
 	busyShare = 8
 	// workSlice is for how long a long query keeps its turn.
 	workSlice = 10 * time.Millisecond
-	// LongestTurn is when a query loses a turn that it cannot give up, because it is within one call such as pg_sleep.
+	// LongestTurn is the time after which a query loses its turn even if it has not given it up, as happens during one
+	// long call such as pg_sleep.
 	LongestTurn = 20 * workSlice
 )
 

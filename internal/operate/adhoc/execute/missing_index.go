@@ -105,7 +105,7 @@ func (c *compiler) watchFilter(n *node, filtered *rows) *rows {
 	return &counted
 }
 
-// judge is called after the scan has read some rows.
+// judge records a missing index if the scan has read many rows to return few, and an index would have avoided that.
 func (w *scanWatch) judge(read int64) {
 	keepsFew := w.kept != nil && *w.kept <= read/readPerKept
 	sortsForFew := w.want.limited && len(w.want.order) > 0 && w.access.sorted == 0

@@ -27,7 +27,7 @@ type sorter struct {
 	order   []uint64 // after sort, the positions in entries, in the bits of mask
 	mask    uint64
 	runs    []*spill.Run
-	// bound is a key that keep entries do not exceed, if hasBound is set.
+	// If hasBound is set, bound is the key of the last entry that truncate has kept. Greater keys are not needed.
 	bound    []byte
 	hasBound bool
 }

@@ -109,7 +109,7 @@ func (s *spanner) expandWith(i int, v value.Value, row int32) error {
 	return s.expand(i+1, row)
 }
 
-// addSpans adds those of the keys that begin with s.key.
+// addSpans adds the spans to read among the keys that begin with s.key.
 func (s *spanner) addSpans() error {
 	const perSpan = 48
 	if err := s.spanMemory.pin(2*(len(s.data)+len(s.key))+perSpan*cap(s.spans), "the keys that it looks up"); err != nil {

@@ -76,7 +76,8 @@ func (b *builder) Expect(n int) bool {
 	return b.err == nil
 }
 
-// end returns what has been expected but not built. It fails if the budget or a cancellation has ended an evaluation.
+// end releases the memory that Expect has reserved and the evaluation has not used. It returns an error if the memory
+// budget or a cancellation has stopped an evaluation.
 func (b *builder) end() error {
 	r := b.run
 	r.memory.Shrink(r.held + reservationStep)
@@ -168,7 +169,8 @@ func (c *compiler) asArgument(e *expr) *expr {
 	return scalar.NewParameter(e.Source, c.argument(e), e.Type)
 }
 
-// computeArguments computes those that the run does not have yet. One that fails does so only where it is used.
+// computeArguments evaluates the computed arguments that the run does not have yet. If an expression fails, its error
+// is stored in the argument, and raised only when that argument is used.
 func (r *run) computeArguments() error {
 	before := r.arguments.built
 	r.arguments.begin(math.MaxInt)

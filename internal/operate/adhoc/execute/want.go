@@ -9,8 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-// want is what the operators above a node would like of its rows. It passes down to one table, which chooses its access
-// by it. All of it is optional: filters, sorts and joins still do what the table has not.
+// want describes the filters, join keys and order that the operators above a node will apply to its rows. It is passed
+// down to one table, which uses it to choose its access. The table may ignore any part of it, because filters, sorts
+// and joins still do the remaining work.
 type want struct {
 	// terms are conditions. Rows for which one is not true may be left out.
 	terms []*expr
@@ -165,7 +166,7 @@ func exchanged(n *node) *node {
 	return x
 }
 
-// How few rows a tree is expected to have. There are no statistics.
+// These rank a tree by the number of rows that it is expected to have, from most to fewest. There are no statistics.
 const (
 	unfiltered = iota
 	filtered
