@@ -23,14 +23,15 @@ type Func struct {
 
 	// Takes has the class of each argument that is computed for every row.
 	Takes []Class
-	// Constant, if set, is written as the second argument, between those of Takes.
+	// Constant, if set, is written as the second argument, after the first argument that Takes describes.
 	Constant Constant
 	// Optional says that the last argument may be left out.
 	Optional bool
-	// result returns the type of the result for valid arguments. If it is nil, that is the type of the first.
+	// result returns the type of the result for valid arguments. If it is nil, the result has the type of the first
+	// argument.
 	result func(args []types.Type) types.Type
 
-	// Order says how the order of the rows can show in the result.
+	// Order says how the order of the rows can affect the result.
 	Order Order
 	// Folds says that the function keeps only a summary, from which no row can be taken back. See Call.KeepsAll.
 	Folds bool
@@ -69,16 +70,16 @@ const (
 	onlyPlanned = Groups | KeyedWindows | Frames
 )
 
-// Order says how the order of the rows can show in a result. An accumulator that retracts sums floats exactly and
-// breaks ties by value, so only Arrival applies to it.
+// Order says how the order of the rows can affect a result. An accumulator that retracts sums floats exactly and breaks
+// ties by value, so only Arrival applies to it.
 type Order uint8
 
 // The ways in which order can matter.
 const (
 	Never    Order = iota
-	Rounding       // in the rounding of floats
-	Ties           // in which of several equally good rows is chosen
-	Arrival        // always
+	Rounding       // the order affects the rounding of floats
+	Ties           // the order decides which of several equally good rows is chosen
+	Arrival        // the order always affects the result
 )
 
 // Class is a set of types that an argument may have. Its value describes it in errors.
@@ -170,9 +171,9 @@ func (f *Func) In(p Place) bool { return f.NotIn&p == 0 }
 // Call is a function with what its accumulator needs to know of the arguments.
 type Call struct {
 	*Func
-	Type  string // of the first argument, as state.Column names it
+	Type  string // the type of the first argument, as state.Column names it
 	Param string // the constant argument, if there is one
-	Args  int    // how many arguments each row has for it
+	Args  int    // the number of arguments that are computed for each row
 	// KeepsAll makes a function that Folds keep all its values instead, so that it retracts. If the order of the rows
 	// matters, its second argument is then the row's position.
 	KeepsAll bool
@@ -233,7 +234,8 @@ func Named(name string) *Func {
 	return nil
 }
 
-// OfColumn returns the function whose results a column of a state holds, or nil if it is none of the table.
+// OfColumn returns the function whose results a column of a state holds, or nil if the column names no function that is
+// available in Groups.
 func OfColumn(c state.Column) *Func {
 	name, _, _ := strings.Cut(c.Agg, "(")
 	if f := Named(name); f != nil && f.In(Groups) {

@@ -9,7 +9,7 @@ import (
 var (
 	Count   = define(Func{Name: "count", result: aCount})
 	CountIf = define(Func{Name: "count_if", Takes: []Class{Condition}, result: aCount, ReadAs: "count"})
-	// SumCounts adds up counts. Unlike that of Sum, its cell does not say how many they are.
+	// SumCounts adds up counts. Unlike Sum, it does not store the number of values that it has added.
 	SumCounts = define(Func{Name: "sum_counts", Takes: []Class{Number}, result: aCount, NotIn: onlyPlanned})
 
 	Sum      = define(Func{Name: "sum", Takes: []Class{Number}, Order: Rounding})
@@ -80,10 +80,11 @@ func aMean(args []types.Type) types.Type {
 	return args[0]
 }
 
-// aSpread is nullable because a single number has no variance.
+// aSpread returns the type of a variance or a standard deviation. It is nullable because a single number has no
+// variance.
 func aSpread(args []types.Type) types.Type { return types.Type{Type: aMean(args).Type, Nullable: true} }
 
-// aList is a list of the first argument. With a second argument its elements are pairs.
+// aList returns the type of a list of the first argument. With a second argument, the list's elements are pairs.
 func aList(args []types.Type) types.Type {
 	if len(args) > 1 || args[0].Kind == vec.List {
 		return types.Type{Type: vec.ListOf(vec.Any)}

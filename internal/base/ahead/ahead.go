@@ -28,7 +28,7 @@ type Queue struct {
 type started struct {
 	job     Job
 	ended   chan struct{} // closed when Prepare has ended
-	failure error         // why Prepare has not returned
+	failure error         // set if Prepare has panicked or called runtime.Goexit
 }
 
 // Add starts a job, and finishes the oldest one if the queue is then over its limit. If that fails, the later jobs are

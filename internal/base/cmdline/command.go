@@ -21,7 +21,7 @@ import (
 type Command struct {
 	name     string
 	fixed    string // what always follows the pipeline on the command line
-	function string // empty if Go has none
+	function string // the Go function that does the same, or empty
 	operands []string
 	flags    []Flag
 }

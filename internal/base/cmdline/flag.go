@@ -14,7 +14,7 @@ type Flag struct {
 	placeholder string // stands for a value that the user has to choose; only the command line shows it
 }
 
-// The flags that messages advise. Those of commands that Go lacks are plain text.
+// The flags that messages advise. Messages write a flag as plain text if its command has no equivalent in Go.
 var (
 	Data    = Flag{name: "--data", field: "Options.DataDir"}
 	Fresh   = Flag{name: "--fresh", field: "Options.Fresh"}

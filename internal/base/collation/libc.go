@@ -15,7 +15,7 @@ import (
 type libcWeigher struct {
 	rules  *collate.Collator
 	buffer collate.Buffer
-	// The keys of the first character of these classes.
+	// These are the sort keys of the lowest numeral and the lowest letter.
 	firstNumeral, firstLetter []byte
 
 	// These describe the current text.
@@ -101,7 +101,8 @@ func withoutSecondLast(text []byte) []byte {
 	return slices.Delete(text, end-size, end)
 }
 
-// classOf goes by the weights beyond ASCII, because the tables of package unicode change with the version of Go.
+// classOf returns the class of a character. Beyond ASCII it uses the collation weights, because the tables of package
+// unicode change with the version of Go.
 func (w *libcWeigher) classOf(r rune) class {
 	const firstEmoji, lastEmoji = 0x1f300, 0x1faff // most are newer than the weights
 	switch isASCII := r < utf8.RuneSelf; {

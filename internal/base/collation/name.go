@@ -55,7 +55,7 @@ func isLanguage(tag string) bool {
 	return err == nil
 }
 
-// IsLinguistic reports whether a collation has another order than that of the code points. An empty name has not.
+// IsLinguistic reports whether a collation's order differs from code point order. It returns false for an empty name.
 func IsLinguistic(name string) bool {
 	return name != "" && name != C && name != CUnicode && name != UnicodeFast
 }

@@ -3,7 +3,8 @@ package collation
 import "strings"
 
 // Probe returns texts whose order tells collations apart: by case, accents, punctuation, digits, scripts, and the
-// letters that languages move. The name of a database's collation says little. With musl, every one is by code point.
+// letters whose position depends on the language. The name of a database's collation says little. With musl, every
+// collation sorts by code point.
 func Probe() []string {
 	const texts = " z|_c|~|-|.|,|$5|#5|9|10|1.5|a|A|b|B|z|Z|a b|a c|a-b|a_b|a.b|a'b|aa|ab|Ab|ab-|ad|af|az|" +
 		"ä|å|æ|ą|ç|č|ch|cs|cz|cote|coté|côte|côté|đ|dz|é|ez|ğ|gz|h|i|I|ı|j|ll|lz|ł|ñ|nz|ö|ø|õ|oz|" +

@@ -32,8 +32,8 @@ type Usage struct {
 	Emitted int64
 	// Spilled is the number of bytes that the batch has written to disk while the stage was active.
 	Spilled int64
-	// Key is the key with the most rows in one batch, and KeyRows is about their number. KeyRows is 0 if no key has stood
-	// out. Key must not be modified.
+	// Key is the key with the most rows in one batch, and KeyRows is the approximate number of those rows. KeyRows is 0
+	// if no key has stood out. Key must not be modified.
 	Key     []byte
 	KeyRows int64
 	// Expanded counts the examined rows that steps have produced from the elements of lists. Expander is the label of
@@ -79,13 +79,13 @@ type Disk interface {
 
 // Tally adds up the meters of one computation. The zero value is ready. It is safe for concurrent use.
 type Tally struct {
-	mu     sync.Mutex // guards stages and their fields; a leaf
+	mu     sync.Mutex // guards stages and their fields; no other lock is taken under it
 	stages []*stage   // in ascending order
 }
 
 // stage is the part of a Tally for one stage.
 type stage struct {
-	usage   Usage // without the time and the bytes since it has last become active
+	usage   Usage // excludes the time and the spilled bytes of the current active period
 	widest  int   // the most rows that usage.Expander has made at once
 	meters  int   // the number of meters that are running
 	untimed bool  // see StopClock
@@ -180,7 +180,7 @@ func (t *Tally) enter(number int, disk Disk) *stage {
 	return s
 }
 
-// stageOf finds or adds a stage. It is nearly always the last one, or follows that. The caller holds t.mu.
+// stageOf finds or adds a stage. The stage nearly always belongs at the end of t.stages. The caller holds t.mu.
 func (t *Tally) stageOf(number int) *stage {
 	at := len(t.stages)
 	for at > 0 && t.stages[at-1].usage.Stage >= number {

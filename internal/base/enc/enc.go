@@ -100,7 +100,7 @@ func NewReader(b []byte) *Reader { return &Reader{b: b} }
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
-// Done returns the first error, or one if bytes are left.
+// Done returns the first error. It also returns an error if unread bytes remain.
 func (r *Reader) Done() error {
 	if r.err == nil && len(r.b) > 0 {
 		r.Fail("%d bytes left over", len(r.b))

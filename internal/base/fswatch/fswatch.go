@@ -31,7 +31,7 @@ type Watcher struct {
 	changed chan struct{}
 	watched map[string]*watch // by the path that Watch was given
 
-	mu      sync.Mutex // guards the fields below; a leaf
+	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	pending map[string]bool
 	missed  bool
 }

@@ -30,7 +30,7 @@ type hub struct {
 // watch is a watched file or directory.
 type watch struct {
 	path        string      // absolute, and without symbolic links
-	info        os.FileInfo // of what is being watched; nil if the system may have ended the watch
+	info        os.FileInfo // describes the watched file; nil if the system may have ended the watch
 	subscribers map[subscriber]bool
 }
 
@@ -81,7 +81,7 @@ func (h *hub) covers(at *watch, info os.FileInfo) bool {
 }
 
 func (h *hub) subscribe(s subscriber, info os.FileInfo) error {
-	// The system reports the events of a file under one name, however many it was given.
+	// The system reports the events of a file under one name, even if the file is watched under several names.
 	path, err := filepath.Abs(s.name)
 	if err != nil {
 		return err

@@ -13,14 +13,14 @@ import (
 // the list is cut into chunks, so that an insert moves few writes.
 type pending struct {
 	chunks    [][]state.Write // none is empty
-	chunk, at int             // the last position
+	chunk, at int             // the position of the last search: a chunk, and an index in it
 	spare     []state.Write   // the memory of the previous shard's first chunk
 
 	layers   []layer       // earlier writes on disk, oldest first
-	top      *spill.Writer // of the last layer
+	top      *spill.Writer // the writer of the last layer
 	hasNoOps bool          // a layer may have a write that changes nothing
 	nearest  state.Write   // the result of withLayers
-	weight   []byte        // and its value
+	weight   []byte        // the buffer for the value of nearest, if that is a sum of weights
 }
 
 // maxMoved is how many writes an insert may move.
@@ -50,7 +50,7 @@ func (p *pending) seek(key []byte) *state.Write {
 	return w
 }
 
-// seekHeld is seek among the writes in memory.
+// seekHeld is like seek, but searches only the writes in memory.
 func (p *pending) seekHeld(key []byte) *state.Write {
 	if len(p.chunks) == 0 {
 		return nil

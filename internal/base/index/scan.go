@@ -97,7 +97,7 @@ func (r *Rows) first(from []byte) (key, stored []byte) {
 	return key, stored
 }
 
-// last is first for the greatest key that is less than to.
+// last is like first, but returns the greatest key that is less than to.
 func (r *Rows) last(to []byte) (key, stored []byte) {
 	x := r.index
 	if c := r.open(); c != nil {
@@ -131,10 +131,12 @@ func (r *Rows) open() Cursor {
 	return r.cursor
 }
 
-// The layers with which resolve can start. The others are the overlays, by their positions.
+// These values of resolve's argument top say whether the pending writes are included. A value from 0 on is the index of
+// the first overlay to read.
 const withPending, withoutPending = -1, 0
 
-// resolve returns the value of the key that first or last has just returned, in the layers from top down.
+// resolve returns the value of the key that first or last has just returned. It reads the layer top and all layers
+// below it.
 func (r *Rows) resolve(key, stored []byte, top int) (value []byte, exists bool) {
 	var weight int64
 	weighted := false

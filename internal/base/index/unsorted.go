@@ -31,7 +31,7 @@ func (r *Rows) write(op state.Op, row, value []byte) {
 	r.index.wrote()
 }
 
-// combine makes a write include a later one of its key.
+// combine merges a later write of the same key into w.
 func (r *Rows) combine(w, later *state.Write) {
 	switch {
 	case later.Op != state.Merge || w.Op == state.Merge && w.Value == nil:

@@ -43,10 +43,10 @@ type keySorter struct {
 	meter    *effort.Meter
 	index    uint64
 	keyOf    func(word uint64) []byte
-	distinct int // the keys that are in their final positions
+	distinct int // the number of distinct keys that are in their final positions
 }
 
-// maxSortDepth bounds the recursion, which keys that differ only in length or very late do not shorten.
+// maxSortDepth bounds the recursion, which makes little progress on keys that differ only in length or near their end.
 const maxSortDepth = 6
 
 // sort sorts words that are in the order of their indices, and whose keys share at least their first skip bytes.
@@ -102,7 +102,7 @@ func (s *keySorter) sortByComparison(words []uint64) {
 	}
 }
 
-// number gives the words of the next distinct key their high bits.
+// number stores the next key number in the high bits of words, which all have the same key.
 func (s *keySorter) number(words []uint64) {
 	for i, w := range words {
 		words[i] = uint64(s.distinct)*(s.index+1) | w&s.index
@@ -118,7 +118,8 @@ func commonPrefix(a, b []byte) []byte {
 	return a[:n]
 }
 
-// firstWord is the first eight bytes, big endian, padded with zeros: a lower word means lower bytes.
+// firstWord returns the first eight bytes as a big-endian number, padded with zeros. A lower result means that the
+// bytes sort earlier.
 func firstWord(b []byte) (word uint64) {
 	if len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)

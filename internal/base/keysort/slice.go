@@ -6,8 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
-// Stable sorts elements by their keys, and keeps the order of those with equal keys. It allocates a word for each, so a
-// few are sorted faster by comparison. The meter, which may be nil, can cancel it.
+// Stable sorts elements by their keys, and keeps the order of those with equal keys. It allocates a word for each
+// element, so a comparison sort is faster for short slices. The meter, which may be nil, can cancel it.
 func Stable[E any](meter *effort.Meter, elements []E, keyOf func(*E) []byte) {
 	words, index := make([]uint64, len(elements)), uint64(1)<<bits.Len(uint(len(elements)))-1
 	for i := range words {

@@ -18,7 +18,7 @@ type Table struct {
 	// briefs and ends are indexed by a key's number. Frequent keys tend to get low numbers, so their entries are close
 	// together in memory.
 	briefs []brief
-	ends   []int // of each key in keys
+	ends   []int // the offset in keys at which each key ends
 	keys   []byte
 
 	loaded uint64 // see prefetch
@@ -144,7 +144,8 @@ func (t *Table) NumberAll(dst []int32, keys []byte, ends []int) []int32 {
 	return dst
 }
 
-// prefetch loads what number will read for these hashes. Go has no prefetch instruction, so it keeps their sum.
+// prefetch loads the memory that the method number will read for these hashes. Go has no prefetch instruction, so it
+// stores the sum of the loaded values, which keeps the compiler from removing the loads.
 func (t *Table) prefetch(hashes []uint64) {
 	sum, mask := uint64(0), uint64(len(t.buckets)-1)
 	for _, h := range hashes {
@@ -157,7 +158,7 @@ func (t *Table) prefetch(hashes []uint64) {
 	t.loaded = sum
 }
 
-// number is Number for a table with room for the key.
+// number is like Number, but requires that the table has room for the key.
 func (t *Table) number(key []byte, want brief, h uint64) int32 {
 	mask := uint64(len(t.buckets) - 1)
 	i := h & mask

@@ -26,8 +26,8 @@ type Field[T any] struct {
 	at, valid offset[T]
 	size      uintptr
 	kind      Kind
-	pointer   bool // at holds a pointer to the scalar
-	guarded   bool // valid holds a bool
+	pointer   bool // the field at the offset at is a pointer to the scalar
+	guarded   bool // the scalar is null unless the bool at the offset valid is true
 }
 
 // FieldOf returns the field at index, a path through nested structs; the empty path is T itself. A pointer stands for
@@ -70,7 +70,8 @@ type Part[T, I any] struct {
 	made  bool
 }
 
-// PartOf returns the part at index, a path as of FieldOf. It panics unless a pointer to the field implements I.
+// PartOf returns the part at index, which is a path as in FieldOf. It panics unless a pointer to the field implements
+// I.
 func PartOf[T, I any](index []int) Part[T, I] {
 	t, at := follow[T](index)
 	proto, ok := reflect.TypeAssert[I](reflect.Zero(reflect.PointerTo(t)))
@@ -87,7 +88,7 @@ func (p *Part[T, I]) In(t *T) I {
 	}
 	_ = *t
 	i := p.proto
-	// An interface that holds a pointer is two words: what tells the type, and the pointer.
+	// An interface that holds a pointer is two words: the type descriptor, and the pointer.
 	(*[2]unsafe.Pointer)(unsafe.Pointer(&i))[1] = unsafe.Add(unsafe.Pointer(t), p.at)
 	return i
 }

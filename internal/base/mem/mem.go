@@ -1,12 +1,11 @@
-// Package mem is the one package that imports unsafe. No use of it reads memory as a type that it doesn't have: addresses
-// and offsets neither come in nor go out, types are checked when an accessor is made, and asking for the wrong thing
-// panics. That holds for zero values too.
+// Package mem is the one package that imports unsafe. No use of it reads memory as a type that it doesn't have: its API
+// neither takes nor returns raw addresses or offsets, types are checked when an accessor is made, and asking for the
+// wrong thing panics. That holds for zero values too.
 //
-// One duty is the caller's: bytes that are shared with a string (Text, Bytes, Ref) mustn't be written to as long as the
-// string is in use.
+// The caller must not modify bytes that are shared with a string (Text, Bytes, Ref) while the string is in use.
 //
-// It holds what is done per record and costs too much in plain Go or by reflection. Nothing allocates but the making
-// of accessors, which may be used by many goroutines at once.
+// The package has the per-record operations that cost too much in plain Go or with reflection. Only creating an
+// accessor allocates. Accessors are safe for concurrent use.
 package mem
 
 import "unsafe"

@@ -85,7 +85,7 @@ func (t Type[T]) Scalar(x *T) Scalar {
 	return Scalar{unsafe.Pointer(x), unsafe.Sizeof(*x), Kind(t.kind)}
 }
 
-// Scalar reads a variable as its kind, and leaves it on the stack. A method for another kind panics.
+// Scalar reads a variable of a known kind without making it escape to the heap. A method for another kind panics.
 type Scalar struct {
 	ptr  unsafe.Pointer // nil for null
 	size uintptr        // matters for a ByteArray only
@@ -174,5 +174,5 @@ func (s Scalar) Decimal() decimal.Decimal { return *(*decimal.Decimal)(s.as(Deci
 // SetTime writes a Time. Unlike reflection, it can also write one that is embedded under an unexported name.
 func (s Scalar) SetTime(t time.Time) { *(*time.Time)(s.as(Time)) = t }
 
-// SetDecimal is SetTime for a Decimal.
+// SetDecimal is like SetTime, but writes a Decimal.
 func (s Scalar) SetDecimal(d decimal.Decimal) { *(*decimal.Decimal)(s.as(Decimal)) = d }

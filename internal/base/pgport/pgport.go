@@ -29,7 +29,7 @@ func SetFallback(h Host) { fallback = h }
 type Config struct {
 	// Pipeline names the only database.
 	Pipeline string
-	Version  string // of tridentd
+	Version  string // the version of tridentd
 	// Tokens returns the passwords that are valid now. If it is nil, loopback clients need none and others are refused.
 	Tokens func() []string
 	// TLS returns the current configuration. If it is set, clients must use TLS.

@@ -74,7 +74,7 @@ func (a *advised) Unwrap() error { return a.error }
 type spelled struct {
 	text     string
 	original error
-	coded    *batch.Error // the outermost one in the original, spelled; may be nil
+	coded    *batch.Error // a spelled copy of the original's outermost *batch.Error; may be nil
 }
 
 func (e *spelled) Error() string { return e.text }
@@ -107,7 +107,7 @@ func (s Speller) Error(err error) error {
 	return result
 }
 
-// BatchError is Error for a *batch.Error.
+// BatchError is like Error, but takes and returns a *batch.Error.
 func (s Speller) BatchError(e *batch.Error) *batch.Error {
 	if e == nil || e.Err == nil {
 		return e

@@ -56,8 +56,8 @@ func (x Setting) InSQL(path string) Setting {
 	return x
 }
 
-// InGo gives the setting's text in Go, with qualified identifiers such as "file.Source.Rotate(true)". Every setting
-// that a pipeline in Go can be advised of needs one.
+// InGo gives the setting's text in Go, with qualified identifiers such as "file.Source.Rotate(true)". Call it for every
+// setting that a message may recommend to a pipeline in Go.
 func (x Setting) InGo(text string) Setting {
 	x.inGo = text
 	return x

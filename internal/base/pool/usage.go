@@ -10,10 +10,10 @@ const (
 	MinPeak      = 64 << 10 // below this, the buffers are kept
 )
 
-// Usage follows the bytes that batches need of a pool's buffers, and decides when these are dropped. The zero value is
-// ready to use. It is safe for concurrent use.
+// Usage tracks how many bytes of a pool's buffers the batches need, and decides when the buffers are dropped. The zero
+// value is ready to use. It is safe for concurrent use.
 type Usage struct {
-	mu    sync.Mutex // guards the fields below; a leaf
+	mu    sync.Mutex // guards the fields below; no other lock is taken under it
 	peak  int64
 	busy  uint64 // the last batch that needed the buffers
 	drops int

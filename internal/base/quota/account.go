@@ -42,8 +42,8 @@ func (a *Account) Reserve(ctx context.Context, size int, what string) error {
 	return nil
 }
 
-// Expect is Reserve for a size that is only an estimate, so that no reader fails for it. It takes at most half of what the
-// reader could get, which is enough to make large readers take turns.
+// Expect is like Reserve for an estimated size. An estimate that is too high does not make the reader fail. Expect
+// takes at most half of what the reader could get, which is enough to make large readers take turns.
 func (a *Account) Expect(ctx context.Context, size int) error {
 	return a.Reserve(ctx, min(size, a.size/2+a.reader.Room()/2), "what it computes")
 }

@@ -32,12 +32,12 @@ const (
 type Pool struct {
 	shared, exclusive int // the sizes of the parts
 
-	mu      sync.Mutex       // guards the fields below, and those of the readers; a leaf
-	used    int              // of the shared part
-	owner   *Reader          // of the exclusive part, or nil
-	queue   []*request       // by Reader.ticket
-	tickets int              // that have been issued
-	holders map[*Reader]bool // those that hold more than Guaranteed
+	mu      sync.Mutex       // guards the fields below, and those of the readers; no other lock is taken under it
+	used    int              // the bytes in use in the shared part
+	owner   *Reader          // the reader that has the exclusive part, or nil
+	queue   []*request       // the waiting requests, sorted by Reader.ticket
+	tickets int              // the number of tickets issued so far
+	holders map[*Reader]bool // the readers that hold more than Guaranteed
 }
 
 // request is a reader's wait for more bytes.
@@ -47,7 +47,7 @@ type request struct {
 	granted chan struct{}
 }
 
-// NewPool returns a budget of so many bytes.
+// NewPool returns a budget of size bytes.
 func NewPool(size int64) *Pool {
 	quarter := int(min(size/4, math.MaxInt/8))
 	return &Pool{shared: quarter, exclusive: 3 * quarter, holders: map[*Reader]bool{}}

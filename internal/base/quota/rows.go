@@ -6,7 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// How often the bytes of a row may be in memory while a response is written.
+// These say how many copies of a row may be in memory while a response is written.
 const (
 	// RowCopies is for a streamed row, which is encoded in a buffer that grows.
 	RowCopies = 3

@@ -87,8 +87,8 @@ func Split(text string) (parts []string) {
 // special matches the ASCII characters other than letters, digits, dots, hyphens and underscores.
 var special = regexp.MustCompile(`[^\w.\-\x{80}-\x{10ffff}]`)
 
-// Escape returns a state name in a form that is valid as a file name and in an HTTP header. As in a URL, a character
-// that is not becomes a percent sign and two hexadecimal digits.
+// Escape returns a state name in a form that is valid as a file name and in an HTTP header. As in a URL, an invalid
+// character becomes a percent sign and two hexadecimal digits.
 func Escape(name string) string {
 	return special.ReplaceAllStringFunc(name, func(c string) string { return fmt.Sprintf("%%%02X", c[0]) })
 }

@@ -1,4 +1,5 @@
-// Package reuse keeps a connection between the calls of a function that would otherwise open its own each time.
+// Package reuse keeps a connection between the calls of a function that would otherwise open a new connection each
+// time.
 //
 // The pool travels in a context, because those calls go through public interfaces such as emitter.Surveyed.
 package reuse
@@ -13,7 +14,7 @@ type Conn interface{ Close() }
 
 // Pool has at most one idle connection for each key. The zero value keeps none. It is safe for concurrent use.
 type Pool struct {
-	mu   sync.Mutex   // a leaf, never held during I/O
+	mu   sync.Mutex   // never held during I/O, or while another lock is taken
 	idle map[any]Conn // nil unless the pool is open
 }
 

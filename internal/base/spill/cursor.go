@@ -20,10 +20,10 @@ type reader struct {
 	Entry
 	run    *Run
 	blocks []block
-	rest   []byte // of the current block
+	rest   []byte // the unread bytes of the current block
 	rank   int
 	reuses bool   // each block overwrites the previous one
-	buf    []byte // that memory
+	buf    []byte // the buffer for the blocks, if reuses is set
 }
 
 func (r *reader) next() (ok bool, err error) {
@@ -122,8 +122,8 @@ func (r *reader) before(other *reader) bool {
 // minFanIn is how many runs are merged at once, however large their blocks are.
 const minFanIn = 4
 
-// Reduce returns runs that Merge can read within two pieces of memory, and that give the same entries of a part as the
-// given ones. It merges neighbouring runs on disk as often as that takes.
+// Reduce returns runs that Merge can read within twice Space.Piece bytes, and that give the same entries of a part as
+// the given ones. It merges neighbouring runs on disk as often as that takes.
 func Reduce(runs []*Run, part int) []*Run {
 	runs = slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.Has(part) })
 	for len(runs) > 0 && fanIn(runs, part) < len(runs) {

@@ -3,20 +3,20 @@ package spill
 import "slices"
 
 // PartReader reads whole parts of many runs. A part of one run is often only a few entries, so it reads ahead in each
-// run, within one piece of memory for all. It is fastest if the parts ascend.
+// run, using Space.Piece bytes for all runs together. It is fastest if the parts ascend.
 type PartReader struct {
 	runs  []runWindow
-	ahead int64 // bytes for each run
+	ahead int64 // the number of bytes to read ahead in each run
 	part  int
-	size  int64 // of the part in the file
+	size  int64 // the bytes that the selected part takes in the file
 }
 
 // runWindow is a PartReader's position in one run.
 type runWindow struct {
 	*Run
 	from, to int    // the blocks of the current part
-	data     []byte // of the file
-	offset   int64  // of data
+	data     []byte // the bytes that have been read ahead
+	offset   int64  // the position of data in the file
 }
 
 // NewPartReader returns a reader of some runs.

@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// A run is stored as blocks, which may lie anywhere in the file. A block is entries of one part and a checksum. An entry
-// is its tag, the lengths of its key and its value as uvarints, and those two.
+// A run is stored as blocks, which may lie anywhere in the file. A block consists of entries of one part and a
+// checksum. An entry consists of its tag, the lengths of its key and its value as uvarints, the key, and the value.
 
 const (
 	maxBlock    = 32 << 10  // bytes after which a block ends
@@ -21,7 +21,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Entry is one element of a run. The meaning of its tag is the user's.
+// Entry is one element of a run. The caller defines the meaning of its tag.
 type Entry struct {
 	Tag        byte
 	Key, Value []byte
@@ -31,7 +31,7 @@ type Entry struct {
 // which are read separately. It is safe for concurrent use.
 type Run struct {
 	space  *Space
-	blocks []block // by part
+	blocks []block // sorted by part
 	// firsts and lasts bound the keys of each block, if the run is indexed. Between two blocks of a part, both are usually
 	// a short prefix of the later block's first key, because whole keys can take a good part of the run's size.
 	firsts, lasts  [][]byte
@@ -71,7 +71,7 @@ func (r *Run) Parts() (parts []int) {
 // read returns the entries of a block in new memory.
 func (r *Run) read(b block) ([]byte, error) { return r.readInto(nil, b) }
 
-// readInto is read into the memory of buf, if that is large enough.
+// readInto is like read, but uses buf if it is large enough.
 func (r *Run) readInto(buf []byte, b block) ([]byte, error) {
 	buf = slices.Grow(buf[:0], int(b.size))[:b.size]
 	if err := r.space.readAt(buf, b.offset); err != nil {
@@ -107,7 +107,8 @@ func decodeHeader(b []byte) (header, keyLen, valueLen int) {
 	return 1 + n + m, int(key), int(value)
 }
 
-// firstEndingFrom returns the first of some blocks whose upper bound is not less than key, or to.
+// firstEndingFrom returns the index of the first block in [from, to) whose upper bound is not less than key. It returns
+// the end of that range if there is none.
 func (r *Run) firstEndingFrom(from, to int, key []byte) int {
 	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(r.lasts[from+i], key) >= 0 })
 }
@@ -141,10 +142,10 @@ type Writer struct {
 	indexed   bool
 	blockSize int
 	buf       []byte
-	start     int    // of the open block in buf
-	part      int    // of the open block
+	start     int    // the offset in buf at which the open block starts
+	part      int    // the part that the open block belongs to
 	last      [2]int // where the last key begins and ends in buf
-	written   int    // how many blocks are in the file; the offsets of the others are in buf
+	written   int    // the number of blocks in the file; the offsets of later blocks refer to buf
 }
 
 // NewWriter returns a writer of a run that is only read from the start of a part.
@@ -191,7 +192,7 @@ func (w *Writer) Add(part int, e Entry) {
 	w.run.entries, w.run.bytes = w.run.entries+1, w.run.bytes+int64(len(e.Key)+len(e.Value))
 }
 
-// separator returns a copy of the shortest prefix of b that is greater than a, which is less than b.
+// separator returns a copy of the shortest prefix of b that is greater than a. It requires a < b.
 func separator(a, b []byte) []byte {
 	n := 0
 	for n < len(a) && a[n] == b[n] {

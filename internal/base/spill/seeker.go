@@ -15,16 +15,16 @@ import (
 type Seeker struct {
 	run      *Run
 	from, to int            // the blocks of the part
-	recent   []*loadedBlock // the latest first
-	last     int            // the position of the latest search in that block
+	recent   []*loadedBlock // the cached blocks, most recently used first
+	last     int            // the index in recent[0] at which the latest search ended
 	found    state.Write
 }
 
 // recentBlocks suffices for an operator that moves a few cursors through two maps. One call reads at most two blocks.
 const recentBlocks = 4
 
-// loadedBlock is a block with the positions of its entries. Slices in their place would keep the garbage collector busy,
-// because each join of a load reads all blocks of a shared index.
+// loadedBlock is a block with the positions of its entries. Storing slices instead of positions would keep the garbage
+// collector busy, because each join of a load reads all blocks of a shared index.
 type loadedBlock struct {
 	number  int
 	data    []byte
@@ -72,7 +72,8 @@ func (s *Seeker) Seek(key []byte) *state.Write {
 	return nil
 }
 
-// step moves to the result of Seek if that is the latest one or the write after it, as it is during a scan.
+// step is the fast path of Seek during a scan. If Seek would return the previous result or the write after it, step
+// moves there and returns true.
 func (s *Seeker) step(key []byte) bool {
 	if s.last == 0 {
 		return false
@@ -87,7 +88,7 @@ func (s *Seeker) step(key []byte) bool {
 	return false
 }
 
-// SeekBefore is Seek for the last write whose key is less than key.
+// SeekBefore returns the last write whose key is less than key, or nil.
 func (s *Seeker) SeekBefore(key []byte) *state.Write {
 	before := sort.Search(s.to-s.from, func(i int) bool { return bytes.Compare(s.run.firsts[s.from+i], key) >= 0 })
 	for at := s.from + before - 1; at >= s.from; at-- {
@@ -109,7 +110,8 @@ func (s *Seeker) writeAt(i int) *state.Write {
 	return &s.found
 }
 
-// search moves to the first write of a block whose key is not less than key, and returns the number of its writes.
+// search moves to the first write of a block whose key is not less than key, and returns the number of writes in the
+// block.
 func (s *Seeker) search(block int, key []byte) int {
 	i := slices.IndexFunc(s.recent, func(b *loadedBlock) bool { return b.number == block })
 	if i < 0 {

@@ -7,9 +7,9 @@ import "iter"
 type SortBuffer struct {
 	account Account
 	held    []partEntry
-	bytes   int // of held
+	bytes   int // the memory that the entries in held take
 	runs    []*Run
-	parts   int // one more than the highest
+	parts   int // one more than the highest part number
 }
 
 type partEntry struct {

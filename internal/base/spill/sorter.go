@@ -28,7 +28,7 @@ func inOrder(n int, partOf func(i int) int, entry func(i int) Entry) iter.Seq2[i
 		ends[part]++
 	}
 	at := 0
-	for part, count := range ends { // each becomes the start of its part, and its end in the next loop
+	for part, count := range ends { // turn the counts into start offsets; the next loop advances them to the ends
 		ends[part], at = at, at+count
 	}
 	order, index := make([]uint64, n), uint64(1)<<bits.Len(uint(n))-1
@@ -51,7 +51,8 @@ func inOrder(n int, partOf func(i int) int, entry func(i int) Entry) iter.Seq2[i
 	}
 }
 
-// Sorter sorts any number of entries by key, within one piece of memory. Entries with equal keys keep their order.
+// Sorter sorts any number of entries by key, within Space.Piece bytes of memory. Entries with equal keys keep their
+// order.
 type Sorter struct {
 	space   *Space
 	data    []byte

@@ -44,12 +44,13 @@ type Pool struct {
 	create func() (File, error)
 	held   *atomic.Int64 // see Sharing
 
-	mu     sync.Mutex // guards spaces; a leaf
+	mu     sync.Mutex // guards spaces; no other lock is taken under it
 	spaces map[*Space]bool
 }
 
 const (
-	// piecesPerProc divides the budget into the pieces that each running task may hold beyond it.
+	// piecesPerProc determines Space.Piece: the budget is divided into this many pieces for each concurrent task. A
+	// buffer may grow to one piece even if the budget is exhausted.
 	piecesPerProc = 16
 	maxPiece      = 8 << 20
 )
@@ -121,12 +122,12 @@ type Space struct {
 type storage struct {
 	pool    *Pool
 	group   any
-	pinned  *atomic.Int64 // by the whole group
+	pinned  *atomic.Int64 // the bytes that all spaces of the group have pinned
 	failure atomic.Pointer[error]
 
-	mu            sync.Mutex // guards the next three; a leaf
+	mu            sync.Mutex // guards the next three fields; no other lock is taken under it
 	held          int64
-	pinnedOnTrial int64 // by the trials that have not ended; not part of pinned
+	pinnedOnTrial int64 // the bytes that unfinished trials have pinned; not part of pinned
 	closed        bool
 
 	writing sync.Mutex // held while the file is created, extended or closed
@@ -382,7 +383,8 @@ func (s *Space) Ceiling() int64 {
 	return s.pool.limits.Ceiling
 }
 
-// Quarter returns a quarter of the budget. It bounds buffers that a batch has one of at a time, without an account.
+// Quarter returns a quarter of the budget. It is the limit for a buffer that has no Account because a batch uses only
+// one such buffer at a time.
 func (s *Space) Quarter() int {
 	if s == nil {
 		return math.MaxInt

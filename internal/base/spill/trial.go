@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// trialShare divides Limits.Ceiling into what all trials of a space may pin together.
+// All trials of a space together may pin 1/trialShare of Limits.Ceiling.
 const trialShare = 4
 
 var errTrialTooLarge = batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "spill",

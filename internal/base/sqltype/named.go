@@ -17,7 +17,7 @@ type definition struct {
 	name      string
 	base      string // the name without its schema
 	labels    []string
-	positions map[string]int // of the labels
+	positions map[string]int // the index of each label
 	encoded   string         // see encodeDefinition
 }
 

@@ -41,8 +41,8 @@ func BuiltIn(name string) (Type, bool) {
 	return Opaque(name), ok
 }
 
-// Name returns the name of the type, or of its elements, in PostgreSQL's catalog. That of an enum or an opaque type
-// begins with its schema, unless that is public.
+// Name returns the name of the type, or of its elements, in PostgreSQL's catalog. The name of an enum or an opaque type
+// begins with its schema, unless the schema is public.
 func (t Type) Name() string {
 	switch {
 	case t.isNamed():
@@ -82,7 +82,8 @@ func (t Type) Format() string {
 	return t.String()
 }
 
-// OID returns the type's OID. That of an enum or of an extension's type differs between databases, so they have text's.
+// OID returns the type's OID. The OIDs of enums and of extensions' types differ between databases, so it returns the
+// OID of text for them.
 func (t Type) OID() uint32 {
 	pair, ok := oids[t.Name()]
 	if !ok || t.Elem().IsEnum() {

@@ -22,15 +22,15 @@ type Type struct {
 	// Scale is the number of digits after the point. A numeric has one even if none was declared, or else Varying.
 	Scale int
 
-	definition *definition // of an enum or an opaque type
+	definition *definition // set only for an enum or an opaque type
 }
 
-// Varying is the Scale of a numeric whose values differ in theirs.
+// Varying is the Scale of a numeric whose values can have different scales.
 const Varying = -1
 
 // The types without modifiers.
 var (
-	Unknown     = Type{Kind: "unknown"} // of a string literal or NULL, until its use decides
+	Unknown     = Type{Kind: "unknown"} // the type of a string literal or NULL, until its context gives it one
 	Bool        = Type{Kind: "bool"}
 	Int2        = Type{Kind: "int2"}
 	Int4        = Type{Kind: "int4"}
@@ -58,12 +58,12 @@ var (
 
 // kindInfo describes a Kind. Within a category, a type converts implicitly to those of a higher rank.
 type kindInfo struct {
-	title     string // in messages
+	title     string // the type's name in messages
 	column    vec.Kind
 	category  string
 	rank      int
 	preferred bool // overload resolution favours it within its category
-	bits      int  // of a number
+	bits      int  // the width of an integer or a float
 	system    bool // see Type.IsSystem
 	reference bool // see Type.IsReference
 }
@@ -192,12 +192,12 @@ func (t Type) Decoded() vec.Type {
 	return t.Column()
 }
 
-// IsKey reports whether values are equal and ordered as their representations are.
+// IsKey reports whether comparing the stored representations of values gives SQL's equality and order.
 func (t Type) IsKey() bool {
 	return !t.Array && t != Interval && !t.IsDocument() && t != Scaled && !t.Is(Char) && !t.IsEnum()
 }
 
-// IsEqualityKey reports whether values are equal where their representations are.
+// IsEqualityKey reports whether values are equal in SQL exactly if their stored representations are equal.
 func (t Type) IsEqualityKey() bool { return t.IsKey() || t.IsEnum() || t.Is(Char) && t.Precision > 0 }
 
 // OfColumn returns the SQL type of a column of a YAML or Go pipeline.

@@ -17,7 +17,7 @@ func SameFamily(a, b Type) bool {
 	return a.Kind == b.Kind && (!a.IsOpaque() || a.Is(b))
 }
 
-// Holds reports whether t is of the family of u, and takes each of its values unchanged.
+// Holds reports whether t is in the same family as u, and can hold every value of u unchanged.
 func (t Type) Holds(u Type) bool {
 	if !SameFamily(t, u) {
 		return false
@@ -41,8 +41,8 @@ func (t Type) Holds(u Type) bool {
 // Exceeds reports whether t is of the family of u, and has values that u does not hold.
 func (t Type) Exceeds(u Type) bool { return SameFamily(t, u) && !u.Holds(t) }
 
-// Supersedes reports whether t is of the family of u, and queries can give other results if they read its values as u.
-// That is so if it exceeds u, and also if it computes or writes values in another way.
+// Supersedes reports whether t is in the same family as u, and queries can give different results if they read values
+// of t as u. That happens if t exceeds u, and also if t computes or writes values differently.
 func (t Type) Supersedes(u Type) bool {
 	if !u.Holds(t) {
 		return SameFamily(t, u)
@@ -54,7 +54,7 @@ func (t Type) Supersedes(u Type) bool {
 	case t.IsNumber():
 		return t.Kind != u.Kind || u.Scale != Varying && t.Scale != u.Scale
 	}
-	return t.Kind == "bpchar" && u.Precision > t.Precision // it would get more spaces
+	return t.Kind == "bpchar" && u.Precision > t.Precision // u would pad the values with more spaces
 }
 
 // wholeDigits returns the most digits that an exact number has before the point.

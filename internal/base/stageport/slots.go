@@ -1,6 +1,6 @@
 package stageport
 
-// Range holds the keys with From <= key < To. A nil bound is none.
+// Range holds the keys with From <= key < To. A nil bound means no limit.
 type Range struct{ From, To []byte }
 
 // Access says how the ranges of a SlotRead are read.

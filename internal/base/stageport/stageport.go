@@ -12,8 +12,8 @@ import (
 // State is a state of a staged store that its host takes over.
 type State[DB any] struct {
 	Store  DB
-	Name   string       // in Store. If that has no such state, the host gets an empty one.
-	Schema state.Schema // in the host
+	Name   string       // the state's name in Store; if Store lacks it, the host gets an empty state
+	Schema state.Schema // the state's schema in the host
 }
 
 // Watch reports the writes that separate successive snapshots of a store.

@@ -2,10 +2,10 @@ package staleness
 
 import "time"
 
-// Marks follows a consumer of a log. From the ends that the log had at some times, it finds the latest time up to which
-// the consumer has everything. The zero value is ready to use.
+// Marks tracks a consumer of a log. From timed samples of the log's end position, it finds the latest time up to which
+// the consumer has read everything. The zero value is ready to use.
 type Marks struct {
-	// Reached is that time, or zero. It never decreases.
+	// Reached is the time up to which the consumer has read everything, or zero. It never decreases.
 	Reached time.Time
 	pending []mark // ascending
 }
@@ -34,7 +34,8 @@ func (m *Marks) Add(end uint64, at time.Time) {
 	m.pending = append(m.pending, mark{end, at})
 }
 
-// Advance notes the position of the consumer, and reports whether that has reached every end.
+// Advance notes the position of the consumer, and reports whether it has reached every end position that was passed to
+// Add.
 func (m *Marks) Advance(position uint64) bool {
 	for len(m.pending) > 0 && m.pending[0].end <= position {
 		if at := m.pending[0].at; at.After(m.Reached) {

@@ -9,7 +9,7 @@ import (
 
 // Warning says that results may be wrong.
 type Warning struct {
-	Subject string // a run shows one warning for each
+	Subject string // a run shows one warning for each subject
 	Text    string
 	Remedy  phrase.Phrase
 }

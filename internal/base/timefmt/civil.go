@@ -27,7 +27,7 @@ func (c *civil) valid() bool {
 
 func isLeap(year int) bool { return year%4 == 0 && (year%100 != 0 || year%400 == 0) }
 
-// wall returns the seconds since 1970 that a clock in UTC shows c at.
+// wall returns c as seconds since 1970, reading its date and time as UTC.
 func (c *civil) wall() int64 {
 	// Years begin in March here, so that the leap day is the last one. The extra 400 years keep y positive.
 	y, m := int64(c.year)+400, int64(c.month)-3

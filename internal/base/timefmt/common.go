@@ -147,5 +147,6 @@ func (r *reader) zones(c *civil) {
 	r.space()
 }
 
-// isZoneName reports whether a word after an offset can be ignored. PostgreSQL writes BC there, which cannot.
+// isZoneName reports whether a word after an offset can be ignored. PostgreSQL writes BC there, which must not be
+// ignored.
 func isZoneName(w string) bool { return w == "" || len(w) > 2 && w[0] <= 'Z' }

@@ -43,7 +43,7 @@ var (
 	ErrNeedsZone   = errors.New("the field needs a zone")
 )
 
-// settingError is a reason for which a text was refused, and the kind of setting that would decide.
+// settingError is a reason for which a text was refused, and the kind of setting that would make it readable.
 type settingError struct {
 	reason string
 	needs  error

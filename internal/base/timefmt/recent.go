@@ -12,7 +12,7 @@ import (
 // previous one. The zero value is ready for use by one goroutine.
 type Recent struct {
 	known  bool
-	text   [2]uint64 // up to the minutes
+	text   [2]uint64 // the text of the previous timestamp, up to its minutes
 	minute int64     // in nanoseconds since 1970
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // LoadZone returns the zone with an IANA name such as Europe/Paris, or with a fixed offset such as +05:30. The rules of
-// a named zone come from the machine's database if it has one, as those of windows do.
+// a named zone come from the machine's database if it has one, just as for the time zone of a window.
 func LoadZone(name string) (*time.Location, error) {
 	var c civil
 	if r := (reader{name}); r.offset(&c) && r.done() {

@@ -23,14 +23,14 @@ const (
 	binTime        // zigzag varint, nanoseconds since 1970
 	binList        // number, values
 	binJSON        // length, bytes
-	binInteger     // a decimal follows, made as an integer beyond int64
+	binInteger     // an integer beyond int64, which follows as a decimal
 	binObject      // number, names and values in turn
 	binTimeWide    // era in one byte, then as binTime
 	binUnfit       // length, text: see UnfitError
 )
 
-// AppendBinary appends v in a compact form that DecodeBinary reads. Equal values of a kind have equal bytes, apart
-// from -0, which stays what it is; NaN is always the same.
+// AppendBinary appends v in a compact form that DecodeBinary reads. Equal values of a kind have equal bytes, apart from
+// -0, which keeps its sign. All NaNs have the same bytes.
 func AppendBinary(dst []byte, v Value) []byte {
 	switch v.kind {
 	case Null:

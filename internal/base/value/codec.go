@@ -141,10 +141,10 @@ type field struct {
 	kind  mem.Kind
 	null  nullability
 	index []int        // the path through embedded structs; empty for the whole value
-	typ   reflect.Type // of the value itself: of X for *X and {V X; Valid bool}
+	typ   reflect.Type // the type without its nullable wrapper: X for *X and {V X; Valid bool}
 }
 
-// kindJSON is the kind of a field that is no scalar, and so is kept as JSON text.
+// kindJSON is the kind of a field that is not a scalar, and so is kept as JSON text.
 const kindJSON = mem.None
 
 // column returns the type of a column as state.Column names it.
@@ -364,7 +364,7 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 			dst = AppendKeyNull(dst)
 			continue
 		}
-		if s.Kind() == mem.String { // most common by far, and so spared the jump table
+		if s.Kind() == mem.String { // the most common kind by far, so it bypasses the switch
 			dst = AppendKeyString(dst, s.Text())
 			continue
 		}
@@ -507,7 +507,7 @@ func (l *layout) decode(b []byte, whole reflect.Value, next func([]byte) (Value,
 
 var errKind = errors.New("another type is stored here")
 
-// store sets target, which is the field and zero, to v.
+// store writes v to target, which is the field's variable and must hold the zero value.
 func (f *field) store(target reflect.Value, v Value) error {
 	if v.IsNull() {
 		if f.null != never || f.kind == mem.Time || f.kind == kindJSON {
@@ -574,7 +574,7 @@ func (f *field) store(target reflect.Value, v Value) error {
 	return fmt.Errorf("%w: %s, not %s", errKind, v.kind, f.typ)
 }
 
-// storeInteger sets an integer field; false if v is no integer or doesn't fit.
+// storeInteger sets an integer field. It returns false if v is not an integer or does not fit.
 func (f *field) storeInteger(target reflect.Value, v Value) bool {
 	if !v.IsInteger() {
 		return false

@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/mem"
 )
 
-// ErrCorrupt is what errors of the decoders wrap.
+// ErrCorrupt is wrapped by the errors of the decoders.
 var ErrCorrupt = errors.New("damaged value")
 
 func corrupt(format string, args ...any) error {
@@ -159,7 +159,7 @@ func canonical(v Value) (_ Value, changed bool) {
 	return v, changed
 }
 
-// AppendKeyNull appends null as AppendKey does; so do the following for their kinds.
+// AppendKeyNull appends null as AppendKey does. The functions below do the same for the other kinds.
 func AppendKeyNull(dst []byte) []byte { return append(dst, keyNull) }
 
 // AppendKeyBool appends a bool.
@@ -201,7 +201,7 @@ func AppendKeyInstant(dst []byte, t Instant) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, tag, byte(t.Era)), uint64(t.Nanos)^1<<63)
 }
 
-// AppendKeyFloat appends a float. All NaNs are one.
+// AppendKeyFloat appends a float. All NaNs have the same key.
 func AppendKeyFloat(dst []byte, f float64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, keyFloat), sortableBits(f))
 }
@@ -260,7 +260,7 @@ func appendEscaped(dst, s []byte) []byte {
 	}
 }
 
-// appendKeyWide appends an integer of 128 bits that is no int64.
+// appendKeyWide appends an integer of 128 bits that does not fit an int64.
 func appendKeyWide(dst []byte, d decimal.Decimal) []byte {
 	biased, ok := biased128(d)
 	if !ok {
@@ -274,8 +274,8 @@ func appendKeyWide(dst []byte, d decimal.Decimal) []byte {
 	return append(append(dst, tag), biased.FillBytes(b[:])...)
 }
 
-// biased128 returns d + 2^127, which makes the order of signed integers that of unsigned bytes; ok = false if d is
-// no signed integer of 128 bits.
+// biased128 returns d + 2^127, so that signed integers sort as their unsigned bytes do. ok is false if d is not a
+// signed 128-bit integer.
 func biased128(d decimal.Decimal) (i *big.Int, ok bool) {
 	if i, ok = d.BigInt(); !ok {
 		return nil, false
@@ -284,8 +284,8 @@ func biased128(d decimal.Decimal) (i *big.Int, ok bool) {
 	return i, i.Sign() >= 0 && i.BitLen() <= 128
 }
 
-// AppendKeyDecimal appends a decimal: its sign, the exponent of 0.ddd * 10^exponent, the digits in pairs, an end. All
-// behind the sign is inverted for negative numbers.
+// AppendKeyDecimal appends a decimal: its sign, the exponent of 0.ddd * 10^exponent, the digits in pairs, and a
+// terminator. All bytes after the sign are inverted for negative numbers.
 func AppendKeyDecimal(dst []byte, d decimal.Decimal) []byte {
 	dst = append(dst, keyDecimal)
 	if d.IsZero() {

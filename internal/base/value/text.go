@@ -196,9 +196,9 @@ func AppendJSONInt(dst []byte, i int64) []byte {
 	}
 	// Three rounds split the number into halves, until each byte has one digit. The first digit is the lowest byte.
 	x := uint64(i)/10000 | uint64(i)%10000<<32
-	high := x * 10486 >> 20 & 0x0000007f0000007f // by 100
+	high := x * 10486 >> 20 & 0x0000007f0000007f // divides by 100
 	x = high | (x-100*high)<<16
-	high = x * 103 >> 10 & 0x000f000f000f000f // by 10
+	high = x * 103 >> 10 & 0x000f000f000f000f // divides by 10
 	x = high | (x-10*high)<<8
 	zeros := bits.TrailingZeros64(x|1<<56) / 8
 	binary.LittleEndian.PutUint64(dst[at:at+8], (x+ones*'0')>>(8*zeros&63))
@@ -206,7 +206,7 @@ func AppendJSONInt(dst []byte, i int64) []byte {
 }
 
 // AppendJSONString is AppendJSON for a string that is not JSON text. It copies the string as it checks it, and starts
-// over if that needs an escape.
+// over if the string needs an escape.
 func AppendJSONString(dst, s []byte) []byte {
 	le := binary.LittleEndian
 	n := len(s)
@@ -245,7 +245,7 @@ func AppendJSONString(dst, s []byte) []byte {
 	return dst
 }
 
-// appendQuoted appends s as a JSON string. Only what must be escaped is.
+// appendQuoted appends s as a JSON string. It escapes only the characters that JSON requires it to.
 func appendQuoted(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0

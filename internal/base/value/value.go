@@ -55,7 +55,7 @@ func (k Kind) String() string {
 // decimal's coefficient; or it refers to the bytes, the elements, or a wide decimal.
 type Value struct {
 	ref  mem.Ref[Value, decimal.Decimal] // forbids ==, which would compare addresses
-	exp  int32                           // of a small decimal; the era of a timestamp
+	exp  int32                           // the exponent of a small decimal, or the era of a timestamp
 	kind Kind
 	raw  bool // the JSON form is the text itself, without quotes: an integer beyond int64, or JSON text
 }
@@ -222,9 +222,9 @@ func (v Value) Clone() Value {
 	return v
 }
 
-// Compare orders all values: -1, 0 or 1. Null comes first, then by kind. Numbers of all kinds compare by what they
-// are, exactly: 2 equals 2.0 and -0 equals 0; NaN equals itself and comes after all other numbers. Strings
-// and bytes compare byte by byte, lists element by element, objects member by member.
+// Compare orders all values: -1, 0 or 1. Null comes first, then by kind. Numbers of all kinds compare by their exact
+// numeric value: 2 equals 2.0 and -0 equals 0; NaN equals itself and comes after all other numbers. Strings and bytes
+// compare byte by byte, lists element by element, objects member by member.
 func Compare(a, b Value) int {
 	if a.kind != b.kind {
 		if a.number() && b.number() {

@@ -14,9 +14,9 @@ import (
 )
 
 // Wire encodes a Go type so that a value can be handed from one task to another, in the form of AppendBinary: structs,
-// slices and arrays are lists, a map is a list of keys and values by encoded key, nil is null. Decode(Append(x)) is x, apart from
-// what no value of the type can be told apart by: times are UTC and without a monotonic part, all NaN are one. Equal values
-// have equal bytes, as far as the types' own marshalers give equal bytes. It is safe for use by many goroutines at once.
+// slices and arrays are lists, a map is a list of keys and values by encoded key, nil is null. Decode(Append(x)) is x,
+// except that times come back in UTC without a monotonic reading, and all NaNs become the same NaN. Equal values have
+// equal bytes, as far as the types' own marshalers give equal bytes. It is safe for use by many goroutines at once.
 type Wire[T any] struct{ w *AnyWire }
 
 // WireOf returns the codec of T: scalars as in KeyOf, structs of exported fields (a `trident:"-"` tag leaves a field out, which
@@ -30,8 +30,8 @@ func WireOf[T any]() (*Wire[T], error) {
 	return &Wire[T]{w}, nil
 }
 
-// Append appends the encoded *t. Only a value that can't be held is an error: a time outside the years 1 to 9999, pointers in a
-// circle, one that its own marshaler refuses.
+// Append appends the encoded *t. It fails only for a time outside the years 1 to 9999, a cycle of pointers, or a value
+// whose own marshaler fails.
 func (c *Wire[T]) Append(dst []byte, t *T) ([]byte, error) {
 	return c.w.Append(dst, t)
 }
@@ -73,7 +73,7 @@ type wire struct {
 }
 
 type wireCompiler struct {
-	types map[reflect.Type]*wire // those under construction included
+	types map[reflect.Type]*wire // the compiled types, including those still being compiled
 }
 
 // compile compiles t, which lies at path within the outermost type.

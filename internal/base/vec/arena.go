@@ -11,7 +11,7 @@ const arenaChunk = 64 << 10
 
 // Arena hands out bytes and values that live until its next Reset. The zero value is ready for use.
 type Arena struct {
-	chunks [][]byte // all of them; those before current are full
+	chunks [][]byte // all blocks; those before current are full
 	cur    int
 	values []value.Value // the latest block of values
 }
@@ -28,7 +28,7 @@ func (a *Arena) Reset() {
 	a.values = a.values[:0]
 }
 
-// Alloc returns n bytes whose content is undefined. Their capacity ends with them.
+// Alloc returns n bytes whose content is undefined. The slice has no spare capacity.
 func (a *Arena) Alloc(n int) []byte {
 	for ; a.cur < len(a.chunks); a.cur++ {
 		if c := a.chunks[a.cur]; cap(c)-len(c) >= n {

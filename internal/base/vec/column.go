@@ -85,7 +85,7 @@ func resize[T any](s []T, n int) []T {
 	return s[:n]
 }
 
-// grow returns s one longer, its content kept.
+// grow extends s by one element, and keeps its content.
 func grow[T any](s []T) []T {
 	var zero T
 	return append(s, zero)

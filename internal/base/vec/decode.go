@@ -18,7 +18,7 @@ type UnfitRows []Unfit
 func (u UnfitRows) Error() string { return u[0].Err.Error() }
 func (u UnfitRows) Unwrap() error { return u[0].Err }
 
-// take adds row i of a column if err is about an unfit value, and reports whether it is.
+// take reports whether err is about an unfit value. If so, it adds row i to u and makes that row of c null.
 func (u *UnfitRows) take(c *Column, i int, err error) bool {
 	unfit, is := errors.AsType[*value.UnfitError](err)
 	if is {
@@ -36,8 +36,8 @@ func (u UnfitRows) result() (failed int, _ error) {
 	return int(u[0].Row), u
 }
 
-// Decode makes c the first values of rows in the row encoding, and advances each row past its value. Strings refer to
-// the rows. If it fails, it returns the index of the row. The error for unfit values is an UnfitRows.
+// Decode fills c with the first value of each row, which is in the row encoding, and advances each row past its value.
+// Strings refer to the rows. If it fails, it returns the index of the row. The error for unfit values is an UnfitRows.
 func (c *Column) Decode(t Type, rows [][]byte) (failed int, err error) {
 	c.Reset(t, len(rows))
 	var unfit UnfitRows

@@ -34,7 +34,7 @@ func (k Kind) String() string { return kindNames[k] }
 // Type is a column's type. Types are compared with ==.
 type Type struct {
 	Kind Kind
-	Elem Kind // of a List; a list of lists has Any. Null otherwise, and for a list known to be empty
+	Elem Kind // the kind of a List's elements: Any for nested lists, Null for a non-list or a list known to be empty
 }
 
 // ListOf is the type of lists of elem.

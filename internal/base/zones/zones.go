@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	loaded sync.Map // of *time.Location, by name
+	loaded sync.Map // maps a zone's name to its *time.Location
 	count  atomic.Int64
 )
 
@@ -36,7 +36,7 @@ func Load(name string) (*time.Location, error) {
 // Count returns the number of zones that the process has loaded.
 func Count() int64 { return count.Load() }
 
-// Loaded returns their names, sorted.
+// Loaded returns the names of the zones that the process has loaded, sorted.
 func Loaded() (names []string) {
 	for name := range loaded.Range {
 		names = append(names, name.(string))

@@ -17,16 +17,16 @@ import (
 type Offer struct {
 	// Checked means that the worker's pipeline fits the stored one. Only then does it count for a waiting version.
 	Checked bool
-	// Unfit means that the worker cannot work because of its own disk, or hangs. It gets nothing while another worker of
-	// its version can work.
+	// Unfit means that the worker cannot work because of its own disk, or hangs. It gets no work while another worker
+	// of its version can work.
 	Unfit bool
-	// Failing means that the worker cannot work for a reason that others may share, such as an unreachable source. It gets
-	// nothing while at most half of its version's fit workers are failing, so an outage never moves all slots to the first
-	// worker that recovers. It has no influence on which version runs.
+	// Failing means that the worker cannot work for a reason that others may share, such as an unreachable source. It
+	// gets no work while at most half of its version's fit workers are failing, so an outage never moves all slots to
+	// the first worker that recovers. It has no influence on which version runs.
 	Failing bool
 }
 
-// Standing is the place of a worker's version in its cluster.
+// Standing is the status of a worker's version in its cluster.
 type Standing uint8
 
 // The standings.
@@ -41,14 +41,14 @@ const (
 // Verdict is the result of an election.
 type Verdict struct {
 	Term      uint64 // grows with each change of Version
-	Version   string // the one that runs
+	Version   string // the version that runs
 	Successor string // empty if there is none
 }
 
 // Candidate is what an election knows of a process. The group stores nothing, so candidates carry the last verdict.
 type Candidate struct {
-	Process uint64 // random
-	Seq     uint64 // of several descriptions of a process, the one with the highest counts
+	Process uint64 // a random ID of the process
+	Seq     uint64 // if a process is described several times, the highest Seq wins
 	Version string
 	Offer
 	Memo  string // see Fabric.SetMemo
@@ -81,7 +81,7 @@ func (c *Candidate) Hear(v Verdict) {
 	c.Heard, c.Ran = v, c.Ran || v.Version == c.Version
 }
 
-// Standing returns the place of the candidate's version. It is Running before the first verdict.
+// Standing returns the status of the candidate's version. It is Running before the first verdict.
 func (c *Candidate) Standing() Standing {
 	switch v := c.Heard; {
 	case v.Term == 0, v.Version == c.Version && v.Successor == "":
@@ -100,7 +100,7 @@ func (c *Candidate) Standing() Standing {
 type party struct {
 	version                        string
 	all, fit, checked, challengers int // each is a subset of the one before
-	failing                        int // of those that are fit
+	failing                        int // the number of fit workers that are failing
 }
 
 // employs reports whether a candidate gets work while the party's version runs.

@@ -49,9 +49,9 @@ type Versioned interface {
 	// SetMemo stores a short text. The processes of the same version that have none get it with the next rebalance, and
 	// before they get the journal's lock. It thus lasts for as long as that version has a member.
 	SetMemo(string)
-	// Memo returns that text, or "". It does no I/O.
+	// Memo returns the text of SetMemo, or "". It does no I/O.
 	Memo() string
-	// Standing returns the place of the process's version, without I/O. Member.Changed reports a change.
+	// Standing returns the status of the process's version, without I/O. Member.Changed reports a change.
 	Standing() Standing
 	// Yield lets the successor take over, if the standing is Leaving. It does not block.
 	Yield()

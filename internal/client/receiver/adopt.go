@@ -4,7 +4,7 @@ package receiver
 type Adoption struct {
 	Source string `json:"source"`
 	Column string `json:"column"`
-	// Type is the server's, as sqltype.Type.Encode writes it.
+	// Type is the server's type, as sqltype.Type.Encode writes it.
 	Type string `json:"type"`
 	// Nullable lifts a declared NOT NULL.
 	Nullable bool `json:"nullable,omitempty"`

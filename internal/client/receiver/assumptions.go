@@ -9,7 +9,7 @@ type Assumptions struct {
 	Complete bool
 	// ReadWhole has the queries that read whole rows, as in to_jsonb(t). Each is a label such as "view best".
 	ReadWhole []string
-	// ReadInOrder has those that also depend on Order, which lists the declared columns.
+	// ReadInOrder has the queries of ReadWhole that also depend on Order, which lists the declared columns.
 	ReadInOrder, Order []string
 	// ReadByPosition has the queries that find columns by their positions in Order.
 	ReadByPosition []string
@@ -35,7 +35,7 @@ type Composite struct {
 type Field struct {
 	Name      string
 	Type      sqltype.Type
-	Composite *Composite // of its type or its elements, or nil
+	Composite *Composite // the composite type of the field or of its elements, or nil
 }
 
 // Locale describes the time zone and the case rules of a file.
@@ -48,11 +48,11 @@ type Locale struct {
 	LibcCase bool
 	// These describe the queries that read the table and depend on the setting. Their first call is costly.
 	ZoneReaders, CaseReaders func() []string
-	// Approximate describes those that use a case rule of ICU which the pipeline does not have exactly.
+	// Approximate describes the queries that use a case rule of ICU which the pipeline does not have exactly.
 	Approximate []string
-	// CaseUsers describes those that use the case rules of any collation.
+	// CaseUsers describes the queries that use the case rules of any collation.
 	CaseUsers []string
-	// StyleReaders describes those that depend on one of Difference.Styles.
+	// StyleReaders describes the queries that depend on one of Difference.Styles.
 	StyleReaders func(style string) []string
 	// SetsStyle reports whether the file has a setting such as datestyle.
 	SetsStyle func(setting string) bool

@@ -12,14 +12,14 @@ type Namesake struct {
 	Function bool // it stands for all overloads of the name
 	// Digest identifies its definition in the file, apart from spacing and comments.
 	Digest string
-	// Affects names the views and sinks whose rows depend on it. A view is among its own.
+	// Affects names the views and sinks whose rows depend on it. For a view, the list includes the view itself.
 	Affects []string
 	// Matches reports whether the file is known to compute the same as a definition of the server: the query of a view,
 	// or the statements that create a function. It is costly, and safe for concurrent use.
 	Matches func(definition string) bool
 }
 
-// Label names it, as in "view revenue".
+// Label names the view or function, as in "view revenue".
 func (n Namesake) Label() string {
 	if n.Function {
 		return "function " + n.Name.String()

@@ -26,8 +26,8 @@ type Known struct {
 	// Running says that a process runs the pipeline. Subscription then replaces Saved, and is empty if it has none.
 	Running      bool
 	Subscription string
-	// Outdated says that the receiver may be further than that: another process may use the same journal, or the one
-	// that runs is not ready.
+	// Outdated says that the receiver may have advanced beyond what the other fields say: another process may use the
+	// same journal, or the running process is not ready.
 	Outdated bool
 }
 

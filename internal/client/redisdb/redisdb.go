@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
-// connectTimeout bounds the making of a connection.
+// connectTimeout limits the time to establish a connection.
 const connectTimeout = 10 * time.Second
 
 // go-redis logs to standard error. Everything of importance is also returned as an error.
@@ -49,7 +49,7 @@ func Open(url, passwordFile string) (*DB, error) {
 		return nil, configError("keep one of them", "password_file: the URL has a password, too")
 	}
 	if u.TLSConfig != nil {
-		u.TLSConfig.ServerName = "" // that of whichever node is dialled
+		u.TLSConfig.ServerName = "" // use the name of whichever node is dialled
 	}
 	credentials := func(context.Context) (user, password string, err error) {
 		if passwordFile == "" {

@@ -12,7 +12,7 @@ const (
 	SinkZone = "sink-zone"
 )
 
-// OutdatedWarning is logged for a sink that does without one of them.
+// OutdatedWarning is logged for a sink that runs without one of the corrections above.
 const OutdatedWarning = "this release corrects the rows that a sink writes; the pipeline keeps computing them the old way " +
 	"until it is migrated"
 

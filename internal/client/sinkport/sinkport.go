@@ -40,7 +40,7 @@ type Form struct {
 	WiderKey bool `json:"-"`
 	// Zone is the pipeline's time zone, if the destination may need times converted to another type.
 	Zone string `json:"zone,omitempty"`
-	// Outdated says that the sink does without the corrections SinkKeys and SinkZone.
+	// Outdated says that the sink runs without the corrections SinkKeys and SinkZone.
 	Outdated bool `json:"outdated,omitempty"`
 }
 
@@ -75,7 +75,7 @@ type Type struct {
 	Scale  int  `json:"scale,omitempty"`
 }
 
-// Column is one that a change of the pipeline adds to a sink, or gives another type.
+// Column is a column that an edit of the pipeline adds to a sink, or whose type the edit changes.
 type Column struct {
 	Name    string
 	Type    Type

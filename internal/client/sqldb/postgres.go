@@ -21,7 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
-// connectTimeout bounds the making of a connection, unless the URL says otherwise.
+// connectTimeout limits the time to establish a connection, unless the URL says otherwise.
 const connectTimeout = 10 * time.Second
 
 // OpenPostgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection
@@ -219,7 +219,7 @@ func explainPostgres(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, reme
 	const transient, permanent = batch.Transient, batch.Permanent
 	const remedyTrigger = "correct the value, or the trigger that refuses it"
 	class := pe.Code[:min(len(pe.Code), 2)]
-	// A trigger can raise any code. Only those that ask for another attempt get one.
+	// A trigger can raise any code. Only the codes of temporary failures are retried.
 	retry := pe.Code == "55P03" || slices.Contains([]string{"08", "40", "53", "57", "58"}, class)
 	if pe.Routine == "exec_stmt_raise" && !retry {
 		return permanent, batch.CodeBadRecord, remedyTrigger

@@ -1,5 +1,5 @@
-// Package sqldb connects to SQL databases so that a batch can be written in one transaction of theirs, and says of each failure whether
-// another attempt may succeed.
+// Package sqldb connects to SQL databases so that a batch can be written in one database transaction, and classifies
+// each failure as transient or permanent.
 //
 // Nothing is kept in a session: no prepared statements, no settings outside a transaction. Connections to PostgreSQL may therefore go
 // through a pooler that gives each transaction another server connection. No error holds a password.
@@ -36,7 +36,7 @@ type Queryer interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// Column of a table.
+// Column describes a column of a table.
 type Column struct {
 	Name     string
 	Type     string // as the database writes it
@@ -55,7 +55,7 @@ type Column struct {
 // BaseType returns the type of the column's values: Base, or else Type.
 func (c Column) BaseType() string { return cmp.Or(c.Base, c.Type) }
 
-// DB is a database. Close it.
+// DB is a database. The caller must close it.
 type DB struct {
 	*sql.DB
 	Dialect

@@ -52,7 +52,7 @@ func clip(data []byte) string {
 	return string(data)
 }
 
-// integer returns a field that must be an integer of at least least.
+// integer returns a field that must be an integer and not less than the argument least.
 func (o object) integer(name string, least int64) (int64, error) {
 	v, ok := o[name]
 	if !ok {
@@ -100,7 +100,7 @@ func next(last int64) (int64, error) {
 	return last + 1, nil
 }
 
-// partitionDir reads the name of storm-kafka's node of a partition (class Partition, getId): partition_3.
+// partitionDir parses the name of a partition's znode in storm-kafka, such as partition_3 (class Partition, getId).
 func partitionDir(name string) (int32, bool) {
 	digits, ok := strings.CutPrefix(name, "partition_")
 	if !ok {

@@ -15,16 +15,16 @@ type Position struct {
 	Topic     string
 	Partition int32
 	Next      int64 // the offset to be processed next
-	// From is where that was found: the path of a node, a line of a file.
+	// From says where the position was found: the path of a znode, or a line of a file.
 	From string
-	// Txid is the Trident transaction that Next was taken from; 0 where there are none.
+	// Txid is the Trident transaction that Next was taken from, or 0 if there are no transactions.
 	Txid int64
 	// Stream is the name of the Trident stream that read the partition, or empty.
 	Stream string
-	// Current is the first transaction of the partition's Trident stream that is not known to have committed. The values
-	// of that stream's states are judged by it. It is 0 where there are no transactions.
+	// Current is the first transaction of the partition's Trident stream that is not known to have committed.
+	// Format.Settle needs it for the values of that stream's states. It is 0 where there are no transactions.
 	Current int64
-	// Topology names who wrote it, as far as that is known.
+	// Topology names the topology that wrote the position, if it is known.
 	Topology string
 }
 

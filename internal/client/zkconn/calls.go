@@ -14,7 +14,7 @@ import (
 
 // call is one request.
 type call struct {
-	name  string // of the operation
+	name  string // the name of the operation
 	path  string // including the chroot
 	right string // the permission that the request needs, and on which znode
 	write bool
@@ -28,7 +28,7 @@ func InSession(ctx context.Context, number uint64) context.Context {
 	return context.WithValue(ctx, sessionKey{}, number)
 }
 
-// full is the path from the root.
+// full returns p with the chroot in front of it.
 func (c *Conn) full(p string) string {
 	if c.cfg.Chroot == "" {
 		return p

@@ -46,7 +46,8 @@ var serverErrors = map[int]failure{
 // they never wait for a probe.
 const smallRequest = 256
 
-// classify names the error of a call that was sent on l, and reports whether repeating the call is safe. l may be nil.
+// classify adds a code to the error of a call that was sent on l, and reports whether repeating the call is safe. l may
+// be nil.
 func (c *Conn) classify(ctx context.Context, op call, g *generation, l *line, err error) (again bool, named error) {
 	if bad, ok := errors.AsType[*culprit](err); ok {
 		op.path = bad.path

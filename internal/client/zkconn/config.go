@@ -27,7 +27,7 @@ type Config struct {
 	// Chroot is the path below which everything lies; empty, or "/a/b". MakePath creates it.
 	Chroot         string
 	SessionTimeout time.Duration // as requested; the server may grant another value
-	ConnectTimeout time.Duration // of one connection, with its handshake
+	ConnectTimeout time.Duration // the time limit for one connection, including its handshake
 	// CallTimeout bounds each call, waiting for a connection included.
 	CallTimeout time.Duration
 	// MaxBytes limits the size of a request. A larger one fails with CodeZKTooLarge without being sent, because the

@@ -57,8 +57,8 @@ type Session struct {
 	Number  uint64
 	ID      int64
 	State   State
-	Since   time.Time // of State
-	Server  string    // the one that it is connected with, or was last
+	Since   time.Time // when the session entered State
+	Server  string    // the connected server, or the last server that was connected
 	Timeout time.Duration
 	// LastHeard is when anything last came from a server.
 	LastHeard time.Time
@@ -87,7 +87,7 @@ type Conn struct {
 	now    func() time.Time
 	ctx    context.Context //nolint:containedctx // the Conn's own life
 	cancel context.CancelFunc
-	places chan struct{} // one for each call under way
+	places chan struct{} // a semaphore with one element for each call in progress
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
@@ -97,9 +97,9 @@ type Conn struct {
 	changed  chan struct{} // closed at each change of State or session
 	renewed  chan struct{} // see Renewed
 	watchers map[chan Session]struct{}
-	failures map[string]*failure // of each server since the last connection
-	aside    map[string]*failure // of servers that couldn't be used when the last connection was made, or whose name isn't known
-	loss     *failure            // why the last line ended
+	failures map[string]*failure // each server's latest failure since the last connection
+	aside    map[string]*failure // the failures from before the last connection, and those of name lookups
+	loss     *failure            // why the last connection ended
 	down     time.Time           // since when there has been no connection
 	first    int                 // the server to begin with
 	known    map[string]bool     // servers that have given us a session
@@ -111,7 +111,7 @@ type generation struct {
 	ctx    context.Context //nolint:containedctx // the client's own life
 	cancel context.CancelFunc
 	hosts  *hosts
-	number uint64        // of its session, 0 before it has one; under Conn.mu
+	number uint64        // the number of its session, or 0 before it has one; guarded by Conn.mu
 	done   chan struct{} // closed when the library's goroutines have ended
 }
 
@@ -224,7 +224,7 @@ func (c *Conn) open() {
 	g := &generation{hosts: &hosts{servers: c.cfg.Servers, now: c.now, soon: c.cfg.quick, next: c.first}, done: make(chan struct{})}
 	g.ctx, g.cancel = context.WithCancel(c.ctx)
 	c.gen = g
-	const bufferRoom = 64 << 10 // around a request of MaxBytes
+	const bufferRoom = 64 << 10 // the buffer's extra room beyond a request of MaxBytes
 	client, events, err := zk.Connect(c.cfg.Servers, c.cfg.requestedTimeout(),
 		zk.WithHostProvider(g.hosts),
 		zk.WithDialer(func(_, server string, _ time.Duration) (net.Conn, error) { return c.dial(g, server) }),
@@ -239,12 +239,12 @@ func (c *Conn) open() {
 	g.zk = client
 	c.wg.Go(func() {
 		defer close(g.done)
-		for range events { // it ends when the library's goroutines have
+		for range events { // the channel closes when the library's goroutines have ended
 		}
 	})
 }
 
-// dial makes a line for the client of a session.
+// dial opens a connection to a server for the client of a session.
 func (c *Conn) dial(g *generation, server string) (net.Conn, error) {
 	deadline := time.Now().Add(c.cfg.ConnectTimeout)
 	ctx, cancel := context.WithDeadline(g.ctx, deadline)
@@ -277,7 +277,7 @@ func (c *Conn) failed(g *generation, server string, f *failure) {
 	c.failures[server] = f
 }
 
-// connected notes that a line has a session.
+// connected records that the server has granted a session on the connection l.
 func (c *Conn) connected(l *line, id int64, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -338,7 +338,7 @@ func (c *Conn) heard(l *line, now, confirmed time.Time) {
 	c.confirm(confirmed)
 }
 
-// lost notes that a line has ended.
+// lost records that the connection l has ended.
 func (c *Conn) lost(l *line, f *failure) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -446,7 +446,7 @@ func (c *Conn) Watch() (sessions <-chan Session, stop func()) {
 	}
 }
 
-// Identity returns whom the servers take this session for: "digest user app", for example.
+// Identity describes the identity with which the session authenticates, such as "digest user app".
 func (c *Conn) Identity() string {
 	if c.cfg.User != "" {
 		return "digest user " + c.cfg.User

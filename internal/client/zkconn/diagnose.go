@@ -30,7 +30,7 @@ type Report struct {
 // Server is what one server answered.
 type Server struct {
 	Address  string   // host:port, as in the settings
-	Resolved []string // of the host's name
+	Resolved []string // the addresses that the host's name resolves to
 	// Err is why the server did not grant an authenticated session, or nil.
 	Err *batch.Error
 	// Took is how long the session and one read took.
@@ -38,13 +38,13 @@ type Server struct {
 	// Granted is the session timeout that the server grants.
 	Granted time.Duration
 
-	// What the server says of itself; empty where the word srvr isn't allowed.
+	// These fields come from the server's answer to the command srvr. They are empty if that command is not allowed.
 	Version     string
 	Mode        string  // standalone, leader, follower, observer
 	Latency     float64 // mean over all requests since it started, in milliseconds
-	Outstanding int64   // requests that wait
+	Outstanding int64   // the number of queued requests
 	Connections int64
-	Zxid        int64 // of the last transaction that it has applied
+	Zxid        int64 // the ID of the last transaction that the server has applied
 }
 
 // Limits from which a server counts as overloaded.
@@ -53,7 +53,7 @@ const (
 	longLatency     = 100.0 // milliseconds
 )
 
-// Diagnose probes all listed servers concurrently, with a short session and the word srvr. It changes nothing.
+// Diagnose probes all listed servers concurrently, with a short session and the command srvr. It changes nothing.
 func Diagnose(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.complete(); err != nil {
 		return Report{}, err
@@ -74,7 +74,7 @@ func Diagnose(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// Diagnose asks the servers of the Conn's list, as the function does.
+// Diagnose calls the function Diagnose with the Conn's configuration.
 func (c *Conn) Diagnose(ctx context.Context) (Report, error) { return Diagnose(ctx, c.cfg) }
 
 func ask(ctx context.Context, cfg *Config, address string) (s Server, members []string) {
@@ -214,7 +214,7 @@ func (s Server) findings(others bool) []doctor.Finding {
 	if s.Err != nil {
 		f := doctor.Finding{Level: doctor.Error, Subject: subject, Code: s.Err.Code, Text: strings.TrimPrefix(s.Err.Err.Error(), s.Address+" "), Remedy: s.Err.Remedy}
 		if others && s.Err.Code != batch.CodeZKNotZK && s.Err.Code != batch.CodeZKNoAuth {
-			f.Level = doctor.Warn // we work with the others
+			f.Level = doctor.Warn // the client can use the other servers
 		}
 		return []doctor.Finding{f}
 	}
@@ -245,7 +245,7 @@ func (s Server) findings(others bool) []doctor.Finding {
 	return out
 }
 
-// ensemble judges the number of servers.
+// ensemble returns the findings about the number of servers.
 func (r Report) ensemble() []doctor.Finding {
 	warn := func(format string, args ...any) doctor.Finding {
 		return doctor.Finding{

@@ -30,12 +30,12 @@ const probeLimit = time.Second
 type hosts struct {
 	servers []string
 	now     func() time.Time
-	soon    time.Duration // quickLine
+	soon    time.Duration // quickLine, unless a test replaces it
 
 	mu    sync.Mutex
 	next  int
-	tries int // in a row without a session
-	quick int // lines in a row that ended soon
+	tries int // the number of consecutive attempts without a session
+	quick int // the number of consecutive connections that ended within soon
 	since time.Time
 	shut  bool
 }
@@ -222,7 +222,7 @@ func word(ctx context.Context, cfg *Config, server, word string, limit time.Dura
 	return string(answer), nil
 }
 
-// isKafka asks for the versions that a Kafka broker speaks.
+// isKafka reports whether a server answers Kafka's ApiVersions request.
 func isKafka(ctx context.Context, cfg *Config, server string) bool {
 	conn, f := connect(ctx, cfg, server)
 	if f != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Numbers of ZooKeeper's protocol that the line itself has to do with.
+// The constants of ZooKeeper's protocol that the type line uses.
 const (
 	xidEvent = -1 // a frame that answers no request
 	xidAuth  = -4
@@ -42,7 +42,7 @@ type line struct {
 	owner    *Conn
 	gen      *generation
 	server   string
-	deadline time.Time // of the handshake
+	deadline time.Time // the deadline of the handshake
 
 	// These belong to the library's goroutine that connects, which uses them before it starts its reader and its
 	// writer.
@@ -60,9 +60,9 @@ type line struct {
 	forget func() bool
 
 	mu      sync.Mutex    // may be taken under Conn.mu, not the other way round
-	sent    []time.Time   // of the requests that wait for an answer, oldest first
+	sent    []time.Time   // when each unanswered request was sent, oldest first
 	heard   time.Time     // when the last bytes came
-	last    time.Duration // what the last answer took
+	last    time.Duration // how long the last answer took
 	reason  *failure      // why the line ended, once it has
 	handing time.Time     // when the session was asked for
 }
@@ -122,7 +122,7 @@ func (l *line) Close() error {
 	return nil
 }
 
-// The deadline of the handshake is the line's own.
+// The methods below ignore the library's deadlines during the handshake, which has its own deadline.
 
 func (l *line) SetDeadline(t time.Time) error {
 	if !l.ready {
@@ -209,9 +209,9 @@ func (l *line) handshake() *failure {
 	return nil
 }
 
-// granted is a session as a server gives it.
+// granted describes the session that a server has granted.
 type granted struct {
-	id      int64 // 0: the one that was asked for has expired
+	id      int64 // 0 if the requested session has expired
 	timeout time.Duration
 }
 
@@ -353,7 +353,7 @@ func (l *line) answered() time.Duration {
 	return l.last
 }
 
-// request is a frame of the protocol.
+// request encodes a request as a frame of the protocol.
 func request(xid, op int32, body []byte) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(8+len(body)))
 	b = binary.BigEndian.AppendUint32(b, uint32(xid))

@@ -42,7 +42,7 @@ func parent(p string) string {
 	return "/"
 }
 
-// node is a node's data or children, with what ZooKeeper keeps about it.
+// node is a node's data or children, with its metadata.
 type node struct {
 	data     []byte
 	children []string
@@ -52,7 +52,7 @@ type node struct {
 	events   <-chan zk.Event
 }
 
-// A node that isn't there is reported as zk.ErrNoNode; if the chroot isn't there either, with CodeZKNoChroot around it.
+// A missing znode is reported as zk.ErrNoNode. If the chroot is missing too, that error is wrapped in CodeZKNoChroot.
 
 // Get returns a node's data.
 func (c *Conn) Get(ctx context.Context, path string) ([]byte, *zk.Stat, error) {
@@ -82,7 +82,7 @@ func (c *Conn) Exists(ctx context.Context, path string) (bool, *zk.Stat, error) 
 	return n.there, n.stat, err
 }
 
-// ExistsW is Exists with a watch, as GetW is Get with one.
+// ExistsW is like Exists, and also sets a watch as GetW does.
 func (c *Conn) ExistsW(ctx context.Context, path string) (bool, *zk.Stat, <-chan zk.Event, error) {
 	n, err := c.read(ctx, "exists", path, func(z *zk.Conn, full string) (n node, err error) {
 		n.there, n.stat, n.events, err = z.ExistsW(full)
@@ -193,7 +193,7 @@ func (c *Conn) Delete(ctx context.Context, path string, version int32) error {
 // Multi applies all operations or none. They are *zk.CreateRequest, *zk.SetDataRequest, *zk.DeleteRequest or
 // *zk.CheckVersionRequest, and are not modified. The error names the first one that fails.
 func (c *Conn) Multi(ctx context.Context, ops ...any) error {
-	const head = 9 // of each operation
+	const head = 9 // the size of each operation's header
 	whole := make([]any, len(ops))
 	paths, rights := make([]string, len(ops)), make([]string, len(ops))
 	op := call{name: "multi", write: true, size: head}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// version is one of ZooKeeper's, as 3.9.5.
+// version is a ZooKeeper version, such as 3.9.5.
 type version [3]int
 
 func (v version) String() string { return fmt.Sprintf("%d.%d.%d", v[0], v[1], v[2]) }
@@ -20,7 +20,7 @@ func (v version) before(w version) bool {
 	return false
 }
 
-// parseVersion reads what a server calls itself: "3.9.5-293c895a8d96, built on 2026-02-11 20:18 UTC".
+// parseVersion parses the version that a server reports, such as "3.9.5-293c895a8d96, built on 2026-02-11 20:18 UTC".
 func parseVersion(text string) (version, bool) {
 	var v version
 	text, _, _ = strings.Cut(text, ",")

@@ -18,8 +18,8 @@ const (
 	Scalar              // any other type that is not text, such as a time
 )
 
-// Literal reports whether a cell that parses as it is written has that value. If not, it must go through Clean first,
-// because 1.250 may mean 1250.
+// Literal reports whether a cell of kind k may be parsed as it is written. If not, the cell must go through Clean
+// first, because 1.250 may mean 1250.
 func (d Dialect) Literal(k Kind) bool {
 	return k != Real || d.mark() == '.'
 }

@@ -94,7 +94,8 @@ type Cutter struct {
 	// Recover ends a record with its first line if a quoted field runs over several lines and is followed by text. Its
 	// quote was left open, and what seems to close it belongs to another record.
 	Recover bool
-	// Columns is the number of fields of the header line, or 0. With it, Recover also applies if Swallows does.
+	// Columns is the number of fields of the header line, or 0. If it is set, Recover also applies to a record for
+	// which Swallows returns true.
 	Columns int
 }
 

@@ -11,7 +11,7 @@ import (
 
 // RowColumns says which of the wanted columns a new row has. It is valid until the next event is decoded.
 type RowColumns struct {
-	Offset   int64  // of the record
+	Offset   int64  // the offset of the record
 	Table    string // as in Event
 	Position Position
 
@@ -63,7 +63,7 @@ func (p *Parts) lacks(column int) bool {
 
 // renamingReader reads each column under the first of its names that an event has.
 type renamingReader struct {
-	all   Reader  // of the wanted columns, followed by their other names
+	all   Reader  // reads the wanted columns, followed by their other names
 	names [][]int // for each wanted column, the indices of its names in all
 	width int     // the number of columns of all
 	mem   *vec.Arena

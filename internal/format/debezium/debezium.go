@@ -75,8 +75,8 @@ func (o Options) Describe() (text string) {
 // Column is a column that is wanted.
 type Column struct {
 	Name string
-	// Kind is the kind that the caller expects, for an array that of its elements, or vec.Any. An Int or a String gets
-	// a time as it was sent.
+	// Kind is the kind that the caller expects, or vec.Any. For an array, it is the kind of the elements. An Int or a
+	// String column gets a time as it was sent.
 	Kind vec.Kind
 	// Holds says more about the values, or about the elements if Array is set.
 	Holds Content
@@ -146,8 +146,8 @@ type Event struct {
 	Table     string // the qualified name of the database table; empty if it is unknown
 	KeyChange bool   // marks the delete and the insert that stand for an update of the key
 	Flattened bool   // see Options
-	Mark      Mark   // of a row that a snapshot has read
-	Number    int64  // of the row among those at its position in a binlog, from 1; 0 if it is unknown
+	Mark      Mark   // the row's position in its snapshot, if a snapshot has read it
+	Number    int64  // the row's number among those at its binlog position, from 1; 0 if it is unknown
 	// Incremental marks a row of an incremental snapshot. Those of PostgreSQL are recognized even without their Mark.
 	Incremental bool
 	OneServer   bool // see Options
@@ -171,7 +171,7 @@ type Event struct {
 // Decoder decodes events for one goroutine.
 type Decoder struct {
 	columns     []Column
-	assumed     []Type // for events without a schema
+	assumed     []Type // the column types for events without a schema
 	reader      Reader
 	direct      *direct // nil unless the events are JSON and not flattened
 	documents   *documents
@@ -182,7 +182,7 @@ type Decoder struct {
 	placeholder placeholder
 	keys        schemaid.Keys
 	parts       Parts
-	table       string // of the last event
+	table       string // the table of the last event
 	unkeyed     []int  // nil until an update without an old row has had a key
 	defaults    []int  // the columns of a delete that may hold their default
 	spare       []int  // memory for the lists of later events
@@ -356,7 +356,8 @@ func (d *Decoder) deletedRow(r *batch.Record, e *Event) (err error) {
 	if err != nil {
 		return err
 	}
-	// Without a schema any value can be a default. That counts only if the record's key shows which columns are logged.
+	// Without a schema any value can be a default. A column is listed as unlogged for that reason only if the record's
+	// key shows which columns are logged.
 	anyValue := types == nil && readable
 	e.Unlogged = d.indices(func(i int) bool {
 		return key[i].IsNull() && isSet(e.Row[i]) && (anyValue || isFiller(e.Row[i]) || slices.Contains(d.defaults, i))
@@ -395,7 +396,7 @@ func (d *Decoder) document(r *batch.Record, e *Event) (err error) {
 	return d.documentID(r, e.Row)
 }
 
-// documentID sets a null column _id from the record's key, if that is one of MongoDB.
+// documentID sets a null column _id from the record's key, if the key comes from MongoDB.
 func (d *Decoder) documentID(r *batch.Record, row []value.Value) error {
 	if id := d.documents.id; id < 0 || r.Key == nil || !row[id].IsNull() {
 		return nil
@@ -403,7 +404,7 @@ func (d *Decoder) documentID(r *batch.Record, row []value.Value) error {
 	return unlessBadRecord(d.documents.readID(d.keys.AsValue(r), d.flattened, row))
 }
 
-// appendIndices appends the selected ones of n columns.
+// appendIndices appends each index below n for which selected returns true.
 func appendIndices(dst []int, n int, selected func(column int) bool) []int {
 	for i := range n {
 		if selected(i) {
@@ -472,7 +473,7 @@ func unlessBadRecord(err error) error {
 func (d *Decoder) convert(column int, v value.Value) (value.Value, error) {
 	c := &d.columns[column]
 	v, err := d.types()[column].convert(v, c)
-	if c.Holds == Documents && d.parts.Source.text(srcConnector) != "mongodb" { // which sends values, also when flattened
+	if c.Holds == Documents && d.parts.Source.text(srcConnector) != "mongodb" { // MongoDB's values are already parsed
 		v = jsonvalue.MarkText(v, c.Array)
 	}
 	return v, err

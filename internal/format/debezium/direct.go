@@ -94,7 +94,8 @@ func (d *Decoder) DecodeInto(r *batch.Record, e *Event, to Target) bool {
 	return true
 }
 
-// payload cuts the envelope of the last event's schema from a document that has it. The rest must be one object.
+// payload returns the payload and the column types of a document whose envelope has the last event's schema. It returns
+// any other document whole. The caller must check that the result is one object.
 func (j *direct) payload(doc []byte) ([]byte, []Type) {
 	doc, _ = schemaid.Trim(doc)
 	if known := &j.ofEvent; known.prefix != nil && bytes.HasPrefix(doc, known.prefix) && bytes.HasSuffix(doc, []byte("}}")) {

@@ -11,13 +11,13 @@ import (
 
 // flatReader reads the events that ExtractNewRecordState has flattened. They are rows with added fields.
 type flatReader struct {
-	Reader        // for keys
-	rows   Reader // of columns
+	Reader        // reads the keys
+	rows   Reader // reads the fields that columns lists
 	mem    *vec.Arena
 
 	columns     []Column // the wanted ones, then the added fields
-	deleted, op int      // indices of columns
-	documentID  int      // likewise
+	deleted, op int      // the indices of __deleted and __op in columns
+	documentID  int      // the index of _id in columns
 	source      [len(SourceFields)][]int
 }
 
@@ -63,7 +63,7 @@ func (f *flatReader) ReadEvent(r *batch.Record, p *Parts) error {
 			}
 		}
 	}
-	// Part of a position would let real changes pass for repeated ones.
+	// An incomplete position could make new changes look like repeated ones.
 	if p.Op.IsNull() || p.Source[srcTime].IsNull() || p.Source[srcLSN].IsNull() != p.Source[srcSequence].IsNull() {
 		clear(p.Source[srcTime:srcDB])
 	}

@@ -257,7 +257,7 @@ func (j *JSON) readRow(doc []byte, p *Parts, into []value.Value) error {
 func (j *JSON) column(f *jsonscan.Field, types []Type, i int) (value.Value, error) {
 	c := &j.columns[i]
 	j.values.Exact = c.Holds == Documents
-	mayBeWhole := c.Kind == vec.Int && !c.Parses && f.Kind != jsonscan.Number // as 1.0 is
+	mayBeWhole := c.Kind == vec.Int && !c.Parses && f.Kind != jsonscan.Number // such as 1.0
 	v, err := j.field(f, c.Kind == vec.Decimal || mayBeWhole || types != nil && types[i].element().form == asUnscaled)
 	j.values.Exact = false
 	return v, err

@@ -31,7 +31,7 @@ type documents struct {
 	mem     *vec.Arena
 	fields  *JSON
 	values  jsonvalue.Decoder
-	keys    Reader // of the member id
+	keys    Reader // reads the member id of a record's key
 }
 
 func newDocuments(columns []Column, newReader NewReader, mem *vec.Arena) *documents {

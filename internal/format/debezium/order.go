@@ -88,12 +88,12 @@ const (
 	Ahead  Arrival = iota // its position does not go back, or is unknown
 	Behind                // a restarted connector repeats it
 	NewLog                // its position goes back while its time advances, as after a restore or a binlog reset
-	Reread                // the same for a snapshot, which has read the row after everything that the partition has had
+	Reread                // like NewLog for a snapshot, which read the row after all the partition's events
 )
 
 // Progress is how far the events of one table in one partition have come. The zero value is for no events.
 type Progress struct {
-	last     Position // the highest; that of a snapshot only until the first change
+	last     Position // the highest position; a snapshot's position counts only until the first change
 	changed  int64    // the highest Time of a change
 	snapshot int64    // the highest Time of a snapshot, which comes from another clock
 }

@@ -122,7 +122,7 @@ const (
 	extended = -64 // the fields of semantics version 3
 )
 
-// Append appends the stored form of p. That of a basic position is the same in all semantics versions.
+// Append appends the stored form of p. A basic position has the same form in all semantics versions.
 func (p Position) Append(dst []byte) []byte {
 	if p.Log != 0 || p.LSN == withLog {
 		dst = enc.AppendVarint(enc.AppendVarint(dst, withLog), p.Log)

@@ -27,7 +27,7 @@ const (
 	srcWallTime
 	srcRow
 	srcSnapshot
-	srcDB // this and the rest name the table
+	srcDB // this field and the following ones name the table
 	srcSchema
 	srcTable
 	srcCollection
@@ -104,7 +104,7 @@ const (
 	Unmarked Mark = iota
 	FirstRow
 	InnerRow // early versions of Debezium give the first row this mark too
-	LastRow  // also the only row
+	LastRow  // also marks the row of a table that has only one
 	Incremental
 )
 

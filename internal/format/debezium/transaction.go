@@ -129,8 +129,8 @@ func transactionID(id string) string {
 	return id
 }
 
-// SameTable reports whether two names can be those of one table. An event's name may have more qualifiers than that in a
-// Commit, and so has the name of a topic.
+// SameTable reports whether two names can be those of one table. The name in an event, or the name of a topic, may have
+// more qualifiers than the name in a Commit.
 func SameTable(a, b string) bool {
 	if len(a) < len(b) {
 		a, b = b, a

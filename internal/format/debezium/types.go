@@ -23,11 +23,11 @@ import (
 // Type says how a column's values are encoded. The zero value is for those that need no conversion.
 type Type struct {
 	form  form
-	scale int           // of asUnscaled
-	unit  time.Duration // of asEpoch and asDuration
+	scale int           // the decimal's scale, for asUnscaled
+	unit  time.Duration // the number's unit, for asEpoch and asDuration
 	text  bool          // the schema says that the value is a string, so it is not base64
 	local bool          // the database has no zone for this time, and Debezium sends it as if that were UTC
-	elem  *Type         // of asArray
+	elem  *Type         // the type of the elements, for asArray
 	// Default is the column's default in the schema, as parsed JSON; nil if it has none.
 	Default any
 	// Absent says that the schema has no such column.
@@ -43,7 +43,7 @@ const (
 	asUnscaled       // a decimal's coefficient in two's complement, big endian
 	asEpoch          // a number of units since 1970
 	asISO            // ISO 8601 with an offset
-	asDuration       // a number of units, or of those since midnight
+	asDuration       // a number of units: a duration, or the time since midnight
 	asArray          // a list of elem
 	asSomeTime       // a time without a schema: a number needs a unit
 	asSomeExact      // a decimal without a schema: a string is its text, unless it can be base64
@@ -298,7 +298,7 @@ func floatText(v value.Value) value.Value {
 		return value.FloatOf(f)
 	}
 	if d, err := decimal.Parse(v.Str()); err == nil {
-		return value.DecimalOf(d) // declared converts it
+		return value.DecimalOf(d) // the function declared converts it to a float
 	}
 	return v
 }

@@ -148,7 +148,7 @@ func scan(s scanner, v value.Value) error {
 	return err
 }
 
-// timeOf also reads a date, which a view stores as text.
+// timeOf converts a timestamp, or a date, which a view stores as text.
 func timeOf(v value.Value) (time.Time, bool) {
 	switch v.Kind() {
 	case value.Time:
@@ -170,7 +170,7 @@ func decimalOf(v value.Value) (decimal.Decimal, bool) {
 	return decimal.Decimal{}, false
 }
 
-// bytesOf also reads a bytea, which a view stores as PostgreSQL's text.
+// bytesOf returns the bytes of a value. It also decodes a bytea, which a view stores as PostgreSQL's text.
 func bytesOf(v value.Value) ([]byte, bool) {
 	switch v.Kind() {
 	case value.Bytes:

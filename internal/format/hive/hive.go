@@ -18,8 +18,8 @@ type Column struct {
 	Name, Value string
 }
 
-// IsNull reports whether the value is null in a column that holds text, or in one that does not. Some versions of DuckDB
-// write null as NULL, which other writers mean as text.
+// IsNull reports whether the value is null. text says whether the column holds text. Some versions of DuckDB write null
+// as NULL, which other writers mean as text.
 func (c *Column) IsNull(text bool) bool {
 	return c.Value == Null || !text && (c.Value == "NULL" || c.Value == "")
 }

@@ -20,7 +20,7 @@ var (
 	jobMarker = regexp.MustCompile(`^_(started|committed)_(\d+)$`)
 )
 
-// Uncommitted returns those of some files that a job has not committed, or that a later job has replaced.
+// Uncommitted returns the files among paths that a job has not committed, or that a later job has replaced.
 func Uncommitted(paths []string) (map[string]bool, error) {
 	byDir := map[string]*jobs{}
 	for _, path := range paths {
@@ -44,7 +44,7 @@ func Uncommitted(paths []string) (map[string]bool, error) {
 
 // jobs is what the markers of one directory say.
 type jobs struct {
-	marked         map[string]bool // by job. Old markers are removed, so the files of any other job are committed
+	marked         map[string]bool // the jobs with a marker; old markers are removed, so all other jobs have committed
 	added, removed map[string]bool // by the name of the file
 }
 

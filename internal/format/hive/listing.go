@@ -67,7 +67,7 @@ func hasLog(dir, name string) bool {
 		_, err := os.Stat(log)
 		return err == nil
 	}
-	entries, _ := os.ReadDir(log) // what cannot be listed is no log
+	entries, _ := os.ReadDir(log) // a directory that cannot be listed is not a log
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return icebergVersion.MatchString(e.Name()) })
 }
 
@@ -120,7 +120,7 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 	return nil
 }
 
-// dropUncommitted removes the files from an index on, unless the log of a streaming sink lists them.
+// dropUncommitted removes from l.files[first:] the files that the log of a streaming sink does not list.
 func (l *listing) dropUncommitted(first int, log string) error {
 	committed, err := committedNames(log)
 	kept := slices.DeleteFunc(l.files[first:], func(file string) bool { return !committed[filepath.Base(file)] })

@@ -29,7 +29,7 @@ const (
 	Null
 	True
 	False
-	Number // an integer's text: digits, perhaps behind a minus sign
+	Number // an integer's text: digits, with an optional minus sign
 	Float  // a number with a fraction or an exponent
 	String
 	Array
@@ -79,7 +79,7 @@ type Scanner struct {
 	depth  int        // the number of objects around those that it scans
 
 	spans []Span   // by field
-	shape []member // of the last document
+	shape []member // the members of the last document; see shape.go
 }
 
 // linearFields is the number of fields up to which comparing them one by one is faster than a map.
@@ -201,7 +201,7 @@ func (s *Scanner) member(doc []byte, i, n int) (end int, closed bool, err error)
 	return end, false, nil
 }
 
-// separator reads up to a member's name, or behind the closing brace.
+// separator reads up to a member's name, or past the closing brace.
 func separator(doc []byte, i int, first bool) (next int, closed bool, why reason) {
 	i = skipSpace(doc, i)
 	switch {
@@ -222,7 +222,7 @@ func separator(doc []byte, i int, first bool) (next int, closed bool, why reason
 	return i + 1, true, ok
 }
 
-// name reads a member's name and the colon behind it.
+// name reads a member's name and the colon after it.
 func (s *Scanner) name(doc []byte, i int) (next int, field int32, why reason) {
 	end, escaped, why := key(doc, i)
 	if why != ok {
@@ -476,7 +476,8 @@ const (
 	highs = 0x8080808080808080
 )
 
-// word is the eight bytes from i on, the first lowest, with zeros for those behind the end. b has at least eight.
+// word returns the eight bytes at i as a little-endian number, with zeros past the end of b. b must have at least eight
+// bytes.
 func word(b []byte, i int) uint64 {
 	last := len(b) - 8
 	if i > last {
@@ -491,13 +492,13 @@ func plainBytes(x uint64) int {
 	return bits.TrailingZeros64((((x^ones*'"')-ones)|((x^ones*'\\')-ones)|(x-ones*' ')|x)&highs) >> 3
 }
 
-// digitBytes counts a word's bytes before the first that is no digit.
+// digitBytes counts a word's bytes before the first that is not a digit.
 func digitBytes(x uint64) int {
 	x ^= ones * '0'
 	return bits.TrailingZeros64(((x+ones*(0x80-10))|x)&highs) >> 3
 }
 
-// str reads a string whose content begins at i, up to and with its closing quote.
+// str reads a string whose content begins at i, up to and including its closing quote.
 func str(doc []byte, i int) (end int, escaped bool, why reason) {
 	for {
 		for run := 8; run == 8 && i+8 <= len(doc); i += run {
@@ -530,7 +531,7 @@ func str(doc []byte, i int) (end int, escaped bool, why reason) {
 	}
 }
 
-// plain are the bytes that stand for themselves in a string and are characters of their own.
+// plain marks the ASCII characters that need no escape in a string.
 var plain = func() (t [256]bool) {
 	for c := ' '; c < utf8.RuneSelf; c++ {
 		t[c] = c != '"' && c != '\\'

@@ -15,7 +15,7 @@ const (
 type member struct {
 	// text has the lead at vectorSize, so that a load can place it at any offset within a vector.
 	text     [vectorSize + maxShapeText]byte
-	size     int    // of the lead
+	size     int    // the length of the lead in bytes
 	wordMask uint64 // the lead's bits in its first word
 	byteMask uint32 // one bit for each byte of the lead in its first vector
 	field    int32  // -1: not wanted

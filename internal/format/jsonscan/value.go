@@ -242,7 +242,7 @@ func Members(raw []byte, yield func(name, value Field) bool) {
 	})
 }
 
-// walk calls one at the beginning of each item; one returns where the item ends, or -1 to stop.
+// walk calls the function one at the start of each item. That function returns where the item ends, or -1 to stop.
 func walk(raw []byte, open, closing byte, one func(i int) int) {
 	i := skipSpace(raw, 0)
 	if i == len(raw) || raw[i] != open {

@@ -17,7 +17,7 @@ type Field struct {
 	Index    []int  // the path through embedded structs and pointers to them
 	Struct   reflect.StructField
 	Tagged   bool // the name comes from the tag
-	Quoted   bool // the option string applies
+	Quoted   bool // the tag's option "string" applies
 	Optional bool // the tag has the option omitempty or omitzero
 
 	ambiguous bool // its struct is embedded more than once at one depth

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
-// exactNumber converts a number with a fraction or an exponent. It is a float only if that is written with the same
-// digits. Any other, such as 1.50, keeps its text.
+// exactNumber converts a number with a fraction or an exponent. The result is a float only if the float prints as the
+// same text. Any other number, such as 1.50, keeps its text.
 func exactNumber(text []byte) (value.Value, error) {
 	if x, ok := jsonscan.ParseFloat(text); ok {
 		var buf [32]byte

@@ -45,7 +45,7 @@ func ParseNumeric(s string) (Numeric, error) {
 	}
 	scale := 0
 	if e := strings.IndexAny(t, "eE"); e >= 0 {
-		exponent, _ := strconv.ParseInt(t[e+1:], 10, 32) // which saturates
+		exponent, _ := strconv.ParseInt(t[e+1:], 10, 32) // ParseInt saturates on overflow
 		t, scale = t[:e], -int(exponent)
 	}
 	if point := strings.IndexByte(t, '.'); point >= 0 {
@@ -59,7 +59,7 @@ func ParseNumeric(s string) (Numeric, error) {
 
 // Append writes the number with its trailing zeros.
 func (n Numeric) Append(dst []byte) []byte {
-	dst, _ = n.AppendText(dst) // which never fails
+	dst, _ = n.AppendText(dst) // AppendText never fails
 	if n.IsNaN() {
 		return dst
 	}

@@ -113,7 +113,7 @@ func ParseUUID(s string) (string, error) {
 			out = append(out, '-')
 		}
 		out = append(out, t[0]|0x20, t[1]|0x20, t[2]|0x20, t[3]|0x20)
-		t = t[4:] // digits have that bit already
+		t = t[4:] // 0x20 above makes letters lower case, and leaves digits unchanged
 	}
 	if t != "" {
 		return "", invalid(s, "uuid")

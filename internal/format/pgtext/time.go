@@ -57,7 +57,7 @@ const year1 Stamp = -62135596800 * Second
 
 const eraBC = " BC"
 
-// appendEra ends the text of a date or a timestamp.
+// appendEra appends the suffix BC if s is finite and before the year 1.
 func appendEra(dst []byte, s Stamp) []byte {
 	if s < year1 && !s.IsInfinite() {
 		return append(dst, eraBC...)
@@ -99,7 +99,7 @@ type Timestamp struct {
 	Zone       *time.Location // nil if none was written
 }
 
-// Instant returns the time that is meant. Without a zone that is in UTC.
+// Instant returns the point in time that t denotes. It assumes UTC if t has no zone.
 func (t Timestamp) Instant() Stamp {
 	if t.Zone == nil {
 		return t.Wall
@@ -211,7 +211,8 @@ func (r *cursor) date() (Stamp, bool) {
 	return r.dateOf(year, month, r.number(1, 2))
 }
 
-// dateOf is MakeDate for the results of number.
+// dateOf is like MakeDate, but also takes the -1 that number returns on failure. It records the fault of an impossible
+// date.
 func (r *cursor) dateOf(year, month, day int) (Stamp, bool) {
 	date, exists := MakeDate(year, month, day)
 	return date, min(year, month, day) >= 0 && r.require(exists, pgerror.DatetimeFieldOverflow)
@@ -251,7 +252,7 @@ func (r *cursor) zone() (*time.Location, bool) {
 		sign = -1
 	} else if !r.skip("+") {
 		zone, err := LoadZone(r.rest)
-		if err != nil && strings.Contains(r.rest, "/") { // any other word need not be meant as a zone
+		if err != nil && strings.Contains(r.rest, "/") { // a word without a slash may not be meant as a zone
 			r.fault = pgerror.CodeOf(err)
 		}
 		r.rest = ""

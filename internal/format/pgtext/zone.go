@@ -73,7 +73,7 @@ func offsetAt(s Stamp, zone *time.Location) Stamp {
 	return Stamp(seconds) * Second
 }
 
-// InstantIn returns the time that is meant, in the given zone unless one was written.
+// InstantIn is like Instant, but assumes the given zone if t has none.
 func (t Timestamp) InstantIn(zone *time.Location) Stamp {
 	if t.Zone == nil {
 		t.Zone = zone

@@ -33,7 +33,8 @@ const (
 	Remove Op = 'K'
 	// Suspend says that the table's rows may differ from the database's from here on. Its body says why.
 	Suspend Op = 'P'
-	// Resume says that the table is complete and current again. So does Load. Its body, if any, excepts some columns.
+	// Resume says that the table is complete and current again. So does Load. Its body, if any, lists the columns
+	// whose stored values still differ from the database's.
 	Resume Op = 'U'
 )
 
@@ -51,7 +52,7 @@ type Change struct {
 	// Old needs only the columns of the key, if the table has one. The others may be null.
 	Old []Cell
 	New []Cell
-	// Body is described with the Op.
+	// Body is used by Remove, Suspend and Resume, whose comments describe it.
 	Body []byte
 }
 

@@ -60,7 +60,8 @@ func planAvroRecord(w, r *avroType, want *node) *avroPlan {
 		}
 		f := &r.fields[i]
 		if k := w.fieldFor(f); k >= 0 {
-			// A field that is found by an alias may be claimed by another field's name, which the library decides.
+			// A writer's field that matches by an alias may also match another reader's field by name. The library
+			// resolves that case.
 			if w.fields[k].name != f.name && r.field(w.fields[k].name) >= 0 || !p.steps[k].plan(f.typ, m) {
 				return nil
 			}
@@ -76,7 +77,8 @@ func planAvroRecord(w, r *avroType, want *node) *avroPlan {
 	return p
 }
 
-// plan makes s read what is wanted of its value as the reader's type r. It returns false if that needs the library.
+// plan sets up s to read the wanted parts of its value as the reader's type r. It returns false if only the library can
+// do that.
 func (s *avroStep) plan(r *avroType, want *node) bool {
 	if s.want != nil {
 		return false

@@ -12,8 +12,8 @@ import (
 // laxNames accepts the names that Java does when it does not validate, such as namespaces with hyphens.
 var laxNames = avro.WithLaxNames(func(string) error { return nil })
 
-// ParseAvro parses a schema in JSON that records are read as or written by. Like the Java library behind a registry,
-// it accepts any names, and ignores invalid defaults and invalid logical types.
+// ParseAvro parses a reader or writer schema in JSON. Like the Java library behind a registry, it accepts any names,
+// and ignores invalid defaults and invalid logical types.
 func ParseAvro(text string) (*AvroSchema, error) {
 	text = PlainText(text)
 	parsed, err := new(avro.SchemaCache).Parse(text)
@@ -26,7 +26,7 @@ func ParseAvro(text string) (*AvroSchema, error) {
 }
 
 // ParseAvroWriter is ParseAvro for the schema that a producer has used, whose defaults do not matter. refs are the
-// schemas that define names which it uses, each after those that it uses itself.
+// schemas that it refers to, each listed after its own dependencies.
 func ParseAvroWriter(text string, refs ...string) (*AvroSchema, error) {
 	cache := new(avro.SchemaCache)
 	parse := func(text string) (*avro.Schema, error) {

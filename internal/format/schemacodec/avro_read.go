@@ -19,7 +19,7 @@ import (
 // AvroReader decodes the records of one writer schema into columns. Only one goroutine may use it.
 type AvroReader struct {
 	resolution *AvroResolution
-	root       *avroType // of the reader schema
+	root       *avroType // the root type of the reader schema
 	want       *node
 	mem        *vec.Arena
 	fast       *avroFast // nil if the library decodes the records

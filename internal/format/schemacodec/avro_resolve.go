@@ -30,8 +30,8 @@ func ResolveAvroInto(writer, reader *AvroSchema, t reflect.Type) (*AvroResolutio
 	return resolveAvro(writer, reader, reader.parsed, goUses{}.of(t))
 }
 
-// resolveAvro resolves to target, which is one of the reader's parsed schemas. Values outside use decode to
-// arbitrary values of their types.
+// resolveAvro resolves to target, which is one of the reader's parsed schemas. The parts that the argument use does not
+// include decode to arbitrary values of their types.
 func resolveAvro(writer, reader *AvroSchema, target *avro.Schema, use *avroUse) (_ *AvroResolution, err error) {
 	r := &AvroResolution{resolved: target, use: use}
 	if writer == reader {
@@ -156,7 +156,8 @@ func (a *avroAdapter) noteName(w *avroType, f *avroField) {
 	}
 }
 
-// keep removes the unreadable ones of the n branches or symbols of w. It returns false if none is readable.
+// keep marks the unreadable branches or symbols of w as removed. w has n of them in all. It returns false if none is
+// readable.
 func (a *avroAdapter) keep(w *avroType, n int, readable func(int) bool) bool {
 	var lost []int
 	for i := range n {

@@ -107,12 +107,12 @@ type avroType struct {
 
 	logical avroLogical
 	local   bool          // a date or a timestamp is in no particular zone
-	unit    time.Duration // of a date, a timestamp or a time of day
-	scale   int           // of a decimal
+	unit    time.Duration // the unit of a date, a timestamp or a time of day
+	scale   int           // the scale of a decimal
 	digits  int           // the precision of a decimal
 
-	size    int      // of a fixed
-	symbols []string // of an enum
+	size    int      // the length of a fixed in bytes
+	symbols []string // the symbols of an enum
 	hasDef  bool     // an enum has a default symbol
 	fields  []avroField
 	of      *avroType   // the elements of an array, or the values of a map

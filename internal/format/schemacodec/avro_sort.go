@@ -18,7 +18,7 @@ func byKey(a, b []byte) int {
 }
 
 // sortMaps sorts the maps in the valid value that b starts with, and returns the rest. The order is part of the bytes
-// that sinks digest, so each caller must keep its own.
+// that sinks digest, so each caller must keep using the same order.
 func sortMaps(t *avroType, b []byte, order func(a, b []byte) int) []byte {
 	in := newAvroInput(b)
 	count := func() int64 {

@@ -60,7 +60,8 @@ func useOfColumns(n *node) *avroUse {
 	return u
 }
 
-// goUses finds the parts for which Go types have a place. It remembers the types, which may be recursive.
+// goUses finds the parts of a value that a Go type has fields for. It caches the result by type, because types may be
+// recursive.
 type goUses map[reflect.Type]*avroUse
 
 func (g goUses) of(t reflect.Type) *avroUse {

@@ -492,7 +492,7 @@ func appendTwos(dst []byte, n int64) []byte {
 	return dst
 }
 
-// bigTwos is appendTwos for any size.
+// bigTwos is like appendTwos for an integer of any size, but returns a new slice.
 func bigTwos(n *big.Int) []byte {
 	if n.Sign() >= 0 {
 		b := n.Bytes()

@@ -16,7 +16,7 @@ import "github.com/tridentd/tridentd/internal/base/vec"
 type Target struct {
 	Name string
 	Col  *vec.Column
-	// Convert, if set, takes the place of the reader's. It also gets the values for a column of type any.
+	// Convert, if set, replaces the reader's Convert for this column. It also gets the values for a column of type any.
 	Convert Convert
 }
 

@@ -15,7 +15,7 @@ type FieldClass uint8
 
 // The classes of fields.
 const (
-	OtherField    FieldClass = iota // also one that takes strings or 64-bit floats, and one that the schema lacks
+	OtherField    FieldClass = iota // includes fields that take strings or 64-bit floats, and missing fields
 	BytesField                      // takes bytes
 	TimeField                       // takes an instant
 	WallTimeField                   // takes a date or a local timestamp

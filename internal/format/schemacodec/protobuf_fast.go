@@ -41,8 +41,8 @@ type protoField struct {
 	list  bool
 	want  *node
 	zero  value.Value   // the value of a scalar that does not occur
-	inner *protoPlan    // of a message whose members are wanted
-	key   *protoField   // of a map
+	inner *protoPlan    // the plan for a message whose members are wanted
+	key   *protoField   // the key field of a map
 	keys  []*protoField // the wanted entries of a map
 	first *protoField   // the first field of a message that stands for a scalar
 
@@ -122,7 +122,8 @@ func newProtoField(d protoreflect.FieldDescriptor) *protoField {
 
 func (r *protoFast) read(b []byte, i int) error { return r.message(r.root, b, i) }
 
-// consumeField splits off the first field of a message. The content of a length-delimited field has no length.
+// consumeField splits off the first field of a message. The content of a length-delimited field excludes its length
+// prefix.
 func consumeField(b []byte) (num protowire.Number, typ protowire.Type, content, rest []byte, err error) {
 	num, typ, n := protowire.ConsumeTag(b)
 	if n < 0 {

@@ -46,7 +46,8 @@ func (f *ProtoFile) Messages() []string {
 	return all
 }
 
-// Message returns the message of a name, with or without the package; without a name, the file's only one.
+// Message returns the message with the given name, which may omit the package. For an empty name, it returns the file's
+// only message.
 func (f *ProtoFile) Message(name string) (*ProtoMessage, error) {
 	if name == "" {
 		if ms := f.file.Messages(); ms.Len() == 1 {
@@ -128,9 +129,9 @@ func (m *ProtoMessage) Index() []int {
 	return index
 }
 
-// Is reports whether the writer's message m is a version of want. It is if both have the same name, apart from the
-// package. It is also if m was renamed: its file has no message of the wanted name, and the two share at least one
-// field and agree in all that they share.
+// Is reports whether the writer's message m is a version of want. That is the case if both have the same name, apart
+// from the package. It is also the case if m was renamed: its file has no message of the wanted name, and the two share
+// at least one field and agree in all that they share.
 func (m *ProtoMessage) Is(want *ProtoMessage) bool {
 	local := func(d protoreflect.MessageDescriptor) string {
 		return strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+".")
@@ -179,7 +180,7 @@ func compareFields(a, b protoreflect.MessageDescriptor, seen messagePairs) (shar
 // Name is the message's full name.
 func (m *ProtoMessage) Name() string { return string(m.desc.FullName()) }
 
-// String describes what a record of the message is: every field that may stand in one, with its number and type.
+// String describes every field that a record of the message can contain, with its number and type.
 func (m *ProtoMessage) String() string {
 	var b strings.Builder
 	describeProto(&b, m.desc, map[protoreflect.FullName]bool{})
@@ -280,7 +281,7 @@ const (
 	knownStruct
 	knownValue
 	knownList
-	knownDecimal // Confluent's
+	knownDecimal // Confluent's decimal type
 )
 
 // scalar reports whether the message is only a value, whose fields cannot be named.

@@ -40,22 +40,22 @@ func NewProtoWriter(msg *ProtoMessage, fields []Field, cols []*vec.Column) (*Pro
 // protoOutMessage says how a message is written: the fields that rows have, by their numbers.
 type protoOutMessage struct {
 	fields []protoOut
-	oneofs [][]int // the fields of each oneof of which rows have several
+	oneofs [][]int // the fields of each oneof for which the rows have several fields
 }
 
 type protoOut struct {
 	path  string
 	shape *protoShape
 	from  *origin
-	inner *protoOutMessage // of a message that rows have fields of
-	keys  []protoOutEntry  // of a map
+	inner *protoOutMessage // set for a message whose fields come from separate columns
+	keys  []protoOutEntry  // the entries of a map
 }
 
 // protoShape holds the properties of a field that decide how its values are written.
 type protoShape struct {
 	desc    protoreflect.FieldDescriptor
 	kind    protoreflect.Kind
-	tag     []byte // of one value
+	tag     []byte // the encoded tag that precedes a single value
 	own     vec.Kind
 	also    []vec.Kind
 	list    bool
@@ -63,9 +63,9 @@ type protoShape struct {
 	packed  bool
 	always  bool             // the field is written even if it has its default value
 	zero    string           // for an enum: the name that a reader sees if the field is absent
-	numbers map[string]int32 // of an enum, by its names
+	numbers map[string]int32 // the numbers of an enum's values, by name
 	known   known
-	fields  []*protoShape // of a message; see members
+	fields  []*protoShape // the fields of a message; see members
 }
 
 func shapeOf(f protoreflect.FieldDescriptor) *protoShape {
@@ -96,7 +96,7 @@ func (s *protoShape) takes(k vec.Kind) bool {
 
 // protoOutEntry is an entry of a map.
 type protoOutEntry struct {
-	key []byte // as a field of the entry
+	key []byte // the key, encoded as a field of the entry
 	protoOut
 }
 
@@ -403,7 +403,7 @@ func (s *protoShape) isZero(v value.Value) bool {
 	case value.Int:
 		return v.Int() == 0
 	case value.Float:
-		return math.Float64bits(v.Float()) == 0 // -0 is a value
+		return math.Float64bits(v.Float()) == 0 // -0 differs from the default
 	case value.String:
 		return v.Str() == s.zero
 	case value.Bytes:
@@ -448,7 +448,7 @@ func appendProto(dst []byte, s *protoShape, v value.Value) ([]byte, error) {
 	}
 }
 
-// single is the type of one value of a field.
+// single returns the type name of one value of a field.
 func single(d protoreflect.FieldDescriptor) string {
 	switch {
 	case d.Enum() != nil:
@@ -510,7 +510,7 @@ func appendProtoInt(dst []byte, kind protoreflect.Kind, v value.Value) ([]byte, 
 	}
 }
 
-// unsigned is an integer from 0 to 2^64-1.
+// unsigned converts v to a uint64, and reports whether it fits.
 func unsigned(v value.Value) (uint64, bool) {
 	if v.Kind() == value.Int {
 		return uint64(v.Int()), v.Int() >= 0

@@ -46,7 +46,7 @@ func origins(fields []Field) (*origin, error) {
 	return root, nil
 }
 
-// take returns the member of a name; nil if there is none.
+// take returns the member with the given name, or nil.
 func (o *origin) take(name string) *origin {
 	for _, m := range o.members {
 		if m.name == name {

@@ -98,8 +98,8 @@ func (e *evaluation) shortList(fn *aggfunc.Func, param string, entries []value.V
 	return listed
 }
 
-// sortedArguments returns the first argument of a call for each row, ordered by the last argument and then by itself.
-// It skips the rows whose last argument is null.
+// sortedArguments returns the first argument of a call for each row, ordered by the last argument and then by the
+// first. It skips the rows whose last argument is null.
 func (e *evaluation) sortedArguments(c algebra.Call, rows []row) (all []value.Value) {
 	type pair struct{ first, last value.Value }
 	var pairs []pair

@@ -1,8 +1,8 @@
 // Package lint holds, as tests, the rules of this code base that no common linter knows:
 //
-//   - which package may import which, of ours and of others' (imports_test.go has the table);
+//   - which package may import which, inside and outside this module (imports_test.go has the table);
 //   - map order, the wall clock and random sources have no way into results;
-//   - an if or a switch does not begin with a statement that is not part of its question;
+//   - an if or a switch does not begin with a statement that is not part of its condition;
 //   - no marks of unfinished work, addresses of package registries or paths of one machine in any file;
 //   - links between the documents lead somewhere.
 //

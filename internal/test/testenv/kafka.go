@@ -49,7 +49,7 @@ type KafkaServer struct {
 	// Addr is host:port of each broker, comma-separated.
 	Addr string
 
-	dir string // empty: shared, and not ours to stop
+	dir string // empty for the shared server, which a test must not stop
 }
 
 // Option configures a server that a test starts for itself.
@@ -172,8 +172,8 @@ func (k *KafkaServer) Tool(tb testing.TB, name string, args ...string) string {
 	return out
 }
 
-// Topic makes a topic with a name of its own, which begins with prefix, and returns the name. configs holds settings
-// by Kafka's names. The topic is removed with the test.
+// Topic makes a topic with a unique name, which begins with prefix, and returns the name. configs holds settings by
+// Kafka's names. The topic is removed when the test ends.
 func (k *KafkaServer) Topic(tb testing.TB, prefix string, partitions int32, configs map[string]string) string {
 	tb.Helper()
 	name := Unique(prefix)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// executableBytes is the most that a test binary counts for. How much of it the kernel maps depends on the file system:
-// about 43 MiB on tmpfs, but 77 MiB on ext4 with large folios.
+// executableBytes limits how much of the test binary's mapped pages counts as memory in use. How much of it the kernel
+// maps depends on the file system: about 43 MiB on tmpfs, but 77 MiB on ext4 with large folios.
 const executableBytes = 48 << 20
 
 // PeakMemory returns the peak resident bytes of this process. Unlike the figure of getrusage, it does not include the

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// PgBouncer starts a PgBouncer in transaction mode for this test alone. It returns at, the URL of a PostgreSQL database,
-// as clients reach it through that pooler.
+// PgBouncer starts a PgBouncer in transaction mode for this test alone. It takes the URL of a PostgreSQL database, and
+// returns the URL that reaches that database through the pooler.
 func PgBouncer(tb testing.TB, at string, opts ...Option) string {
 	tb.Helper()
 	u, err := url.Parse(at)

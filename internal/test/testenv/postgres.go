@@ -78,7 +78,7 @@ func (p *PostgresServer) Addr(tb testing.TB) string {
 // CollationC is the option of Database for the collation that SQL pipelines have.
 const CollationC = "TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C'"
 
-// Database makes a database with a name of its own and returns its URL. It is removed with the test. The options are
+// Database makes a database with a unique name and returns its URL. It is removed when the test ends. The options are
 // those of CREATE DATABASE.
 func (p *PostgresServer) Database(tb testing.TB, options ...string) string {
 	tb.Helper()
@@ -127,7 +127,7 @@ func execPostgres(ctx context.Context, at, statement string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(ctx) //nolint:errcheck // the statement has told
+	defer c.Close(ctx) //nolint:errcheck // Exec reports any failure of the statement
 	_, err = c.Exec(ctx, statement)
 	return err
 }

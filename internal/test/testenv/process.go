@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// process is a server of one process.
+// process is a server that runs as a single process.
 type process struct {
 	script string
-	dir    string // empty: shared, and not ours to stop
+	dir    string // empty for the shared server, which a test must not stop
 }
 
 // Dir returns the directory with the server's files and its log. It is empty for a shared server.

@@ -18,7 +18,7 @@ type ZooKeeperServer struct {
 	// Addr is host:port of each node, comma-separated.
 	Addr string
 
-	dir string // empty: shared, and not ours to stop
+	dir string // empty for the shared server, which a test must not stop
 }
 
 // SuperUser is a digest identity that bypasses all ACLs on the servers that scripts/servers starts.

@@ -36,7 +36,8 @@ func (f *File) Close() error {
 	return nil
 }
 
-// Space returns a space with a budget in bytes, which is 16 pieces. The test fails if the space does.
+// Space returns a space with a budget in bytes. Space.Piece is a sixteenth of the budget. The test fails if the space
+// has an error at its end.
 func Space(tb testing.TB, budget int64) *spill.Space {
 	s := spill.NewPool(spill.Limits{Budget: budget}, 1, func() (spill.File, error) { return new(File), nil }).NewSpace()
 	tb.Cleanup(func() {

@@ -82,7 +82,7 @@ func (s suite) journal(j txstate.Journal, err error) txstate.Journal {
 // Worker is a member that leaves when its test ends.
 type Worker struct {
 	fabric.Member
-	// Quit leaves earlier.
+	// Quit makes the worker leave before its test ends.
 	Quit func()
 	t    *testing.T
 }

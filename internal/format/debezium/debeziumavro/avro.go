@@ -24,7 +24,7 @@ type reader struct {
 	columns     []debezium.Column
 	mem         *vec.Arena
 	events, key layout
-	documents   layout         // of events from MongoDB
+	documents   layout         // the layout of events from MongoDB
 	jsonKeys    *debezium.JSON // keys often have another converter than values
 }
 
@@ -38,7 +38,7 @@ type writerSchema struct {
 	rows  *schemacodec.AvroReader
 	into  *layout
 	types []debezium.Type
-	err   error // why no such record can be read
+	err   error // set if records with this schema cannot be read
 }
 
 func newLayout(paths []string) layout {
@@ -51,7 +51,7 @@ func newLayout(paths []string) layout {
 	return l
 }
 
-// header is the number of paths of an event that precede those of its images: the operation, then the source's.
+// header is the number of field paths that precede those of the old and new rows: op, and then the fields of source.
 const header = 1 + len(debezium.SourceFields)
 
 // NewReader returns a constructor of readers that use a registry.
