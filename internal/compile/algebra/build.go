@@ -20,8 +20,8 @@ type Columns struct {
 	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
 	// operators in that form. Later rules that would change those operators leave them alone.
 	Frozen map[string]Age
-	// Hints holds the hints for ordering joins, by the name of a view or a shared subtree. One that has no entry uses
-	// the hints of the query that reads it.
+	// Hints holds the hints for ordering joins, by the name of a view or a shared subtree. A view or subtree without an
+	// entry uses the hints of the query that reads it.
 	Hints map[string]Hints
 	// PlanLayer returns the plan of a bound layer. Without it, a plan keeps its bound layers, and cannot be run.
 	PlanLayer func(*Layer) (*Layer, error)
@@ -51,7 +51,7 @@ func (cs *Columns) New(name string, t vec.Type) Column {
 	return Column{ID: cs.last, Name: name, Type: t}
 }
 
-// Renaming maps columns to others. It leaves those that it lacks as they are.
+// Renaming maps old column IDs to new ones. A column without an entry keeps its ID.
 type Renaming map[ID]ID
 
 // Rename returns the renaming of one list of columns to another.
@@ -101,7 +101,7 @@ func (r Renaming) Node(n *Node) *Node {
 	return c
 }
 
-// Clone returns a copy of a tree that defines new columns, and what has become of each column.
+// Clone returns a copy of a tree that defines new columns, and the mapping from the old columns to the new.
 func (cs *Columns) Clone(n *Node) (*Node, Renaming) {
 	r := Renaming{}
 	return n.Rewrite(func(n *Node) *Node {
@@ -112,7 +112,8 @@ func (cs *Columns) Clone(n *Node) (*Node, Renaming) {
 	}), r
 }
 
-// Compute returns n with a column for each expression, and those columns. A column of n stands for itself.
+// Compute returns n with a column for each expression, and those columns. An expression that only reads a column of n
+// needs no new column.
 func (cs *Columns) Compute(n *Node, name string, exprs ...*scalar.Expr) (*Node, []ID) {
 	p, ids := &Node{Op: Project, In: []*Node{n}}, make([]ID, len(exprs))
 	for i, e := range exprs {
@@ -201,7 +202,7 @@ func Null(t vec.Type) *scalar.Expr { return scalar.NewConstant(scalar.Source{}, 
 // Age says which of the planner's rules a plan lacks. Each age also lacks the rules that the lower ones do.
 type Age int
 
-// The ages of plans. That of a new plan is zero.
+// The ages of plans. A new plan has the age zero.
 const (
 	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
 	// only by primary keys.

@@ -2,10 +2,10 @@ package algebra
 
 import "github.com/tridentd/tridentd/internal/compile/scalar"
 
-// KnownKeys are keys of a node's rows that do not follow from its inputs. They replace those that do.
+// KnownKeys are keys of a node's rows that do not follow from its inputs. They replace the derived keys.
 type KnownKeys struct {
 	All [][]ID
-	// Unfiltered are those that rely on no filter and no constant: see Node.KeepsKeys.
+	// Unfiltered lists the keys that rely on no filter and no constant: see Node.KeepsKeys.
 	Unfiltered [][]ID
 	// Rows that agree on the columns From also agree on the columns To.
 	From, To []ID `json:",omitempty"`

@@ -16,7 +16,7 @@ type Layer struct {
 	Plain bool
 	// IDs belongs to a tree that has not been planned. It is nil for a plan.
 	IDs *Columns
-	// Digest identifies the stored form of a plan. A stored Reference has only that.
+	// Digest identifies the stored form of a plan. A stored Reference holds only this digest.
 	Digest string
 
 	derived sync.Map // see Derive
@@ -123,12 +123,12 @@ func (l *Layer) eventTime(lookups bool) ID {
 	return Derive(l, key(lookups), func() ID { return l.Root.eventTime(lookups) })
 }
 
-// IsMaterialized reports whether a node of a plan is the View of stored rows, unlike that of a shared subtree or of a plain
-// layer.
+// IsMaterialized reports whether a node of a plan is a View whose rows are stored. It is false for the View of a shared
+// subtree or of a plain layer.
 func (n *Node) IsMaterialized() bool { return n.Op == View && n.Columns[1] != nil }
 
-// MaterializedViews returns the plans of the materialized views that a plan reads, as it has them. It does not look for
-// further ones in those.
+// MaterializedViews returns the subtrees of a plan that compute the materialized views it reads. It does not search
+// those subtrees for further views.
 func MaterializedViews(root *Node) (all []*Node) {
 	seen := map[*Layer]bool{}
 	var visit func(n, root *Node)

@@ -133,15 +133,15 @@ type Node struct {
 	From  []ID   `json:",omitempty"`
 	Time  ID     `json:",omitempty"`
 	Name  string `json:",omitempty"`
-	Alias string `json:",omitempty"` // of a Table, for people
+	Alias string `json:",omitempty"` // the alias of a Table, used only for display
 	Layer *Layer `json:",omitempty"`
 	// Duplicates says that the rows of a Table change although it has no Keys.
 	Duplicates bool `json:",omitempty"`
 	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
 	// there is one. Release d8447103 and earlier ones had none.
 	KeepsOrder bool `json:",omitempty"`
-	// Hints is set in the root of a stored plan, to those by which its joins were ordered. Later readers of the view need
-	// them to arrive at the same operators.
+	// Hints is set in the root of a stored plan, and holds the hints that were used to order its joins. Later readers
+	// of the view need them to arrive at the same operators.
 	Hints Hints `json:",omitempty"`
 	// SinkKey is set in the root of the stored plan of a sink whose key is added or checked.
 	SinkKey *SinkKey `json:",omitempty"`
@@ -278,10 +278,10 @@ func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
 	return c
 }
 
-// ReadsClock reports whether an expression of the node itself does.
+// ReadsClock reports whether one of the node's own expressions reads the clock.
 func (n *Node) ReadsClock() bool { return slices.ContainsFunc(n.Expressions(), sqlfunc.ReadsClock) }
 
-// Volatile reports whether an expression of the node itself is.
+// Volatile reports whether one of the node's own Exprs calls a volatile function.
 func (n *Node) Volatile() bool { return slices.ContainsFunc(n.Exprs, (*scalar.Expr).Volatile) }
 
 // CanFail reports whether an expression of the node itself can fail for some row. It ignores the conversions of a Table.
@@ -332,7 +332,7 @@ func (n *Node) Rewrite(f func(*Node) *Node) *Node {
 	return f(n.On(each(n.In, func(in *Node) *Node { return in.Rewrite(f) })...))
 }
 
-// each returns what f makes of each element.
+// each applies f to each element of a list, and returns the results.
 func each[T, U any](list []T, f func(T) U) (all []U) {
 	all = slices.Grow(all, len(list))
 	for _, e := range list {

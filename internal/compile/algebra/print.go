@@ -23,7 +23,7 @@ func (n *Node) Lines(note func(*Node) (remark string, leaf bool)) []string {
 
 type printer struct {
 	names   map[ID]string
-	aliases map[*Node]string // of tables
+	aliases map[*Node]string // the name that is printed for each table
 	taken   map[string]int
 	note    func(*Node) (string, bool)
 	lines   []string

@@ -11,7 +11,7 @@ import (
 // goroutines.
 type properties struct {
 	columns []Column
-	index   map[ID]int // in columns; nil for at most maxScanned
+	index   map[ID]int // each column's position in columns; nil if there are at most maxScanned
 	free    []ID
 	working []string
 	size    int

@@ -2,9 +2,10 @@ package algebra
 
 import "slices"
 
-// ReadColumns returns the names of the columns that some trees read, by table. It has an entry for each of their tables,
-// even if only the number of its rows matters. A Project with a Name computes the generated columns of that table, and
-// reads only what those need that are read themselves. The result has the names of those too.
+// ReadColumns returns the names of the columns that some trees read, by table. It has an entry for each of their
+// tables, even if only the number of its rows matters. A Project with a Name computes the generated columns of that
+// table, and the inputs of a generated column count only if that column is read. The result also names the generated
+// columns that are read.
 func ReadColumns(roots ...*Node) map[string][]string {
 	return readColumns(roots, []Op{Shared}, (*Layer).ReadColumns)
 }
@@ -17,7 +18,8 @@ func NeededColumns(roots ...*Node) map[string][]string {
 	})
 }
 
-// readColumns takes the operators that read a column only if their own result for it is read.
+// readColumns implements ReadColumns and NeededColumns. passing lists the operations whose input column counts as read
+// only if the corresponding output column is read.
 func readColumns(roots []*Node, passing []Op, ofLayer func(*Layer) map[string][]string) map[string][]string {
 	read := map[string][]string{}
 	for _, root := range roots {
@@ -64,7 +66,7 @@ func readColumns(roots []*Node, passing []Op, ofLayer func(*Layer) map[string][]
 	return read
 }
 
-// ReadColumns is the function of that name for the layer's tree. The caller must not modify the result.
+// ReadColumns applies the function ReadColumns to the layer's tree. The caller must not modify the result.
 func (l *Layer) ReadColumns() map[string][]string {
 	type key struct{}
 	return Derive(l, key{}, func() map[string][]string { return ReadColumns(l.Root) })

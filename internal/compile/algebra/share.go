@@ -50,7 +50,7 @@ func (cs *Columns) ShareLarge(n *Node) *Node {
 	return cs.Share(n)
 }
 
-// Shared lists the shared subtrees, each under a View. One refers only to those before it.
+// Shared lists the shared subtrees, each under a View. A subtree refers only to earlier subtrees in the list.
 func (cs *Columns) Shared() []*Node { return slices.Clip(cs.shared) }
 
 // SharedSize counts the nodes of the shared subtrees.

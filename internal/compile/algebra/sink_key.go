@@ -18,8 +18,8 @@ type SinkKeyKind string
 const (
 	// DigestKey adds the digest of the Columns. They identify a row, but may be null. A query with a single row needs none.
 	DigestKey SinkKeyKind = "digest"
-	// NumberedKey adds the digest of the whole row and of its number among the equal rows. Adding or removing one of those
-	// changes only the one with the highest number.
+	// NumberedKey adds the digest of the whole row and of its number among the equal rows. Adding or removing one of
+	// the equal rows changes only the row with the highest number.
 	NumberedKey SinkKeyKind = "numbered"
 	// CheckedKey takes the Columns, which the user says are a key. A row fails if they are not.
 	CheckedKey SinkKeyKind = "checked"

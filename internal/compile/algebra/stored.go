@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
-// The versions of stored trees. There is a new one when a tree would be misread without a conversion.
+// The versions of stored trees. A version is added when a tree would be misread without a conversion.
 const (
 	plainVersion   = 1
 	layeredVersion = 2 // it has a Reference

@@ -170,10 +170,10 @@ type classifier struct {
 	ofNode   map[*algebra.Node]*class
 	subtrees map[string]*class // the shared ones
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
-	depth    int               // of correlated subqueries around the current node
+	depth    int               // the number of correlated subqueries around the current node
 	kept     []digest          // one for each call of keep
 
-	visit func(*algebra.Node) // if set, it is called for each node while labelled is that of the node
+	visit func(*algebra.Node) // if set, called for each node while labelled holds that node's labels
 }
 
 func newClassifier(ls *labels) *classifier {
@@ -357,7 +357,7 @@ func (k *classifier) keep(c *class, columns []label) {
 	}
 }
 
-// reference returns the class of a shared subtree. Only Fingerprint sees one that reads enclosing queries.
+// reference returns the class of a shared subtree. Only Fingerprint sees a shared subtree that reads enclosing queries.
 func (k *classifier) reference(n *algebra.Node) *class {
 	c := k.subtrees[n.Name]
 	if len(n.Keys) > 0 {

@@ -45,8 +45,8 @@ type Lowerer struct {
 	labels
 	shared map[digest]path   // the results of each operator, by its physical digest
 	layers map[string]*class // the results of each layer, by its digest
-	query  string            // the name of the current one
-	step   string            // labels its steps
+	query  string            // the name of the current query
+	step   string            // the label of the current query's steps
 
 	tableSides []*tableSide // see ShareInputs
 }
@@ -60,7 +60,7 @@ func New(b Builder, tables map[string]Table) *Lowerer {
 type Result struct {
 	Paths []Rows   // one for each part of a union
 	Tree  []string // describes the plan for people
-	// Fingerprint is that of the plan.
+	// Fingerprint is the result of the function Fingerprint for the query's plan.
 	Fingerprint string
 
 	step string
@@ -73,7 +73,7 @@ type Rows struct {
 	Columns []rel.Column
 }
 
-// Query adds a planned query. names are those of its columns, and step labels its steps in errors.
+// Query adds a planned query. names holds its column names, and step labels its steps in errors.
 func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result {
 	k := newClassifier(&l.labels)
 	c := k.classify(root)

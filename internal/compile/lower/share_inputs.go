@@ -60,7 +60,8 @@ func (s *tableSide) size() (rank int) {
 }
 
 // ShareInputs gives the joins that store the same table by the same key one index instead, and returns the layouts of
-// those indexes. It is called after the last query. The joins that stored knows keep their rows where they are.
+// those indexes. It is called after the last query. The joins that are listed in the stored layout keep their rows
+// where they are.
 //
 // A join shares only its larger side. It gets a new index only if another join has such a side too, because an index with
 // a single reader is an extra step that saves nothing.
@@ -127,8 +128,8 @@ func worthSharing(sides []*tableSide) bool {
 	return large > 1
 }
 
-// arrange returns the layout of an index for some sides. Those that an earlier layout has keep their positions. It leaves
-// out the sides for which no bit is left.
+// arrange returns the layout of an index for some sides. The sides that are in the earlier layout keep their positions.
+// It leaves out the sides for which no bit is left.
 func arrange(was plan.JoinIndex, sides []*tableSide) plan.JoinIndex {
 	x := plan.JoinIndex{
 		State: sides[0].index, Retired: was.Retired,

@@ -26,7 +26,7 @@ type Item struct {
 	// its aggregate functions.
 	HasState bool
 	// Table and Column are set for the column of a table, before or after its conversion. Decoded is its type before
-	// that.
+	// the conversion.
 	Table, Column string
 	Decoded       vec.Type
 }

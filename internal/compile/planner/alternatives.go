@@ -16,7 +16,8 @@ const maxAlternatives = 16
 type alternative struct {
 	guards [2][]*expr
 	keys   []equality
-	// of is the OR. partial says that it demands more of such rows, or can fail for them.
+	// of is the OR condition that the alternative comes from. partial is true if rows that satisfy the alternative may
+	// still not satisfy the OR, or may make it fail.
 	of      *expr
 	partial bool
 }
@@ -52,8 +53,8 @@ func (a alternative) admits(side int) *expr {
 // alternativeFinder has the two sides of a join.
 type alternativeFinder [2]*node
 
-// inAny returns the alternatives of one OR among some conditions. It prefers one in which all have keys. outer has the
-// guards of the terms around those conditions.
+// inAny returns the alternatives of one OR among some conditions. It prefers an OR whose alternatives all have keys.
+// outer has the guards of the terms around those conditions.
 func (f alternativeFinder) inAny(conditions []*expr, outer alternative) (best []alternative) {
 	for _, c := range conditions {
 		all := f.inOr(c, outer)

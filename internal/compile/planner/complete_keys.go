@@ -21,7 +21,7 @@ func CompleteKeys(root *algebra.Node, columns *algebra.Columns) *algebra.Node {
 
 type keyCompleter struct {
 	columns *algebra.Columns
-	used    map[id]bool // by the current node and those above it
+	used    map[id]bool // the columns that the current node and the nodes above it read
 }
 
 func (c *keyCompleter) complete(n *node) *node {

@@ -70,7 +70,7 @@ type costWalk struct {
 // surroundings describe what is above a node.
 type surroundings struct {
 	root    *node  // it has the shared subtrees
-	filters [][]id // the columns of each since the last operator
+	filters [][]id // the columns of each filter condition since the last operator
 	reducer *node  // the nearest aggregate or top-N, or nil
 }
 

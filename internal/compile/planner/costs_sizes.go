@@ -75,7 +75,7 @@ func (a *Assessor) hasLargeGroups(n, root *node) bool {
 	return isLarge && !a.hasFewRows(n.In[0], n.Keys, root)
 }
 
-// hasFewValues reports whether the hints say so of an expression.
+// hasFewValues reports whether the hints say that an expression has few distinct values.
 func (a *Assessor) hasFewValues(n *node, e *expr) bool {
 	values := a.hinted.distinct(n, e)
 	return values > 0 && values < manyRows

@@ -16,12 +16,13 @@ type domain struct {
 	unnester unnester
 	outer    []id
 	all      *node // has at least the values that occur, each once
-	copies   int   // of nodes, so far
+	copies   int   // the number of nodes copied so far
 	shared   []evaluated
 	// guards says that the domain has only the rows for which the subquery may be evaluated. The domain is then also
 	// joined in below the nodes that read queries further out.
 	guards bool
-	// recursions names those that are being evaluated. Their working tables have the values of the domain.
+	// recursions names the Recursive nodes that are being evaluated. Their working tables have the values of the
+	// domain.
 	recursions []string
 }
 
@@ -55,7 +56,8 @@ func (d *domain) attach(kind algebra.Kind, left, subquery *node, on []*expr) *no
 	return algebra.NewJoin(kind, left, right, slices.Concat(algebra.Matching(left, d.outer, right, values), on)...)
 }
 
-// supplier returns the part of n below its joins that has all values of the columns, and whether it is below one.
+// supplier returns the part of n below its joins that has all values of the columns, and whether a join was passed to
+// reach that part.
 func supplier(n *node, columns []id) (_ *node, belowJoin bool) {
 	switch {
 	case n.IsStep() && n.In[0].HasAll(columns):
@@ -145,8 +147,8 @@ func (d *domain) evaluate(n *node) (*node, []id) {
 type evaluated struct {
 	of      *node            // the first reference
 	rows    *node            // refers to the result
-	values  []id             // of the domain, in rows
-	columns algebra.Renaming // the column of rows for each of the subtree
+	values  []id             // the columns of rows that hold the domain's values
+	columns algebra.Renaming // maps each column of the subtree to its column in rows
 }
 
 // reference is evaluate for a reference to a shared subtree. The subtree is evaluated once, and the result is shared too.
@@ -199,7 +201,7 @@ func (d *domain) join(n *node) (*node, []id) {
 	return d.columns.Compute(n, "outer", either...)
 }
 
-// extended returns a copy of a node that also defines a column for each of the domain, and those columns.
+// extended returns a copy of a node that also defines a column for each column of the domain, and those columns.
 func (d *domain) extended(n *node) (*node, []id) {
 	e := n.Copy()
 	e.Into = slices.Clone(n.Into)

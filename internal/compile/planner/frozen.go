@@ -37,7 +37,8 @@ func rewriteUnfrozenWithReads(n *node, read []id, columns *algebra.Columns, age 
 	return f(n.On(inputs...), read)
 }
 
-// freezeShared freezes the shared subtrees that the frozen parts of a tree refer to. age is that of the part that n is in.
+// freezeShared freezes the shared subtrees that the frozen parts of a tree refer to. age is the age of the part that
+// contains n.
 func freezeShared(n *node, columns *algebra.Columns, age algebra.Age) {
 	age = max(age, ageOf(n, columns))
 	if n.Op == algebra.Shared && age > columns.Frozen[n.Name] {

@@ -100,7 +100,7 @@ func (h *hinted) distinct(n *node, e *expr) float64 {
 	return 0
 }
 
-// hintsOf returns the hints that apply from a node down. above are those of its reader.
+// hintsOf returns the hints that apply from a node down. above holds the hints of the query that reads the node.
 func hintsOf(n *node, columns *algebra.Columns, above algebra.Hints) algebra.Hints {
 	if own, ok := columns.Hints[n.Name]; ok && n.Op == algebra.View {
 		return own

@@ -6,7 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 )
 
-// CanRefer reports whether queries can refer to a bound view. They need a copy of one that Split may have to take apart.
+// CanRefer reports whether queries can refer to a bound view. If Split may have to take the view apart, they need a
+// copy of it instead.
 func CanRefer(l *algebra.Layer) bool {
 	type key struct{}
 	return algebra.Derive(l, key{}, func() bool { return staysWhole(l) })

@@ -9,21 +9,22 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// maxNearest is the highest limit for which a join is narrowed. A changed row moves the intervals of so many others.
+// maxNearest is the highest limit for which a join is narrowed. A changed row moves the intervals of as many other rows
+// as the limit.
 const maxNearest = 1000
 
 // choice describes a node that needs only the best rows of each group.
 type choice struct {
 	groups []*expr
 	limit  int64
-	// order is that of a Rank. keepsTies says that it takes all rows that tie.
+	// order is the sort order of a Rank. keepsTies says that the Rank keeps all rows that tie.
 	order     []preference
 	keepsTies bool
 	// extremes are the arguments of an Aggregate. Without them and without an order, any one row will do.
 	extremes []preference
 	// tested has what filters and joins read between the node and the current one. They could drop the best row.
 	tested []*expr
-	// extensions are the left joins on that way, from the top. They drop no row.
+	// extensions are the left joins between the choosing node and the current node, topmost first. They drop no row.
 	extensions []extension
 }
 
@@ -33,7 +34,7 @@ type extension struct {
 	by   []*expr
 }
 
-// preference is a value, and how the merit of a row follows it. Null is the least value.
+// preference is a sort value, together with the direction in which it makes a row better. Null is the least value.
 type preference struct {
 	value *expr
 	merit sqlfunc.Direction
@@ -77,7 +78,8 @@ func refs(n *node, columns []id) (all []*expr) {
 	return all
 }
 
-// below returns a choice among the rows of n as one among those of an input. ok is false if there is none.
+// below translates a choice among the rows of n into a choice among the rows of one input. ok is false if that is not
+// possible.
 func (c choice) below(n *node, input int, columns *algebra.Columns) (_ choice, ok bool) {
 	switch {
 	case isImpure(n), n.Between != nil, input > 0 && !n.Kind.Pairs():

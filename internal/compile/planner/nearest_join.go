@@ -83,7 +83,7 @@ func (s *search) misses(position *expr) inequality {
 	return q
 }
 
-// overPositions computes an Over for the distinct positions, and gives each candidate the result for its own.
+// overPositions computes an Over for the distinct positions, and gives each candidate the result for its own position.
 func (s *search) overPositions(over *node) *node {
 	key := algebra.Distinct(slices.Concat(over.Keys, algebra.Sorted(over.Order))...)
 	rows, renamed := s.columns.Clone(over.In[0])

@@ -17,7 +17,7 @@ type search struct {
 	side       int
 	// parts has the values of a position that is a row, as in (at, id) < (o.at, o.id).
 	parts []*expr
-	// partition has the values that all candidates share which compete with each other.
+	// partition has the values that group the candidates. Only candidates that agree on them compete with each other.
 	partition []*expr
 	// dependent has the columns that later joins look up by values of the candidates.
 	dependent []id
@@ -76,7 +76,7 @@ func (s *search) candidates() *node { return s.join.In[s.side] }
 
 func (s *search) position() *expr { return s.operands[s.side] }
 
-// nearness returns how the nearness of a match follows its position.
+// nearness returns whether a match gets nearer or farther as its position rises.
 func (s *search) nearness() sqlfunc.Direction {
 	if s.lesser == s.side {
 		return sqlfunc.Rising
@@ -96,7 +96,7 @@ func (s *search) followsCandidate(c id) bool {
 	return s.candidates().Has(c) || slices.Contains(s.dependent, c)
 }
 
-// direction returns how e follows x among the candidates.
+// direction returns the direction in which e changes as x rises among the candidates.
 func (s *search) direction(e, x *expr) sqlfunc.Direction {
 	isFixed := func(part *expr) bool { return !readsAny(part, s.followsCandidate) }
 	both := []*expr{s.expanded(e), s.expanded(x)}
@@ -126,7 +126,7 @@ func (s *search) expanded(e *expr) *expr {
 
 // selection says which of its matches a row needs from each partition.
 type selection struct {
-	merit sqlfunc.Direction // how it follows the position
+	merit sqlfunc.Direction // whether a candidate gets better or worse as its position rises
 	count int64
 	// ties orders the candidates of one position. With allTies they are all needed, and count is a number of positions.
 	ties    []preference

@@ -21,7 +21,7 @@ func WithOptionalResults(root *algebra.Node, required int, canFail func(*scalar.
 
 type optionalResults struct {
 	needed  pruner // the columns that the required results depend on
-	read    pruner // those that any result depends on
+	read    pruner // the columns that any result depends on
 	canFail func(*expr) bool
 }
 

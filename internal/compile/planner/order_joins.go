@@ -136,7 +136,8 @@ func (g *joinGraph) between(left, right *node) (on, remaining []*expr) {
 	return append(on, others...), remaining
 }
 
-// complete applies to n the conditions that it can now evaluate. Those of its input before, if any, have been applied.
+// complete applies to n the conditions that it can now evaluate. If before is not nil, it is an input of n whose
+// conditions have been applied already.
 func (g *joinGraph) complete(n, before *node) *node {
 	var now []*expr
 	for _, set := range g.equal {

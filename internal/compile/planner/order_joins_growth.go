@@ -39,7 +39,7 @@ func (g *joinGraph) mayJoinByTime() bool {
 	return len(parts)+len(attached) > 1
 }
 
-// growth estimates that of a join. With several alternatives, it is that of the worst.
+// growth estimates the growth of a join. For a join with several alternatives, it returns the largest estimate.
 func (h *hinted) growth(left, right *node, on []*expr) float64 {
 	common := equalitiesOf(on, left, right)
 	keyed, _ := split(alternativesOf(on, left, right), alternative.hasKeys)

@@ -63,7 +63,8 @@ func (g *joinGraph) partWith(equal []*expr, f func(n *node, column id) bool) (pa
 	return -1, 0
 }
 
-// isSelection reports whether n has a few rows of a table, of which the column is a key, and a copy has the same ones.
+// isSelection reports whether n selects a few rows of a table, the column is a key of those rows, and a copy of n would
+// select the same rows.
 func isSelection(n *node, column id) bool {
 	varies := func(step *node) bool {
 		return slices.ContainsFunc(step.Exprs, func(e *expr) bool { return !e.Deterministic() })

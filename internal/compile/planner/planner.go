@@ -99,7 +99,8 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 	return layers.finish(root)
 }
 
-// ErrImpureJoin is returned for a query whose join would have to give the same answer twice, and may not.
+// ErrImpureJoin is returned for a query with a join condition that is not deterministic. A join must get the same
+// result each time that it tests a pair.
 var ErrImpureJoin = pgerror.New(pgerror.FeatureNotSupported,
 	"the condition of an outer join or of a subquery calls a function that is not pure")
 

@@ -27,7 +27,7 @@ func seekAlternatives(root *node, columns *algebra.Columns) *node {
 
 type alternativeSeeker struct{ columns *algebra.Columns }
 
-// join returns a join itself if it has no alternatives that are worth seeking.
+// join rewrites a join to seek its alternatives. It returns the join unchanged if it has none that are worth seeking.
 func (s alternativeSeeker) join(n *node) *node {
 	if alternativesOf(n.Exprs, n.In[0], n.In[1]) == nil || isImpureJoin(n) || n.ReadsClock() || s.isNarrow(n) {
 		return n
@@ -76,8 +76,9 @@ func firstSatisfied(alternatives []alternative) *expr {
 	return first
 }
 
-// repeat returns each row of a side once for each alternative that admits it, and the key of those copies. That has the
-// number of the alternative, from 1, and then the keys of all alternatives. Those of the others are null.
+// repeat returns each row of a side once for each alternative that admits it, and the key of those copies. The key
+// holds the number of the alternative, from 1, and then the keys of all alternatives. In each copy, the keys of the
+// other alternatives are null.
 func (s alternativeSeeker) repeat(rows *node, side int, alternatives []alternative) (*node, []id) {
 	number := s.columns.New("alternative", types.Int.Type)
 	key := []*expr{number.Ref()}

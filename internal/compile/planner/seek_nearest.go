@@ -64,8 +64,8 @@ func (s nearestSeeker) choose(n *node) *node {
 	return &node{Op: algebra.Project, In: []*node{in}, Into: n.Into, Exprs: n.Expressions()} // the extremes of one value
 }
 
-// mustAppend reports whether the rows of n may be append-only, which those of a narrowed join are not. That is not yet
-// known of shared subtrees.
+// mustAppend reports whether the rows of n may be append-only. Narrowing a join would lose that property. For shared
+// subtrees, the property is not known yet.
 func mustAppend(n *node) bool {
 	return n.Rewrite(func(n *node) *node {
 		n.Appends = n.Op == algebra.Shared

@@ -65,7 +65,7 @@ type soughtSide struct {
 	rows     *node
 	columns  *algebra.Columns
 	computed []*expr
-	into     []id // the column of each of computed
+	into     []id // the column that holds each expression in computed
 }
 
 // column returns a reference to a column with the value of an expression.

@@ -10,7 +10,7 @@ import (
 // that refer to it, so that it computes only the columns which those read.
 func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*node, error) {
 	trees, size := []*node{root}, root.Size()
-	read := map[string][]id{} // of the subtrees that are still to be planned
+	read := map[string][]id{} // the columns read from each subtree that is still to be planned
 	for {
 		freezeShared(trees[len(trees)-1], columns, 0)
 		hintShared(trees[len(trees)-1], columns, nil)

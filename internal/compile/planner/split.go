@@ -58,8 +58,8 @@ func isImpure(n *node) bool {
 type splitter struct {
 	columns *algebra.Columns
 	storage Storage
-	used    map[id]bool // by the nodes above the current one
-	nodes   int         // of the rest, so far
+	used    map[id]bool // the columns that the nodes above the current node read
+	nodes   int         // the number of nodes left to readers so far
 }
 
 func (s *splitter) use(columns []id) {

@@ -245,7 +245,7 @@ func (t clockTracker) join(n *node) *node {
 
 // ClockError is returned for a query that uses the clock in a way that cannot be maintained.
 type ClockError struct {
-	// Clock is the use of now() or of a relative.
+	// Clock is the use of now() or of a similar function.
 	Clock *expr
 	// Through is the function that hides when a condition changes. It is nil if the clock is in no condition.
 	Through *expr

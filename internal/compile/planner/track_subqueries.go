@@ -108,7 +108,7 @@ func (t subqueryTracker) join(n *node) *node {
 	return algebra.Where(in, conditions...)
 }
 
-// mayOnlyAppend reports whether the rows of a join may turn out to be append-only, which those of a Track are not.
+// mayOnlyAppend reports whether the rows of a join may turn out to be append-only. A Track would lose that property.
 func mayOnlyAppend(n *node) bool {
 	return n.AppendOnly() || windows.Finds(n.In[1]) && !n.In[1].Unique()
 }

@@ -23,7 +23,7 @@ func unnestSubqueries(root *node, columns *algebra.Columns) *node {
 
 type unnester struct {
 	columns *algebra.Columns
-	age     algebra.Age // of the view that it is in
+	age     algebra.Age // the age of the view that is being rewritten
 }
 
 func (u unnester) rewrite(n *node) *node {

@@ -61,7 +61,8 @@ type Events struct {
 	Retained string
 	// NeedsKey is the number of leading key fields that must not be null, because a sink deletes by them.
 	NeedsKey int `json:",omitempty"`
-	// FillsSink says that the events feed a plan.QuerySink, so that a migration sends those of the rows that it recomputes.
+	// FillsSink says that the events feed a plan.QuerySink, so that a migration sends events for the rows that it
+	// recomputes.
 	FillsSink bool `json:",omitempty"`
 	// ChecksKey says that the steps before it check that sink's key. A row that fails there holds the sink, under any policy.
 	ChecksKey bool `json:",omitempty"`

@@ -14,9 +14,9 @@ import (
 // results: see Join.Shared.
 type JoinIndex struct {
 	Exchange
-	Bits    []int  // of each input in the mask
+	Bits    []int  // the bit of each input in the mask
 	Retired uint64 `json:",omitempty"` // see plan.JoinIndex
-	// NullsDistinct is that of the joins. It leaves out the rows whose key has a null.
+	// NullsDistinct has the same value as in the joins. It leaves out the rows whose key has a null.
 	NullsDistinct bool `json:",omitempty"`
 }
 

@@ -8,9 +8,9 @@ import (
 
 // Lineage says which rows of tables, and which groups, a result of an operator comes from. Only messages depend on it.
 type Lineage struct {
-	// Rows lists those whose key the result still has.
+	// Rows lists the source rows whose keys are still part of the result.
 	Rows []SourceRow
-	// Partial says that there are others.
+	// Partial says that the result may also come from rows that Rows does not list.
 	Partial bool
 	// Computed lists the columns that hold the values of aggregate and window functions. Their names mean nothing to
 	// users, because the compiler splits a function such as avg into parts.

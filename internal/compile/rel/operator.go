@@ -177,7 +177,7 @@ func Forwards(op Operator) bool {
 	return false
 }
 
-// Retention returns that of a Join, an Over or a StateLookup, and 0 for other operators.
+// Retention returns the Retention field of a Join, an Over or a StateLookup, and 0 for other operators.
 func Retention(op Operator) time.Duration {
 	switch op := op.(type) {
 	case *Join:

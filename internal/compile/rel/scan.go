@@ -90,7 +90,7 @@ func (s *Scan) text(p *printer) string {
 type Table struct {
 	Name    string
 	Columns SourceColumns
-	Key     ColumnID // by which rows are looked up
+	Key     ColumnID // the column by which rows are looked up
 }
 
 // Defines implements Node.

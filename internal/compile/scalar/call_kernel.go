@@ -58,7 +58,7 @@ type callKernel struct {
 	cols []*vec.Column
 	some []int32 // the rows without a null argument
 	m    *machine
-	out  *vec.Column // of the loop that runs
+	out  *vec.Column // the result column of the running loop
 }
 
 func (k *callKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {

@@ -309,7 +309,7 @@ type compareKernel struct {
 	val         value.Value
 	bufL, bufR  vec.Column
 	some        []int32    // the rows without nulls
-	result      vec.Column // of a filter
+	result      vec.Column // holds the results when the kernel runs as a filter
 }
 
 func (k *compareKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {

@@ -8,8 +8,8 @@ import (
 
 // Cost is a pessimistic estimate for one row. The size of a list also bounds the number of its elements.
 type Cost struct {
-	Size   float64 // of the result, in bytes
-	Memory float64 // that the evaluation allocates for strings, lists and objects
+	Size   float64 // the size of the result, in bytes
+	Memory float64 // the bytes that the evaluation allocates for strings, lists and objects
 }
 
 // Cost estimates what e builds for a row whose columns have at most the given sizes. A caller uses it to decide how many
@@ -26,7 +26,7 @@ type growth func(first, last, sum float64) (size, overhead float64)
 
 // times is the growth of a function whose result is at most n times as large as its arguments.
 func times(n float64) growth {
-	const scalarSize = 32 // of a number or a time as text
+	const scalarSize = 32 // the size of a number or a time as text
 	return func(_, _, sum float64) (float64, float64) { return max(n*sum, scalarSize), 1 }
 }
 

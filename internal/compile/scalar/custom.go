@@ -53,7 +53,7 @@ type Custom struct {
 // Name returns the name by which expressions call the function.
 func (c *Custom) Name() string { return c.f.name }
 
-// Purity is what its result depends on.
+// Purity returns what the function's result depends on.
 func (c *Custom) Purity() Purity { return c.purity }
 
 // WithVersion returns the same function with a version, which becomes part of each plan that calls it.
@@ -63,7 +63,7 @@ func (c *Custom) WithVersion(version string) *Custom {
 	return &Custom{f: &f, text: c.text, purity: c.purity}
 }
 
-// String describes it in one line: geo(string, int) string.
+// String describes the function in one line: geo(string, int) string.
 func (c *Custom) String() string {
 	if c.f.version == "" {
 		return c.text

@@ -81,12 +81,12 @@ type Source struct {
 	Text string // shortened if it is long
 	// View names the plain view that has the node, in an ad hoc query. A call then fails with a ViewError.
 	View string `json:"-"`
-	// Code is that of a node that always fails. A stored plan lacks it.
+	// Code is the SQLSTATE of a node that always fails. A stored plan lacks it.
 	Code pgerror.Code `json:"-"`
 
 	// These are needed only by the Builder.
 	Start, At int    `json:"-"` // the byte offsets of the node's first token, and of its operator or name
-	Digits    string `json:"-"` // of a float literal, which next to a decimal is read as a decimal
+	Digits    string `json:"-"` // the digits of a float literal, which next to a decimal is read as a decimal
 }
 
 // Subject is how messages refer to an operand.

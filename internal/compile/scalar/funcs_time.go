@@ -118,7 +118,7 @@ func setTime(out *vec.Column, r int32, t time.Time) error {
 func date(c *callKernel, m *machine, args []*vec.Column, sel []int32, out *vec.Column) {
 	const day = 24 * 60 * 60
 	var text []byte
-	var midnight int64 // of text, in seconds of the wall clock
+	var midnight int64 // the start of the day in text, in seconds of the wall clock
 	for _, r := range sel {
 		t, err := m.timeIn(args, r, 1)
 		if err != nil {

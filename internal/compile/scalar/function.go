@@ -26,7 +26,7 @@ type Function struct {
 	nulls     nullRule
 	impure    bool   // depends on more than its arguments
 	custom    bool   // a user's function, which is never called at compile time
-	version   string // of a custom function; may be empty
+	version   string // the version of a custom function; may be empty
 	nullable  bool   // can return null although no argument is null
 	extra     bool   // see registerExtra
 	reduces   bool   // with more than two arguments of one type, it is applied to them in turn
@@ -103,7 +103,8 @@ func match(arg, param vec.Type) int {
 	return -1
 }
 
-// pick returns the overloads that the types may turn out to need: one, unless a type shows at run time only.
+// pick returns the overloads that may apply to the argument types. There are several only if a type is not known until
+// run time.
 func (f *Function) pick(args []vec.Type) []*overload {
 	var fitting []*overload
 	dynamic := false
@@ -134,7 +135,8 @@ func fittest(os []*overload, args []vec.Type) (best *overload) {
 	return best
 }
 
-// seenLater is the cost of an argument whose type shows at run time; it exceeds that of any number of widened ones.
+// seenLater is the cost of an argument whose type is known only at run time. It exceeds the cost of widening any number
+// of arguments.
 const seenLater = 1 << 16
 
 // cost adds up the results of match for all arguments, so 0 is an exact fit. It returns -1 if any argument does not

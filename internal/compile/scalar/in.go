@@ -29,13 +29,14 @@ func (b *Builder) In(s Source, x, list *Expr) *Expr {
 	return b.fold(node(s, In, tBool, false, x, list))
 }
 
-// inKernel is x in list, or whether an object has a member named x. nil is in a list that holds nil; in a list that is nil is nothing.
-// If it is three-valued, the result is null where x is, and where x is not found in a list that holds a null.
+// inKernel tests whether x is in a list, or whether an object has a member named x. nil is found in a list that holds
+// nil, and nothing is found in a nil list. If the test is three-valued, the result is null where x is null, and where x
+// is not found in a list that holds a null.
 type inKernel struct {
 	x, list     kernel
 	bufX, bufL  vec.Column
 	threeValued bool
-	inSet       // of a list that is a constant or a parameter
+	inSet       // set if the list is a constant or a parameter
 }
 
 // inSet has the elements of a list of the type of x. It is zero for a list that must be searched for each row.
@@ -47,7 +48,7 @@ type inSet struct {
 	hasNull bool
 }
 
-// mostFew is up to where comparing is faster than hashing.
+// mostFew is the largest number of strings for which a linear search is faster than hashing.
 const mostFew = 8
 
 // prepare makes a set of a list of strings, bytes, ints or times, for an operand of kind x.

@@ -74,7 +74,7 @@ func repeat[T any](s []T) {
 	}
 }
 
-// notKernel is !x: null where x is.
+// notKernel computes !x. The result is null where x is null.
 type notKernel struct {
 	x   kernel
 	buf vec.Column
@@ -95,15 +95,15 @@ func (k *notKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	return out
 }
 
-// logicKernel is l && r, or l || r, in the logic of three values: false && null is false, true && null is null. The
-// right side is evaluated at the rows only whose result the left side leaves open.
+// logicKernel computes l && r or l || r in three-valued logic: false && null is false, and true && null is null. The
+// right side is evaluated only for the rows that the left side does not decide.
 type logicKernel struct {
 	l, r       kernel
 	and        bool
 	strict     bool // a filter need not evaluate r where l is null
 	bufL, bufR vec.Column
 	open       []int32
-	result     vec.Column // of a filter
+	result     vec.Column // holds the results when the kernel runs as a filter
 }
 
 func (k *logicKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
@@ -172,7 +172,7 @@ func (k *conditionalKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.
 	return out
 }
 
-// orElseKernel is l ?? r: r is evaluated at the rows only where l is null.
+// orElseKernel computes l ?? r. It evaluates r only for the rows where l is null.
 type orElseKernel struct {
 	l, r       kernel
 	t          vec.Type
@@ -250,8 +250,8 @@ func (k *listKernel) appendStrings(m *machine, r int32, out *vec.Column) bool {
 	return true
 }
 
-// convertKernel converts to another type: nil to any, int to float and decimal, anything to any, and any to what it
-// should be; there a row that is something else fails.
+// convertKernel converts null to any type, an int to a float or a decimal, a typed value to an untyped one, or an
+// untyped value to the required type. In the last case, a row with a value of another type fails.
 type convertKernel struct {
 	x    kernel
 	t    vec.Type
@@ -273,8 +273,8 @@ func (k *convertKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Colu
 	return out
 }
 
-// convertRows makes the rows in sel of dst those of src, which has another type. A row that is something else than
-// dst's type is null, and failed is called.
+// convertRows converts the selected rows of src to the type of dst. If a row cannot be converted, it becomes null and
+// failed is called.
 func convertRows(dst, src *vec.Column, sel []int32, failed func(r int32)) {
 	from, to := src.Type.Kind, dst.Type.Kind
 	for _, r := range sel {

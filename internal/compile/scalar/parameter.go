@@ -13,7 +13,7 @@ type Argument struct {
 	// Failure, if set, is the error with which each row fails that evaluates the parameter. Value is then null.
 	Failure error
 
-	set *inSet // once an In has needed it
+	set *inSet // built when an In first needs it
 }
 
 // asSet returns the elements of a list, for an operand of kind x.

@@ -125,7 +125,7 @@ type machine struct {
 	n        int
 	arena    vec.Arena // holds the strings that kernels make
 	text     []byte    // scratch
-	firstErr int       // of this evaluation, in ctx.Errs
+	firstErr int       // the index in ctx.Errs of this evaluation's first error
 	failed   []bool    // by row; empty while none has failed
 	budget   *budget   // shared with the machines of lambdas
 
@@ -146,7 +146,7 @@ func (m *machine) begin(ctx *Context, in *vec.Rows, b *budget) {
 	m.failed = m.failed[:0]
 }
 
-// fail reports the failure of a row, the first one only. The kernel makes the row's value null.
+// fail reports the failure of a row, unless the row has failed already. The kernel makes the row's value null.
 func (m *machine) fail(row int32, msg func() string) { m.failWith(row, "", nil, msg) }
 
 func (m *machine) failWith(row int32, code pgerror.Code, err error, msg func() string) {

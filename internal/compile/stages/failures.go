@@ -9,7 +9,7 @@ import (
 // Failures is the exchange that keeps the updating rows on which the steps before an operator fail, and the pairs on
 // which the condition of a join fails. See package failing.
 type Failures struct {
-	Slot int // after those of all operators
+	Slot int // the index of the exchange, which follows the exchanges of all operators
 	// Stops is set for a view or sink that has the exchange only because of Upstream. Its own failing rows stop the run.
 	Stops bool
 	// Upstream lists, for a view or sink, the earlier operators whose failing rows also fail it.
@@ -48,7 +48,8 @@ func (g *Graph) numberFailures() {
 	}
 }
 
-// TolerateFailures makes all computed operators of a fill keep their failing rows. It returns those that did not.
+// TolerateFailures makes all computed operators of a fill keep their failing rows. It returns the operators that did
+// not keep them before.
 func (g *Graph) TolerateFailures(d *Fill) (changed []*Operator) {
 	for _, x := range d.Computed {
 		if x.Retracted && !x.KeepsFailures() && !x.IsJoinIndex() {

@@ -46,8 +46,9 @@ func (g *Graph) FillOf(states []string) (d Fill, ok bool) {
 	return d, len(d.Computed) > 0
 }
 
-// FillOfCopies returns the Fill of the named copies alone. Each must be that of an operator that can do without.
-// The state of a windowed producer lacks the windows that it has dropped, but those are never retracted.
+// FillOfCopies returns the Fill of the named copies alone. Each copy must belong to an operator that can also work
+// without a copy. The state of a windowed producer lacks the windows that it has dropped, but those are never
+// retracted.
 func (g *Graph) FillOfCopies(copies []string) (d Fill) {
 	for _, x := range g.Operators {
 		if x.Retractor == nil || x.NeedsCopy != "" || !slices.Contains(copies, x.Retractor.Name) {

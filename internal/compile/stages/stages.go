@@ -18,20 +18,20 @@ import (
 
 // Graph is the stages of a pipeline, or of one of its queries.
 type Graph struct {
-	Sources   []*Stage    // as rel.Flow.Sources
-	Operators []*Operator // as rel.Flow.Operators
-	Queries   []*Graph    // as rel.Plan.Queries
+	Sources   []*Stage    // in the order of rel.Flow.Sources
+	Operators []*Operator // in the order of rel.Flow.Operators
+	Queries   []*Graph    // in the order of rel.Plan.Queries
 
-	FailsViews  bool // true if any rel.Scan.FailsViews is
-	failureSlot int  // of the first exchange after those of the operators
+	FailsViews  bool // true if any source sets rel.Scan.FailsViews
+	failureSlot int  // the index of the first exchange after the operators' exchanges
 }
 
 // Stage is the work of one kind of task.
 type Stage struct {
-	rel.Properties // of the rows that it starts with
+	rel.Properties // describe the rows that enter the stage
 
-	Scan  *rel.Scan // whose records it reads, or nil
-	After *Operator // whose results it reads, or nil
+	Scan  *rel.Scan // the source whose records the stage reads, or nil
+	After *Operator // the operator whose results the stage reads, or nil
 	Steps []*Step   // each takes all rows, in this order
 	// Parallel limits how many of its tasks run at once; 0 means no limit.
 	Parallel int
@@ -46,8 +46,8 @@ type Step struct {
 	// These are set if Node is an operator.
 	To        *Operator
 	Input     *rel.Input
-	Rows      rel.Properties // of the input
-	LateInput *rel.Input     // of To.Late, if there is one
+	Rows      rel.Properties // the properties of the input's rows
+	LateInput *rel.Input     // the matching input of To.Late, if there is one
 }
 
 // Uses lists what the step reads. For an operator, that is only what this input sends.
@@ -72,14 +72,14 @@ func walk(steps []*Step, yield func(*Step) bool) bool {
 // Operator is an operator of the plan with the exchanges that it runs in.
 type Operator struct {
 	Node          rel.Operator
-	*rel.Exchange // of Node
+	*rel.Exchange // the result of Node.Base
 
-	Index int // in Graph.Operators
+	Index int // the position in Graph.Operators
 	// Slot is the index of the exchange that takes its input. The exchange of its Retractor comes before that, and so
 	// do the one for distinct values and the others of a table of change events. A rel.Dedup has a second exchange after it.
 	Slot int
 
-	Entries []*Step  // of its inputs
+	Entries []*Step  // the step of each of its inputs
 	Feeders []*Stage // the stages of those steps
 	Next    *Stage   // nil if nothing reads the results
 	// TimeSources are the indices of the sources whose watermarks close its windows, expire its rows and make rows late.
@@ -88,18 +88,18 @@ type Operator struct {
 
 	// Retracted is true if it receives retractions. It has a Retractor unless they are recomputed: see Recomputes.
 	Retracted bool
-	Producers []*Operator // of its updating inputs, sorted by name
+	Producers []*Operator // the operators that produce its updating inputs, sorted by name
 	NeedsCopy string      // see rel.Deriver.NeedsCopy
 	Retractor *Retractor
-	Followers []*Retractor // those that track its results
+	Followers []*Retractor // the retractors that track its results
 
 	// Revocable is true for a view, for a sink that can be held, and for an operator whose results reach only those, as
 	// updating rows.
 	Revocable bool
 	Failures  *Failures // nil if a failing row is a bad record
 
-	Late *Operator // of rel.Aggregate.Late
-	In   *Operator // of rel.StateLookup.In
+	Late *Operator // the operator for rel.Aggregate.Late
+	In   *Operator // the operator for rel.StateLookup.In
 	// Shared is the index of rel.Join.Shared.
 	Shared *Operator
 	// Retracts is rel.Deriver.Retracts of an aggregate. FiltersDistinct is true if the values of count_distinct pass
@@ -174,7 +174,7 @@ func (s *Stage) Reads(column rel.ColumnID) bool {
 	return false
 }
 
-// Recomputes reports whether one of the stage's steps does. It is false for a nil stage.
+// Recomputes reports whether Step.Recomputes is true for one of the stage's steps. It is false for a nil stage.
 func (s *Stage) Recomputes() bool {
 	return s != nil && slices.ContainsFunc(s.Steps, (*Step).Recomputes)
 }
@@ -182,7 +182,7 @@ func (s *Stage) Recomputes() bool {
 // Retractor stands in front of an operator that receives retractions. It stores the rows that the operator has
 // received, so that it can take them back.
 type Retractor struct {
-	Name      string      // of its state
+	Name      string      // the name of its state
 	Slot      int         // the index of its exchange
 	Producers []*Operator // sorted by name
 	OfEvents  bool        // the operator is a rel.Events
@@ -257,7 +257,7 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 	return g
 }
 
-// operator returns a new Operator. Those that feed it exist.
+// operator returns a new Operator. The operators that feed it must have been created already.
 func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	x := &Operator{Node: op, Exchange: op.Base(), Index: index}
 	c.operators[op] = x

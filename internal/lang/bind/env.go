@@ -15,13 +15,13 @@ import (
 
 // Env is the set of fields at one point of a path.
 type Env struct {
-	Node   rel.Node // whose rows have these fields
+	Node   rel.Node // the node whose rows have these fields
 	Start  rel.Node // the scan or the operator at which the path starts
-	Source *Source  // of a path that starts at a scan; nil otherwise
+	Source *Source  // the source if the path starts at a scan; nil otherwise
 	Scope  *expr.Scope
 
 	b        *Builder
-	shuffle  *shuffle        // of a path that starts at a rel.Shuffler
+	shuffle  *shuffle        // set if the path starts at a rel.Shuffler
 	parallel int             // see rel.Exit
 	open     bool            // the rows may have fields that Scope does not list
 	dropped  map[string]bool // names that must not come back as undeclared fields

@@ -15,7 +15,7 @@ type fields struct {
 	Format  *catalog.Format
 	b       *Builder
 	columns *rel.SourceColumns
-	byName  map[string]int // in columns
+	byName  map[string]int // each column's position in columns
 }
 
 func (b *Builder) newFields(f *catalog.Format, columns *rel.SourceColumns) fields {

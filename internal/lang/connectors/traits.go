@@ -48,7 +48,7 @@ type Output struct {
 	Documents []sqlsink.Document // the columns of a table that store jsonb
 	JSONB     []string           // the columns of that type in SQL
 	Subject   *schema.Subject    // has the schema ID that records begin with; nil for none
-	Format    *filesink.Format   // of files; its columns are known only when the whole pipeline has been checked
+	Format    *filesink.Format   // the file format; its columns are known only once the pipeline is checked
 
 	// Types has the types of a table's columns. It is filled only when the whole pipeline has been checked.
 	Types map[string]sqlsink.FieldType

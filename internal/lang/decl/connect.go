@@ -64,9 +64,9 @@ func (d *Declaration) Connect(r *diag.Reporter) {
 
 // connectorUse is one use of a connector in a pipeline file.
 type connectorUse struct {
-	name     string        // of the source, sink or state
+	name     string        // the name of the source, sink or state
 	label    string        // the same with its kind, for messages
-	at       diag.Pos      // of the name
+	at       diag.Pos      // the position of the name
 	settings *setting.Node // the value of the connector's key; nil if the parser has rejected it
 }
 

@@ -43,7 +43,7 @@ func deadLettersField() *setting.Field {
 
 // DeadLetters is `dead_letters`.
 type DeadLetters struct {
-	Sink  *Sink // of the name plan.DeadLettersSink, without rows of streams
+	Sink  *Sink // named plan.DeadLettersSink; it takes no rows from streams
 	Limit plan.DeadLimit
 }
 

@@ -64,7 +64,7 @@ type Decode struct {
 	Settings     *setting.Node
 	Schema       *Schema
 	Changes      *debezium.Options // nil unless the kind is debezium
-	IgnoresZones bool              // of change events: see cdc.CorrectZones
+	IgnoresZones bool              // applies to change events: see cdc.CorrectZones
 
 	key            *Decode // from decode_key; nil if keys are not decoded
 	SkipTombstones bool

@@ -63,7 +63,7 @@ func registerField() *setting.Field {
 type Encode struct {
 	At       diag.Pos
 	Form     string        // json, avro, protobuf, bytes, string
-	settings *setting.Node // of avro and protobuf; nil: none are given
+	settings *setting.Node // the settings for avro or protobuf; nil if none are given
 	Schema   *Schema
 	Names    []string        // the fields that the sink writes, from all paths that lead to it
 	Subject  *schema.Subject // nil if records have no schema ID

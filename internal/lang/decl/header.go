@@ -26,12 +26,13 @@ type fileInput struct {
 	what     string // for messages
 	settings *setting.Node
 	decode   *Decode
-	key      *setting.Node // of a static table
+	key      *setting.Node // the key setting of a static table
 	header   *[]string     // receives the columns
 	used     []string      // the fields that steps and sinks name
 }
 
-// ColumnSpelling is about the columns that a pipeline file spells in another case or spacing than their header line.
+// ColumnSpelling says how to treat the columns that a pipeline file spells in another case or spacing than their header
+// line.
 type ColumnSpelling struct {
 	AsPipeline bool // they take the pipeline's spelling
 	Differs    bool // there is such a column

@@ -96,10 +96,10 @@ func schemaFormats() []*setting.Field {
 // Schema is where the schemas of a source's records come from.
 type Schema struct {
 	format   string
-	avro     *schemacodec.AvroSchema   // of a file; nil: none
-	proto    *schemacodec.ProtoMessage // of a file; nil: none
+	avro     *schemacodec.AvroSchema   // read from a file; nil if there is none
+	proto    *schemacodec.ProtoMessage // read from a file; nil if there is none
 	Registry *schema.Registry          // nil: none
-	digest   uint64                    // of the file's schema
+	digest   uint64                    // the digest of the file's schema
 	source   string                    // the file's text
 
 	container bool // the records come from Avro or Parquet files, which hold their schemas

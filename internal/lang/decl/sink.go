@@ -75,12 +75,12 @@ type Sink struct {
 	Describe string         // the target's own description
 
 	// Only SQL sets these.
-	SQLTypes map[string]sqlfunc.Type // of the columns of its query, by name
+	SQLTypes map[string]sqlfunc.Type // the types of its query's columns, by name
 	Locale   sqlfunc.Locale
 	WiderKey bool // see sinkport.Form
 	Outdated bool // see sinkport.Form
 
-	columnTypes map[string]sqlsink.FieldType // of a table; CheckFields fills it
+	columnTypes map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
 }
 
 func (b *reader) sink(name string, n *setting.Node) *Sink {

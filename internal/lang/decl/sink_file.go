@@ -16,7 +16,7 @@ import (
 type Files struct {
 	format filesink.Format
 	micros bool          // timestamps in Parquet are microseconds
-	scale  int           // of decimals in Parquet
+	scale  int           // the scale of decimals in Parquet
 	By     *setting.Node // the field whose time names the folder; nil: no folders
 	Unit   filesink.Unit
 	first  string // names the path whose fields became the format's columns

@@ -6,7 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// TTLFields returns the settings that make rows expire: as options of the given operator, or of none.
+// TTLFields returns the settings that make rows expire. If of is not empty, they apply only to the operator with that
+// name.
 func TTLFields(of string) []*setting.Field {
 	return []*setting.Field{
 		{

@@ -51,7 +51,7 @@ type Type struct {
 	TypeAt diag.Pos
 	Kind   vec.Kind
 	Time   *timefmt.Format // nil for a timestamp without settings, and for other kinds
-	// settings is the plan text of time; empty if that is nil.
+	// settings is the plan text of Time. It is empty if Time is nil.
 	settings string
 }
 

@@ -128,11 +128,11 @@ type Dialect struct {
 type Reporter struct {
 	File     string
 	Text     string         // in UTF-8, with line feeds
-	Lines    []string       // of text
+	Lines    []string       // Text, split into lines
 	Speller  phrase.Speller // for the language of the file
 	dialect  Dialect
 	problems Problems
-	added    int // problems, including repeated ones
+	added    int // the number of problems added, including repeated ones
 }
 
 // MessageAndHint returns the message of an error, and its remedy if it has one.

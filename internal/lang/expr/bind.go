@@ -34,7 +34,7 @@ type binder struct {
 	scalar.Builder
 	e      *Expr
 	s      *Scope
-	params []types.Field // of the lambdas around the current node, the innermost one last
+	params []types.Field // the parameters of the enclosing lambdas, innermost last
 }
 
 func (b *binder) result(x *scalar.Expr) (*scalar.Expr, scalar.Errors) {

@@ -39,7 +39,7 @@ type Field struct {
 	Min      int64
 	Enum     []string
 	Item     *Field
-	Keys     Kind // of a map: Name, FieldName or FieldRef
+	Keys     Kind // the kind of a map's keys: Name, FieldName or FieldRef
 	Fields   []*Field
 
 	// Operator marks alternative settings, of which an object must have exactly one, such as a source's connector or a

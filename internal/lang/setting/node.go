@@ -12,23 +12,23 @@ import (
 // stands for a setting that is not given.
 type Node struct {
 	Field *Field
-	At    diag.Pos // of the value
-	KeyAt diag.Pos // of the key; of the value where there is none
+	At    diag.Pos // the position of the value
+	KeyAt diag.Pos // the position of the key, or of the value if it has no key
 
-	Text     string // of a scalar, with environment variables expanded
-	Int      int64  // of Int and Size
+	Text     string // the text of a scalar, with environment variables expanded
+	Int      int64  // the value of an Int or a Size
 	Duration time.Duration
-	Share    float64 // of Share, as a fraction: 0.01 for "1%"
+	Share    float64 // the value of a Share, as a fraction: 0.01 for "1%"
 	Bool     bool
 	// Exact says that the file has text unchanged at TextAt, so that an offset in it maps to a position.
 	Exact  bool
 	TextAt diag.Pos
-	Indent int // of a block scalar's lines
+	Indent int // the indentation of a block scalar's lines
 
-	Data any // of Data, in the form that the language gives it
+	Data any // the value of the kind Data, in the form that the language gives it
 
 	List   []*Node
-	Keys   []string // of an object or map, in the order of the file
+	Keys   []string // the keys of an object or map, in the order of the file
 	Values map[string]*Node
 	Failed []string // keys whose values were wrong, and reported
 }

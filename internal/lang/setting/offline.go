@@ -31,7 +31,8 @@ type unsetError struct {
 
 func (e *unsetError) Error() string { return "environment variable " + e.name + " is not set" }
 
-// standIn returns the value for a setting of an object that cannot be expanded. ok is false if it needs its own.
+// standIn returns the value for a setting of an object that cannot be expanded. ok is false if the setting needs its
+// real value.
 func standIn(object, key string, cause error) (_ string, ok bool) {
 	const host = "unset.invalid" // which never resolves
 	switch unset, isUnset := errors.AsType[*unsetError](cause); {

@@ -56,7 +56,7 @@ type Raw struct {
 // Member is an item of a list, or an entry of a mapping.
 type Member struct {
 	Key  string   // empty in a list
-	At   diag.Pos // of the key, or of the item
+	At   diag.Pos // the position of the key, or of the item
 	Read ReadFunc
 	Hint string // if set, replaces the usual hint for a key that is unknown
 }

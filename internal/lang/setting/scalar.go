@@ -41,7 +41,7 @@ func (r *Reader) scalar(n *Node, what string, v Raw) *Node {
 	return nil
 }
 
-// substituted puts the environment into the scalar's text and reads it as its field's kind.
+// substituted expands environment variables in the scalar's text and reads it as its field's kind.
 func (r *Reader) substituted(n *Node, what string) *Node {
 	f := n.Field
 	text, changed, err := expandEnv(n.Text, r.Env)
@@ -195,7 +195,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// parseShare reads a part of a whole, in percent or of 1.
+// parseShare reads a share that is written as a percentage or as a fraction of 1.
 func parseShare(s string) (float64, error) {
 	num, percent := strings.CutSuffix(s, "%")
 	part, err := strconv.ParseFloat(strings.TrimSpace(num), 64)

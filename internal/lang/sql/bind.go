@@ -24,7 +24,7 @@ type stream struct {
 	label      string   // names it in errors and rejected rows
 	steps      []string // their plan text
 	operator   rel.Operator
-	query      *query // whose results it takes; nil for a table
+	query      *query // the query whose results the stream takes; nil for a table
 }
 
 // Bind implements pipeline.Computation. The operators of the queries go between those of the tables and those of the

@@ -16,7 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
-// This file describes a file's views and functions to its databases, which report when their own of those names change.
+// This file describes a file's views and functions to its databases, which report when their own views and functions
+// with the same names change.
 
 // readIgnoreDrift checks the option sqlfile.IgnoreDrift of each view.
 func (s *script) readIgnoreDrift(r *setting.Reader) {
@@ -64,7 +65,7 @@ func (s *script) namesakes() (all []receiver.Namesake) {
 	return all
 }
 
-// withReaders adds to some queries those that read them, also through others.
+// withReaders returns the named queries and all queries that read them, directly or indirectly.
 func withReaders(readers map[string][]string, names ...string) []string {
 	for i := 0; i < len(names); i++ {
 		for _, reader := range readers[names[i]] {

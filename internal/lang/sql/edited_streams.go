@@ -82,7 +82,7 @@ func (s *script) planWithViews(bound *sqlquery.Query, age algebra.Age, hints alg
 	return s.planTree(bound.Root, bound.IDs.Fork(), age, hints)
 }
 
-// newPlanHas reports whether the present rules arrive at some work.
+// newPlanHas reports whether planning the query with the current rules gives a plan that includes the given work.
 func (s *script) newPlanHas(q *query, work lower.Work) bool {
 	root, err := s.planTree(q.Bound.Root, q.Bound.IDs.Fork(), 0, s.hints[q.Name])
 	return err == nil && len(work.Without(s.surveyor.Query(root))) == 0

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// historyOf relates a bound query to what earlier releases made of it.
+// historyOf describes how a bound query relates to the plans that earlier releases stored for it.
 func (s *script) historyOf(q *query) plan.QueryHistory {
 	h := plan.QueryHistory{Name: q.Name, Query: lower.Fingerprint(q.Bound.Root)}
 	earlier := s.earlierForms(q.Bound)
@@ -36,7 +36,8 @@ func (s *script) historyOf(q *query) plan.QueryHistory {
 	return h
 }
 
-// earlierForms returns the search for the binding that a stored query has. That gives its sqlquery.Query.Lacks.
+// earlierForms returns a function that finds the binding which matches a stored query, and returns that binding's
+// sqlquery.Query.Lacks.
 func (s *script) earlierForms(bound *sqlquery.Query) func(plan.QueryPlan) ([]string, bool) {
 	digests := map[*sqlquery.Query]string{}
 	find := func(q *sqlquery.Query, digest string) (lacking []string, ok bool) {
@@ -122,7 +123,7 @@ func (s *script) Correct(pl *plan.Plan) {
 	pl.ViewTimeouts = s.viewTimeouts
 }
 
-// warnOfTolerated warns of the mistakes with which a query runs only in a store that has it already.
+// warnOfTolerated warns of the mistakes in a query that are accepted only if the store already has the query.
 func (s *script) warnOfTolerated(q *query) {
 	for _, m := range q.Bound.Tolerated {
 		s.binder.Warn("%s runs only in a store that has it already, because in line %d, %s; %s",

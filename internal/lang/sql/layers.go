@@ -30,7 +30,7 @@ type layers struct {
 type layerVersion struct {
 	bound *algebra.Layer
 	age   algebra.Age
-	hints string // printed
+	hints string // the hints, formatted as text
 }
 
 // oldestWithLayers is the age of the first release that had layers.

@@ -114,8 +114,8 @@ func (s *script) lacksWork(stored lower.Work, fresh *algebra.Node, matters func(
 	})
 }
 
-// currentPlan returns the plan of a view that has been added. It returns nil if that has none, or keeps an outlived
-// one.
+// currentPlan returns the plan of a view that has been added. It returns nil if the view has no plan, or keeps an
+// outlived plan.
 func (s *script) currentPlan(view string) *algebra.Node {
 	for _, q := range s.queries {
 		if q.Name == view && plan.KeepingOf(q.chosen) == "" {

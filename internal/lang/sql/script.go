@@ -58,7 +58,7 @@ type script struct {
 	localeUses localeUses
 	complete   []string // see completeTables
 
-	input        sqlfile.Source  // of content
+	input        sqlfile.Source  // the source from which content was read
 	ignoresDrift map[string]bool // by view
 
 	declaredHints algebra.Hints // for the queries that have no stored plan
@@ -68,7 +68,7 @@ type script struct {
 	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
 	ages       map[string]algebra.Age
 	hints      map[string]algebra.Hints
-	lacking    map[string][]string // corrections
+	lacking    map[string][]string // the corrections that each view lacks
 	withCopies map[string]bool     // see keepCopies
 
 	surveyor lower.Surveyor
@@ -90,11 +90,11 @@ type script struct {
 	// Bind sets these.
 	binder    *pipeline.Binder
 	streams   []*stream             // by name
-	operators []rel.Operator        // of the queries
+	operators []rel.Operator        // the operators of the queries
 	ofQuery   map[rel.Operator]bool // the same, as a set
-	shared    []plan.JoinIndex      // the layouts of the first of those
+	shared    []plan.JoinIndex      // the layouts of the join indexes, which come first in operators
 
-	states map[rel.Operator][]string // the names of those of each operator; Finish sets it
+	states map[rel.Operator][]string // the state names of each operator; Finish sets it
 }
 
 func (i Importer) read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
@@ -134,11 +134,12 @@ type query struct {
 	chosen  plan.QueryPlan
 	history plan.QueryHistory
 
-	// retraced equals a stored root, and has the offsets in the file that it lacks. It may be nil.
+	// retraced is a new plan that equals the stored root, but also has offsets in the file, which a stored plan lacks.
+	// It may be nil.
 	retraced *algebra.Node
 
 	partOf *sqlfile.Query         // the view for whose readers it is stored; nil if the file declares it
-	order  []sqlquery.OrderColumn // in which readers want its rows
+	order  []sqlquery.OrderColumn // the order in which readers want its rows
 
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key

@@ -14,7 +14,8 @@ import (
 // no such key, its query is bound again with steps that add one, or that check the user's. Those steps are part of the
 // query, so delivery and edits need to know nothing of them. All other sinks keep their plans.
 
-// planWithKey is script.plan, and gives a sink the key that it lacks. An unchanged sink keeps that of its stored plan.
+// planWithKey is script.plan, and gives a sink the key that it lacks. An unchanged sink keeps the key of its stored
+// plan.
 func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
 	if !q.upsertsIntoDatabase() {
 		return s.plan(q, chosen)

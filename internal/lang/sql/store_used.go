@@ -75,8 +75,8 @@ func (s *script) leaveOutUnused(settings *setting.Node) bool {
 	return len(s.unused)+len(s.unstored) > 0
 }
 
-// usedColumns returns the columns to store, by table. One that a UNION ALL passes on needlessly is among them, because
-// existing stores have it, unless it cannot be computed.
+// usedColumns returns the columns to store, by table. They include a column that a UNION ALL passes on needlessly,
+// because existing stores have it. Such a column is left out only if it cannot be computed.
 func (s *script) usedColumns() map[string][]string {
 	trees := slices.Concat(s.maintainedTrees(), s.content.PlainTrees)
 	read := algebra.ReadColumns(trees...)

@@ -58,7 +58,7 @@ func storedType(t *sqlfile.Table, c sqlquery.Column) string {
 	return withoutLimits(c.Type)
 }
 
-// withoutLimits names a type without what leaves its stored values as they are, such as the length of a varchar.
+// withoutLimits names a type without the limits that do not affect its stored values, such as the length of a varchar.
 func withoutLimits(t sqlfunc.Type) string {
 	switch {
 	case t.Array:

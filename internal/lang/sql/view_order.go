@@ -14,9 +14,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// keepOrder lets readers apply the ORDER BY of a planned view. The view gets an index for that. If it does not select all
-// keys, a copy that does gets the index instead. The stored plan of an earlier release gets neither, so that its store
-// needs no migration.
+// keepOrder lets readers apply the ORDER BY of a planned view. The view gets an index for that. If the view does not
+// select all sort keys, a copy that includes them gets the index instead. The stored plan of an earlier release gets
+// neither, so that its store needs no migration.
 func (s *script) keepOrder(view *query, chosen []plan.QueryPlan) {
 	if view.root == nil { // a mistake has been reported, or it is stopped
 		return

@@ -14,15 +14,15 @@ import (
 // Event is a change event of Debezium.
 type Event struct {
 	Op        string // c, r, u, d or t
-	Table     string // of the database, with its schema; empty if the event does not say
+	Table     string // the database table, with its schema; empty if the event does not say
 	Connector string
 	// Before and After are the members of the old and the new row, or nil.
 	Before, After map[string]json.RawMessage
-	Columns       []string                // of After, in their order
-	Schema        *debezium.ConnectSchema // of a row; nil if the event has none
+	Columns       []string                // the names in After, in their order
+	Schema        *debezium.ConnectSchema // the schema of a row; nil if the event has none
 
-	flattened bool // by ExtractNewRecordState
-	document  bool // of MongoDB
+	flattened bool // ExtractNewRecordState has flattened the event
+	document  bool // the event comes from MongoDB
 }
 
 // WithSchema returns the event with the schema of its rows, and its columns in that order.
@@ -133,7 +133,7 @@ func ParseEvents(docs [][]byte) (events []Event) {
 
 // RecordKeys is what the keys of a topic's records show. The zero value is for a file, which has none.
 type RecordKeys struct {
-	Fields []string // of the keys; nil if they could not be read
+	Fields []string // the fields of the keys; nil if they could not be read
 	Absent bool     // the records have no keys, so the database's table has no primary key
 }
 

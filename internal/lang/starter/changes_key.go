@@ -54,8 +54,8 @@ func findKey(events []Event, fields []*Field, keys RecordKeys, table string) Cha
 		"old rows and a single partition."}
 }
 
-// loggedByDeletes returns the columns that have a value in the old rows of deletes, unless those are all. By default
-// PostgreSQL logs only the key there, and Debezium sends null or a filler for the other columns.
+// loggedByDeletes returns the columns that have a value in the old rows of deletes, unless all columns have one. By
+// default PostgreSQL logs only the key there, and Debezium sends null or a filler for the other columns.
 func loggedByDeletes(events []Event, columns []string) []string {
 	fillers := []string{"", "null", "0", "0.0", "false", `""`, `"AA=="`, `"00000000-0000-0000-0000-000000000000"`}
 	logged := slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
@@ -64,7 +64,8 @@ func loggedByDeletes(events []Event, columns []string) []string {
 			return e.Op == "d" && !slices.Contains(fillers, v) && !strings.HasPrefix(v, `"1970-01-01T00`)
 		})
 	})
-	// A column with a default has that in place of null, so several columns are less likely a key than the first alone.
+	// Debezium sends a column's default in place of null. So if several columns have values, the key is more likely the
+	// first column alone.
 	if len(logged) == len(columns) || len(logged) > 1 && strings.EqualFold(logged[0], "id") {
 		return nil
 	}

@@ -33,7 +33,7 @@ type Database struct {
 // Written is a file for a database.
 type Written struct {
 	Text []byte
-	// Commands try the file.
+	// Commands are command lines with which the user can try the file.
 	Commands []string
 	// Notes repeat those of its comments that ask the user to do something.
 	Notes []string
@@ -77,13 +77,13 @@ type databaseFile struct {
 	*Database
 	types    *types
 	tables   []*declaredTable
-	admitted []*declaredTable // those that are valid together
+	admitted []*declaredTable // the tables that are valid together
 	views    []*declaredView  // nil while the tables are being admitted
-	moved    []*declaredView  // those that are valid together
-	outline  *plan.Outline    // of the file with those
+	moved    []*declaredView  // the views that are valid together
+	outline  *plan.Outline    // the outline of the file with those tables and views
 }
 
-// admit adds those of some tables with which the file stays valid. It searches for the others by halves.
+// admit adds the tables with which the file stays valid. It finds the invalid tables by bisection.
 func (f *databaseFile) admit(tables []*declaredTable) {
 	if len(tables) == 0 {
 		return

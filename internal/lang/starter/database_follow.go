@@ -106,7 +106,8 @@ func (d *Database) forImport(exposed []string) *databaseFile {
 	return f
 }
 
-// obstacleToImport adds to obstacleOf. It gives whole causes, because no file has them in comments.
+// obstacleToImport returns why a view cannot be imported, beyond the checks of obstacleOf. Its text must be complete,
+// because an import has no file whose comments could explain more.
 func (f *databaseFile) obstacleToImport(v *pgsource.SchemaView) string {
 	switch {
 	case v.Denied != "":
@@ -142,7 +143,7 @@ type viewSource struct {
 	sql.Followed
 	watcher *pgsource.Watcher
 	last    *plan.Import    // nil unless a reading has printed all views
-	stamps  pgsource.Stamps // of last
+	stamps  pgsource.Stamps // the stamps of the import in last
 	printed pgsource.PrintedViews
 	checked validations
 }

@@ -79,7 +79,8 @@ func (f *databaseFile) removeRefusedIndexes(views []*declaredView) {
 	}
 }
 
-// passedIndexes returns what a query passes on of the indexes of its tables, unless the view's key serves as well.
+// passedIndexes returns the indexes of a query's tables, reduced to the leading columns that the query selects. It
+// omits an index if the view's key serves the same reads.
 func (f *databaseFile) passedIndexes(q *sqlquery.Query) (all []derivedIndex) {
 	origins := make([][]origin, len(q.Columns))
 	traced := traceOrigins(q.Root)
@@ -122,7 +123,7 @@ func passedColumns(index []pgsource.IndexColumn, first origin, origins [][]origi
 	return all
 }
 
-// unorderedInKeys are the types of which a view's key serves no range.
+// unorderedInKeys are the types for which a view's key does not support range scans.
 var unorderedInKeys = []sqlfunc.Type{sqlfunc.Date, sqlfunc.Interval, sqlfunc.Float4, sqlfunc.JSONB}
 
 // followsKey reports whether the index has the view's leading columns, by which its rows are stored anyway.
@@ -139,7 +140,8 @@ func (x derivedIndex) followsKey(q *sqlquery.Query) bool {
 
 var identifierTypes = []sqlfunc.Type{sqlfunc.Int4, sqlfunc.Int8, sqlfunc.UUID}
 
-// rankOf uses no statistics, so that the same schema always gets the same indexes.
+// rankOf returns the rank of an index that begins with a column. It uses no statistics, so that the same schema always
+// gets the same indexes.
 func (d *declaredTable) rankOf(column string) int {
 	switch c := d.columns[slices.IndexFunc(d.columns, func(c declaredColumn) bool { return c.Name == column })]; {
 	case c.IsEnum, c.typ.Is(sqlfunc.Bool), c.typ.Is(sqlfunc.Int2):
@@ -151,7 +153,7 @@ func (d *declaredTable) rankOf(column string) int {
 	}
 }
 
-// ranked sorts indexes by their use, and leaves out those that are the beginning of another.
+// ranked sorts indexes by usefulness, and leaves out each index that is a prefix of another.
 func ranked(all []derivedIndex) (kept []derivedIndex) {
 	slices.SortStableFunc(all, func(a, b derivedIndex) int { return cmp.Compare(len(b.columns), len(a.columns)) })
 	for _, x := range all {
@@ -211,7 +213,7 @@ func traceOrigins(root *algebra.Node) *originTracer {
 	return t
 }
 
-// of returns the origins of a column. That of a union may have several, and one that is computed has none.
+// of returns the origins of a column. A column of a union may have several, and a computed column has none.
 func (t *originTracer) of(c algebra.ID) []origin {
 	all, isKnown := t.known[c]
 	n := t.definedBy[c]

@@ -82,7 +82,7 @@ func (y *types) nearest(t pgsource.TypeName, needs []uint32, constraint string) 
 // trial is the result of reading some statements.
 type trial struct {
 	accepted bool
-	column   sqltype.Type // of the first column, if they declare a table
+	column   sqltype.Type // the type of the first column, if the statements declare a table
 }
 
 func (y *types) try(statements string) trial {

@@ -121,8 +121,8 @@ func (f *databaseFile) table(name relname.Name) *declaredTable {
 	return nil
 }
 
-// admitViews adds those of some views with which the file stays valid. The lines of the problems usually identify the
-// others. If they do not, as for a problem in the body of a function, it searches by halves.
+// admitViews adds the views with which the file stays valid. The lines of the problems usually identify the invalid
+// views. If they do not, as for a problem in the body of a function, it finds those views by bisection.
 func (f *databaseFile) admitViews(views []*declaredView) {
 	f.leaveOutReaders()
 	views = slices.DeleteFunc(slices.Clone(views), (*declaredView).isLeftOut)

@@ -19,7 +19,7 @@ type Field struct {
 	Name    string
 	Type    string // as in a pipeline file; empty if the field is left undeclared
 	SQLType string // the type in SQL, if Type does not imply it
-	Layout  string // of a timestamp that needs one
+	Layout  string // the layout of a timestamp, if it needs one
 	Note    note
 	Example string
 
@@ -43,7 +43,7 @@ type sampled struct {
 type form uint8
 
 const (
-	cell form = iota // of CSV
+	cell form = iota // a cell of a CSV file
 	jsonString
 	jsonLiteral // a number, true or false
 	jsonNested
@@ -167,7 +167,7 @@ func MemberNames(doc []byte) (names []string) {
 	return names
 }
 
-// members yields those of a JSON object, in their order.
+// members yields the members of a JSON object, in their order.
 func members(doc []byte) iter.Seq2[string, json.RawMessage] {
 	return func(yield func(string, json.RawMessage) bool) {
 		dec := json.NewDecoder(bytes.NewReader(doc))

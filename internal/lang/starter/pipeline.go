@@ -19,7 +19,7 @@ const (
 	// State is the name of the state that the pipeline keeps.
 	State = "totals"
 
-	maxFields  = 500 // that the file lists
+	maxFields  = 500 // the most fields that the file lists
 	maxName    = 200 // bytes of a listed field's name; a pipeline file limits the length of its keys
 	maxGroups  = 50  // distinct values of a field that the pipeline groups by
 	maxExample = 40  // characters

@@ -152,7 +152,7 @@ func (p *Pipeline) views(t *text) {
 	ofEvents := p.Changes != nil && p.Changes.Events // a sum over events would count a row once for each change
 	if f := p.quantity(); f != nil && !ofEvents {
 		column := parse.Identifier(f.reference())
-		if f.SQLType == "real" { // whose sum is a real too
+		if f.SQLType == "real" { // the sum of reals is a real too
 			column += "::double precision"
 		}
 		results += ", sum(" + column + ") AS total"
@@ -176,7 +176,7 @@ func (p *Pipeline) views(t *text) {
 	}
 }
 
-// migratesAutomatically writes the setting with which a start takes up the edits of a file.
+// migratesAutomatically writes the setting that makes the pipeline apply edits to its file when it starts.
 func (t *text) migratesAutomatically() {
 	t.line("-- A start fills the views that you have added or changed. So does each save, under run --watch.")
 	t.line("SET migration.auto = true;\n")

@@ -11,7 +11,7 @@ import (
 // copies a mapping for each of its keys, so without them its cost is quadratic.
 const (
 	maxDepth     = 100
-	maxKeys      = 10_000 // of one mapping
+	maxKeys      = 10_000 // the most keys of one mapping
 	maxPathBytes = 1024   // the keys that lead to a value, together
 	// These apply with aliases expanded.
 	maxNodes         = 100_000

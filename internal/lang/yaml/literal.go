@@ -22,8 +22,8 @@ type Literal struct {
 	Keys   []string
 	Fields map[string]*Literal
 
-	at    diag.Pos // of the value
-	keyAt diag.Pos // of its key in a mapping; the same as at if it has no key
+	at    diag.Pos // the position of the value
+	keyAt diag.Pos // the position of its key in a mapping; the same as at if it has no key
 }
 
 // LiteralKind is the type of a Literal.

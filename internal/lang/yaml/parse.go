@@ -58,7 +58,7 @@ func (p *treeParser) parseTree(g *setting.Field) *setting.Node {
 	return p.value(g, "the file", body, posOf(body))
 }
 
-// Parse returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
+// parseYAML returns the file's syntax tree, or reports why there is none. It recovers from a panic of the library.
 func (p *treeParser) parseYAML() *ast.File {
 	defer func() {
 		if v := recover(); v != nil {

@@ -58,7 +58,8 @@ type pendingSection struct {
 	field *setting.Field
 }
 
-// isHeading leaves out the title, whose single # also begins a comment in an example.
+// isHeading reports whether a line is a section heading. It is false for the title, whose single # also begins a
+// comment in an example.
 func isHeading(line string) bool { return strings.HasPrefix(line, "##") }
 
 func directiveOf(line string) (name, argument string) {
@@ -166,7 +167,8 @@ func (p *referencePage) writePending() {
 	}
 }
 
-// fieldAt descends to a part of the grammar: names separated by dots, items passed through.
+// fieldAt returns the part of the grammar at a path of names separated by dots. The path does not name the items of
+// lists and maps.
 func fieldAt(f *setting.Field, path string) *setting.Field {
 	for name := range strings.SplitSeq(path, ".") {
 		if name == "" {

@@ -16,7 +16,7 @@ import (
 var (
 	// settingKey finds a key and what separates it from its value. Its first group is the key.
 	settingKey = regexp.MustCompile(`([A-Za-z][\w-]*)["']?[\s\p{Zs}]*:[\s\p{Zs}]*`)
-	// firstWord finds what is a key if its colon has been forgotten. Its first group is the word.
+	// firstWord finds a word that may be a key with a missing colon. Its first group is the word.
 	firstWord = regexp.MustCompile(`(?:^[\s-]*|[{\[,]\s*)["']?([A-Za-z][\w.-]*)["']?(?:[\s\p{Zs}]+|=)`)
 	// headerName is the start of a line under headers, up to the value.
 	headerName = regexp.MustCompile(`^[\s-]*(?:["']?[\w-]+["']?(?:\s*:\s*|\s+))?`)

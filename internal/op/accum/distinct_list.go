@@ -13,7 +13,7 @@ type distinctList struct {
 	aggfunc.Call
 	entries opstate.Map
 	listed  []value.Value
-	ceiling int64 // of the memory that the list takes
+	ceiling int64 // the most memory that the list may take
 	buf     []byte
 }
 

@@ -204,7 +204,7 @@ var errTermDigits = pgerror.Errorf(pgerror.NumericValueOutOfRange,
 // addTerm adds a value to a sum. Unlike agg.AddDecimal it bounds the value and not the sum, because which values a task
 // adds up depends on the schedule and on the memory limit.
 func addTerm(sum, term decimal.Decimal) (decimal.Decimal, error) {
-	const smallDigits = 19 // of an int64
+	const smallDigits = 19 // the most digits of an int64
 	_, exp, small := term.Small()
 	mayExceed := !small || exp > maxTermDigits-smallDigits
 	if mayExceed && term.IntDigits() > maxTermDigits {

@@ -15,7 +15,7 @@ import (
 // percentiles keeps a group's entries once, with a pivot for each percentile.
 type percentiles struct {
 	wanted  []aggfunc.Percentile
-	n       int64 // of all values
+	n       int64 // the total number of values
 	pivots  []pivot
 	entries opstate.Map
 	index   *index.Index

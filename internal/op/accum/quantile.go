@@ -15,7 +15,7 @@ type quantile struct {
 	aggfunc.Call
 	p float64
 
-	n       int64 // of all numbers
+	n       int64 // the total number of values
 	pivot   pivot
 	numbers opstate.Map
 	buf     []byte

@@ -36,7 +36,8 @@ func hasForms(v value.Value) bool {
 // inexactMark precedes the saved map of an ordered that is inexact. No saved map begins with it.
 const inexactMark = 0
 
-// equalEntry returns an entry of the map whose values equal those of the given one, which it returns if there is none.
+// equalEntry returns an entry of the map whose values equal those of the given entry. If there is none, it returns the
+// given entry.
 func (a *ordered) equalEntry(entry []byte) []byte {
 	order := a.values.Order.(opstate.ByValues)
 	for e := range a.values.From(entry) {

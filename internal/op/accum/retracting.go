@@ -298,7 +298,7 @@ type fold struct {
 	inPieces bool // the cell is small, so the inserts are merged into it whenever there are many
 	cell     []byte
 	inserts  [][2]value.Value // since the last merge
-	memory   held             // of the inserts
+	memory   held             // the memory that the inserts take
 	buf      []byte
 }
 

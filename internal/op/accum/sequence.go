@@ -20,7 +20,7 @@ type sequence struct {
 	backwards bool
 	entries   opstate.Map
 	values    []value.Value
-	ceiling   int64 // of the memory that the values take
+	ceiling   int64 // the most memory that the values may take
 	buf       []byte
 }
 
@@ -69,7 +69,7 @@ func (a *sequence) Result(dst []byte) ([]byte, error) {
 	return agg.AppendCollect(dst, a.values), nil
 }
 
-// read fills a.values with those of the result, in the order of their positions.
+// read fills a.values with the values of the result, in the order of their positions.
 func (a *sequence) read() error {
 	a.values = a.values[:0]
 	a.entries.Front() // so that the next result need not read the index

@@ -26,14 +26,14 @@ type countWindows struct {
 
 	c       *plan.KeyContext
 	key     []byte
-	rows    opstate.Map // of places
+	rows    opstate.Map // maps each row to its place
 	changed opstate.Marks
 	// had and has count the rows before and after the batch. The windows before the start next are up to date.
 	had, has, next int64
 
 	group       *aggregate
-	frame       countFrame      // of group
-	scratch     opstate.Scratch // of group
+	frame       countFrame      // the range of rows that group currently aggregates
+	scratch     opstate.Scratch // the temporary index that group uses
 	marks, scan opstate.Cursor
 	val         []byte
 }

@@ -29,7 +29,7 @@ const (
 	Reported = Dropped | ReportsInserts | ReportsRemovals
 )
 
-// In returns the Lateness of a row in the nth of its windows. Only the last reports a change.
+// In returns the Lateness of a row in the nth of its windows. Only the last window reports a change.
 func (l Lateness) In(n, windows int) Lateness {
 	if n < windows-1 {
 		return l & Dropped
@@ -58,7 +58,7 @@ type lateChanges struct {
 	step     string
 	upstream opstate.Expiry
 
-	identity, removed []byte // of the current row, and the arguments of its old version
+	identity, removed []byte // the current row's identity, and the arguments of its old version
 	inserts, removals int64
 }
 

@@ -25,7 +25,7 @@ type Retracting struct {
 	Functions []aggfunc.Call
 	// TTL is how long after its last change a group expires, in nanoseconds; 0 means never.
 	TTL   int64
-	Clock plan.Clock // of the TTL
+	Clock plan.Clock // the clock that measures the TTL
 	Emit  plan.Emit
 	// Partial says that a change is not a row, but the cells of many: their number as a count, then one for each
 	// function. It requires Sums.
@@ -127,7 +127,7 @@ type aggregate struct {
 	accumulators []accum.Retracting
 	firstMap     int // the number of the first accumulator's map
 	group        groupHeader
-	position     value.Value // of the next row, for accumulators of accum.NewPositioned
+	position     value.Value // the position of the next row, for accumulators of accum.NewPositioned
 
 	val, cells []byte
 	before     []byte // the results of the group before the batch, if recomputes is true

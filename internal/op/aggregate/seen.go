@@ -69,7 +69,7 @@ func MergeFunctionSets(dst, a, b []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// SeenSchema returns the schema of a Seen, given that of the aggregate and its functions.
+// SeenSchema returns the schema of a Seen, given the aggregate's schema and functions.
 func SeenSchema(results state.Schema, functions []aggfunc.Call) state.Schema {
 	key := append(slices.Clone(results.Key), state.Column{Name: "bucket", Type: "any"})
 	s := state.Schema{Name: plan.RoleSeen.Of(results.Name), Kind: "opaque", Key: key}

@@ -198,7 +198,8 @@ func (o *sessions) insert(change plan.Change, at int64) error {
 	return o.current.addRows(o.c, change)
 }
 
-// absorb makes an open session part of s, which is not placed. The accumulators of the larger one stay.
+// absorb merges an open session into s, which is not currently among the open sessions. It keeps the accumulators of
+// the larger session.
 func (o *sessions) absorb(s *session, part session) error {
 	if err := o.withdraw(part); err != nil {
 		return err

@@ -22,7 +22,7 @@ func InstallFollow(e *plan.Exchange, rows state.Schema, h opstate.Horizon) *plan
 // Released is a row that has stopped waiting.
 type Released struct {
 	Deleted bool
-	Final   bool   // it is no change: the row with this identity can no longer be retracted
+	Final   bool   // marks a notice, not a change: the row with this identity can no longer be retracted
 	Number  uint64 // tells equal rows apart
 	Row     []byte
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// Alteration gives other columns to the rows that a table keeps in its positions and its moves.
+// Alteration changes the columns of the rows that a table keeps in its positions and its moves.
 type Alteration struct {
 	// Row converts an encoded row.
 	Row func(row []byte) ([]byte, error)

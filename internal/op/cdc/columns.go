@@ -17,7 +17,7 @@ type ColumnSender struct {
 	Table        string
 	Keys, Values []*vec.Column // a table without a key has no Keys
 	KeyTexts     []string      // the columns of the key as the user has written them
-	Topic        *vec.Column   // the one of Keys that holds the topic; nil if there is none
+	Topic        *vec.Column   // the column in Keys that holds the topic; nil if there is none
 	RemoveReads  []*vec.Column // the columns that the condition for removing rows reads
 	// AppendKey appends row i of a column as column k of the table's key.
 	AppendKey func(dst []byte, k int, c *vec.Column, i int) []byte

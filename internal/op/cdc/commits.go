@@ -24,7 +24,7 @@ const RememberedOffsets = 1 << 19
 
 // AppliedCommit is a row of plan.TransactionsState.
 type AppliedCommit struct {
-	plan.Origin        // of the record that ends the transaction
+	plan.Origin        // locates the record that ends the transaction
 	ID          uint64 // see HashID
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 )
 
-// memory is for how long deleted keys, overlaps and halves of key changes are remembered. The first two go by the clock
-// of the table's TTL, if it has one. Otherwise the clock is batch time.
+// memory is how long deleted keys, overlaps and halves of key changes are remembered. The first two go by the clock of
+// the table's TTL, if it has one. Otherwise the clock is batch time.
 const memory = 24 * time.Hour
 
 // expiryAt returns when something that is remembered now expires. It rounds up to a whole hour, so that timers start
@@ -21,8 +21,8 @@ func expiryAt(now int64) int64 {
 
 // keyState is what a table knows about a row key, other than its row.
 type keyState struct {
-	position debezium.Position // of the last event that was applied
-	table    string            // of that event, if the row is live
+	position debezium.Position // the position of the last event that was applied
+	table    string            // the table of that event, if the row is live
 	expires  int64             // when a deleted key, or the versions of a live one, are forgotten; 0 if there are none
 	until    int64             // when the row expires; 0 if it does not
 	live     bool              // the table has a row
@@ -31,7 +31,7 @@ type keyState struct {
 	proven   bool              // see overlap; the key remembers it after the versions have expired
 	replay   bool              // the last event was a delete that has not removed the key, so a tombstone after it does not either
 	hidden   bool              // see Event.Hidden
-	versions []version         // of the overlap
+	versions []version         // the rows of the overlap
 	waiting  []byte            // events, each with its length
 }
 

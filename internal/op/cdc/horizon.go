@@ -11,7 +11,7 @@ import (
 // horizon is what all keys of a table must know about the database's log. It is immutable.
 type horizon struct {
 	logStarts logStarts
-	truncated tablePositions // of the latest truncates
+	truncated tablePositions // the positions of the latest truncates
 }
 
 func (h *horizon) precedes(p, q debezium.Position) bool {
@@ -36,8 +36,8 @@ func readHorizon(r *enc.Reader) horizon { return horizon{readLogStarts(r), readT
 type notice struct {
 	turn     turn
 	truncate bool
-	table    string            // of a truncate
-	at       debezium.Position // of a truncate; of a new log, only Time and Log are set
+	table    string            // the table of a truncate
+	at       debezium.Position // the position of a truncate; for a new log, only Time and Log are set
 	after    horizon           // set by timeline.add
 }
 

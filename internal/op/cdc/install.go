@@ -72,7 +72,7 @@ type layout struct {
 	Options
 	States
 	name    string
-	rows    *plan.State // of the table, or of its mirror
+	rows    *plan.State // the state of the table, or of its mirror
 	slot    int         // see Options.EventSlot
 	headers atomic.Pointer[[][]byte]
 }
@@ -171,7 +171,7 @@ type header struct {
 
 func (h *header) append(b []byte) []byte { return enc.AppendNullable(h.horizon.append(b), h.common) }
 
-// readHeader reads a header, or nil for a shard that has none.
+// readHeader decodes a header. b is nil for a shard that has none.
 func readHeader(b []byte) (header, error) {
 	if b == nil {
 		return header{}, nil

@@ -14,7 +14,7 @@ type counter struct {
 	opstate.NoTimers
 	name      string
 	context   *plan.KeyContext
-	truncates []notice // of the batch
+	truncates []notice // the truncates of the current batch
 
 	tables tableIDs
 	tally  tally

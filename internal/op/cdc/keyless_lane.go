@@ -14,11 +14,11 @@ import (
 type keylessLane struct {
 	from batch.Partition
 
-	snapshot    debezium.Position // of the latest one
+	snapshot    debezium.Position // the position of the latest snapshot
 	hasSnapshot bool
 	reading     bool // that snapshot has not ended
 
-	progress debezium.Progress // of the changes since then
+	progress debezium.Progress // the progress of the changes since that snapshot
 	highest  group
 }
 
@@ -26,9 +26,9 @@ type keylessLane struct {
 type group struct {
 	at      debezium.Position
 	taken   int64
-	digests []uint64 // of the first maxDigests changes
-	step    int64    // of the last change in a binlog: see stepOf
-	run     uint64   // of the last change: see runOf
+	digests []uint64 // the digests of the first maxDigests changes
+	step    int64    // the result of stepOf for the last change
+	run     uint64   // the result of runOf for the last change
 	// repeating is true if the connector has gone back to an earlier position. passed counts the group's changes that
 	// it has sent again since then.
 	repeating bool

@@ -2,7 +2,7 @@ package cdc
 
 // problem is why an event of a table without a key is refused, or why its result may be wrong.
 type problem struct {
-	subject string // of a warning
+	subject string // the subject, if the problem is a warning
 	text    string // it follows "the event"
 	remedy  string
 }

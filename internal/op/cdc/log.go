@@ -26,7 +26,7 @@ type logReader struct {
 
 	// topics has a topic of the batch for each table and server. Its keys have no partition.
 	topics map[laneID]string
-	noted  laneID // by noteTopic, last
+	noted  laneID // the last lane that noteTopic recorded
 
 	requested map[string]bool // the keys that are fetched
 	followed  map[int64]bool  // the LSNs whose waiters are among them
@@ -52,7 +52,7 @@ type logValue struct {
 	wake      int64 // when halves of key changes may expire
 	logStarts logStarts
 	lanes     map[laneID]*lane
-	snapshots tablePositions // of the latest ones
+	snapshots tablePositions // the positions of the latest snapshots
 }
 
 // append appends the stored form. What semantics version 6 has added comes last, and only if there is any: the log of
@@ -140,7 +140,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		}
 	}
 	if at := expiryAt(c.Now); len(o.requested) > 0 && (o.wake == plan.NoWake || at < o.wake) {
-		o.wake = at // of what the mover is about to remember
+		o.wake = at // the expiry of what the mover is about to remember
 	}
 	return o.append(nil), true, nil
 }
@@ -207,7 +207,7 @@ func (o *logReader) laneOf(id laneID) *lane {
 	return o.progress
 }
 
-// addLane adds a lane. That of a server continues from where its partition was before servers were known.
+// addLane adds a lane. The lane of a known server continues from where its partition was before servers were known.
 func (o *logReader) addLane(id laneID) *lane {
 	l := new(lane)
 	if earlier := o.lanes[laneID{from: id.from, table: id.table}]; earlier != nil {
@@ -245,7 +245,7 @@ func newLogWarning(table string, e *Event) plan.Warning {
 	}
 }
 
-// request has a key fetched for the mover.
+// request asks the fetch exchange to send a key to the mover.
 func (o *logReader) request(key []byte) error {
 	if o.requested[string(key)] {
 		return nil

@@ -120,7 +120,7 @@ type sightingTask struct {
 	reported map[batch.Partition]map[string]*report // by table
 
 	tc       *plan.TaskContext
-	tables   map[string]*report // of the current partition
+	tables   map[string]*report // the reports of the current partition, by table
 	key, buf []byte
 	err      error // the batch is too large
 }

@@ -21,7 +21,7 @@ type mover struct {
 	timeline
 	entries map[string]*entry
 	events  []Event
-	due     int64            // elements of the expiry queue
+	due     int64            // the number of elements of the expiry queue that are due
 	written map[nodeID]*half // nil for those that are deleted
 }
 
@@ -128,7 +128,7 @@ func (o *mover) apply() error {
 	return nil
 }
 
-// half returns nil if there is none.
+// half returns the half of a key change with the given ID, or nil if there is none.
 func (o *mover) half(id nodeID) (*half, error) {
 	if h, ok := o.written[id]; ok {
 		return h, nil
@@ -158,7 +158,7 @@ func (o *mover) remember(kind, lsn int64, content []byte) {
 	o.written[nodeID{kind, lsn}] = &half{expires: expiryAt(o.c.Batch.Time.UnixNano()), content: content}
 }
 
-// move leaves a row for the insert of a key change, and resumes that if it waits.
+// move leaves a row for the insert of a key change, and resumes the insert if it is waiting.
 func (o *mover) move(lsn int64, row []byte) error {
 	switch earlier, err := o.half(nodeID{nodeMoved, lsn}); {
 	case err != nil:

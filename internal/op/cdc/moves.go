@@ -62,7 +62,7 @@ func (h *half) append(b []byte) []byte {
 	return enc.AppendList(enc.AppendNullable(enc.AppendVarint(b, h.expires), h.content), h.frees, enc.AppendVarint)
 }
 
-// loadHalf returns nil if there is none.
+// loadHalf reads a stored half of a key change. It returns nil if there is none.
 func loadHalf(read readNode, id nodeID) (*half, error) {
 	b, ok, err := read(id.key())
 	if !ok {

@@ -25,7 +25,7 @@ type rules struct {
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
 	hasArrays bool // see warnOfLostArray
-	// These warnings can apply to every row. A batch shows only the first of each, so no further one is worded.
+	// These warnings can apply to every row. A batch shows only the first of each, so later ones are not formatted.
 	warned struct{ unverified, sharedKey, otherServer, unknownServer, snapshot bool }
 }
 
@@ -206,7 +206,8 @@ func (o *rules) lapse(x *entry) {
 	}
 }
 
-// handOver leaves the old row of a key change for its insert, and resumes that if it waits. A nil row is unknown.
+// handOver leaves the old row of a key change for its insert, and resumes the insert if it is waiting. A nil row is
+// unknown.
 func (o *rules) handOver(e *Event, row []byte) error {
 	if e.Op != debezium.OpDelete || !e.moves() {
 		return nil

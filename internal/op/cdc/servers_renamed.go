@@ -15,7 +15,8 @@ import (
 
 var setShards = phrase.Set(phrase.Option("one_server", "false").Where("on the source").InGo("debezium.Format.Shards"))
 
-// unknownServerError is not a bad record, because skipping the event would be wrong in both cases.
+// unknownServerError returns the error for an event whose server may be a shard or a renamed connector. The event is
+// not a bad record, because skipping the event would be wrong in both cases.
 func unknownServerError(table string, e *Event) error {
 	cause := errors.New("the events of " + e.Table + " have several values of source.name, and the effect of this one " +
 		"depends on whether they come from one server")
@@ -77,7 +78,8 @@ func (o *keylessLog) lanesOf(table string) (ids []string) {
 	return ids
 }
 
-// latestLaneOf returns the ID of the lane that a table continues under one_server. It may be from before that was set.
+// latestLaneOf returns the ID of the lane that a table continues under one_server. The lane may be older than that
+// setting.
 func (o *keylessLog) latestLaneOf(table string) string {
 	if id, ok := o.latest[table]; ok {
 		return id

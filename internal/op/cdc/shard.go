@@ -8,7 +8,7 @@ type shard struct {
 	timeline
 	context      *plan.KeyContext
 	common       []byte // see header
-	storedHeader []byte // its key
+	storedHeader []byte // the key under which the header is stored
 	dirty        bool   // the header has changed
 }
 

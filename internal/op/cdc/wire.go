@@ -62,7 +62,7 @@ type Sender struct {
 
 	source    int // the index of the range that the last event came from
 	snapshot  snapshotRun
-	lane      laneID // of the task's last event that has one
+	lane      laneID // the lane of the task's last event that has a lane
 	announces bool   // the task sends the first event of each lane to the log, even if it names no server
 	buf       []byte
 }

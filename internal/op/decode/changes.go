@@ -17,7 +17,7 @@ type Changes struct {
 	decoder   *debezium.Decoder
 	Columns   []*vec.Column // in the order of debezium.Event.Row
 	names     []string
-	sql       []*sqlReader // as Columns; nil for one without a SQL type
+	sql       []*sqlReader // one for each of Columns; nil for a column without a SQL type
 	conformer Conformer
 	direct    debezium.Target
 	op        *vec.Column // nil if it is not needed

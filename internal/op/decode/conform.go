@@ -41,7 +41,7 @@ func (all Conformer) Row(i int) error {
 	return nil
 }
 
-// like converts row i of a column that has the values of one of the fields.
+// like converts row i of c in the same way as the values of the column field.
 func (all Conformer) like(field, c *vec.Column, i int) error {
 	for k := range all {
 		if all[k].column == field {

@@ -24,7 +24,7 @@ type SQLSource struct {
 	Format  *catalog.Format
 	Key     []string                 // the primary key; nil for a stream
 	Removes bool                     // the table has a condition for removing rows
-	IsRead  func(column string) bool // by a query
+	IsRead  func(column string) bool // reports whether a query reads the column
 }
 
 // Misread describes what release 5435f998 may have read wrongly of a source. It returns nil if there is nothing.
@@ -92,8 +92,8 @@ func isNotText(v value.Value, t sqlfunc.Type) bool {
 	}
 }
 
-// maySendValues reports whether the declaration of a source suggests that a string in a jsonb column is just a string. So it
-// is in MongoDB, whose documents have an _id, and in a field whose schema allows several kinds of values.
+// maySendValues reports whether the declaration of a source suggests that a string in a jsonb column is just a string.
+// That is the case in MongoDB, whose documents have an _id, and in a field whose schema allows several kinds of values.
 func maySendValues(f *catalog.Format, c *catalog.SQLColumn) bool {
 	switch {
 	case c.Type.Kind != sqlfunc.JSONB.Kind:

@@ -21,10 +21,10 @@ import (
 type csvDecoder struct {
 	format *catalog.Format
 	fields []catalog.Target
-	sql    []*sqlReader // as fields; nil for one without a SQL type
+	sql    []*sqlReader // one for each field; nil for a field without a SQL type
 	task   *Task        // nil for a static table
 	nulls  csvNulls
-	inPath hive.Columns // of the current file, which may lack them
+	inPath hive.Columns // the columns in the current file's path, which its records may lack
 
 	at      []int    // the column of each field in the header line; negative if it is missing
 	lacking []string // the names of those fields

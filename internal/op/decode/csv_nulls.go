@@ -14,8 +14,8 @@ import (
 
 // csvNulls decides which cells of CSV records are null.
 type csvNulls struct {
-	texts    []string // that stand for null
-	unquoted bool     // they do so only without quotes
+	texts    []string // the texts that stand for null
+	unquoted bool     // the texts stand for null only without quotes
 
 	record  []byte
 	dialect csvscan.Dialect

@@ -38,7 +38,7 @@ func Tagged(d catalog.Decoder, r *batch.Record, i int, err error) error {
 
 // Task is what a decoder knows of the task whose source it reads.
 type Task struct {
-	Context *plan.TaskContext // of the current batch
+	Context *plan.TaskContext // the context of the current batch
 	Named   []string          // the fields that the source declares, and those that its steps read or set
 }
 

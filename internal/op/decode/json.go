@@ -19,9 +19,9 @@ import (
 // jsonDecoder decodes the needed fields of JSON documents.
 type jsonDecoder struct {
 	object   jsonObject
-	value    jsonColumn // of the field "value"
+	value    jsonColumn // the column of the field "value"
 	mem      jsonMemory
-	isObject bool // the last record was one
+	isObject bool // the last record was a JSON object
 }
 
 // jsonColumn is the column of a field. The zero value stands for a field that is not needed.
@@ -48,13 +48,13 @@ func (c *jsonColumn) set(i int, f *jsonscan.Field, mem *jsonMemory) (err error) 
 type jsonObject struct {
 	scan    *jsonscan.Scanner
 	names   []string
-	members []jsonMember // as names
+	members []jsonMember // one for each of names
 	flat    []flatMember
 }
 
 // jsonMember says what to do with one member of an object.
 type jsonMember struct {
-	jsonColumn             // of the member itself
+	jsonColumn             // the column of the member itself
 	nested     *jsonObject // nil: nothing reads within the member
 	times      timefmt.Recent
 }

@@ -74,7 +74,8 @@ func explainNullValue(err error, v value.Value, r *sqlReader) error {
 	return explainNull(err, v.Str(), r)
 }
 
-// explainNull is for a type whose text is checked after decoding, in any format.
+// explainNull adds the remedy for a text that looks like a null. It handles a type whose text is checked after
+// decoding, in any format.
 func (f *conformed) explainNull(err error, v value.Value) error {
 	if v.Kind() != value.String || !spellsNull(v.Str()) {
 		return err
@@ -83,7 +84,8 @@ func (f *conformed) explainNull(err error, v value.Value) error {
 		v.Str(), convertInQuery(f.Name, v.Str(), f.Type))
 }
 
-// explainNull is for a string that the decoder of change events has refused.
+// explainNull adds the remedy for a text that looks like a null. It handles a string that the decoder of change events
+// has refused.
 func (d *Changes) explainNull(err error) error {
 	e, ok := errors.AsType[*debezium.StringError](err)
 	if !ok || strings.EqualFold(e.Text, "NaN") { // Debezium means the number, and has a remedy for it

@@ -19,9 +19,9 @@ import (
 // It reads the keys that a sink writes: the text of a single column, or a JSON object with a member for each column.
 // If the table declares a format for its keys, it reads that instead.
 type PrimaryKey struct {
-	columns []catalog.Target // of the table
-	found   []catalog.Target // as columns, each with one row
-	conform Conformer        // of found
+	columns []catalog.Target // the columns of the table's primary key
+	found   []catalog.Target // a one-row buffer for each of columns
+	conform Conformer        // converts the values in found
 
 	members Key // reads an object or a record with a field for each column
 	// One of these reads a key that is just a value, unless there are several columns.

@@ -30,17 +30,17 @@ type sqlReader struct {
 	task   *Task           // nil if warnings have no receiver
 	memory jsonMemory
 
-	declared sqlfunc.Type // of the column, for messages
+	declared sqlfunc.Type // the column's declared type, for messages
 
 	changes    bool // the values come from Debezium
 	takesEmpty bool // see hasEmptyValue
 
 	element  vec.Column // has one row
 	elements []value.Value
-	warning  *plan.Warning // of integers whose unit is a guess; nil until there has been one
+	warning  *plan.Warning // warns of integers whose unit is a guess; nil until the first such integer
 }
 
-// newSQLReader returns nil for a field that has no SQL type.
+// newSQLReader returns the reader of a field, or nil for a field that has no SQL type.
 func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
 	if f.SQL == nil {
 		return nil

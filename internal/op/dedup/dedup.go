@@ -24,7 +24,7 @@ type Operator struct {
 	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means
 	// indefinitely.
 	TTL   int64
-	Clock plan.Clock // of the TTL
+	Clock plan.Clock // the clock that measures the TTL
 
 	val []byte
 }

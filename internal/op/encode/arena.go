@@ -7,7 +7,7 @@ import "github.com/tridentd/tridentd/batch"
 type Arena struct {
 	bytes   []byte
 	headers []batch.Header
-	rowSize int // of the previous row
+	rowSize int // the size of the previous row
 }
 
 // The sizes of Arena.bytes.

@@ -18,7 +18,7 @@ type Encoder struct {
 	write *rel.Write
 
 	columns  []*vec.Column
-	members  []jsonColumn       // as columns
+	members  []jsonColumn       // one for each of columns
 	all      []int              // the indices of all columns
 	writer   catalog.RowWriter  // nil for JSON
 	validate func([]byte) error // may be nil
@@ -27,7 +27,7 @@ type Encoder struct {
 
 	nameFolder  func(time.Time) string
 	folderTimes *vec.Column // nil if the sink has no directories
-	hour        time.Time   // of the previous row
+	hour        time.Time   // the hour of the previous row
 	lastFolder  string      // and its directory; empty before the first
 }
 

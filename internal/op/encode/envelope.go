@@ -41,7 +41,8 @@ func newEnvelope(d *rel.Write, computed func(*scalar.Expr) *vec.Column) *envelop
 	return e
 }
 
-// fill sets what the envelope decides of row i in r. Header values are stored in out. An error rejects the row.
+// fill sets the topic, the timestamp and the headers of r from row i. Header values are stored in out. An error rejects
+// the row.
 func (e *envelope) fill(r *sink.Record, i int, out *Arena) (err error) {
 	if c := e.topic; c != nil && !c.IsNull(i) {
 		if r.Topic, err = e.topicName(c.Value(i)); err != nil {

@@ -64,8 +64,8 @@ func Decode(name string, val []byte) (*Error, error) {
 	return failed, nil
 }
 
-// ReadView is Read for the failure state of a view and for those upstream of it. It returns the rows of the first that
-// has any, because the absence of these can make later expressions fail too.
+// ReadView is Read for the failure state of a view and for those upstream of it. It returns the rows of the first state
+// that has any, because the absence of those rows can make later expressions fail too.
 func ReadView(ctx context.Context, snap Snapshot, s state.Schema) (_ *Error, ok bool, _ error) {
 	for _, name := range WithUpstream(s) {
 		if failed, ok, err := Read(ctx, snap, name); ok || err != nil {

@@ -36,8 +36,8 @@ type Interval struct {
 	NewCondition func() Condition
 
 	condition Condition
-	kept      []joinRow // that waited before the batch
-	fresh     []joinRow // of the batch
+	kept      []joinRow // the rows that were waiting before the batch
+	fresh     []joinRow // the rows that the batch brings
 	merged    []joinRow
 	// waited and arrived point into kept and fresh, by side. arrived has only the rows that have been processed.
 	waited, arrived [2]partners
@@ -63,7 +63,7 @@ type joinRow struct {
 	met  bool // it has a match; noted only for sides whose unmatched rows are emitted
 
 	inSegment bool   // it is or will be stored in a segment, not under its key
-	storedMet bool   // as the map has it
+	storedMet bool   // the value of met that is stored in the map
 	stored    []byte // its key in the map of its side; nil if it is in none
 }
 

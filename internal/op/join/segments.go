@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	maxSegments  = 128     // of a shard; a directory with more is corrupt
-	segmentBytes = 1 << 20 // a segment is closed once it has so many
+	maxSegments  = 128     // the most segments of a shard; a directory with more is corrupt
+	segmentBytes = 1 << 20 // a segment is closed once it has this many bytes
 )
 
 const (
@@ -39,14 +39,14 @@ type segment struct {
 // segmentWriter builds a segment.
 type segmentWriter struct {
 	segment
-	buckets []uint64 // of its entries, in order
+	buckets []uint64 // the hash bucket of each entry, in order
 }
 
 // segments are those of one shard while a batch works on it.
 type segments struct {
 	keys      *slotKeys
 	shards    int
-	directory []byte    // its key
+	directory []byte    // the key under which the directory is stored
 	stored    []segment // before the batch and, once it has ended, after it
 	written   []segment
 	writers   [2]segmentWriter
@@ -276,7 +276,7 @@ type slotKeys struct {
 
 	mu      sync.Mutex
 	numbers [][]uint32 // by shard
-	next    uint32     // the lower ones are in numbers
+	next    uint32     // the next number to assign; all lower ones are in numbers
 }
 
 func newSlotKeys(columns int) *slotKeys {

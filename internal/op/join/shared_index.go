@@ -20,7 +20,7 @@ type SharedIndex struct {
 	// NullsDistinct leaves out the keys that have a null.
 	NullsDistinct bool
 
-	masks []uint64 // of the current key's stored rows; only with Retired
+	masks []uint64 // the masks of the current key's stored rows; only with Retired
 	row   []byte
 }
 

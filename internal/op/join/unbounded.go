@@ -26,7 +26,7 @@ type Unbounded struct {
 	Outer [2]bool    // the sides whose rows are emitted alone while they have no match
 	Semi  bool       // emit the rows of side 0 alone while they have a match
 	TTL   int64      // in nanoseconds; 0 means that rows do not expire
-	Clock plan.Clock // of the TTL
+	Clock plan.Clock // the clock that measures the TTL
 	// AppendOnly says that neither a row nor a result is ever removed.
 	AppendOnly bool
 	// Distinct promises, for each side, that no two of a key's current rows are equal. Its rows are then inserted and
@@ -64,8 +64,8 @@ type Unbounded struct {
 type Condition func(c *plan.KeyContext, left, right []byte, pairs int64) (bool, error)
 
 // InstallUnbounded makes e the exchange of a join with the settings of op. followed reports, once the whole pipeline is
-// known, whether a Retractor tracks the results. If none does, the next stage may be a plan.PairTask, which that of
-// Exchange.Retract must always be. It returns the state of the rows; the caller sets its TimeSources.
+// known, whether a Retractor tracks the results. If none does, the next stage may be a plan.PairTask, and the stage of
+// Exchange.Retract must always be one. It returns the state of the rows; the caller sets its TimeSources.
 func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followed func() bool) *plan.State {
 	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		o := new(op)
@@ -176,7 +176,7 @@ func (o *Unbounded) countsPairs(s int) bool {
 }
 
 // shownByKey reports whether the rows of a side are results because of their key: before the batch, or else after it.
-// It is called for the former before any insert is applied, and for the latter after all retractions.
+// With before set, it must be called before any insert is applied. Otherwise it must be called after all retractions.
 func (o *Unbounded) shownByKey(s int, before bool) bool {
 	if !o.standsAlone(s) || o.countsPairs(s) {
 		return false

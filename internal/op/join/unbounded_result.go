@@ -11,7 +11,7 @@ import (
 // The numbers tell equal rows of a side apart. The identity of a result is made of its key, its rows and their numbers.
 type Result struct {
 	Deleted bool
-	Final   bool // it is no change: the result with this identity, if there is one, can no longer change
+	Final   bool // marks a notice, not a change: any result with this identity can no longer change
 	Numbers [2]uint64
 	Rows    [2][]byte
 }

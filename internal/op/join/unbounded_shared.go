@@ -11,9 +11,9 @@ import (
 // The join still receives the side's changes, whose fields are followed by the result of AppendRowID. It matches them
 // only with the rows of the other side that the batch leaves alone, so it needs none of them while that side is empty.
 type SharedSide struct {
-	State  string // that has the rows of the index
+	State  string // the state that holds the rows of the index
 	Side   int
-	Bit    int   // of the join in their masks
+	Bit    int   // the join's bit in the masks of those rows
 	Fields []int // the position in those rows of each field of the side
 }
 

@@ -31,7 +31,7 @@ type side struct {
 	span  index.Span       // the memory of the current seek
 	moves map[string]*move // by their fields
 
-	chunk, chunkID  []byte // of the rows that are being appended
+	chunk, chunkID  []byte // the content and the ID of the chunk that rows are being appended to
 	chunks, inChunk uint32 // how many chunks the batch has written, and how many rows this one has
 	row, page       []byte
 
@@ -53,8 +53,8 @@ const (
 )
 
 const (
-	chunkBytes  = 32 << 10 // a chunk is closed once it has so many
-	maxListRows = 1 << 10  // of a side that is loaded, not scanned for each row of the other
+	chunkBytes  = 32 << 10 // a chunk is closed once it has this many bytes
+	maxListRows = 1 << 10  // the most rows that are loaded; a larger side is scanned for each row of the other
 	maxListSize = 256 << 10
 	pageBytes   = 8 << 10
 	// chunkIDBytes is the length of a chunk's row in the index, without the checksum of its content.
@@ -116,7 +116,7 @@ func (s *side) set(fields []byte, n int64) {
 	s.dropCaches()
 }
 
-// lower is set for fewer copies than there were.
+// lower is like set, for a number of copies that is lower than before.
 func (s *side) lower(fields []byte, n int64) {
 	s.set(fields, n)
 	s.shrunk = true
@@ -192,7 +192,7 @@ func (s *side) yieldRows(row, value []byte, yield func(copies) bool) bool {
 	return true
 }
 
-// load returns the rows, and whether they are all. They are not if there are too many.
+// load returns the side's rows. all is false if there are too many to load.
 func (s *side) load() (_ []copies, all bool) {
 	if !s.loaded {
 		size := 0

@@ -47,7 +47,7 @@ type chunker struct {
 	c       *plan.KeyContext
 	key     []byte
 	lastID  uint64            // the highest number of a chunk
-	written map[string][]byte // by this batch, which cannot read them back
+	written map[string][]byte // the chunks that this batch has written, and cannot read back from the store
 }
 
 // load decodes the content of a window.
@@ -138,8 +138,8 @@ func (k *chunker) absorb(a *Aggregate, v, later *content) error {
 	return nil
 }
 
-// arrange settles a content before it is written. That of a window that closes becomes whole. Long lists of any
-// other move into a chunk.
+// arrange settles a content before it is written. If the window closes, its chunks are merged back into the cells.
+// Otherwise long lists move into a chunk.
 func (k *chunker) arrange(a *Aggregate, v *content, closes bool) (err error) {
 	if err := v.settle(a); err != nil {
 		return err

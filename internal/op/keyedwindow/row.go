@@ -54,7 +54,7 @@ func ReadRow(b []byte) (Row, error) {
 
 // Delta is one value as a session takes it.
 type Delta struct {
-	Time int64 // of the event
+	Time int64 // the event time
 	// Length is how much later the last event is, if the delta combines several that are in one session and cannot be late.
 	Length int64
 	// Origin is set if the row may be late.

@@ -22,7 +22,7 @@ import (
 // order.
 type Session struct {
 	Aggregate
-	Step      string // of the rows that it rejects
+	Step      string // the step label of the rows that it rejects
 	Gap       int64  // nanoseconds, above 0
 	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
 	ByBatch   bool   // a value has the time of its batch, and the retention is in batch time

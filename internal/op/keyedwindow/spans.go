@@ -26,8 +26,8 @@ func (p *Spans) Reset(gap int64) {
 	p.times = p.times[:0]
 }
 
-// Add returns the row of the list that takes a row with the given key and time, which cannot be late. That is next if it
-// needs a new one.
+// Add returns the row of the list that takes a row with the given key and time, which cannot be late. It returns next
+// if the list needs a new row.
 func (p *Spans) Add(key []byte, at int64, next int32) int32 {
 	if n := int(p.keys.Number(key)); n == len(p.latest) {
 		p.latest = append(p.latest, next)

@@ -51,7 +51,8 @@ const (
 // savedMark sets a saved map apart from the root of a B-tree of release 7c4376b5.
 const savedMark = 2
 
-// Open starts from what Save has returned, to which it refers. id tells the maps of one key apart.
+// Open loads the map from what Save has returned, and keeps a reference to those bytes. id tells the maps of one key
+// apart.
 func (m *Map) Open(x *index.Index, id int, saved []byte) {
 	m.tail, m.id = x.Part(0), binary.AppendUvarint(m.id[:0], uint64(id))
 	m.head = m.head[:0]
@@ -123,7 +124,7 @@ func (m *Map) demote(n int) {
 	m.head, m.bound = m.head[:n], m.head[n].Key
 }
 
-// promote moves entries from the tail to the head until that has n.
+// promote moves entries from the tail to the head until the head has n entries.
 func (m *Map) promote(n int) {
 	from := m.bound
 	m.bound = nil

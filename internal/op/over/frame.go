@@ -67,7 +67,7 @@ type frameValues struct {
 	accumulators []accum.Retracting // nil for lag
 	lags         []int64            // 0 for an aggregate
 	maxLag       int64
-	args         int  // of all functions
+	args         int  // the total number of arguments of all functions
 	positional   bool // a function needs the positions of the rows
 }
 
@@ -187,7 +187,7 @@ func skipValues(row []byte, n int) (_ []byte, err error) {
 // Framed is a result of Ordered or of Timed.
 type Framed struct {
 	Deleted bool
-	Final   bool   // it is no change: the result with this identity can no longer change
+	Final   bool   // marks a notice, not a change: the result with this identity can no longer change
 	Number  uint64 // tells equal rows apart
 	Row     []byte // as the operator received it
 	Cells   []byte // one for each function: see agg.Results

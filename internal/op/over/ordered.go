@@ -33,7 +33,7 @@ type Ordered struct {
 	// rows holds the cells that were emitted for each row. A key is the row followed by its number in 8 bytes.
 	rows    opstate.Map
 	changed opstate.Marks
-	scratch opstate.Scratch // of the accumulators, unless the frame is cumulative
+	scratch opstate.Scratch // the temporary index of the accumulators, unless the frame is cumulative
 
 	horizon opstate.Horizon
 	wake    int64 // with a horizon, the clock at which it passes the last row
@@ -226,7 +226,7 @@ func (o *Ordered) decode(key, cells []byte) (r overRow, err error) {
 	return r, err
 }
 
-// inRange reports whether the frame is a Range and that of row later reaches back to row earlier.
+// inRange reports whether the frame is a Range and the frame of row later reaches back to row earlier.
 func (o *Ordered) inRange(earlier, later *overRow) bool {
 	switch {
 	case o.values.Range == 0:

@@ -46,7 +46,7 @@ func (o *Ordered) repair(c *plan.KeyContext, mark []byte) error {
 		return err
 	}
 	var previous overRow
-	var distance int64 // of the current row from the last change
+	var distance int64 // how far the current row is from the last change
 	for f := &o.frame; f.row.Valid(); f.row.Next() {
 		r, err := o.decode(f.row.Entry().Key, f.row.Entry().Value)
 		for distance++; err == nil && o.marks.Valid() && o.order.Compare(o.marks.Entry().Key, r.key) <= 0; o.marks.Next() {

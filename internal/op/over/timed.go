@@ -33,7 +33,7 @@ type Timed struct {
 type timeOverHeader struct {
 	wake    int64
 	latest  int64  // the latest time of any row
-	arrived uint64 // rows
+	arrived uint64 // the number of rows that have arrived
 	emitted uint64
 	first   uint64 // the accumulators hold the emitted rows from this one on
 	oldest  uint64 // and the map of past rows from this one on
@@ -61,7 +61,7 @@ func (o *Timed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, 
 	}
 	h := &o.head
 	if err == nil && o.waiting.Empty() && o.forgets() {
-		// No row that is not late can have the last one in its frame after this time.
+		// After this time, only a late row could have the key's last row in its frame.
 		h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1)
 		if h.wake <= c.Now {
 			return nil, false, accum.Failure(key, "over", o.evict(math.MaxInt64))

@@ -14,7 +14,7 @@ import (
 
 // Table describes the copy of a database's table.
 type Table struct {
-	// Name is that of the state with its rows.
+	// Name is the name of the state that holds the table's rows.
 	Name string
 	// Slot is the index of its own exchange, which is the second of the two that Install returns.
 	Slot int

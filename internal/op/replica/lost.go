@@ -25,7 +25,7 @@ func lossRecord(causes map[string]string) []byte {
 	return (&rowchange.Change{Op: rowchange.Resume, Body: body}).Append(nil)
 }
 
-// Lost returns the columns that the stored table of a source has lost. It returns none while that is suspended.
+// Lost returns the columns that the stored table of a source has lost. It returns none while the table is suspended.
 func Lost(ctx context.Context, get Getter, source *plan.Received) ([]Loss, error) {
 	row, loaded, err := get(ctx, plan.RoleLoad.Of(source.State), []byte{})
 	if err != nil || !loaded {

@@ -103,7 +103,7 @@ func (o *operator) apply(d delta) error {
 	return nil
 }
 
-// finishPatches makes o.row of o.cells. A value can be unknown only if an earlier record of the row was rejected.
+// finishPatches builds o.row from o.cells. A value can be unknown only if an earlier record of the row was rejected.
 func (o *operator) finishPatches(c *plan.KeyContext, key []byte) error {
 	var unknown int
 	o.row, unknown = o.cells.appendRow(o.row[:0])

@@ -35,7 +35,7 @@ type piece struct {
 // pieceRecord is much smaller than a batch.Record, and has no pointers.
 type pieceRecord struct {
 	offset   int64
-	from, to uint32 // in piece.data
+	from, to uint32 // the range of the record's value in piece.data
 }
 
 // Delegate implements the source stage's delegating task.

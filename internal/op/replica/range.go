@@ -12,7 +12,7 @@ import (
 // rangeFilter implements receiver.RangeFilter. It compares values in the encoding of keys, which keeps their order.
 type rangeFilter struct {
 	inKey bool
-	index int // of the column, among those of the key or of the row
+	index int // the column's position in the key or in the row
 	mem   vec.Arena
 	parse Parser
 

@@ -27,7 +27,7 @@ type task struct {
 	table        *Table
 	mem          vec.Arena
 	keys, values []field
-	columns      []string // of the current records
+	columns      []string // the column names of the current records
 
 	tc        *plan.TaskContext
 	truncated uint64 // the turn of the last truncate, or 0
@@ -35,7 +35,7 @@ type task struct {
 	moves     moves
 	sent      int64
 	onUnfit   onUnfit           // for new rows
-	pieces    pool.List[*piece] // that are idle
+	pieces    pool.List[*piece] // the idle pieces
 
 	// These describe the current record.
 	change            rowchange.Change

@@ -32,8 +32,8 @@ type decoder struct {
 	schemas Schemas
 	fields  []catalog.Target
 	mem     *vec.Arena
-	current schemaReader            // without a registry
-	readers map[string]schemaReader // with one, by the record's schema ID and message index
+	current schemaReader            // the reader to use without a registry
+	readers map[string]schemaReader // the readers to use with a registry, by schema ID and message index
 	lacking map[string]string       // the fields that the current file does not have
 }
 

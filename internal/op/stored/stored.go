@@ -30,7 +30,7 @@ type States struct {
 	// Auxiliary holds open windows, expiry times, distinct values or accumulators. Index holds the operator's ordered
 	// rows.
 	Auxiliary, Index state.Schema
-	Capture          []state.Schema // of a table of change events
+	Capture          []state.Schema // the additional states of a table of change events
 	// Expiry holds the input rows of an operator for which stages.Operator.ExpiresRows is set.
 	Expiry state.Schema
 	// Retractor is the copy of the rows that the operator has received. It is described even if it is not kept.

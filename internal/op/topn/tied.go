@@ -125,7 +125,8 @@ func (o *tied) stays(sortKey []byte) int64 {
 	return 0
 }
 
-// replace applies the changes to the rows, and emits those of the results. It keeps no row from beyond on.
+// replace applies the changes to the rows, and emits the changes of the results. It keeps no row whose sort key is at
+// or after beyond.
 func (o *tied) replace(c *plan.KeyContext, beyond []byte) error {
 	if err := o.emitMoved(c, o.was, true); err != nil {
 		return err

@@ -17,7 +17,7 @@ type comparison struct {
 	op          string
 	nullIsValue bool              // it is IS [NOT] DISTINCT FROM, and the bound is never null
 	forgets     bool              // see Settings.Forgets
-	forecast    *sqlfunc.Forecast // of the bound; nil for a subquery
+	forecast    *sqlfunc.Forecast // predicts how the bound moves; nil for a subquery
 
 	// These belong to the current key.
 	rows     *index.Rows

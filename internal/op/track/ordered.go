@@ -26,7 +26,7 @@ type ordered struct {
 	entries int64  // the sum of the weights in the index
 	unused  uint64 // the next number for a row that is not stored
 
-	cells                [][]byte // of the current row
+	cells                [][]byte // the cells of the current row
 	entry, nearest, val  []byte
 	outcomes, oldOutcome []byte
 }

@@ -16,7 +16,7 @@ const failureMark = 0xfe
 
 var nullCell = value.AppendKeyNull(nil)
 
-// AppendFailure appends the cell of a failure. That of a value is its key encoding.
+// AppendFailure appends the cell of a failure. The cell of a value is its key encoding.
 func AppendFailure(dst []byte, failure string) []byte {
 	return value.AppendKeyString(append(dst, failureMark), failure)
 }

@@ -26,7 +26,7 @@ type periodAggregate struct {
 
 	c   *plan.KeyContext
 	key []byte
-	// The aggregate of the last period is what from names, followed by the deltas.
+	// The aggregate of the last period starts with the values at this origin, and continues with the deltas.
 	from   origin
 	row    []byte
 	deltas [][]byte

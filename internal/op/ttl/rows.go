@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// RowsSchema returns the schema of the state of BeforeOperator, given that of the operator's.
+// RowsSchema returns the schema of the state of BeforeOperator, given the schema of the operator's state.
 func RowsSchema(of state.Schema) state.Schema {
 	s := Schema(of)
 	s.Values = append([]state.Column{{Name: "stamp", Type: "timestamp"}}, of.Values...)

@@ -31,7 +31,7 @@ type Operator struct {
 	// Merge combines the deltas of an aggregate in event time, which begin with a span (Runs.AppendSpan) instead. It is nil
 	// for all other states.
 	Merge func(dst, a, b []byte) ([]byte, error)
-	// Update is that of the state; see plan.State.
+	// Update is the state's update function; see plan.State.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
 	Emit   plan.Emit
 	Lists  bool // see plan.State

@@ -53,7 +53,8 @@ func Resend(was, is []byte) []byte {
 	return append(enc.AppendBytes([]byte{resendValue}, received), is...)
 }
 
-// ResendConverted is Resend for a migration, which may widen columns. convert gives a received row the new ones.
+// ResendConverted is Resend for a migration, which may widen columns. convert converts a received row to the new
+// columns.
 func ResendConverted(was, is []byte, convert func(row []byte) ([]byte, error)) ([]byte, error) {
 	received, _, _ := splitResend(was)
 	_, encoded := splitFinal(received)
@@ -193,8 +194,8 @@ func (*Retractor) Wake(val []byte) int64 {
 	return opstate.WakeAt(forgetAt)
 }
 
-// replace emits the changes from one list of rows to another. Rows that stay at the start and at the end cause none.
-// Nor do those that ignored selects, which may be nil.
+// replace emits the changes from one list of rows to another. It skips the rows with which both lists start or end, and
+// the rows for which ignored is true. ignored may be nil.
 func (o *Retractor) replace(c *plan.KeyContext, from, to []byte, ignored func(keyedRow) bool) (err error) {
 	if o.before, err = readKeyed(o.before[:0], from); err != nil {
 		return err

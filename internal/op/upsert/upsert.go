@@ -133,7 +133,7 @@ func (o *Operator) current() (row []byte, exists bool) {
 	return r.Rest(), true
 }
 
-// Grows implements plan.Growing. Otherwise the state grows only as its producers do.
+// Grows implements plan.Growing. Without windows or append-only rows, the state grows only as its producers do.
 func (o *Operator) Grows(keyed bool) string {
 	if o.Windows {
 		return "grows with the number of windows, because it keeps the rows of closed ones"

@@ -61,7 +61,7 @@ func IndexedRow(key, val []byte) (rowKey, rowValue []byte, ok bool) {
 // IndexColumn is a column of an Index.
 type IndexColumn struct {
 	plan.IndexColumn
-	// Position is that among the view's columns.
+	// Position is the column's position among the view's columns.
 	Position int
 	// Key computes what the index is sorted by from the stored value, which has the type Stored and is its only column.
 	// It is nil if that is the stored value itself.
@@ -71,9 +71,9 @@ type IndexColumn struct {
 
 // indexEncoder computes the keys of an index.
 type indexEncoder struct {
-	keyColumns int // of the view
+	keyColumns int // the number of key columns of the view
 	columns    []IndexColumn
-	programs   []*scalar.Program // as columns
+	programs   []*scalar.Program // one for each of columns
 	row        []value.Value     // the view's columns, up to the last that the index has
 	in         vec.Rows
 	out        vec.Column

@@ -44,7 +44,7 @@ type parser struct {
 	tok     lexer.Token
 	unread  []lexer.Token // those after tok that the lexer has already returned
 	nodes   int
-	lambdas int // how many enclose tok
+	lambdas int // the number of lambdas that enclose tok
 }
 
 func (p *parser) fail(at lexer.Token, format string, args ...any) {

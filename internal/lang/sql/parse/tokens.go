@@ -17,9 +17,9 @@ const (
 	// MaxSize is the length of the longest text that Parse takes, in bytes.
 	MaxSize = 1 << 20
 
-	maxTokens    = 100_000 // in a statement
-	maxNesting   = 100     // of parentheses, brackets and CASE
-	maxTreeDepth = 1000    // of the syntax tree, in which a chain of operators nests too
+	maxTokens    = 100_000 // the most tokens in a statement
+	maxNesting   = 100     // the deepest nesting of parentheses, brackets and CASE
+	maxTreeDepth = 1000    // the greatest depth of the syntax tree, in which a chain of operators nests too
 	maxWork      = 1 << 21 // how many tokens the parser may have to read for a text, counting those that it reads again
 )
 
@@ -31,7 +31,7 @@ type token struct {
 
 // statement is the tokens between two semicolons, without comments. There is at least one.
 type statement struct {
-	text   string // of the whole file
+	text   string // the text of the whole file
 	tokens []token
 }
 

@@ -41,7 +41,7 @@ type GroupScope interface {
 // Binder binds the expressions of a file. After a mistake it continues with a bad Value, which causes no further ones.
 type Binder struct {
 	File      *parse.File
-	Functions *scalar.Functions // the program's own
+	Functions *scalar.Functions // the Go functions that the program registers
 	Now       *time.Time        // for now(); if it is nil, that is sqlfunc.Clock
 	Locale    sqlfunc.Locale    // the time zone, the case rules and the collation
 	Limit     *scalar.Limit     // if set, reaching it ends the binding with a mistake
@@ -74,7 +74,7 @@ type Binder struct {
 	nodes  map[*scalar.Expr]nodeInfo
 	guards []guard
 
-	invocations []*invocation // whose bodies are being bound, the outermost first
+	invocations []*invocation // the calls whose bodies are being bound, the outermost first
 	invoked     int           // see maxInvocations
 	called      []*Routine
 	comparing   int // how many calls of equalsBuiltin have led to this Binder
@@ -89,7 +89,7 @@ type Binder struct {
 	ordersText  bool // see OrdersText
 	assumptions []Assumption
 
-	allNodes, constantBytes int // of all expressions so far
+	allNodes, constantBytes int // totals over all expressions so far
 }
 
 // nodeInfo is what the Binder knows of a node that it has made.
@@ -193,7 +193,7 @@ func Suggest(name string, known []string) string {
 	return SuggestSpelled(name, known, parse.Identifier)
 }
 
-// SuggestSpelled is Suggest for names that spell writes as a statement must.
+// SuggestSpelled is like Suggest, but calls spell to write the suggested name as it must appear in a statement.
 func SuggestSpelled(name string, known []string, spell func(string) string) string {
 	nearest, ok := names.Nearest(name, known)
 	if !ok {

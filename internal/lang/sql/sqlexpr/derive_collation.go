@@ -70,7 +70,8 @@ func (b *Binder) TypeCollation(n *ast.TypeName) string {
 	return ""
 }
 
-// operandsOf returns the operands that a node takes its collation from. It returns nil for one that has its own.
+// operandsOf returns the operands that a node takes its collation from. It returns nil for a node that has its own
+// collation.
 func operandsOf(n *ast.Node) (all []*ast.Node) {
 	switch n := n.GetNode().(type) {
 	case *ast.Node_AExpr:
@@ -100,7 +101,8 @@ func operandsOf(n *ast.Node) (all []*ast.Node) {
 	return nil
 }
 
-// Determinate reports a value whose operands have conflicting collations, where it needs one.
+// Determinate is called where a value needs a collation. It reports an error if the value's operands have conflicting
+// collations.
 func (b *Binder) Determinate(v sqlfunc.Value, at int) sqlfunc.Value {
 	if err := v.Collation.Check(); err != nil {
 		return b.Errorf(pgerror.CollationMismatch, at, "choose one with COLLATE", "%v", err)

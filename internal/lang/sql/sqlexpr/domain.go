@@ -81,7 +81,7 @@ func failingIf(condition *scalar.Expr, v sqlfunc.Value, code pgerror.Code, messa
 
 // domainScope is the scope of a domain's CHECK, whose only name is VALUE.
 type domainScope struct {
-	query  Scope // in which the cast is; may be nil
+	query  Scope // the scope that contains the cast; may be nil
 	binder *Binder
 	value  sqlfunc.Value
 }

@@ -90,7 +90,7 @@ func subqueryName(link *ast.SubLink) (name string, strong bool) {
 	}
 	switch {
 	case len(query.GetTargetList()) == 0:
-		return "column1", true // of VALUES
+		return "column1", true // the name of the first column of VALUES
 	case query.TargetList[0].GetResTarget().GetName() != "":
 		return query.TargetList[0].GetResTarget().Name, true
 	}

@@ -18,7 +18,7 @@ import (
 // argumentType is the type of an argument, which may be a whole row.
 type argumentType struct {
 	typ   sqlfunc.Type
-	table string // of a anyRow, if it is known
+	table string // the table of an anyRow, if it is known
 }
 
 // anyRow stands for the type of a row.

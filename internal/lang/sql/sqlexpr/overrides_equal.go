@@ -19,7 +19,7 @@ import (
 // Implementation is the function of a declared cast or operator.
 type Implementation struct {
 	Name       []*ast.Node
-	SearchPath []string // of the statement
+	SearchPath []string // the search path of the declaring statement
 }
 
 // String returns the name as the statement has it.
@@ -34,7 +34,7 @@ type comparison struct {
 	declared []sqlfunc.Type // the types of the operands in the declaration
 	operands []sqlfunc.Value
 	builtin  operation
-	others   Overrides // that apply to the function's body
+	others   Overrides // the overrides that apply to the function's body
 }
 
 // maxComparisonDepth lets the function of an operator use a declared cast. It bounds the time for declarations that use

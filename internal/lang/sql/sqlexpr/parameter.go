@@ -13,8 +13,8 @@ import (
 
 // Parameters says what $1, $2 and so on stand for in an ad hoc query.
 type Parameters struct {
-	types     []*sqlfunc.Type // of a generic binding
-	constants []sqlfunc.Value // of any other
+	types     []*sqlfunc.Type // the types of the parameters, in a generic binding
+	constants []sqlfunc.Value // the values of the parameters, in any other binding
 	generic   bool
 	inferring bool
 	used      bool
@@ -35,8 +35,8 @@ func GenericParameters(types []sqlfunc.Type) *Parameters {
 	return p
 }
 
-// ConstantParameters are bound as the given constants. A query needs them if it has one where its plan depends on the
-// value, as in the LIMIT of a subquery.
+// ConstantParameters are bound as the given constants. A query needs them if it has a parameter where its plan depends
+// on the value, as in the LIMIT of a subquery.
 func ConstantParameters(constants []sqlfunc.Value) *Parameters {
 	return &Parameters{constants: constants}
 }

@@ -149,7 +149,7 @@ func (b *Binder) bodyValue(in *invocation, body *ast.SelectStmt, s Scope) sqlfun
 		in.args[i] = scope.Computed(v)
 	}
 	link := &ast.SubLink{SubLinkType: ast.SubLinkType_EXPR_SUBLINK, Subselect: selectNode(body), Location: int32(in.at)}
-	if in.isPLpgSQL() { // in which a second row is an error
+	if in.isPLpgSQL() { // in PL/pgSQL, a second row is an error
 		return s.Subquery(link)
 	}
 	return scope.FirstValue(link)

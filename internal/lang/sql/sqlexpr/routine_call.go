@@ -22,7 +22,7 @@ type invocation struct {
 	name      string
 	calledAt  int
 	positions []int          // the input that each argument of the call is for
-	types     []sqlfunc.Type // of those inputs
+	types     []sqlfunc.Type // the types of those inputs
 	spreads   bool           // the last arguments are the elements of a VARIADIC input
 	element   sqlfunc.Type   // what a polymorphic type stands for
 

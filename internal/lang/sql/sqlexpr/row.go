@@ -58,7 +58,8 @@ func MayTakeRows(call *ast.FuncCall) bool {
 	return ok || FuncName(call) == "array_agg"
 }
 
-// arguments binds those of a call. types are theirs before any conversion. hasRow reports whether one is a whole row.
+// arguments binds the arguments of a call. types holds their types before any conversion. hasRow reports whether an
+// argument is a whole row.
 func (b *Binder) arguments(call *ast.FuncCall, s Scope) (all []sqlfunc.Value, types []argumentType, hasRow bool) {
 	if v, ok := b.countedRow(call, s); ok {
 		return []sqlfunc.Value{v}, []argumentType{{typ: anyRow}}, false

@@ -15,7 +15,7 @@ import (
 // spelledAs gives the result of an aggregate, a window function or a subquery a text that its author recognizes, in
 // place of that of the columns from which it is computed.
 func spelledAs(v sqlfunc.Value, text string) sqlfunc.Value {
-	if v.Bad() || v.X.Op == scalar.Parameter { // whose text is its name in a plan
+	if v.Bad() || v.X.Op == scalar.Parameter { // a parameter's text is its name in a plan
 		return v
 	}
 	v.X = withText(v.X, text)

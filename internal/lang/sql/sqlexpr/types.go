@@ -20,9 +20,9 @@ type Types map[relname.Name]*DeclaredType
 
 // DeclaredType is an enum, a domain, or a type that is carried as text.
 type DeclaredType struct {
-	// Type is that of the values. For a domain it is the base type.
+	// Type is the type of the values. For a domain it is the base type.
 	Type sqlfunc.Type
-	// Collation is the name of the one that a domain declares, or empty.
+	// Collation is the name of the collation that a domain declares, or empty.
 	Collation string
 
 	// The constraints of a domain, which a cast to it checks. Base is the declared type that it is based on, or nil.
@@ -30,7 +30,7 @@ type DeclaredType struct {
 	Checks  []*ast.Constraint
 	Base    *DeclaredType
 
-	Fields []Field // of a composite type
+	Fields []Field // the fields of a composite type
 
 	origin *origin // nil if it is declared in the file that is being bound
 }

@@ -15,7 +15,7 @@ type Adopted struct {
 	Written sqlquery.Column
 }
 
-// adopt applies those of some adoptions that the file has not caught up with. It is called between the two passes.
+// adopt applies the adoptions that the file's declarations do not reflect yet. It is called between the two passes.
 func (r *reader) adopt(all []receiver.Adoption) {
 	for _, a := range all {
 		written := r.findColumn(a.Source, a.Column)

@@ -73,7 +73,7 @@ func (r *reader) alter(t *Table, cmd *ast.AlterTableCmd, at int, recurse bool) (
 	}
 }
 
-// family returns a table and, if recurse is set, all that have its columns.
+// family returns a table and, if recurse is set, all its partitions and inheriting tables.
 func (t *Table) family(recurse bool) []*Table {
 	all := []*Table{t}
 	for i := 0; recurse && i < len(all); i++ {

@@ -39,7 +39,7 @@ type File struct {
 	Adopted []Adopted
 	// Merged is nil unless the file follows the views of a database.
 	Merged *Merged
-	// Definitions has one for each view and sink, by name.
+	// Definitions has an entry for each view and sink, by name.
 	Definitions map[string]Definition
 	// ViewOptions has an entry for each plain or materialized view, by name.
 	ViewOptions map[string][]Option
@@ -56,7 +56,7 @@ type File struct {
 
 // Definition locates the query of a view or a sink.
 type Definition struct {
-	At    int      // of the name, in the statement that has the query
+	At    int      // the offset of the name, in the statement that has the query
 	Reads []string // see sqlquery.Query
 	Bound *sqlquery.Query
 	Calls []*sqlexpr.Routine // the declared functions that have been inlined
@@ -145,7 +145,7 @@ type reader struct {
 	plainViews map[string][]sqlquery.Column // the columns of each
 	functions  *scalar.Functions
 	keepsBytes func(connector string) bool
-	binder     *sqlexpr.Binder      // of all but queries
+	binder     *sqlexpr.Binder      // binds everything except queries
 	catalog    []*sqlquery.Relation // what the current pass has declared so far
 	tableOf    map[*sqlquery.Relation]*Table
 	created    map[*ast.CreateStmt]*Table
@@ -272,8 +272,8 @@ func (r *reader) view(v *ast.ViewStmt, at int) {
 	}
 }
 
-// replace gives a view another query, also for those that have read it. pg_dump first creates a placeholder for a view
-// that needs a primary key.
+// replace replaces the query of a view, also for the queries that already read the view. pg_dump first creates a
+// placeholder for a view that needs a primary key.
 func (r *reader) replace(old, rel *sqlquery.Relation) *sqlquery.Query {
 	reads := func(q *sqlquery.Query) bool { return q != nil && slices.Contains(q.Views, old.Name) }
 	q := r.bind(rel)

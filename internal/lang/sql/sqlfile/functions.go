@@ -163,7 +163,7 @@ func (r *reader) dropFunctions(s *ast.DropStmt) {
 // caller is a call of a declared function in a named query.
 type caller struct {
 	query  *sqlquery.Relation
-	syntax *ast.Node // of the query
+	syntax *ast.Node // the syntax tree of the query
 	call   *ast.FuncCall
 }
 

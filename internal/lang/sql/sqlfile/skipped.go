@@ -26,7 +26,8 @@ const (
 	skippedTransactions = "transaction control"
 )
 
-// other skips a statement that has no meaning for a pipeline. It refuses one that would have, and is not supported.
+// other skips a statement that has no meaning for a pipeline. It refuses a statement that would affect the pipeline but
+// is not supported.
 func (r *reader) other(n *ast.Node, at int) {
 	if v := renamedRelation(n); v != nil && r.find(v) != nil && r.findTable(v) == nil {
 		r.errorf(at, "create it with its last names", "%s and its columns cannot be renamed", r.find(v).Name)

@@ -33,7 +33,7 @@ type Table struct {
 	Uncomputed []string
 
 	with      []*ast.Node // the items of WITH (...)
-	keyName   string      // of the constraint
+	keyName   string      // the name of the primary key constraint
 	keyAt     int
 	indexes   map[string][]string  // the columns of its unique indexes, by name
 	generated map[string]*ast.Node // the expressions of its generated columns, by name

@@ -16,13 +16,13 @@ import (
 type typeChecker struct {
 	*pipeline.Binder // nil before Bind
 	m                *model
-	flow             *rel.Flow    // of the pipeline or of the query that is being checked
-	outer            *typeChecker // of a query: that of the pipeline, whose states and tables it can look rows up in
+	flow             *rel.Flow    // the flow of the pipeline or query that is being checked
+	outer            *typeChecker // for a query, the pipeline's checker, which has the states and tables for lookups
 
 	exchanges []*stepDecl                // the step of each of flow.Operators
 	operators map[*stepDecl]rel.Operator // and the reverse
 	times     map[rel.Node]*scalar.Expr  // computes an event time for the results of an operator that gives them none
-	producers map[string][]rel.Operator  // of the rows at the end of each stream that is read
+	producers map[string][]rel.Operator  // the producers of the rows at the end of each stream that is read
 
 	// The other fields are used only for the pipeline.
 	tables       []*bind.Table

@@ -43,7 +43,8 @@ func (st *stepDecl) customs() (all []*scalar.Custom) {
 	return all
 }
 
-// versions follows the text of a step, so that a new version of a Go function changes the steps that call it.
+// versions returns the function versions to append to the text of a step, so that a new version of a Go function
+// changes the steps that call it.
 func (st *stepDecl) versions() string { return scalar.Versions(st.customs()) }
 
 const lostColumnRemedy = "if it was renamed, set renamed: {%[1]s: NEW_NAME} under decode.debezium of source %[2]s; " +

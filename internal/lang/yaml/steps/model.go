@@ -15,7 +15,7 @@ type model struct {
 	*decl.Declaration
 	streams []*streamDecl // also those of tables, and of the changes that sinks take
 	queries []*queryDecl
-	outer   *model // of a query: the pipeline's
+	outer   *model // for a query, the model of its pipeline
 }
 
 // modeler builds a model. It reports all that it finds wrong, and leaves out what cannot be used.

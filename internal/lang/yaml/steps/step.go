@@ -71,10 +71,10 @@ type exchangeOp interface {
 // stepDecl is one step of a stream.
 type stepDecl struct {
 	stream *streamDecl
-	index  int    // in stream.steps
-	name   string // of the operator
+	index  int    // the position in stream.steps
+	name   string // the name of the operator
 	role   role
-	at     diag.Pos // of the operator's name
+	at     diag.Pos // the position of the operator's name
 	n      *setting.Node
 	label  string        // names the step in errors and rejected rows
 	onBad  *setting.Node // nil if the step has no policy of its own
@@ -85,9 +85,9 @@ type stepDecl struct {
 	aggs       []aggDecl
 	fields     []string         // other fields of its own rows that it names
 	with       *setting.Node    // a second source or stream that it reads
-	withFields []string         // the fields of that one that it names
+	withFields []string         // the fields of that second input that the step names
 	looksUp    *setting.Node    // a state that it reads
-	alias      string           // under which it shows the fields of that second input or state
+	alias      string           // the prefix for the fields of the second input or the state
 	lates      [2]*setting.Node // the streams that take the late rows of its own stream, and of the second input
 }
 

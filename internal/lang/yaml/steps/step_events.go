@@ -58,7 +58,7 @@ func (s newValuesStep) check(c *typeChecker, p *path) {
 
 type eventsStep struct {
 	forwardStep
-	field    string // of the operation
+	field    string // the field that holds the operation
 	needsKey int    // see rel.Events
 	operator *rel.Events
 }

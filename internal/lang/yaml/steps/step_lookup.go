@@ -128,7 +128,7 @@ func (s *lookupStep) check(c *typeChecker, p *path) {
 	}
 }
 
-// assume declares every field that is named of an invalid lookup, so that those uses are not reported as well.
+// assume declares every field of an invalid lookup that later steps name, so that those uses are not reported as well.
 func (s *lookupStep) assume(c *typeChecker, p *path) {
 	for _, f := range c.m.namedAfter(s.stepDecl) {
 		p.Define(s.alias+"."+f, types.Any)

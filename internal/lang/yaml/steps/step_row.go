@@ -66,7 +66,7 @@ func (s setStep) text() string { return decl.AssignmentsText(s.name, s.exprs) }
 
 func (s setStep) check(c *typeChecker, p *path) { c.SetFields(p.Env, s.label, s.exprs) }
 
-// fieldList is the part that the steps share whose argument is a list of fields.
+// fieldList is embedded by the steps whose argument is a list of fields.
 type fieldList struct{ *stepDecl }
 
 func newFieldList(st *stepDecl) fieldList {

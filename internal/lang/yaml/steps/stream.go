@@ -48,7 +48,7 @@ type streamDecl struct {
 	from     []*setting.Node
 	steps    []*stepDecl
 	peeks    []*peekDecl
-	state    string   // that its last step keeps; empty for none
+	state    string   // the state that its last step keeps; empty for none
 	stateAt  diag.Pos // where that is named
 	table    bool     // it is a table of latest values
 	parallel int      // limits how many of the tasks that run its steps work at once; 0 means no limit

@@ -100,7 +100,7 @@ func (c *typeChecker) orderInputs(op rel.Operator) {
 const (
 	timeField      = " event time"
 	deadlineField  = " deadline"   // the last event time that can match in a join
-	batchTimeField = " batch time" // of the row's last change
+	batchTimeField = " batch time" // the batch time of the row's last change
 )
 
 // exposeTimes copies the event time of each input of a rel.Shuffler to timeField, and returns the columns.
