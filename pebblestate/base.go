@@ -53,13 +53,13 @@ type baseInfo struct {
 	Txid     batch.Txid `json:"txid"`
 	Chain    string     `json:"chain"`
 	Created  time.Time  `json:"created"`
-	Files    []baseFile `json:"files"` // by path
+	Files    []baseFile `json:"files"` // sorted by path
 }
 
 // baseFile describes one file of a base. Sum is nil for SSTables. Each of their blocks has its own checksum, which
 // every read verifies, and computing another would require reading the whole state.
 type baseFile struct {
-	Path string  `json:"path"` // below the base, with slashes
+	Path string  `json:"path"` // relative to the base's directory, with slashes
 	Size int64   `json:"size"`
 	Sum  *uint32 `json:"crc32c,omitempty"`
 }
@@ -162,7 +162,8 @@ func (db *DB) readBase(txid batch.Txid) (info baseInfo, err error) {
 	return info, nil
 }
 
-// MakeBase creates a base as of the last committed batch, or returns the existing one. now is only recorded in it.
+// MakeBase creates a base as of the last committed batch, or returns the existing one. The time now is stored in the
+// base's description, and has no other effect.
 //
 // Commits wait while the hard links are created, but not while SSTables are written or anything is read.
 func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {

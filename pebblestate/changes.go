@@ -149,7 +149,7 @@ type changesReader struct {
 	shards int
 
 	sets   []*state.WriteSet
-	writes *[]state.Write // those of the current shard; nil before the first
+	writes *[]state.Write // the writes of the current shard; nil before the first shard
 	chunks int
 	ended  bool
 	err    error // the first error; decoding continues only after a wrong checksum

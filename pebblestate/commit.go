@@ -21,9 +21,9 @@ import (
 // Commit is all that one batch writes.
 type Commit struct {
 	Entry     txstate.Entry
-	Positions []txstate.SavedPosition // of the partitions that moved or joined
+	Positions []txstate.SavedPosition // the positions of the partitions that moved or joined
 	Sets      []*state.WriteSet       // at most one for each state
-	Schemas   []state.Schema          // of states that are new, or whose schema changes
+	Schemas   []state.Schema          // the schemas of states that are new, or whose schema changes
 	Statics   []StaticTable           // contents that this batch is the first to use
 	Input     []Input                 // the kept input that the batch has read
 	// Keep also stores the sets with the ledger entry, for DB.Changes.
@@ -125,8 +125,8 @@ func (db *DB) Fits(c Commit) error {
 // write is a prepared Pebble write, together with the last commit and the states that it results in.
 type write struct {
 	b         *pebble.Batch
-	rows      *tableRows    // if not nil, the rows, which b leaves out
-	stream    *streamedRows // the same for a streamed write
+	rows      *tableRows    // if not nil, it holds the rows, and b holds the rest
+	stream    *streamedRows // like rows, for a streamed write
 	commits   []Commit
 	committed committed
 	states    map[string]*table

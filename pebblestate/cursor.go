@@ -23,7 +23,7 @@ type Cursor struct {
 	lead  int         // the length of the state and shard prefix of a Pebble key
 	buf   []byte      // the key of a seek in Pebble
 	limit []byte      // the limit of that seek
-	gaps  []cache.Gap // of the shard
+	gaps  []cache.Gap // the shard's key ranges that are known to be empty
 	steps int         // the iterator's internal steps up to the last seek
 
 	resident cache.Cursor // answers instead of the iterator where it can

@@ -40,8 +40,8 @@ type DB struct {
 	pebble io.Closer // see pebbleOf
 	tables any       // see tableOptionsOf
 	floor  *floor    // nil if read-only
-	// journal is nil if there is no journal. It is set before Open returns, but after the upkeep has started, so the
-	// upkeep must not read it.
+	// journal is nil if there is no journal. It is set before Open returns, but after background maintenance (package
+	// upkeep) has started, so that package must not read it.
 	journal *journaling
 	// journalFailure is the error of a write that may or may not have reached the journal. Pebble is intact, but must
 	// not be written until it has caught up with the journal.
@@ -61,8 +61,8 @@ type DB struct {
 	rec     record
 	// filedFormat is the version in the file FORMAT. writing guards it too.
 	filedFormat int
-	watches     []*writeWatch // writing guards them too
-	planWritten bool          // since the last version was published; writing guards it too
+	watches     []*writeWatch // guarded by writing
+	planWritten bool          // a plan was stored after the last version was published; guarded by writing
 	hosting     *hosting      // nil unless the store is staged
 
 	// manifested is set once Pebble has started a new MANIFEST since it was opened. Until then, a Pebble checkpoint
@@ -91,7 +91,7 @@ type version struct {
 	format    format
 
 	snap   io.Closer // see snapshotOf
-	hosted *version  // of the host, which has the rows of a staged store
+	hosted *version  // for a staged store, the version of its host, which holds the rows
 	number uint64    // counts the versions of the handle from 1
 	txid   batch.Txid
 	states map[string]*table // immutable
@@ -250,8 +250,8 @@ func (db *DB) publish(txid batch.Txid, states map[string]*table) error {
 
 // Limits of Close.
 const (
-	drainLimit = 10 * time.Second // for snapshots that are still read
-	closeLimit = 5 * time.Second  // for Pebble, after a failure
+	drainLimit = 10 * time.Second // how long to wait for open snapshots
+	closeLimit = 5 * time.Second  // how long to wait for Pebble to close after a failure
 )
 
 // Close closes the database and releases its lock. It waits up to ten seconds for open snapshots, and without limit for

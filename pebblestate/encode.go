@@ -30,7 +30,7 @@ const (
 	entryVersion = 7
 	// correctedVersion adds Corrected before the checksum. Only entries that name a correction have it.
 	correctedVersion = 8
-	// heldVersion adds HeldSinks before the checksum. Only entries that hold a sink have it.
+	// heldVersion adds HeldSinks before the checksum. Only entries that hold back a sink's output have it.
 	heldVersion = 9
 	// suspendedVersion adds Suspensions before the checksum. Only entries that skip an operator have it.
 	suspendedVersion = 10

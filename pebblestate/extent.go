@@ -35,7 +35,7 @@ func (s *Snapshot) LastKey(ctx context.Context, name string) (last []byte, err e
 // Size is the approximate size of a state.
 type Size struct {
 	Keys  int64 // -1 if the state is too large to sample
-	Bytes int64 // of keys and values; if Keys is -1, of the state's SSTables
+	Bytes int64 // the size of keys and values; if Keys is -1, the size of the state's SSTables
 }
 
 // Size samples whole shards until it has seen enoughRows rows. At tooManyRows it uses the size on disk instead.

@@ -228,7 +228,7 @@ func openFloor(fsys vfs.FS, dir string, log hclog.Logger, txid batch.Txid) (*flo
 	return fl, nil
 }
 
-// enter begins a phase, durably.
+// enter durably records that phase p has begun.
 func (fl *floor) enter(p phase, txid batch.Txid) error {
 	if err := fl.write(floorMark{txid: txid, phase: p}); err != nil {
 		return err

@@ -37,8 +37,8 @@ type tableBuild struct {
 	failed atomic.Bool
 }
 
-// buildTables writes sections as synced tables, on up to the given number of cores, and returns their paths in key order.
-// After an error it leaves no file. series tells apart the writes whose tables exist at the same time.
+// buildTables writes sections as synced tables, on up to the given number of cores, and returns their paths in key
+// order. After an error it leaves no file. series makes the file names unique among concurrent writes.
 func buildTables(db *DB, all sections, series uint64, cores int) (paths []string, _ error) {
 	groups := all.group(db.opts.tableKeys)
 	b := &tableBuild{groups: groups, tables: make([]stagedTables, len(groups)), errs: make([]error, len(groups))}

@@ -7,9 +7,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// tableRows are the rows of a write. Those of a large one go from their write sets into a table, without a copy in a batch.
+// tableRows are the rows of a write. The rows of a large write go directly from their write sets into an SSTable,
+// without being copied into a Pebble batch.
 type tableRows struct {
-	writer *writer             // of the batch that has the rest of the write
+	writer *writer             // fills the Pebble batch that holds the rest of the write
 	runs   [][]*state.WriteSet // see runsOf; in the order of their states' keys
 	states map[string]*table
 	size   int64

@@ -61,10 +61,10 @@ func (all sections) emit(emit emitFunc) error {
 // SSTable by its key range, and compacting it does not rewrite the other states.
 const ownTableKeys = 8 << 10
 
-// group joins small neighbours, so that they share a table. tableKeys is the weight of a full table.
+// group joins small adjacent sections, so that they share an SSTable. tableKeys is the weight of a full table.
 func (all sections) group(tableKeys int64) (groups []sections) {
 	isLarge := func(v volume) bool { return v.keys >= ownTableKeys || v.weight() >= tableKeys/4 }
-	var open volume // of the last group
+	var open volume // the volume of the last group
 	for i, s := range all {
 		if i == 0 || isLarge(open) || isLarge(s.volume) {
 			groups = append(groups, nil)
@@ -115,7 +115,7 @@ func cutState(db *DB, all volume, emitRange func(from, to int, emit emitFunc) er
 
 // cutBatch cuts the sorted rows of a batch where a state ends or a table is full. It leaves out the other operations.
 func cutBatch(db *DB, r batchrepr.Reader) (cut sections, _ error) {
-	var open volume // of the section that begins at start
+	var open volume // the volume of the section that begins at start
 	var openState uint64
 	start := r
 	endBefore := func(rest batchrepr.Reader) {

@@ -24,7 +24,7 @@ type stagedTables struct {
 	newPath func() string
 	paths   []string
 
-	w           sstable.RawWriter // of the last path; nil between tables
+	w           sstable.RawWriter // writes the last file in paths; nil between tables
 	keys, bytes int64
 	deleted     []byte // the end of the table's last range deletion
 }

@@ -165,7 +165,7 @@ func journalBatch(db *DB, b *pebble.Batch, txid batch.Txid) error {
 	return applyAt(db, b, to)
 }
 
-// appendRecord adds a record to the journal, and returns the mark at which that then ends.
+// appendRecord adds a record to the journal, and returns the mark of the journal's new end.
 func (db *DB) appendRecord(content []byte, txid batch.Txid) (txstate.Mark, error) {
 	j, after := db.journal, db.rec.mark
 	record := seal(after.Stamp, txid, content)

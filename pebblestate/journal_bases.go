@@ -11,7 +11,7 @@ import (
 // A journal has no base snapshots, and a replay cannot cross a change of the plan or begin before the ledger. So each
 // copy of a journal makes its own bases. Only replays need them, so a failure is only logged.
 
-// maxCopyBases limits the bases of a copy. Each pins the files of its time.
+// maxCopyBases limits the number of base snapshots of a copy. Each keeps the SSTables that it links to on disk.
 const maxCopyBases = 3
 
 // baseCopy makes a base of a journal's copy, and removes those that are no longer needed.
@@ -56,7 +56,7 @@ func (db *DB) isReplayableFromStart(ctx context.Context) bool {
 	return true
 }
 
-// followTrim replaces the bases of a follower once the leader has trimmed the ledger beyond the oldest.
+// followTrim replaces the bases of a follower once the leader has trimmed the ledger beyond the oldest base.
 func (db *DB) followTrim(ctx context.Context) {
 	first, _ := db.Ledger()
 	if bases, _ := db.Bases(); len(bases) == 0 || bases[0].Txid < first { // baseCopy reports a failure

@@ -48,7 +48,7 @@ func (db *DB) Follow(ctx context.Context) (changed bool, err error) {
 		}
 		db.journal.image, db.journal.imageBytes = head.Image, head.ImageBytes
 		err := db.catchUp(v, false, db.journal.collector, func() {
-			db.writing.Unlock() // a checkpoint takes it, and nothing else writes to a follower
+			db.writing.Unlock() // a checkpoint needs this lock, and nothing else writes to a follower
 			defer db.writing.Lock()
 			db.baseCopy(ctx)
 		})

@@ -25,9 +25,9 @@ type Migration struct {
 	Drop []string
 	// Rename renames states, and Sources renames the sources whose positions are kept. Both are keyed by the old name.
 	Rename, Sources map[string]string
-	// Schemas are those of states that change, by their new names.
+	// Schemas are the schemas of the states that change, by their new names.
 	Schemas []state.Schema
-	// Positions replace those of their partitions, by the new names of their sources.
+	// Positions replace the stored positions of their partitions, by the new names of their sources.
 	Positions []txstate.SavedPosition
 	// Filled lists, by their new names, the states whose rows are replaced by those that Fill writes. Fill may read the
 	// old rows from a snapshot. It is fastest if it writes rows in the order of Snapshot.ScanShard.
@@ -122,7 +122,7 @@ func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState
 	return nil
 }
 
-// migrateRows applies Migration.Writes. Their states get new caches, which is simpler than updating those.
+// migrateRows applies Migration.Writes. Their states get new caches, which is simpler than updating the old caches.
 func (w *writer) migrateRows(writes map[string][]state.Write, states map[string]*table) error {
 	for _, name := range slices.Sorted(maps.Keys(writes)) {
 		t := states[name]
@@ -315,8 +315,8 @@ func (db *DB) Load(ctx context.Context, schema state.Schema, rows iter.Seq2[Row,
 // loadBytes bounds one write of Load.
 const loadBytes = 8 << 20
 
-// newStateID returns the id for a new state. It reads the store only for the first one of a write: the key shares its
-// block with the stored plan, which can be too large for the cache.
+// newStateID returns the id for a new state. It reads the store only for the first new state in a write: the key shares
+// its block with the stored plan, which can be too large for the cache.
 func (w *writer) newStateID(states map[string]*table) (_ uint64, err error) {
 	if h := w.db.hosting; h != nil {
 		return h.reserveID()

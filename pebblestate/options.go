@@ -92,13 +92,13 @@ type Options struct {
 	merge          mergeFunc     // nil: agg.Merge
 	passing        bool          // opened only briefly; no owner file is written, so other processes wait
 	ignoreFloor    bool          // do not fail if the latest commits have been lost
-	compactBytes   int64         // 0: the constant
-	baseLevelBytes int64         // 0: the constant
-	ingestKeys     int64         // 0: the constant
+	compactBytes   int64         // 0 means the constant compactBytes
+	baseLevelBytes int64         // 0 means the constant baseLevelBytes
+	ingestKeys     int64         // 0 means the constant ingestKeys
 	streamBytes    int64         // commits with more bytes of rows are streamed; 0: what the memtables hold
 	tableKeys      int64         // 0: streamTableKeys
-	partBytes      int           // 0: the constant
-	host           *DB           // of a staged store
+	partBytes      int           // 0 means the constant partBytes
+	host           *DB           // the database that holds the rows of a staged store
 	complete       bool          // the defaults have been filled in
 	refusesLarge   bool          // the caller has set MaxBatchBytes
 	patience       time.Duration // how long readers are waited for, in tests; 0: lockPatience

@@ -31,8 +31,8 @@ type probes struct {
 	discards int
 }
 
-// idleProbe is an iterator and the shard of its last read. A goroutine reads the keys of a shard in order, so if it gets
-// the same iterator each time, that mostly moves forward within the blocks that it holds.
+// idleProbe is an iterator and the shard of its last read. A goroutine reads the keys of a shard in order, so if it
+// gets the same iterator each time, the iterator mostly moves forward within the blocks that it holds.
 type idleProbe struct {
 	it    io.Closer
 	shard int
@@ -43,7 +43,7 @@ func (p *probes) wanted() bool { return p.reads.Add(1) > readsBeforeProbes && !p
 
 // discardProbes closes the iterators of a version, and releases a reference to it. It does not wait for Pebble's locks.
 func (db *DB) discardProbes(v *version) {
-	if v.probes.reads.Load() <= readsBeforeProbes && v.probes.superseded.Load() { // it has none, and will keep none
+	if v.probes.reads.Load() <= readsBeforeProbes && v.probes.superseded.Load() { // v has no probes, and will keep none
 		db.release(v)
 		return
 	}

@@ -62,7 +62,8 @@ func (r *reader) get(ctx context.Context, key []byte) (value []byte, ok, fetched
 	if found {
 		return value, value != nil, false, nil
 	}
-	// Acquire the version only now, so that it includes every commit that the cache had seen when it returned at.
+	// Acquire the version only now, so that it includes every commit that the cache had seen at the time of the lookup
+	// above.
 	now, err := r.db.acquire()
 	if err != nil {
 		return nil, false, false, err

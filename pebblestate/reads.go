@@ -24,7 +24,7 @@ var layouts atomic.Uint64
 // the same place, and the same stored plan.
 func LayoutOf(s *Snapshot) uint64 { return s.v.layout }
 
-// layoutAfter returns the layout of a version. old is the one before it, or nil.
+// layoutAfter returns the layout of a version. old is the previous version, or nil.
 func layoutAfter(old, v *version, planWritten bool) uint64 {
 	if old != nil && !planWritten && old.placement.Seeded == v.placement.Seeded && sameStates(old.states, v.states) {
 		return old.layout
@@ -32,7 +32,8 @@ func layoutAfter(old, v *version, planWritten bool) uint64 {
 	return layouts.Add(1)
 }
 
-// sameStates compares the states of two versions. Most commits pass the map on as it is, and need not read it.
+// sameStates compares the states of two versions. Most commits reuse the same map, whose entries then need not be
+// compared.
 func sameStates(a, b map[string]*table) bool {
 	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() || maps.Equal(a, b)
 }

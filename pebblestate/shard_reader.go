@@ -30,12 +30,12 @@ const (
 type shardReader struct {
 	cached          *reader
 	shard, keys     int
-	reads, uncached int // through the cache
+	reads, uncached int // the number of reads through the cache, and how many of them found an uncached row
 
 	// These are set during the pass.
 	version *version
 	it      *pebble.Iterator
-	sought  []byte // the last key in Pebble
+	sought  []byte // the Pebble key of the last seek
 	lead    int    // the length of its prefix, which names the state and the shard
 
 	stepCredit int // see advance

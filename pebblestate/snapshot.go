@@ -25,7 +25,7 @@ type Snapshot struct {
 	db    *DB
 	v     *version
 	close sync.Once
-	later *Snapshot // keeps this one open, if it comes from Retained
+	later *Snapshot // for a result of Retained, the snapshot that keeps it open
 }
 
 // Row is one key of a state with its value, both encoded. The caller owns both.

@@ -17,21 +17,21 @@ import (
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 )
 
-// A staged store is a DB whose rows are in the Pebble database of another one, its host, under state ids that the host
-// has not named. Its ledger, positions and schemas are in memory. So batches can run in it as in any store, readers of the
-// host see nothing of them, and a migration gives the host its states without copying a row.
+// A staged store is a DB whose rows are in the Pebble database of another DB, its host, under state ids that belong to
+// none of the host's states. Its ledger, positions and schemas are in memory. So batches can run in it as in any store,
+// readers of the host see nothing of them, and a migration gives the host its states without copying a row.
 
 // hosting connects a staged store to its host. DB.writing of the staged store guards it, and is taken before the host's.
 type hosting struct {
 	host    *DB
-	ids     []uint64 // that the host has reserved
-	written int64    // bytes
+	ids     []uint64 // the state ids that the host has reserved
+	written int64    // the bytes written to the host
 }
 
 const (
 	// stagedMemTableBytes is the size of the memtables for what a staged store keeps in memory.
 	stagedMemTableBytes = 1 << 20
-	// stagedEntries is how many ledger entries it keeps.
+	// stagedEntries is how many ledger entries a staged store keeps.
 	stagedEntries = 256
 	// hostWriteBytes bounds a write to the host's log and journal, for which the host's commits wait.
 	hostWriteBytes = 1 << 20
@@ -211,7 +211,7 @@ func logInHost(h *hosting, operations stream) error {
 	return flush()
 }
 
-// discard deletes the rows of the states that the host has not named.
+// discard deletes the rows of the states that the host has not taken over.
 func (h *hosting) discard() error {
 	if len(h.ids) == 0 {
 		return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// PutWrite receives a write to a state. It does not keep it.
+// PutWrite receives a write to a state. It must not retain the write.
 type PutWrite func(name string, w state.Write) error
 
 // staging writes the rows of states in pieces, under ids that no state has. Readers cannot see them until one last write

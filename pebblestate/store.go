@@ -204,7 +204,7 @@ func (s store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txsta
 				err = ctx.Err()
 			}
 			if !yield(e, err) || err != nil {
-				_ = it.Close() // the caller has ended it, or has been given the error
+				_ = it.Close() // the caller has stopped iterating, or has received the error
 				return
 			}
 		}

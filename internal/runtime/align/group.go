@@ -39,8 +39,8 @@ type Config struct {
 // not be called concurrently. The other methods may be called at any time.
 type Group struct {
 	cfg     Config
-	members []*source // the last one has the commits
-	sources []*source // those that are read: see LeaveOut
+	members []*source // the last member reads the transaction topic
+	sources []*source // the members that are read: see LeaveOut
 	timeout time.Duration
 
 	valid      bool

@@ -16,8 +16,9 @@ type source struct {
 	reader     *debezium.TransactionReader
 	commits    bool // it reads the transaction topic
 	partitions []*partition
-	sequence   bool // some of them are files that follow each other
-	// The database tables that it reads: as the user has declared them, and as its events have named them.
+	sequence   bool // some partitions are files that are read one after another
+	// These list the database tables that the source reads: those that the user has declared, and those seen in its
+	// events.
 	declared, seen []string
 }
 
@@ -54,16 +55,16 @@ func (s *source) carriers(table string) []*partition {
 type partition struct {
 	id     batch.Partition
 	source *source
-	server string // of a partition of commits: see servers.ofTopic
+	server string // for a partition of commits, its database server: see servers.ofTopic
 
 	from              int64 // the cursor
 	taken, takenBytes int64 // the records after the cursor that the next range will contain
 	bound             bool  // some of the taken records belong to a transaction
 
 	queue   []record     // the records that have been read ahead, but not taken
-	queued  int64        // their bytes
+	queued  int64        // the size of the queued records in bytes
 	scanned int64        // the offset after the queue
-	latest  *transaction // of the last record that belongs to one
+	latest  *transaction // the transaction of the last record that had one
 	full    bool         // the last scan skipped the partition, because its queue was full
 	atEnd   bool         // the last scan reached the end of the partition
 }
@@ -79,7 +80,7 @@ func (p *partition) hasKnownTables() bool {
 
 type record struct {
 	offset, bytes int64
-	tx            *transaction // nil if it has never belonged to an open one
+	tx            *transaction // nil if the record has never belonged to an open transaction
 }
 
 // open returns the record's transaction, or nil if the record is free.

@@ -19,13 +19,13 @@ import (
 // servers is what a group knows about the servers of its events.
 type servers struct {
 	one        bool     // see debezium.Options.OneServer
-	names      []string // in all events so far, also those of earlier runs
-	haveTopics bool     // a topic of commits is named after one of them
+	names      []string // the server names in all events so far, including earlier runs
+	haveTopics bool     // a topic of commits is named after one of the servers
 	localIDs   bool     // an event has had an ID that another server can use too
-	changed    bool     // since the last Reset, so records may have been assigned to the wrong server
+	changed    bool     // names or haveTopics has changed since the last Reset, so records may have the wrong server
 
 	topics map[stream]string // the first topic in which this run has seen each stream
-	warned bool              // by noteTopic
+	warned bool              // noteTopic has logged its warning
 }
 
 // stream identifies the events of one table of a server, or its commits if the table is empty.

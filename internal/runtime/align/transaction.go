@@ -23,7 +23,7 @@ type transaction struct {
 	arrived []arrived
 	numbers map[numbered]uint64 // a bit for each event that has been counted
 	parts   []part
-	bytes   int64 // of the counted events
+	bytes   int64 // the size of the counted events
 }
 
 // arrived counts the distinct events of one table in one source.

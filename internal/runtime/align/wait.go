@@ -10,7 +10,7 @@ import (
 // wait describes a group that has records, but cannot take any. It is immutable.
 type wait struct {
 	since      time.Time
-	recheck    time.Time // if not zero, it waits to learn whether a partition is at its end
+	recheck    time.Time // if not zero, when to check again whether a partition is at its end
 	reason     string
 	partitions map[batch.Partition]progress
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 )
 
-// The master broadcasts its view when that changes, and otherwise every idleEvery. A worker asks for it only when it
-// has joined, and after a rebalance, which may have replaced the master.
+// The master broadcasts its status (masterView) when the status changes, and otherwise every idleEvery. A worker asks
+// for it only when it has joined, and after a rebalance, which may have replaced the master.
 
 // masterView is what the master tells the other workers.
 type masterView struct {
@@ -20,7 +20,7 @@ type masterView struct {
 	Term, Seq uint64 // Term is random, and Seq orders its views
 	Version   string
 	Slots     []SlotStatus    // nil until the master has opened its store
-	Pause     *Pause          // nil unless it is paused
+	Pause     *Pause          // nil unless the master is paused
 	Stopping  bool            `json:",omitempty"`
 	Tables    string          `json:",omitempty"` // see Worker.AcceptsTable
 	Summary   json.RawMessage `json:",omitempty"` // see Worker.MasterSummary
@@ -138,7 +138,7 @@ func (w *Worker) askView(ctx context.Context, about subject, request []byte) err
 	return err
 }
 
-// hear takes a view from a broadcast or an answer.
+// hear stores a masterView that has arrived in a broadcast or an answer.
 func (w *Worker) hear(body []byte) {
 	var v masterView
 	if err := json.Unmarshal(body, &v); err != nil {

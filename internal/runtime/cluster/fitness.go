@@ -21,7 +21,8 @@ const (
 	failingLimit = time.Minute
 	// A task that has not failed for this long is no longer being tried.
 	staleFailure = 2 * time.Minute
-	// It offers to work again after a pause, which doubles each time, because an attempt that fails delays batches.
+	// The worker offers to work again after a pause, which doubles each time, because an attempt that fails delays
+	// batches.
 	offerRetryMin, offerRetryMax = 10 * time.Second, 5 * time.Minute
 
 	// A step hangs when it has outlasted the batch timeout by hangGrace. Without a timeout, it hangs when the worker

@@ -47,7 +47,7 @@ type MasterConfig struct {
 type Master struct {
 	worker *Worker
 	cfg    MasterConfig
-	homes  map[string]func(key []byte) int // of cfg.Plan
+	homes  map[string]func(key []byte) int // the result of compute.Homes for cfg.Plan
 	stop   func()                          // set by Start
 	closed chan struct{}
 	pauses pauseRequests
@@ -60,7 +60,7 @@ type Master struct {
 	machine  *protocol.Master // nil before Start
 	attempts map[batch.Txid]batch.Attempt
 	calls    map[protocol.Run]chan protocol.Completion
-	last     batch.Txid    // committed
+	last     batch.Txid    // the last committed txid
 	awaited  []time.Time   // by slot: when it was sent its first unanswered probe, or zero
 	reported chan struct{} // receives after each report
 }
@@ -138,7 +138,7 @@ func (m *Master) Close() {
 // Finish tells the other workers that a bounded run has reached its end.
 func (m *Master) Finish() { m.step((*protocol.Master).Finish) }
 
-// step calls f with the machine, if there is one, and performs its output.
+// step calls f with the state machine, if there is one, and then carries out what the machine requests.
 func (m *Master) step(f func(*protocol.Master)) {
 	m.mu.Lock()
 	if m.machine == nil {
@@ -179,7 +179,8 @@ func (m *Master) probe(ctx context.Context) {
 	}
 }
 
-// idle reports whether a probe would show nothing new. A slot's new owner reports without one. The caller holds m.mu.
+// idle reports whether a probe would show nothing new. A slot's new owner reports without being probed. The caller
+// holds m.mu.
 func (m *Master) idle() bool {
 	for slot, r := range m.machine.Reports() {
 		if !m.machine.Placed(slot) || r.Applied != m.last || !m.awaited[slot].IsZero() {
@@ -326,7 +327,7 @@ func (r *run) Call(ctx context.Context, kind protocol.Kind, requests [][]byte) (
 		if failure, ok := errors.AsType[protocol.Failure](done.Err); ok {
 			return nil, remote.DecodeError(failure.Cause)
 		}
-		if fileFailure(done.Err) != nil { // of the master's own disk
+		if fileFailure(done.Err) != nil { // the master's own disk has failed
 			return nil, done.Err
 		}
 		if done.Err != nil {

@@ -34,7 +34,7 @@ type owner struct {
 	member fabric.Member
 	slot   int
 	log    hclog.Logger
-	task   string // for Worker.Attempted
+	task   string // the task name to pass to Worker.Attempted
 
 	ctx    context.Context // ends when the slot is revoked
 	revoke context.CancelFunc

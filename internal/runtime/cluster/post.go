@@ -31,19 +31,19 @@ const (
 type subject uint8
 
 const (
-	askRows     subject = iota + 1 // of a slot: share.Share.Serve
-	askSeed                        // of the master: share.ServeSeed
-	askTable                       // of the master: exec.Executor.ServeTable
-	askStatus                      // of the master: its masterView
-	askPause                       // of the master: pauseRequests.apply, and then its masterView
-	askReport                      // of the master: Config.Report
-	askBase                        // of the master: Worker.serveBase
-	askProgress                    // of a slot: tenure.serveProgress
+	askRows     subject = iota + 1 // a slot answers with share.Share.Serve
+	askSeed                        // the master answers with share.ServeSeed
+	askTable                       // the master answers with exec.Executor.ServeTable
+	askStatus                      // the master answers with its masterView
+	askPause                       // the master calls pauseRequests.apply, and answers with its masterView
+	askReport                      // the master answers with Config.Report
+	askBase                        // the master answers with Worker.serveBase
+	askProgress                    // a slot answers with tenure.serveProgress
 )
 
 const (
-	askAgain = 2 * time.Second  // a question that nobody has answered is repeated after this
-	askLimit = 20 * time.Second // and fails after this
+	askAgain = 2 * time.Second  // the time after which an unanswered question is repeated
+	askLimit = 20 * time.Second // the time after which an unanswered question fails
 )
 
 // errNotYet makes a recipient leave a question unanswered, for a later repetition or another process.
@@ -143,7 +143,7 @@ func (p *post) lookup(to int) (fabric.Member, *address) {
 func (p *post) listen(ctx context.Context, to int, epoch batch.Epoch, r recipient) (stop func(), err error) {
 	member, _ := p.lookup(to)
 	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	// A loss before the registration would not reach r, so it registers first.
+	// Register r first, because it would not be notified of a message that is lost before then.
 	a := &address{r, epoch}
 	p.mu.Lock()
 	p.local[to] = a

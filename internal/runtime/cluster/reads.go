@@ -31,7 +31,7 @@ func (w *Worker) hasOpenMaster() bool {
 	return view.Slots != nil || w.reportedSlots() != nil
 }
 
-// home is a share.Home.
+// home implements share.Home: it returns the shard that writes a row.
 func (w *Worker) home(name string, key []byte) int {
 	home := w.exec.Homes()[name]
 	if home == nil || w.Standing() != fabric.Running { // the version that runs may place the row elsewhere

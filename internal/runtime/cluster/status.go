@@ -11,7 +11,7 @@ import (
 
 // Status is the state of a cluster as one worker knows it. It may be a second old.
 type Status struct {
-	Worker string // this one
+	Worker string // the name of this worker
 	Owned  []int  // the slots that are assigned to this worker
 	// Master is the worker that plans and commits batches. It is empty if none has answered lately, and Slots then
 	// holds only what this worker knows of its own.

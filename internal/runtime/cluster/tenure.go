@@ -41,7 +41,7 @@ type tenure struct {
 	machine      *protocol.Slot
 	courier      *protocol.Courier
 	exec         *remote.Slot
-	cancels      map[protocol.Run]context.CancelFunc // of the steps that are executing
+	cancels      map[protocol.Run]context.CancelFunc // these cancel the steps that are executing
 	tasks        sync.WaitGroup
 	closeTargets context.CancelFunc // see openTargets
 }
@@ -53,7 +53,7 @@ func newTenure(o *owner, epoch batch.Epoch, journal txstate.Journal) *tenure {
 	}
 }
 
-// post has the machine's goroutine call an event. An error ends the tenure.
+// post queues event to be called on the state machine's goroutine. If event returns an error, the tenure ends.
 func (t *tenure) post(event func() error) {
 	t.mu.Lock()
 	t.events = append(t.events, event)

@@ -32,10 +32,10 @@ import (
 // Config configures a Worker.
 type Config struct {
 	Plan *plan.Plan
-	Name string // of the worker, for logs and status
+	Name string // the name of the worker, for logs and status
 	// Build and Revision are part of the pipeline's version.
 	Build, Revision string
-	Dir             string // of the pipeline's store
+	Dir             string // the directory of the pipeline's store
 	// CheckDisk returns an error if the slots' stores could not be written.
 	CheckDisk func() error
 	// Store returns the options of a slot's local store.
@@ -147,7 +147,7 @@ func (w *Worker) Gather(ctx context.Context, db *pebblestate.DB) error {
 	return share.Gather(ctx, db, w.fabric)
 }
 
-// Standing returns the place of the worker's version of the pipeline in its cluster. It does no I/O.
+// Standing returns the status of the worker's version of the pipeline in its cluster. It does no I/O.
 func (w *Worker) Standing() fabric.Standing { return w.fabric.Standing() }
 
 // Regrouped receives a value when Standing may have changed. It is for one goroutine.

@@ -14,7 +14,7 @@ type agenda []uint64
 // newAgenda returns the exchanges that have work even if no task sends them deltas.
 func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 	a := make(agenda, (len(p.plan.Exchanges)+63)/64)
-	if j.Runner != nil { // it runs exchanges ahead of their turn, and itself skips those without work
+	if j.Runner != nil { // a Runner starts exchanges early, and skips those without work
 		for i := range p.plan.Exchanges {
 			a.add(i)
 		}

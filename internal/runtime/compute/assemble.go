@@ -20,8 +20,8 @@ type Span struct {
 	First, Tasks int
 	Took         time.Duration
 	Helped       time.Duration // the total working time of additional goroutines
-	// Reads counts the keys that it and the steps after it have looked up, and the scans of an index that they have
-	// begun. It does not matter whether a cache or the store has answered.
+	// Reads counts the keys that the stage and the steps after it have looked up, and the scans of an index that they
+	// have begun. It does not matter whether a cache or the store has answered.
 	Reads int64
 }
 
@@ -29,7 +29,7 @@ type Span struct {
 type Result struct {
 	Job     *Job
 	Tasks   []Task // in task order
-	Spans   []Span // of the stages that have run, in that order
+	Spans   []Span // one for each stage that has run, in the order in which they ran
 	Writes         // with the write sets sorted by state
 	Counts  txstate.Counts
 	Outputs []*sink.Output // indexed like Plan.Sinks; nil if the batch has no output for the sink

@@ -22,9 +22,10 @@ type Carry struct {
 	Times   *watermark.Times
 	windows windowSet
 	Given   []Given   // indexed like Plan.Sinks
-	tally   deadTally // of dead letters
+	tally   deadTally // the counts of dead letters
 	Wakes   Wakes
-	// Failing has the rows of those failure states that hold a sink, by name. It is nil until the executor has read them.
+	// Failing has the rows of those failure states that hold back a sink's output, by name. It is nil until the
+	// executor has read them.
 	Failing map[string]*failing.Error
 	// Suspended has the operators that runaway.State lists. Wakes has no hints for them.
 	Suspended *runaway.Set
@@ -41,7 +42,7 @@ func (c Carry) String() string { return fmt.Sprint(*c.Times, c.windows, c.Given,
 // Past is everything that the state stage reads from earlier batches, other than the committed store.
 type Past struct {
 	Carry
-	Overlays []Overlays // of the batches still in flight, newest first
+	Overlays []Overlays // the writes of the batches still in flight, newest first
 }
 
 // LoadCarry reads what the last committed batch left.

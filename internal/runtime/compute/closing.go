@@ -52,7 +52,7 @@ func addStarts(starts map[string]struct{}, name string, d *plan.Deltas) {
 	}
 	for _, run := range d.Runs() {
 		for _, shard := range run.Parts() {
-			for c := run.Read(shard); c.Next(); { // the batch's space has any error
+			for c := run.Read(shard); c.Next(); { // the batch's spill.Space records any error
 				last = noteStart(starts, name, c.Key, last)
 			}
 		}
@@ -180,7 +180,7 @@ func closingSpans(closing [][]byte, known map[string]int64) (spans []KeySpan) {
 	if len(closing) == 0 {
 		return nil
 	}
-	var others []string        // between the first and the last
+	var others []string        // the known windows between the first and last closing ones that do not close
 	for start := range known { // order: sorted below
 		if start > string(closing[0]) && start < string(closing[len(closing)-1]) {
 			others = append(others, start)

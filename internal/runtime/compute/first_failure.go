@@ -22,7 +22,7 @@ type firstFailure struct {
 	mu   sync.Mutex
 	at   int // the number of the failed part, or math.MaxInt
 	err  error
-	kind batch.Kind // of err
+	kind batch.Kind // the kind of err
 	over bool       // a transient failure has cancelled all parts
 }
 

@@ -18,7 +18,7 @@ type Job struct {
 	Record    *Record         // nil unless the batch reruns a recorded one
 	HeldSinks []string        // as in txstate.Entry
 	Suspended *runaway.Set    // the operators that it skips
-	Tables    []any           // the static tables, as Plan.Statics
+	Tables    []any           // the static tables, indexed like Plan.Statics
 	Versions  []*TableVersion // the versions from which Tables were built
 	Contents  []*TableVersion // the table versions that this batch is the first to use
 	Peeks     *PeekLog        // nil if peeks are not shown

@@ -24,16 +24,16 @@ type lookahead struct {
 
 	// Only the batch's own goroutine uses these.
 	counted int                // the number of tasks whose deltas are in bytes
-	bytes   int64              // of deltas
+	bytes   int64              // the total size of those tasks' deltas
 	cancel  context.CancelFunc // nil until the batch has proved large
 
-	ctx        context.Context // of the early runs
+	ctx        context.Context // the context of the early runs
 	goroutines sync.WaitGroup
 
 	mu       sync.Mutex  // guards the rest, and earlyRun.ended; taken before the lock of an effort.Tally
-	current  Step        // of the exchange whose turn it is
-	overlays Overlays    // of the exchanges before that
-	agenda   agenda      // with the work that early runs have caused
+	current  Step        // the step of the exchange whose turn it is
+	overlays Overlays    // the writes of the exchanges before the current one
+	agenda   agenda      // includes the work that early runs have caused
 	early    []*earlyRun // indexed like Plan.Exchanges; nil if not started early
 	running  int
 }

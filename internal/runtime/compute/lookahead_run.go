@@ -20,7 +20,7 @@ import (
 // of trial memory or has panicked before that, it is discarded instead.
 type earlyRun struct {
 	stages      *Stages
-	step        Step // with an output and a trial space of its own, and only the tasks that have deltas for it
+	step        Step // has its own output and trial space, and only the tasks with deltas for the exchange
 	resumeClock func()
 	ended       bool
 	done        chan struct{}
@@ -29,7 +29,7 @@ type earlyRun struct {
 	accepted  atomic.Bool
 	discarded bool
 
-	// These are valid once it has ended.
+	// These are valid once the run has ended.
 	tasks  []Task
 	peeked []plan.Peeked
 	err    error
@@ -67,7 +67,8 @@ func (r *earlyRun) try(ctx context.Context) {
 	defer func() {
 		mustRepeat := !returned || r.step.Job.Space.IsRefusedTrial()
 		if mustRepeat && r.discard() {
-			// A refusal makes spilled rows unreadable halfway, so a panic need not be a fault. A fault recurs in its turn.
+			// If the trial space refuses memory, spilled rows become unreadable, so a panic need not be a bug. A real
+			// bug panics again when the exchange is repeated in its turn.
 			_ = recover()
 		}
 	}()

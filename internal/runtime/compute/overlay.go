@@ -124,7 +124,7 @@ func (v *view) get(ctx context.Context, shard int, key []byte) ([]byte, bool, er
 // value.
 func (v *view) endsInOperand(shard int, key []byte) bool {
 	for _, o := range v.overlays {
-		if w, known, _ := o.get(shard, key); known { // those of earlier batches are in memory
+		if w, known, _ := o.get(shard, key); known { // the overlays of earlier batches are in memory
 			return w.Op == state.Merge
 		}
 	}

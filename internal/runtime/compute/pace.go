@@ -10,8 +10,8 @@ import (
 // match thousands. So a stage runs alone only if it was quick the last time, and only for aloneTime.
 const (
 	aloneTime    = 4 * time.Millisecond
-	aloneBytes   = 256 << 10 // of the deltas of an exchange
-	aloneOffsets = 1024      // in all ranges
+	aloneBytes   = 256 << 10 // the limit on the size of an exchange's deltas
+	aloneOffsets = 1024      // the limit on the offsets in all ranges together
 )
 
 // pace remembers whether the last run of a stage was quick. The zero value says that it was not. It is safe for

@@ -28,8 +28,8 @@ type pools struct {
 	persists  []persistPool  // indexed like Plan.Persists
 	outboxes  pool.List[*plan.Outbox]
 	outputs   pool.List[[]shardOutput] // empty and zeroed
-	reading   pace                     // of the source stage
-	tasks     atomic.Int64             // how many the next batch is expected to have
+	reading   pace                     // the pace of the source stage
+	tasks     atomic.Int64             // how many tasks the next batch is expected to have
 	borrowed  atomic.Int64             // how much of reserveLoad the idle workers use
 }
 
@@ -40,11 +40,11 @@ type sourcePool struct {
 
 type exchangePool struct {
 	workers pool.List[*shardWorker]
-	helpers pool.List[*shardWorker] // of the further goroutines
-	helped  atomic.Int64            // how many small batches have used those
+	helpers pool.List[*shardWorker] // the idle workers for additional goroutines
+	helped  atomic.Int64            // how many small batches have used helpers
 	spares  plan.Spares
 	pace    pace
-	rejects atomic.Bool // it has rejected rows in its last batch
+	rejects atomic.Bool // the exchange has rejected rows in its last batch
 }
 
 type persistPool struct {

@@ -18,7 +18,7 @@ type shardRun struct {
 	in     *shardInput
 	shards []shardOutput
 	at     func(int) int // see Stages.schedule
-	next   atomic.Int64  // in the schedule
+	next   atomic.Int64  // the next unclaimed position in the schedule
 	claim  int           // see Stages.claimSize
 	failed *firstFailure
 

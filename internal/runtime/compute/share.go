@@ -28,7 +28,7 @@ type Share struct {
 type ShareOutput struct {
 	Tasks   []Task
 	Changes []Change // valid until the next step
-	Wake    int64    // of an operator: the hint for the share's timers
+	Wake    int64    // for an operator, a time before which none of the share's timers fires
 	Reads   int64    // see Span.Reads
 	Spilled bool     // a part of the share is on disk
 }

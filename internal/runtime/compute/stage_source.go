@@ -26,7 +26,7 @@ import (
 // SourceOutput is the outcome of a batch's source stage.
 type SourceOutput struct {
 	Tasks []Task           // one for each of the batch's ranges
-	Times *watermark.Times // as the batch leaves them
+	Times *watermark.Times // the event times after the batch
 }
 
 // DeltaBytes is the size of the deltas that tasks have produced.

@@ -19,16 +19,16 @@ import (
 type stateOutput struct {
 	// tasks are in task order: the source tasks in the order of the batch's ranges, then each later stage by shard.
 	tasks []Task
-	times *watermark.Times // as the batch leaves them
+	times *watermark.Times // the event times after the batch
 	Writes
 	timers    rowLog       // changes to _timers
-	timerRuns []*spill.Run // further ones, on disk
+	timerRuns []*spill.Run // further changes to _timers, which have spilled to disk
 	wakes     WakeEditor
 	// expiredRejected are the keys that the batch deletes from _rejected.
 	expiredRejected [][]byte
 	spans           []Span
-	meter           effort.Meter  // of the goroutine that runs the stages
-	reads           int64         // of the current span
+	meter           effort.Meter  // measures the work of the goroutine that runs the stages
+	reads           int64         // the number of reads in the current span
 	helped          time.Duration // see Span.Helped
 }
 

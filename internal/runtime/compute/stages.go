@@ -114,7 +114,7 @@ type Task struct {
 	// until it has committed or has been aborted.
 	buffers plan.Outgoing
 	spares  *plan.Spares  // the pool that buffers return to
-	Took    time.Duration // of a source task
+	Took    time.Duration // the duration of a source task
 	// spilled holds the output that is on disk instead of in Sinks. It is indexed like Plan.Sinks, and is nil if
 	// nothing has spilled.
 	spilled []*spill.Run
@@ -250,5 +250,5 @@ func (a TaskID) Compare(b TaskID) int {
 type DeltaSummary struct {
 	Deltas int
 	Bytes  int64
-	Starts []string // of their windows, if the exchange emits closing windows
+	Starts []string // the encoded starts of their windows, if the exchange emits closing windows
 }

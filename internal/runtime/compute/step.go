@@ -12,9 +12,9 @@ import (
 
 // Bounds are what the shards of an exchange must know about the batch as a whole.
 type Bounds struct {
-	Number       int       // of the exchange in Plan.Exchanges
+	Number       int       // the index of the exchange in Plan.Exchanges
 	Closing      [][]byte  // the encoded starts of the windows to emit
-	ClosingSpans []KeySpan // their keys
+	ClosingSpans []KeySpan // the key ranges of those windows
 	Now          int64     // the operator's clock
 	Horizon      int64     // the latest timer for which a key is packed: see packing.Horizon
 }
@@ -23,7 +23,7 @@ type Bounds struct {
 type Step struct {
 	Bounds
 	Job       *Job
-	Tasks     []Task // of all earlier stages, in task order
+	Tasks     []Task // the tasks of all earlier stages, in task order
 	TimersDue bool   // the hints do not rule out that a timer fires, or the batch creates the row of a total
 
 	prior Past
@@ -78,7 +78,7 @@ func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times)
 type Change struct {
 	// Set has its rows only if they are needed to deliver them or to keep them as changes.
 	Set     *state.WriteSet
-	Starts  []string // of the windows that it writes to
+	Starts  []string // the encoded starts of the windows that it writes to
 	Expired []string // see Writes.Expired; only with the rows
 }
 

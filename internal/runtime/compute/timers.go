@@ -161,7 +161,8 @@ func (s *Stages) sortTimers(ctx context.Context, prior Past, lead []byte, due Ke
 		}
 		if slices.ContainsFunc(prior.Overlays, func(b Overlays) (known bool) {
 			if o := b[TimersState]; o != nil {
-				_, known, _ = o.get(state.ShardOf(row.Key, s.Shards), row.Key) // those of earlier batches are in memory
+				// The overlays of earlier batches are in memory.
+				_, known, _ = o.get(state.ShardOf(row.Key, s.Shards), row.Key)
 			}
 			return known
 		}) {

@@ -22,7 +22,8 @@ func dueOfTotal(t *plan.Total, shards int) exchange.Due {
 	return due
 }
 
-// createTotal writes and emits the vacant row of a total that has no operator, unless the row exists.
+// createTotal writes and emits the row that stands for empty input, for a total that has no operator, unless the row
+// exists.
 func (w *shardWorker) createTotal(ctx context.Context, st *plan.State, out *shardOutput) error {
 	key, zero := w.exchange.Total.Key, st.Zero()
 	if row, long, err := w.readUnlessLong(ctx, st, w.in.state, out.shard, key, zero); row != nil || long || err != nil {

@@ -38,8 +38,8 @@ type stateWindows struct {
 	// it is open.
 	closedAt map[string]int64
 	// These spare a batch from reading closedAt. They are Never if there is no such window.
-	earliestEnd  int64 // of an open window
-	earliestDrop int64 // of a closed window, in milliseconds
+	earliestEnd  int64 // the earliest end of an open window
+	earliestDrop int64 // the earliest time at which a closed window is dropped, in milliseconds
 }
 
 func newStateWindows(st *plan.State, closedAt map[string]int64) stateWindows {

@@ -135,7 +135,7 @@ type worker struct {
 	old      *pebblestate.Snapshot
 	shards   int
 	putWrite pebblestate.PutWrite
-	failed   error // of a write; it is not the fault of a row
+	failed   error // the error of a write, which is not the fault of a row
 	progress
 }
 
@@ -225,7 +225,7 @@ type progress struct {
 	log           hclog.Logger
 	state         string
 	begun, states int
-	percent       int // of the current state's shards
+	percent       int // the progress through the current state's shards
 	rows          int64
 	logged        time.Time
 }

@@ -29,7 +29,7 @@ type keyWriter struct {
 	indexName string
 	index     index.Index
 	value     *enc.Reader // the rest of the key's old value
-	size      int         // of the current step
+	size      int         // the bytes converted in the current step
 
 	// These are for feed.
 	context plan.KeyContext

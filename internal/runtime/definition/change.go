@@ -31,7 +31,7 @@ type Change struct {
 	Misread []*plan.Misread
 
 	hasRecorded bool // a batch is recorded but not committed; it is set only in SQL
-	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be healed
+	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be replaced
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -175,8 +175,8 @@ func (c *Change) resolveAlone(ctx context.Context, db Reader, p *plan.Plan) (*pl
 	return r, checkCopies(p, &c.Was, c.Stored)
 }
 
-// WithAbsentCopies returns the schemas of the store's states, and those of the copies that its operators do without. A
-// decision about an operator then covers its copy, whether or not that exists.
+// WithAbsentCopies returns the schemas of the store's states, and the schemas of the input copies (plan.Copy) that the
+// store does not keep. A decision about an operator then covers its copy, whether or not the copy exists.
 func (c *Change) WithAbsentCopies() []state.Schema {
 	all, holds := slices.Clone(c.Stored), Holds(c.Stored)
 	for _, s := range c.Was.States {

@@ -51,7 +51,7 @@ func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its
-// rows. It then keeps those semantics, and semanticsOn logs how to migrate it.
+// rows. In that case it returns a plan with the initial semantics, and logs how to migrate the store.
 func semanticsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Affects != nil }) {
 		return p, nil

@@ -147,8 +147,8 @@ func PlanFor(sum uint64, d plan.Definition) pebblestate.Plan {
 // Adoption describes the run that adopts a plan.
 type Adoption struct {
 	Plan      *plan.Plan
-	Sum       uint64     // of the plan's text
-	Txid      batch.Txid // of the store's last commit
+	Sum       uint64     // the hash of the plan's text
+	Txid      batch.Txid // the txid of the store's last commit
 	Replaying bool       // a replay compares nothing
 	Logger    hclog.Logger
 	Now       func() time.Time

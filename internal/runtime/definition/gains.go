@@ -66,7 +66,8 @@ func withNewPlans(p *plan.Plan) (*plan.Plan, error) {
 }
 
 // gainingQueries lists the views and sinks whose new plans are cheaper. It includes their readers, whose stored plans
-// would keep the old operators running. For the same reason, ofStreams includes the queries that share a gain with it.
+// would keep the old operators running. For the same reason, ofStreams includes the queries that share a gain with a
+// query over a stream.
 func gainingQueries(stored, fresh *plan.Outline) (ofTables, ofStreams []*plan.Relation) {
 	gains := map[*plan.Relation]bool{}
 	for _, r := range fresh.Relations {

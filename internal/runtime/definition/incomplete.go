@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A view that is removed while a table beneath it is loading or suspended has rows that were never true, and no later
-// batch corrects them. The store remembers that for as long as it keeps those rows.
+// A view that is removed while a table that it reads is loading or suspended has rows that never matched its query, and
+// no later batch corrects them. The store remembers that for as long as it keeps those rows.
 
 // StoredReplicas returns the tables of a stored definition that are copied from a database.
 func StoredReplicas(d *plan.Definition) (all []*plan.Received) {

@@ -46,7 +46,7 @@ func (c *Change) isInherited(o plan.OutlivedPlan, kept []plan.QueryPlan) bool {
 }
 
 // editsViewsOf reports whether the change adds, alters, rebuilds or removes a materialized view below an outlived plan.
-// kept has the stored plans that it does not rebuild.
+// kept has the stored plans that the change does not rebuild.
 func (c *Change) editsViewsOf(o plan.OutlivedPlan, kept []plan.QueryPlan) bool {
 	isEdited := func(view string) bool {
 		was := c.Was.Query(view)

@@ -70,7 +70,7 @@ type nameTable struct {
 
 // runsOf encodes a list as ranges of the table's names. It adds any names that the table lacks.
 func (t *nameTable) runsOf(list []string) (all runs) {
-	end := 0 // of the last run
+	end := 0 // the end of the last run
 	for _, name := range list {
 		at := end
 		if at == len(t.names) || t.names[at] != name {

@@ -126,8 +126,8 @@ func (t *target) mark(ctx context.Context, p sink.Progress) error {
 	return nil
 }
 
-// CheckSettled fails if the slots of a cluster may hold undelivered output, which would be lost if its store were made
-// whole. It claims nothing.
+// CheckSettled fails if the slots of a cluster may hold undelivered output, which would be lost if their rows were
+// gathered into one store. It claims nothing.
 func CheckSettled(ctx context.Context, p *plan.Plan, log hclog.Logger) error {
 	if p.Cluster == nil {
 		return nil

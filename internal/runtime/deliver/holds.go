@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
-// This file has the checks at both ends of a hold: whether a failed batch can be withdrawn, and whether a destination
-// needs only the changes that it has missed.
+// This file has the checks that run when a sink's output begins and ceases to be held back: whether a failed batch can
+// be withdrawn, and whether a destination needs only the changes that it has missed.
 
 // ErrEmptied is wrapped by the error for a sink whose destination has lost all its rows.
 var ErrEmptied = errors.New("the destination has been emptied or created again, and lacks the rows that the sink has written")

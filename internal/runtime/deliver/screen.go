@@ -69,7 +69,7 @@ func (d delivery) refusal(found []sink.Refusal, j *compute.Job) error {
 func (d delivery) identify(found []sink.Refusal, earlier map[compute.Outlet][]txstate.Refusal) (rows []txstate.Refusal) {
 	var task batch.Partition
 	first := 0  // the position of the piece's first record
-	before := 0 // how many records of its task precede that
+	before := 0 // how many records of its task precede that record
 	skipped := 0
 	for part := range d.out.Pieces() {
 		if len(found) == 0 {

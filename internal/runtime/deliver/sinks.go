@@ -27,7 +27,7 @@ type target struct {
 	claimed  bool          // no failure since the last Claim
 	// inDoubt is set from a commit that has failed until the next claim. Only then can progress be out of date.
 	inDoubt bool
-	// interrupted is the last batch whose commit has failed. A target that is at least once may have a part of it.
+	// interrupted is the last batch whose commit has failed. An at-least-once target may have received a part of it.
 	interrupted batch.Txid
 	// unchecked is set while the destination may have been replaced unnoticed. See checkResumed.
 	unchecked bool
@@ -119,7 +119,7 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			c.rekeys = true
 		}
 		t.recall(head.Given[i], c.epoch)
-		// checkResumed reports the faults of such a sink in the first batch, which then holds it.
+		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.
 		canWait := c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) && head.Txid > 0 && t.progress.Epoch > 0
 		if err := t.claim(ctx, c.epoch); err != nil {
 			if !canWait || !NeedsRepair(err) {
@@ -401,7 +401,8 @@ func (c *Targets) DeliveredTo(txid batch.Txid) (names []string) {
 	return names
 }
 
-// PutFirst names the sinks that are the most likely to refuse the next batch. If they are at least once, they get it first.
+// PutFirst names the sinks that are the most likely to refuse the next batch. Those with at-least-once delivery receive
+// the batch first.
 func (c *Targets) PutFirst(sinks []string) { c.first = sinks }
 
 // Failed names the target that has made the last call of Deliver fail, or returns "".

@@ -26,9 +26,9 @@ import (
 type SlotConfig struct {
 	Plan       *plan.Plan
 	Slot       int
-	Generation uint64       // of the slot's rows
-	Epoch      batch.Epoch  // of the slot's owner
-	Memory     spill.Limits // of the worker
+	Generation uint64       // the generation of the slot's rows
+	Epoch      batch.Epoch  // the epoch of the slot's owner
+	Memory     spill.Limits // the memory limits of the worker
 	// Room has the size Memory.Ceiling, and is shared by the slots of the worker. Without a ceiling it may be nil.
 	Room *semaphore.Weighted
 	// Receipts returns the receipts of the batches that the slot has applied.
@@ -45,7 +45,7 @@ type SlotConfig struct {
 // a txid commits only once in a generation.
 type Slot struct {
 	cfg   SlotConfig
-	epoch batch.Epoch // with which it claims the targets: see ownerBits
+	epoch batch.Epoch // the epoch with which the slot claims the targets: see ownerBits
 
 	mu      sync.Mutex    // guards the fields below; held during I/O
 	targets []*slotTarget // indexed like Plan.Sinks; each is nil until it is needed
@@ -54,10 +54,10 @@ type Slot struct {
 
 type slotTarget struct {
 	target
-	outdated  bool // it is opened without its corrections
+	outdated  bool // the sink is opened without its corrections
 	prepared  *sink.Output
 	delivered batch.Txid  // the highest txid that the target is known to have held
-	master    batch.Epoch // the last one that is known to have claimed the same destination
+	master    batch.Epoch // the last master that is known to have claimed the same destination
 }
 
 // ownerBits is the number of low bits of a target's epoch that hold the owner's epoch. The generation is in the bits
@@ -83,7 +83,7 @@ func (s *Slot) failure(ctx context.Context, name string, err error) error {
 	switch doubt := s.cfg.Confirm(ctx); {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case doubt != nil: // its text only, so that it does not make the error permanent
+	case doubt != nil: // include only the text of doubt, so that it cannot make the error permanent
 		err = batch.NewError(batch.Transient, batch.CodeLockLost, "", fmt.Errorf("%w: %s", ErrFenced, doubt.Error()), "")
 	case batch.CodeOf(err) == batch.CodeDeposed:
 		err = batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
@@ -101,7 +101,7 @@ func (s *Slot) hasTwoForms(i int) bool {
 	})
 }
 
-// open opens the slot's part of a sink, in place of the one that is open.
+// open opens the slot's part of a sink, replacing any target that is already open for it.
 func (s *Slot) open(ctx context.Context, i int, outdated bool) (err error) {
 	p, name := s.cfg.Plan, s.cfg.Plan.Sinks[i].Name
 	if outdated {

@@ -29,7 +29,7 @@ type keptWriter struct {
 // section is some output for one sink.
 type section struct {
 	sink      string
-	time      time.Time // of the batch
+	time      time.Time // the batch timestamp
 	parts     []sink.Part
 	corrected bool // the sink has applied a plan.SinkCorrection
 }
@@ -123,7 +123,7 @@ func keptSinks(kept *spill.Blocks) (names []string, _ error) {
 // keptOutput is the encoded output for one sink.
 type keptOutput struct {
 	sink string
-	all  *spill.Blocks // also has that of the other sinks
+	all  *spill.Blocks // the output of all sinks, including this one
 }
 
 // sections yields the decoded sections, until yield returns false.

@@ -16,8 +16,8 @@ import (
 
 // Swap is one replacement of a data directory.
 type Swap struct {
-	dir   string                           // is not a link
-	lock  *pebblestate.Lock                // on dir; nil if dir is empty or missing
+	dir   string                           // the data directory, with symbolic links resolved
+	lock  *pebblestate.Lock                // the lock on dir; nil if dir is empty or missing
 	notef func(format string, args ...any) // reports where a replaced store is kept
 }
 

@@ -10,7 +10,7 @@ import (
 type ShardSenders struct {
 	Shard int
 	Tasks []*plan.Deltas
-	count int // of Tasks, before they are listed
+	count int // the final length of Tasks, counted before it is filled
 }
 
 // Senders returns the shards for which tasks have deltas in memory, in order. Its cost depends on the pairs of task and
@@ -19,7 +19,7 @@ func Senders(tasks []*plan.Deltas, shards int) []ShardSenders {
 	// A group describes 64 shards.
 	type group struct {
 		busy   uint64
-		before int // the busy shards of earlier groups
+		before int // the number of shards with deltas in earlier groups
 	}
 	groups := make([]group, (shards+63)/64)
 	pairs := 0

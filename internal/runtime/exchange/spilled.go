@@ -51,7 +51,7 @@ func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) er
 	sorter := space.NewSorter()
 	deltas := 0
 	for i := range runs {
-		for c := spill.Scan(runs[i:i+1], shard); c.Next(); { // the space has any error
+		for c := spill.Scan(runs[i:i+1], shard); c.Next(); { // the spill.Space records any error
 			sorter.Add(shard, c.Entry)
 			deltas++
 		}

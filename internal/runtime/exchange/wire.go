@@ -16,7 +16,7 @@ const wireVersion = 3
 // result depends on memory shared between stages, which the workers of a cluster do not have.
 type Wire struct {
 	Memory
-	Shards int // of the pipeline
+	Shards int // the pipeline's number of shards
 }
 
 // Send implements [Exchange].

@@ -40,7 +40,7 @@ func (e *env) mayBeLarge() bool {
 
 // backlog is what processed batches have shown about the size that the next ones should have.
 type backlog struct {
-	deltaBytes atomic.Int64 // of the latest source stage, as an estimate for the next batches
+	deltaBytes atomic.Int64 // the size of the latest source stage's deltas, as an estimate for the next batches
 	large      atomic.Bool  // batches are sized by Limits.BacklogBytes
 	probe      atomic.Int64 // the txid of the first batch of a backlog: see noteBacklog
 }

@@ -28,10 +28,10 @@ type Budget struct {
 	Resident  int64 // see pebblestate.Options.ResidentBytes
 	MemTable  int64
 	Sublevels int64 // see pebblestate.Options.MaxSublevels
-	Fetched   int64 // over all sources
+	Fetched   int64 // the limit on prefetched bytes, over all sources
 	InFlight  int64
 	Backlog   int64 // see Limits.BacklogBytes
-	Records   int64 // in flight; 0: no bound
+	Records   int64 // the limit on records in flight; 0 means no limit
 	Spill     spill.Limits
 	live      int64 // the size of the live heap above which batches wait for each other
 }
@@ -127,7 +127,7 @@ const programBytes = 44 << 20
 // blocks and memtables that the store keeps outside the heap.
 func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit/2) }
 
-// Bound sets the limits of an executor to its share.
+// Bound sets the memory limits in an executor's configuration from the budget.
 func (b Budget) Bound(c *Config) {
 	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched, Spill: b.Spill}
 	if b.Limit > 0 {

@@ -30,7 +30,7 @@ type Config struct {
 	PlanSum uint64 // hash of Plan.Text
 	Build   string // build id for the ledger
 	DB      *pebblestate.DB
-	Shards  int // of the database
+	Shards  int // the database's number of shards
 	// Reopened reopens the database after a write of unknown outcome.
 	Reopened func(ctx context.Context) (*pebblestate.DB, error)
 	Logger   hclog.Logger

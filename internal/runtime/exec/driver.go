@@ -51,8 +51,8 @@ type DriveOptions struct {
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
 
-// DriveWith is Drive with options. It takes each entry when its batch begins, and keeps it until that has committed. It
-// also returns the first difference below o.From. The monitor of ctx lists all the batches as one fill.
+// DriveWith is Drive with options. It takes each entry when its batch begins, and keeps it until the batch has
+// committed. It also returns the first difference below o.From. The monitor of ctx lists all the batches as one fill.
 func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entry, error], o DriveOptions) (before *verify.Difference, _ error) {
 	d := &driver{x: x, o: o, work: &monitor.Work{Plan: x.plan, Fill: true}}
 	list := monitor.Of(ctx)
@@ -80,12 +80,12 @@ type driver struct {
 	work   *monitor.Work
 	before *verify.Difference
 
-	flying []*driven // being computed, or not compared yet
+	flying []*driven // the batches that are being computed, or not compared yet
 	raw    int64     // bytes of their records
 	// equal holds the batches that have matched their entries and wait for their commit. They precede flying.
 	equal  []*batch.Batch
 	memory int64 // bytes that they hold
-	failed error // of a commit
+	failed error // the error of a failed commit
 }
 
 // driven is a batch that the driver has begun.
@@ -222,7 +222,7 @@ func (d *driver) compare(ctx context.Context) error {
 	return d.commit(ctx)
 }
 
-// commit writes the batches that wait for it.
+// commit writes the batches that have matched their entries.
 func (d *driver) commit(ctx context.Context) error {
 	if len(d.equal) == 0 || d.failed != nil {
 		return d.failed

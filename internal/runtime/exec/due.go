@@ -32,7 +32,7 @@ func (p *planner) nextDue() time.Time {
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
-	first := int64(compute.Never) // by the batch timestamp
+	first := int64(compute.Never) // the earliest due time, in batch time
 	if retry := p.holds.now().NextRetry(); !retry.IsZero() {
 		first = retry.UnixNano()
 	}
@@ -63,8 +63,9 @@ func (p *planner) nextDue() time.Time {
 	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
 }
 
-// clockPause is the least time between a batch and the next one that only lets rows cross a bound of the clock. Rows
-// that are a millisecond apart would otherwise take a commit each, and push the batches with input out of the ledger.
+// clockPause is the least time between a batch and the next one that runs only because a condition on the current time
+// has changed for some rows. Rows that are a millisecond apart would otherwise take a commit each, and push the batches
+// with input out of the ledger.
 const clockPause = 500 * time.Millisecond
 
 // paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded

@@ -19,7 +19,7 @@ import (
 // sinkHolds shares the lifecycle.Sinks state machine among the goroutines of a run.
 type sinkHolds struct {
 	// These are fixed once open has returned. The maps are by the name of the sink.
-	sinks    []plan.QuerySink    // those that can be held
+	sinks    []plan.QuerySink    // the sinks that can be held
 	failures map[string][]string // see failing.OfSink; only for the sinks that have any
 	outlived map[string]error    // see definition.OutlivedSinks
 
@@ -50,7 +50,7 @@ func trialsOf(cfg *Config) lifecycle.Trials {
 	return lifecycle.AfterChanges
 }
 
-// openHolds starts the machine from the last ledger entry.
+// openHolds starts the lifecycle.Sinks state machine from the last ledger entry.
 func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error {
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()

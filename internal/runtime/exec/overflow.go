@@ -28,8 +28,8 @@ const (
 type overflows struct {
 	mu      sync.Mutex // guards the fields below; a leaf
 	records int64      // the most records in a range; 0 for no limit
-	calm    int        // commits since that was set
-	retries int        // of a recorded batch, since the last commit
+	calm    int        // the number of commits since records was set
+	retries int        // the retries of a recorded batch, since the last commit
 }
 
 func (o *overflows) limit() int64 {

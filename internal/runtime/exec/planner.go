@@ -88,7 +88,7 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 // planBatch chooses b's ranges, or adopts recorded ones, and puts the batch in flight.
 func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
 	began := p.cfg.Now()
-	if b.Txid == p.firstBatch.after+1 { // it must have the input of every source, even before that has signalled
+	if b.Txid == p.firstBatch.after+1 { // the first batch needs every source's input, even without a signal
 		p.sources.wakeAll()
 	}
 	p.awake = p.sources.appendAwake(p.awake[:0])

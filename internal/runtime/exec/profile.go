@@ -30,8 +30,8 @@ type StageProfile struct {
 	// Took is elapsed time. Sources run concurrently, so the time of the source stage is divided among them in
 	// proportion to the time that their tasks took.
 	Took    time.Duration
-	Records int64 // that a source has read
-	Reads   int64 // of keys: see compute.Span
+	Records int64 // the records that a source has read
+	Reads   int64 // the number of state reads: see compute.Span
 	// These count what the stage has sent: deltas for each of Plan.Exchanges, records for each of Plan.Sinks, and
 	// groups of rows for each of Plan.Persists.
 	Deltas, Output, Persisted []int64

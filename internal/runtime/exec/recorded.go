@@ -19,7 +19,7 @@ import (
 type recordCheck struct {
 	*env
 	targets     *deliver.Targets
-	corrections atomic.Pointer[[]string] // those that have changed a batch of an older release so far
+	corrections atomic.Pointer[[]string] // the corrections that have changed a batch of an older release so far
 }
 
 // inheritCorrections passes the corrections of earlier batches on to a record. It is called in txid order.

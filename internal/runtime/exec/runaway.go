@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A batch in which a view runs away is dropped before it is recorded, and planned again without that view's operator.
-// All later batches of the executor skip the operator too. Only a migration ends the suspension, and a new executor
-// runs after it.
+// A batch in which a view exceeds its limits (see package runaway) is dropped before it is recorded, and planned again
+// without that view's operator. All later batches of the executor skip the operator too. Only a migration ends the
+// suspension, and a new executor runs after it.
 
 var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 

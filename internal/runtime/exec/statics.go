@@ -61,7 +61,7 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 		switch err := readErr; {
 		case err != nil && have && batch.CodeOf(err) != batch.CodeFileDamaged:
 			e.log.Warn("static table can't be read; continuing with the copy in the store", "table", s.Name, "error", err)
-			if e.cfg.AcceptsTable != nil { // or the next master's copy would replace the table
+			if e.cfg.AcceptsTable != nil { // otherwise the next master's copy would replace the table
 				e.cfg.AcceptsTable(s.Name, stored.Digest)
 			}
 		case err != nil:

@@ -55,7 +55,7 @@ type flight struct {
 
 	screened []string        // see forgetRefusals
 	trial    lifecycle.Batch // fixed by Plan
-	fixed    bool            // it had its ranges before it was planned, and must keep them
+	fixed    bool            // the batch had its ranges before it was planned, and must keep them
 
 	shrunkTo int64 // overflows.limit when the batch was planned
 }

@@ -63,7 +63,8 @@ func (x *Executor) canAvoid(f *flight, sink string, failure error) bool {
 	return x.planner.holds.now().CanAvoid(f.trial, sink, faultOf(sink, failure))
 }
 
-// avoid reports a failed batch to the machine, which holds the sink or pauses the sources on trial.
+// avoid reports a failed batch to the lifecycle.Sinks state machine, which holds the sink or pauses the sources on
+// trial.
 func (x *Executor) avoid(f *flight, sink string, failure error) {
 	holds := &x.planner.holds
 	failed := lifecycle.Failed{Batch: f.trial, Sink: sink, Fault: faultOf(sink, failure), Detail: failure.Error(), Now: x.cfg.Now()}

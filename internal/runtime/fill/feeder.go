@@ -22,8 +22,8 @@ type feeder struct {
 	db       *pebblestate.DB
 	x        *exec.Executor
 	queues   []*queue   // indexed like the plan's sources
-	last     batch.Txid // of the last piece
-	rejected int64      // rows, in all pieces
+	last     batch.Txid // the txid of the last piece
+	rejected int64      // the number of rejected rows in all pieces
 	meter    *meter     // counts the rows of the pieces that have been written; may be nil
 
 	// limit is the number of rows at which a piece ends. It is adjusted to the speed of the pieces whose txid is
@@ -145,12 +145,12 @@ func (f *feeder) cut(at time.Time) txstate.Entry {
 
 // queue is the emitter of one source of a feeder. It has the records of the pieces in flight.
 type queue struct {
-	emitter.Emitter // of a source without records
+	emitter.Emitter // an emitter without records, which provides the other methods
 	start           batch.Position
 
 	fields []string       // see batch.Chunk
-	open   []batch.Record // of the current piece
-	end    int64          // the offset after them
+	open   []batch.Record // the records of the current piece
+	end    int64          // the offset after those records
 
 	mu     sync.Mutex
 	pieces map[int64]*batch.Chunk // by their first offsets

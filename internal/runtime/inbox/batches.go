@@ -99,8 +99,8 @@ func (in *Inbox) uncommitted() (lanes []*lane, segments uint64, ok bool) {
 	return lanes, in.consistent, true
 }
 
-// extend adds the records of a segment to the spans that lack them, and returns their number. It leaves out those
-// before lane.Since.
+// extend adds the records of a segment to the spans that lack them, and returns the number of records added. It leaves
+// out those before lane.Since.
 func (in *Inbox) extend(spans map[*lane]*span, c *closed) (records int64) {
 	for i := range c.parts {
 		p := &c.parts[i]

@@ -25,14 +25,14 @@ type fork struct {
 
 	// copied is closed at the first consistent checkpoint. The fields below no longer change then.
 	copied chan struct{}
-	point  uint64   // the position of that checkpoint
+	point  uint64   // the server position of that checkpoint
 	copies []extent // by table
 	// changes is the offset in the spool at which the changes begin.
 	changes int64
 
 	mu       sync.Mutex // guards the fields below, and writes to the spool
 	copying  int        // the table whose copy is the current transaction, or -1
-	position uint64     // of the last checkpoint
+	position uint64     // the server position of the last checkpoint
 	whole    int64      // the size of the spool at that checkpoint
 	state    []byte
 }
@@ -118,7 +118,7 @@ func (f *fork) changesUpTo(ctx context.Context, from int64, position uint64) (ex
 	if err != nil {
 		return extent{}, err
 	}
-	if !reached { // the position is one of another server
+	if !reached { // the position belongs to another server
 		return extent{}, errForkLags
 	}
 	return f.spool.upTo(ctx, all, position)

@@ -18,7 +18,7 @@ import (
 
 // markAnswer is the result of a call of Inbox.Ends that began after a mark had arrived.
 type markAnswer struct {
-	Mark uint64           `json:"mark"` // its position
+	Mark uint64           `json:"mark"` // the mark's position in the server's stream
 	Ends map[string]int64 `json:"ends"` // by source
 }
 

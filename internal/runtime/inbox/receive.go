@@ -141,7 +141,8 @@ func (w writer) Append(ctx context.Context, table int, record []byte) error {
 }
 
 // writeInBackground starts writeAhead, so that the receiver continues while its segments are compressed and stored. It
-// first waits for the previous such write, which bounds their memory. None may outlast its transaction.
+// first waits for the previous such write, which bounds the memory of the segments. No such write may outlast its
+// transaction.
 func (in *Inbox) writeInBackground(ctx context.Context) error {
 	if err := in.awaitBackground(); err != nil {
 		return err

@@ -25,7 +25,7 @@ const (
 // segment is an immutable piece of a log.
 type segment struct {
 	ending   ending
-	position uint64 // of its checkpoint
+	position uint64 // the server position of the segment's checkpoint
 	parts    []part
 }
 

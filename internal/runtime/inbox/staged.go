@@ -16,18 +16,18 @@ import (
 // continues. A fill reads the records, and stores the tables. Only Sources and Status may be called concurrently.
 type Staged struct {
 	in     *Inbox
-	all    []*plan.Received // of the next version
+	all    []*plan.Received // the sources of the next version
 	copied []*plan.Received
 	fork   atomic.Pointer[fork]
 
-	failures int       // of forks
+	failures int       // the number of forks that have failed
 	retryAt  time.Time // zero unless the fork has failed
 
 	read     int64  // the offset in the fork's spool up to which Read has passed the records
-	position uint64 // up to which Read has passed the changes
+	position uint64 // the server position up to which Read has passed the changes
 	chunk    batch.Chunk
-	data     []byte // of the chunk's records
-	offset   int64  // of the next record
+	data     []byte // the bytes of the chunk's records
+	offset   int64  // the offset of the next record
 }
 
 // stagedAttempts is how often a copy for a reload is tried, and stagedRetry the pause in between.

@@ -19,7 +19,7 @@ import (
 // Verified is the result of comparing a stored table with the database's.
 type Verified struct {
 	Source string
-	Txid   batch.Txid // of the stored rows
+	Txid   batch.Txid // the txid of the stored rows
 	// These count rows. Missing ones are only in the database, and extra ones only in the store.
 	Equal, Missing, Extra, Changed int64
 	// Examples describes up to MaxExamples of the rows that differ, a line each.

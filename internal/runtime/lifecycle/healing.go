@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// restFactor is the rest after a failed try, as a multiple of that try's duration. It limits tries to a tenth of
-	// the time.
+	// restFactor is the pause after a failed attempt to fill, as a multiple of that attempt's duration. It limits
+	// attempts to a tenth of the time.
 	restFactor = 9
 	// The pause after an operator's failed try doubles between these limits. It matters for tries that fail quickly.
 	firstTryPause = time.Second
@@ -33,7 +33,7 @@ type healingOperator struct {
 	name         string
 	healed       time.Time // zero while it is suspended
 	due          time.Time
-	urgent       bool // its next try does not wait for the rest
+	urgent       bool // its next try does not wait for the pause that restFactor sets
 	patience     float64
 	tryPause     time.Duration
 	relapsePause time.Duration

@@ -46,5 +46,5 @@ type (
 type Action struct {
 	Name    string
 	Cause   Cause
-	RetryIn time.Duration // zero unless it answers Failed
+	RetryIn time.Duration // zero unless the action results from a Failed event
 }

@@ -22,12 +22,13 @@ type Sink struct {
 	Ties   []string // the sinks that share a table or a foreign key with it
 }
 
-// Trials says which batches are on trial. A row that a destination refuses in any other batch ends the run.
+// Trials says which batches are on trial, which means that they can be planned again without the rows that fail. A row
+// that a destination refuses in any other batch ends the run.
 type Trials uint8
 
 // The choices of Trials.
 const (
-	AfterChanges Trials = iota // those that correct a sink or read an added table
+	AfterChanges Trials = iota // the batches that correct a sink or read an added table
 	EveryBatch                 // under follow_schema
 	NoBatch                    // in a bounded run
 )
@@ -38,7 +39,7 @@ type Sinks struct {
 	All    []Sink
 	Trials Trials
 
-	states    map[string]state // of sinks and tables, which cannot have the same name
+	states    map[string]state // by the name of a sink or a table; their names never collide
 	rehearsed []string
 	dropped   batch.Txid
 }
@@ -50,7 +51,7 @@ type state struct {
 
 	refusal Cause // remains until a retry has committed
 	pause   time.Duration
-	retry   time.Time // zero once it has passed
+	retry   time.Time // the time of the next retry; zero once it has passed
 }
 
 // Batch is what the machine knows of a batch.
@@ -70,8 +71,8 @@ type Fault uint8
 // The faults.
 const (
 	OfRun         Fault = iota // the coordinator retries the batch, or stops
-	OfRows                     // a query or a destination does not take some of them
-	OfDestination              // it cannot take valid rows, for example because it lacks a partition
+	OfRows                     // a query or a destination refuses some of the rows
+	OfDestination              // the destination cannot take valid rows, for example because it lacks a partition
 	OfLostRows                 // the destination lacks what the sink has written before a hold
 )
 

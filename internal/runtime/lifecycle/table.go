@@ -18,15 +18,15 @@ type Table struct {
 	Since int64
 	// Committed and Whole are the offsets after the last committed batch, and after the last whole transaction.
 	Committed, Whole int64
-	Stored           *receiver.Suspension // at Committed, or nil
+	Stored           *receiver.Suspension // the suspension at Committed, or nil
 
-	marks []Mark // from Committed on
+	marks []Mark // the marks from Committed on
 }
 
 // Mark is a record that suspends a table, or that ends its suspension.
 type Mark struct {
 	Offset     int64
-	Suspension *receiver.Suspension // nil if it ends
+	Suspension *receiver.Suspension // nil if the mark ends the suspension
 	Loads      bool                 // the record begins a whole copy
 }
 

@@ -67,7 +67,7 @@ type Reordered struct {
 type Reindexed struct {
 	plan.Index
 	View   string
-	Schema state.Schema // of its state
+	Schema state.Schema // the schema of the index's state
 }
 
 // Apply applies a migration and returns its ledger entry. A single write makes the migration take effect, so db may be

@@ -28,9 +28,9 @@ import (
 // copyEdits is what a migration does about copies.
 type copyEdits struct {
 	write   *plan.Plan     // computes the copies to write; nil if there are none
-	written []state.Schema // as they are before the migration
+	written []state.Schema // the schemas of the copies to write, as they are before the migration
 	filled  []state.Schema
-	dropped []string // by their names before the migration
+	dropped []string // the copies to drop, by their names before the migration
 }
 
 // copyPlanner decides the copyEdits of a resolution.

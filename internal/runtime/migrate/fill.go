@@ -30,8 +30,8 @@ type filling struct {
 	closers []io.Closer
 	mapped  *pebblestate.DB // has the results of all mappings; nil if there are none
 
-	wasSuspended runaway.Record // before the migration
-	suspended    *runaway.Set   // after it
+	wasSuspended runaway.Record // what is suspended before the migration
+	suspended    *runaway.Set   // what is suspended after the migration
 	freeBefore   int64          // see runaway.Fill
 }
 

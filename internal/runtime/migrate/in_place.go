@@ -21,7 +21,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// keptBases is how many base snapshots a migration in place leaves. Each pins the files of its time.
+// keptBases is how many base snapshots a migration in place leaves. Each keeps the SSTables that it links to on disk.
 const keptBases = 3
 
 // FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is

@@ -26,7 +26,7 @@ type resolution struct {
 	*plandiff.Resolution
 	change     *definition.Change
 	declared   bool    // the pipeline declares a migration that the store has not applied
-	options    Options // with the decisions of that migration
+	options    Options // includes the decisions of that migration
 	decisions  plandiff.Decisions
 	copies     copyEdits
 	correction *definition.TableCorrection // nil unless outdated tables are corrected from their rows
@@ -38,7 +38,7 @@ type resolution struct {
 	incomplete []string
 
 	given     []compute.Given             // indexed like Plan.Sinks
-	histories map[string]plan.SinkHistory // of the sinks, after the change
+	histories map[string]plan.SinkHistory // the history of each sink after the change
 	// fromStored says that the filled states are computed from stored ones, and not from the input.
 	fromStored bool
 	// fetched names the tables that earlier fills have copied. It is set only if the recorded batches are rerun.

@@ -37,10 +37,11 @@ type watch struct {
 	inSQL   bool
 	missing func(header, columns []string) map[string]string // nil for JSON
 	schema  func(*batch.Record) []string                     // see plan.Fields.Header
-	ofKey   *watch                                           // nil unless fields are read from the keys
-	keys    *schemaid.Keys                                   // set if this is the watch of the keys; guarded by mu
-	warn    func(plan.Warning)
-	done    atomic.Bool
+	// The watch for the records' keys; nil unless fields are read from them.
+	ofKey *watch
+	keys  *schemaid.Keys // set if this is the watch of the keys; guarded by mu
+	warn  func(plan.Warning)
+	done  atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	begun   bool

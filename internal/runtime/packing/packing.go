@@ -32,8 +32,8 @@ const never = math.MaxInt64
 
 // These choose between layouts that give the same results (docs/adr/0046).
 const (
-	MinKeys      = 8       // in the batch and shard; fewer are not worth a run
-	MaxValue     = 1 << 10 // bytes
+	MinKeys      = 8       // the fewest keys in one batch and shard that are worth a run
+	MaxValue     = 1 << 10 // the size in bytes of the largest value that is packed
 	runLifetime  = 32      // keys are packed if they expire within about this many batches
 	maxRunAge    = 40      // after this many batches in its shard, a run is unpacked into rows
 	liveRunEntry = 1       // the bit of a hash that is cleared when the entry leaves its run
@@ -77,14 +77,14 @@ func DirectoryKeys(s *state.Schema, shards int) [][]byte {
 type run struct {
 	id, age uint64
 	wake    int64  // the earliest timer of its live entries
-	hashes  []byte // of its entries, in ascending order, 4 bytes each
+	hashes  []byte // the key hashes of its entries, in ascending order, 4 bytes each
 }
 
 // Key is a key in a run.
 type Key struct {
 	Key, Value []byte
 	Wake       int64
-	Aged       bool // it must not be packed again
+	Aged       bool // the key's run was too old, so the key must not be packed again
 	hash       uint32
 }
 
@@ -99,12 +99,12 @@ func runHash(key []byte) uint32 { return uint32(xxhash.Sum64(key)>>32) | liveRun
 // Directory is the directory of one shard while a batch changes it.
 type Directory struct {
 	key   []byte
-	found bool  // it is stored
+	found bool  // the directory exists in the store
 	wake  int64 // its stored timer
 	runs  []run
 
 	Taken, Added []Key    // the keys that leave their runs, in key order, and those of the new run
-	hashes       []uint32 // of the keys that have deltas
+	hashes       []uint32 // the hashes of the keys that have deltas
 	buf          []byte
 	addedBytes   int
 }

@@ -38,7 +38,7 @@ type Answers struct {
 
 	outlived   definition.Outlived
 	incomplete []string      // see plan.Definition.IncompleteViews
-	replicas   []*replicated // of plan and of stored
+	replicas   []*replicated // the replicated tables of both plan and stored
 	loaded     atomic.Pointer[completeSince]
 	totals     func() map[string][]*total
 
@@ -175,7 +175,7 @@ type answering struct {
 	out     []*plan.Deltas // by exchange
 	readers map[string]state.Reader
 	answer  *Answer
-	memory  quota.Account // until the request ends
+	memory  quota.Account // held until the request ends
 	read    int           // the bytes of stored rows
 
 	legacy plan.Legacy // decides how the keys of the states are encoded

@@ -14,8 +14,8 @@ import (
 // the snapshot, and Answers.Admit says which of its states are complete. It is safe for concurrent use.
 type Gate struct {
 	options GateOptions
-	plan    *plan.Plan // the reader's; may be nil
-	own     *Answers   // of plan
+	plan    *plan.Plan // the reader's plan; may be nil
+	own     *Answers   // the Answers of that plan
 
 	opening sync.Mutex                // held while a version is compiled
 	latest  atomic.Pointer[[2]opened] // the newest first; readers use both while a change takes effect
@@ -62,7 +62,8 @@ func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 	if a := g.cached(layout); a != nil {
 		return a, nil
 	}
-	v, err := definition.VersionAt(context.Background(), snap, g.plan) // all readers share it, so none may cancel it
+	// All readers share the result, so none may cancel the call.
+	v, err := definition.VersionAt(context.Background(), snap, g.plan)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ type slotCursor struct {
 // How far a slotCursor reads ahead.
 const (
 	aheadRows  = 512
-	behindRows = 64 // when it reads backward
+	behindRows = 64 // the number of rows that a backward read fetches
 	aheadBytes = 1 << 20
 )
 

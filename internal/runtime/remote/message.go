@@ -14,7 +14,7 @@ import (
 type messageWriter struct {
 	space  *spill.Space
 	block  []byte
-	blocks *spill.Blocks // those that have ended; nil before the first
+	blocks *spill.Blocks // the completed blocks; nil until the first one ends
 }
 
 // full reports whether the block ends after the current item.
@@ -51,8 +51,8 @@ func (w *messageWriter) take() *spill.Blocks {
 type messageReader struct {
 	blocks *spill.Blocks
 	next   int
-	in     enc.Reader // of the current block
-	failed error      // of the file
+	in     enc.Reader // reads the current block
+	failed error      // the error from reading the spill file
 }
 
 // item returns a reader at the start of the next item. What it reads stays valid.

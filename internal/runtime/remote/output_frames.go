@@ -82,7 +82,7 @@ func (w *outputWriter) finish() *spill.Blocks {
 
 // outputInbox holds the records that a slot is to deliver.
 type outputInbox struct {
-	blocks   *spill.Blocks   // nil until there is one
+	blocks   *spill.Blocks   // nil until the first block is added
 	sections []outputSection // those of one origin are in order
 }
 
@@ -90,7 +90,7 @@ type outputInbox struct {
 type outputSection struct {
 	outputOrigin
 	all []sink.Record // the task's own records, if they were never encoded
-	// Otherwise: the number of records, and where they are.
+	// If all is nil, these give the number of encoded records and their location.
 	records, block, start, end int
 }
 

@@ -28,7 +28,7 @@ type stepReply struct {
 	compute.ShareOutput           // its tasks travel without their deltas
 	closed              int       // the number of rows that were sent to the emitter
 	cuts                []cut     // if there are any, the slot has not read its ranges to their ends, and reports no tasks
-	fed                 []inboxID // what its tasks have sent deltas to
+	fed                 []inboxID // the inboxes to which the step's tasks have sent deltas
 }
 
 // inboxID names the input of an exchange on one slot.

@@ -24,9 +24,9 @@ import (
 type progress struct {
 	op       byte // what the next round does for it; 0 while it waits, and once it has finished
 	finished bool
-	slots    []bool // those that have work; nil if none has
+	slots    []bool // whether each slot has work; nil if none has
 	request  exchangeRequest
-	out      stepReply // of all slots
+	out      stepReply // the combined replies of all slots
 }
 
 func (p *progress) add(slot, slots int) {

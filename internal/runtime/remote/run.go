@@ -63,20 +63,20 @@ func (r *Dispatcher) IsSmall(b *batch.Batch) bool {
 type jobRun struct {
 	Run
 	master   *Dispatcher
-	space    *spill.Space // of the job
-	job      []byte       // encoded; set before the first call
-	briefed  []bool       // by slot
-	commits  bool         // it is not a second computation of the batch
+	space    *spill.Space // the job's spill space
+	job      []byte       // the encoded job; set before the first call
+	briefed  []bool       // whether each slot has been sent the job
+	commits  bool         // false for a second computation of the batch, which never commits
 	small    bool
-	prepared bool // by the last round
+	prepared bool // the last round has also prepared the batch
 
 	rangeBytes int64 // see Dispatcher.Begin
 
 	exchanges []progress     // indexed like Plan.Exchanges
-	tasks     []compute.Task // that have finished, in no order
+	tasks     []compute.Task // the tasks that have finished, in no order
 
 	bySlots []int             // the sinks whose output the slots deliver
-	refused []txstate.Refusal // by their targets
+	refused []txstate.Refusal // the rows that the slots' targets have refused
 }
 
 func (r *Dispatcher) newRun(j *compute.Job, commits bool) *jobRun {

@@ -33,7 +33,7 @@ type Worker struct {
 	readers []emitter.Emitter
 
 	loading pool.Permits            // held while tables is read or filled
-	tables  []*compute.TableVersion // the latest version of each that a batch has used
+	tables  []*compute.TableVersion // the latest version of each static table that a batch has used
 }
 
 // WorkerConfig configures a Worker.
@@ -111,7 +111,7 @@ type Slot struct {
 	Targets *deliver.Slot
 
 	db      compute.Store
-	current variant // with stages that read db
+	current variant // the plan variant in use, whose stages read db
 	worker  *Worker
 	number  int
 	runs    map[protocol.Run]*slotRun

@@ -29,7 +29,7 @@ const sizeBytes = 8
 type receivedFrame struct {
 	*spill.Blocks
 	from    int // the slot that has sent it
-	waiting int // its sections in the inboxes
+	waiting int // the number of its sections that are still in the inboxes
 }
 
 // section locates some of the encoded deltas that one task has for a slot.
@@ -37,7 +37,7 @@ type section struct {
 	task       compute.TaskID
 	frame      *receivedFrame
 	block      int
-	start, end int // in the block
+	start, end int // byte offsets in the block
 }
 
 // sendRow adds a section with a key and a value to the frame for a slot.
@@ -49,7 +49,7 @@ func (r *slotRun) sendRow(slot int, kind byte, exchange int, key, val []byte) {
 
 // sendDeltas adds a task's deltas to the frames of their slots, this one included.
 func (r *slotRun) sendDeltas(exchange int, task compute.TaskID, d *plan.Deltas) {
-	var starts [plan.MaxSlots]int // of the deltas in each frame's open section; 0 if there is none
+	var starts [plan.MaxSlots]int // where the deltas begin in each frame's open section; 0 if there is none
 	endSection := func(slot int) {
 		w, start := &r.outgoing[slot], starts[slot]
 		binary.BigEndian.PutUint64(w.block[start-sizeBytes:], uint64(len(w.block)-start))
@@ -81,7 +81,7 @@ func (r *slotRun) sendDeltas(exchange int, task compute.TaskID, d *plan.Deltas) 
 }
 
 // eachDelta passes finished deltas to take, those of each shard in the order in which they were added. If they have
-// spilled, a key and a value are valid only during the call, and the space has any error.
+// spilled, a key and a value are valid only during the call, and the spill.Space records any error.
 func eachDelta(d *plan.Deltas, take func(shard int, key, val []byte)) {
 	runs := d.Runs()
 	for i, run := range runs {

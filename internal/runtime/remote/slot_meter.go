@@ -16,8 +16,8 @@ const minExcess = 256 << 10
 
 // cut says where a range has exceeded its limit on bytes.
 type cut struct {
-	index       int   // of the range in the batch
-	offset      int64 // of the first record beyond the limit, which is never the first of the range
+	index       int   // the index of the range in the batch
+	offset      int64 // the offset of the first record beyond the limit, which is never the first of the range
 	fitting     int64 // the number of records before it
 	recordBytes int64 // the mean size of the records that were read from there on
 }
@@ -26,7 +26,7 @@ type cut struct {
 // may take twice their limit. After that, each range ends at its limit, and the batch must be planned again.
 type meter struct {
 	run    *slotRun
-	limit  int64        // of each range; 0 for none
+	limit  int64        // the limit on the bytes of each range; 0 for none
 	excess atomic.Int64 // how many bytes may still be read beyond the limits
 
 	mu   sync.Mutex // guards cuts; a leaf

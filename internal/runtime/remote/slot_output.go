@@ -16,7 +16,7 @@ import (
 
 // slotOutput is what a run has for the sinks that slots deliver.
 type slotOutput struct {
-	sinks    []int // their indices
+	sinks    []int // the indices of those sinks in Plan.Sinks
 	delivers bool  // the run may commit; otherwise only the digests are needed
 
 	routers  []sink.Router  // indexed like Plan.Sinks; each is nil until it is needed

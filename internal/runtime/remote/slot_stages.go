@@ -22,22 +22,22 @@ type slotRun struct {
 	variant
 	job   *compute.Job
 	share *compute.Share
-	space *spill.Space // also that of the job
+	space *spill.Space // the run's spill space, which its job also uses
 	// Once the run is prepared: its write sets, and the timer hints that it leaves.
 	sets   []*state.WriteSet
 	leaves compute.Wakes
 
-	generation int // of the worker's buffers, when the run began
+	generation int // the generation of the worker's buffers, when the run began
 
-	tasks    []compute.Task // that ran here
-	received []*plan.Deltas // that the exchanges have taken
+	tasks    []compute.Task // the tasks that ran on this slot
+	received []*plan.Deltas // the deltas that the exchanges have taken
 	inputs   []exchangeInbox
-	rows     []*spill.SortBuffer // all those of the inputs
+	rows     []*spill.SortBuffer // all sort buffers of the inputs
 	output   slotOutput
 
 	// These belong to the current call.
 	outgoing []messageWriter // the frame for each slot, while it is built
-	frames   []*spill.Blocks // the finished ones
+	frames   []*spill.Blocks // the finished frames
 	fed      []bool          // by exchange and slot: the current step has sent deltas there
 }
 
@@ -47,7 +47,7 @@ type exchangeInbox struct {
 	closed   *spill.SortBuffer // the rows of closing windows that this slot is to emit
 
 	// For a lookup:
-	deltas []taskDeltas      // of this slot's tasks
+	deltas []taskDeltas      // the deltas of this slot's tasks
 	asked  *spill.SortBuffer // the keys that this slot is asked for, by the slot that asks
 	found  *spill.SortBuffer // the rows that this slot has asked for, by shard
 }

@@ -129,7 +129,7 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 // exchangeRequest asks a slot for its part of an exchange.
 type exchangeRequest struct {
 	compute.Bounds
-	senders []compute.TaskID // of a lookup: the tasks that have deltas, in order
+	senders []compute.TaskID // for a lookup: the tasks that have deltas, in order
 	emitter int              // the slot that emits the rows of closing windows
 }
 

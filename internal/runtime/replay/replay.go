@@ -145,8 +145,8 @@ type run struct {
 	outline outline
 	// allCopies makes every operator keep a copy, so that a migration can combine the new states with kept ones.
 	allCopies bool
-	pace      *pace            // of a fill; may be nil
-	clocks    map[string]int64 // of a fill; may be nil
+	pace      *pace            // caps the watermarks of a fill; may be nil
+	clocks    map[string]int64 // a fill's exec.Overrides.Clocks; may be nil
 	input     *input           // nil unless Filling.FromInput is set
 	// sourceName returns the present name of a source in the entry of a txid. Only a fill has it.
 	sourceName func(txid batch.Txid, source string) string

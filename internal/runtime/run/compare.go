@@ -101,7 +101,7 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 
 // storedVersion identifies the version of the pipeline that a store has.
 type storedVersion struct {
-	migrations map[string]string // that have been applied
+	migrations map[string]string // the migrations that have been applied
 	plan       uint64
 }
 

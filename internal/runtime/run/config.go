@@ -16,9 +16,10 @@ import (
 
 // Config holds the validated settings of a run, with the defaults filled in.
 type Config struct {
-	Plan   *plan.Plan // at the start. PlanOf returns the current one; a reload keeps the settings in needsRestart.
-	Dir    string     // the pipeline's own data directory
-	Build  string     // recorded in each ledger entry
+	// Plan is the initial plan; PlanOf returns the current one. A reload cannot change the settings in needsRestart.
+	Plan   *plan.Plan
+	Dir    string // the pipeline's own data directory
+	Build  string // recorded in each ledger entry
 	Memory exec.Budget
 	// Check, if not nil, can reject a store that Start has opened, before anything runs.
 	Check func(context.Context, *pebblestate.DB) error

@@ -54,7 +54,7 @@ type Watcher struct {
 	// mayRefuse says that, under the plan of the last Update, a batch can make the state unreadable without changing it.
 	mayRefuse bool
 	wake      chan struct{}         // receives after each commit, and when the store closes
-	snap      *pebblestate.Snapshot // of the last Update
+	snap      *pebblestate.Snapshot // the snapshot of the last Update
 	// forReader is set once NextReadable has been called. withheld is set while NextReadable has skipped changes
 	// because a table is being resynced.
 	forReader, withheld bool

@@ -27,7 +27,7 @@ import (
 // time. It is tracked by its local copy, and the locations are listed again once that copy is gone.
 type holdings struct {
 	pipeline string
-	dir      string // of the store
+	dir      string // the store's directory
 	places   []string
 	log      hclog.Logger
 
@@ -160,7 +160,7 @@ func (s *holdings) list(ctx context.Context, where string) ([]savepoint.Info, er
 
 // unusable reports whether the error of a listing concerns only savepoints that cannot be restored.
 func unusable(err error) bool {
-	if all, ok := err.(interface{ Unwrap() []error }); ok { // of errors.Join
+	if all, ok := err.(interface{ Unwrap() []error }); ok { // the result of errors.Join
 		return !slices.ContainsFunc(all.Unwrap(), func(err error) bool { return !unusable(err) })
 	}
 	code := batch.CodeOf(err)

@@ -30,7 +30,7 @@ type imports struct {
 	file   *plan.Plan    // the plan that source was opened for
 	source plan.ViewSource
 	last   *plan.Import
-	began  time.Time // when the read that returned last began
+	began  time.Time // the start time of the read whose result is in last
 }
 
 func newImports() *imports {

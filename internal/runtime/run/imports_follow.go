@@ -23,7 +23,7 @@ type viewFollower struct {
 	s    *Supervisor
 	over <-chan struct{} // closed when the term takes no more reloads
 
-	digest    string    // of the definitions that were seen last
+	digest    string    // the digest of the definitions that were seen last
 	seen      time.Time // when those were first seen
 	differing time.Time // since when the plan has differed from the database; zero if they agree
 	pause     time.Duration

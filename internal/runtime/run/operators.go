@@ -27,7 +27,7 @@ type Operator struct {
 	// First and Last are the range of its stages in Profile.Stages. The last is its own, and the others are helpers.
 	First, Last int
 	States      []string // the states that it writes
-	Emits       bool     // steps take its results; otherwise they only go to a state
+	Emits       bool     // later steps read its results; otherwise they only go to a state
 
 	RowsIn      int64 // records read, or rows received, before they are combined
 	Retractions int64 // rows received earlier that were taken back

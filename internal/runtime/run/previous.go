@@ -23,7 +23,7 @@ type startingReload struct {
 
 	rivals    atomic.Int32                       // the reloads of other versions that are under way
 	interrupt atomic.Pointer[context.CancelFunc] // ends the current attempt; nil before the first
-	failure   atomic.Pointer[error]              // set if it has been given up
+	failure   atomic.Pointer[error]              // set if the reload has been given up
 }
 
 var errReplaced = errors.New("another version of the file has been reloaded")

@@ -27,8 +27,9 @@ import (
 
 // Reloaded describes a reload that has taken effect.
 type Reloaded struct {
-	Txid    batch.Txid // of its ledger entry; 0 if the pipeline computes the same as before, or has not committed yet
-	Changes []string   // one line for each change
+	// The txid of its ledger entry; 0 if the pipeline computes the same as before, or has not committed yet.
+	Txid    batch.Txid
+	Changes []string // one line for each change
 	// Stalled is why the new plan's sources or sinks could not be opened at the first attempt. The run keeps trying.
 	Stalled error
 }

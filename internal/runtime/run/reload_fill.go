@@ -111,7 +111,7 @@ type runningBatches struct {
 	s      *Supervisor
 	x      *exec.Executor
 	work   *reloadWork
-	cancel context.CancelCauseFunc // of the fill
+	cancel context.CancelCauseFunc // cancels the fill
 }
 
 func (b runningBatches) Block(blocked bool) {

@@ -23,20 +23,20 @@ const firstRetry = time.Minute
 type saver struct {
 	plan.Savepoints
 	pipeline string
-	dir      string // the store's
+	dir      string // the store's directory
 	log      hclog.Logger
 	now      func() time.Time
 	retry    time.Duration
 	// committed returns the last committed txid and the chain as of it.
 	committed  func(ctx context.Context) (batch.Txid, uint64, error)
-	identity   func(ctx context.Context) (string, error) // of the store
+	identity   func(ctx context.Context) (string, error) // returns the store's identity
 	checkpoint savepoint.Checkpoint
 
 	// Only the goroutine in run uses these.
 	place *savepoint.Place // nil until it has been opened
-	last  savepoint.Info   // the last scheduled one
+	last  savepoint.Info   // the last scheduled savepoint
 	next  time.Time
-	wait  time.Duration // before another attempt; zero after a success
+	wait  time.Duration // the delay before another attempt; zero after a success
 
 	mu sync.Mutex // guards st; a leaf
 	st SavepointStatus

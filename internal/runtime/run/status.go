@@ -17,7 +17,7 @@ type Status struct {
 	Dir          string
 	Began        time.Time
 	Epoch        batch.Epoch
-	Txid         batch.Txid     // the last committed
+	Txid         batch.Txid     // the last committed txid
 	Last         *txstate.Entry // nil until this run has committed a batch
 	Draining     bool
 	Role         Role
@@ -27,7 +27,7 @@ type Status struct {
 	Databases    []DatabaseStatus
 	Mirrors      []MirrorStatus
 	Sinks        []SinkStatus
-	Left         []MirrorFailures // of earlier terms
+	Left         []MirrorFailures // the mirror failures of earlier terms
 	Savepoints   *SavepointStatus // nil if none are scheduled
 	Ledger       *LedgerStatus    // nil until the ledger has been inspected
 	Failure      error            // the last failure; nil if there was none
@@ -40,7 +40,7 @@ type Status struct {
 // Findings is what a run knows about its input.
 type Findings struct {
 	Watermarks []txstate.Watermark
-	Rejected   []notice.Rejections // by this run
+	Rejected   []notice.Rejections // the rows rejected by this run
 	Warnings   []string
 	Open       []exec.OpenWindows // set when a bounded run has caught up
 
@@ -100,9 +100,9 @@ func (p *PartitionStatus) Lag() int64 {
 type SinkStatus struct {
 	Name     string
 	Describe string
-	Txid     batch.Txid // the last with output; 0 if there was none
+	Txid     batch.Txid // the last batch with output; 0 if there was none
 	Records  int64
-	Held     string // why it gets no rows at present; empty if it does
+	Held     string // why the sink's output is being held back; empty if it is not
 }
 
 // MirrorStatus is the state of one mirror of the committed positions.
@@ -120,7 +120,7 @@ type MirrorFailures struct {
 // LedgerStatus describes the ledger as of the last retention pass.
 type LedgerStatus struct {
 	First   batch.Txid
-	Base    batch.Txid // after which the earliest replay can start
+	Base    batch.Txid // the txid after which the earliest replay can start
 	Bytes   int64
 	HeldFor string // the savepoint that keeps entries beyond the retention limits
 }
@@ -128,7 +128,7 @@ type LedgerStatus struct {
 // SavepointStatus describes the scheduled savepoints of a run.
 type SavepointStatus struct {
 	Place    string
-	Name     string // of the latest; empty if there is none
+	Name     string // the name of the latest savepoint; empty if there is none
 	Txid     batch.Txid
 	Bytes    int64
 	Took     time.Duration

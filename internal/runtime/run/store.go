@@ -53,7 +53,7 @@ type Store struct {
 type storePhase uint8
 
 const (
-	storeWaiting   storePhase = iota // for the next term
+	storeWaiting   storePhase = iota // waiting for the next term
 	storeFollowing                   // open for reads, as a copy of the journal
 	storeInUse
 	storeCopied // reads go to a storeCopy

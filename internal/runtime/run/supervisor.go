@@ -50,7 +50,7 @@ type Supervisor struct {
 	reloads   *reloads
 	imports   *imports
 	freshness *freshness
-	conns     reuse.Pool // through which a standby queries the sources
+	conns     reuse.Pool // the connections through which a standby queries the sources
 	drift     driftCache
 	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }

@@ -33,8 +33,8 @@ import (
 type term struct {
 	s         *Supervisor
 	lease     txstate.Lease   // nil without a lock
-	master    *cluster.Master // of the open executor; nil without a cluster. Only the term's goroutine uses it.
-	zones     *zoneWatch      // of the open executor
+	master    *cluster.Master // the open executor's master, or nil without a cluster. Only the term's goroutine uses it
+	zones     *zoneWatch      // watches the time zones of the open executor
 	retrier   retrier
 	adoptions *adoptions
 	connected bool          // an executor has been open. Only the term's goroutine uses it.

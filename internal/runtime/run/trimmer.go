@@ -17,7 +17,7 @@ const trimEvery = 5 * time.Second
 
 // trimmer applies the ledger's retention in a goroutine of the current term. No commit does any of this work.
 type trimmer struct {
-	plan   func() *plan.Plan // returns the current one
+	plan   func() *plan.Plan // returns the current plan
 	store  *Store
 	log    hclog.Logger
 	status atomic.Pointer[LedgerStatus] // nil until a pass has seen an entry

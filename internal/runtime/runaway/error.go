@@ -17,7 +17,8 @@ const Remedy = "correct the rows or the query, or raise the limit; the running p
 // Error says that an operator has run away.
 type Error struct {
 	txstate.Suspension
-	// TimedOut says that a Guard has found it to exceed its time, and not the memory or the disk. It is not stored.
+	// TimedOut says that a Guard has found the operator over its time limit, not its memory or disk limit. The field is
+	// not stored.
 	TimedOut bool
 
 	outline *plan.Outline // nil for a reader without the pipeline's file

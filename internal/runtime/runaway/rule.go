@@ -31,10 +31,10 @@ type step struct {
 // totals is the usage of a batch or a fill in the terms of the pipeline's file.
 type totals struct {
 	steps   []step
-	records int64                    // of all sources
-	input   map[string]int64         // by table
+	records int64                    // the records read from all sources
+	input   map[string]int64         // the number of input rows, by table
 	worked  map[string]time.Duration // by view or sink
-	spilled map[string]int64         // likewise
+	spilled map[string]int64         // the bytes spilled, by view or sink
 }
 
 // Judge returns the first operator that runs away in some work with the given usage, or nil.

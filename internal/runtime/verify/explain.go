@@ -30,7 +30,7 @@ type finding struct {
 	part          batch.Partition
 	offset        int64
 	step          string
-	detail        string         // of the step
+	detail        string         // details about the step
 	rangeIndex    int            // the index of the batch's range in which it arose; -1 if none
 	exchange      *plan.Exchange // the exchange whose input differs; nil if something else differs
 	exchangeIndex int            // the index of exchange in the plan

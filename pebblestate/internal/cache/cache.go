@@ -35,8 +35,8 @@ type Cache struct {
 // Budget is the memory that all caches of a database share, in bytes. Key filters may take half as much again.
 type Budget struct {
 	limit   *atomic.Int64 // it never falls
-	used    atomic.Int64  // by values
-	filters atomic.Int64  // by key filters
+	used    atomic.Int64  // the bytes that cached values take
+	filters atomic.Int64  // the bytes that key filters take
 	readers atomic.Int64  // the number of cache shards that have been read
 
 	residency *Residency // has a limit of its own
@@ -172,8 +172,8 @@ func (c *Cache) Commit(version uint64, set *state.WriteSet) {
 	}
 }
 
-// commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is that of
-// its version.
+// commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is the
+// number of the commit's version.
 func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes []state.Write) {
 	s := &c.shards[shard]
 	s.mu.Lock()

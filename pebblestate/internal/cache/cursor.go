@@ -10,16 +10,16 @@ import (
 type Cursor struct {
 	cache   *Cache
 	version uint64
-	shard   int  // of the last call; -1 before the first
+	shard   int  // the shard of the last call; -1 before the first call
 	absent  bool // that shard is not resident, or does not match the version
-	misses  int  // of that shard, not yet reported
+	misses  int  // the misses in that shard that have not been reported yet
 
 	// If placed is set, place is the result of the last Seek, which was for from. It stays valid because the cursor
 	// uses a shard only while the shard is unchanged.
 	placed bool
 	place  place
 	from   []byte
-	row    []byte // the memory of the results
+	row    []byte // the buffer for the returned key and value
 }
 
 // Cursor returns a cursor for the version with the given number.

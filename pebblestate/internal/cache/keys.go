@@ -10,15 +10,15 @@ package cache
 // Invariant: if words is not nil, it covers every key of every commit that has returned (TestKeyFilterHidesNoKey).
 type keyFilter struct {
 	words []uint64
-	keys  int // that have been added, except for false positives
+	keys  int // the number of keys added, not counting false positives
 	// While the filter is absent or full, misses counts the reads of absent keys. A scan is due when it reaches
 	// patience.
 	misses, patience int
 }
 
 const (
-	keysPerWord    = 4  // of a full filter, which has 0.5 % false positives
-	maxKeysPerWord = 16 // with 20 % false positives; a denser filter is not built
+	keysPerWord    = 4  // the density of a full filter, which has 0.5 % false positives
+	maxKeysPerWord = 16 // the density at 20 % false positives; a denser filter is not built
 	minFilterWords = 256
 	filterGrowth   = 4  // a new filter has room for this many times its keys
 	scannedPerMiss = 16 // scanning this many keys costs about as much as one read

@@ -27,7 +27,7 @@ type queues struct {
 	mu    sync.Mutex
 	heads map[string]*queueHead
 	scans []*queueScan
-	begun int // the number of all scans
+	begun int // the number of scans started so far
 }
 
 // queueScan collects what commits change while a head is being read.
@@ -41,7 +41,7 @@ type queueScan struct {
 type queueHead struct {
 	from, to []byte
 	keys     [][]byte
-	limit    int // of len(keys)
+	limit    int // the upper bound of len(keys)
 }
 
 // ErrLongQueue means that the keys at the head of a queue take more memory than the caller allows.
@@ -120,7 +120,7 @@ func (q *queues) get(prefix []byte) *queueHead {
 	return q.heads[string(prefix)]
 }
 
-// begin must precede the snapshot of a scan.
+// begin registers a scan. It must be called before the scan takes its snapshot.
 func (q *queues) begin(from, end []byte) *queueScan {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -130,7 +130,7 @@ func (q *queues) begin(from, end []byte) *queueScan {
 	return scan
 }
 
-// end caches what a scan has read, unless that is nil.
+// end unregisters a scan, and caches the head that the scan has read, unless head is nil.
 func (q *queues) end(scan *queueScan, prefix []byte, head *queueHead) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -186,7 +186,7 @@ func changesOf(set *state.WriteSet, from, to []byte) (changes []state.Write) {
 	return changes
 }
 
-// after returns the head after changes within its bounds.
+// after returns the head that results from applying changes, which must be within the bounds of h.
 func (h *queueHead) after(changes []state.Write) *queueHead {
 	if len(changes) == 0 {
 		return h

@@ -65,9 +65,10 @@ type shardCopy struct {
 	rows     sortedRows
 	asOf     uint64 // the number of the version that was loaded, or of the last one that has changed the shard
 
-	// misses counts the reads that a copy would have made cheaper. The upkeep looks at the shard when it reaches due.
+	// misses counts the reads that a resident copy would have made cheaper. When misses reaches due, the shard is
+	// considered for loading.
 	misses, due int
-	loading     *missedWrites // while it is being loaded
+	loading     *missedWrites // nil unless the shard is being loaded
 }
 
 // minMisses is the number of misses that justifies the fixed cost of loading a shard.

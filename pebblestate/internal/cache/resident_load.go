@@ -25,11 +25,11 @@ const (
 type missedWrites struct {
 	commits []missedCommit
 	bytes   int
-	lost    bool // they are incomplete
+	lost    bool // some writes were not recorded
 }
 
 type missedCommit struct {
-	number uint64 // of its version
+	number uint64 // the number of the commit's version
 	writes []state.Write
 }
 

@@ -12,9 +12,9 @@ import (
 // beyond its key and value, the garbage collector has nothing to scan, and a search touches few cache lines. Writes
 // change the leaves in place, so the slices that reads return are valid only until the next write.
 type sortedRows struct {
-	heads  []keyHead // of the first key of each leaf
+	heads  []keyHead // the head of the first key of each leaf
 	leaves [][]byte  // rows in key order; none is empty
-	bytes  int64     // of memory
+	bytes  int64     // the memory in use
 }
 
 // A row is the lengths of its key and its value in two bytes each, the key, and the value.
@@ -22,10 +22,10 @@ const (
 	rowHeader   = 4
 	maxRowBytes = 4 << 10
 
-	leafBytes    = 448 // to which add fills a leaf
-	maxLeafBytes = 768 // beyond which a leaf is split
+	leafBytes    = 448 // the size up to which add fills a leaf
+	maxLeafBytes = 768 // the size beyond which a leaf is split
 	leafSlack    = 64  // the least room to grow that a leaf is given
-	leafOverhead = 64  // its entries in heads and leaves, with their spare capacity
+	leafOverhead = 64  // the size of a leaf's entries in heads and leaves, with their spare capacity
 	// maxLeaves bounds what a split must move.
 	maxLeaves = 32 << 10
 )

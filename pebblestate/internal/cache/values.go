@@ -18,7 +18,7 @@ type valueLog struct {
 	slots       []uint64
 	filled      int   // slots that are not 0
 	live, count int   // bytes and number of the entries that are not dead
-	share       int64 // of the budget
+	share       int64 // the bytes of the budget that this log may use
 	evicting    bool  // the last move evicted entries
 }
 

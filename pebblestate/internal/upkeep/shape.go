@@ -25,7 +25,7 @@ type Layout struct {
 
 // shape says what compacting level 0 into the level below it would cost, and what it would save.
 type shape struct {
-	size int64 // of all tables
+	size int64 // the size of all tables
 	cost int64
 	// excess is the number of SSTable lookups that the compaction would save each read.
 	excess int64

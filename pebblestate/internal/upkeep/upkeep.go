@@ -89,7 +89,7 @@ func (u *Upkeep) NoteCommitted(txid batch.Txid) {
 	}
 }
 
-// NoteCompactionBegun is called for Pebble's event.
+// NoteCompactionBegun is called when Pebble begins a compaction.
 func (u *Upkeep) NoteCompactionBegun() {
 	u.running.Add(1)
 	if begun := u.begun.Load(); begun != nil {
@@ -97,7 +97,7 @@ func (u *Upkeep) NoteCompactionBegun() {
 	}
 }
 
-// NoteCompactionEnded is called for Pebble's event.
+// NoteCompactionEnded is called when Pebble ends a compaction.
 func (u *Upkeep) NoteCompactionEnded() { u.running.Add(-1) }
 
 // BeginBacklog notes a backlog whose end is not known.

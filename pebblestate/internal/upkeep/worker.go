@@ -25,8 +25,8 @@ type Store struct {
 	LoadShards   func(context.Context) error
 }
 
-// worker is the goroutine of an Upkeep. It is a separate type, because an Upkeep must not lead to Pebble's types: see
-// pebblestate/hidden.go.
+// worker is the goroutine of an Upkeep. It is a separate type, because an Upkeep must not refer to Pebble's types, even
+// indirectly: see pebblestate/hidden.go.
 type worker struct {
 	*Upkeep
 	store Store

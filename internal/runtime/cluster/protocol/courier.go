@@ -23,7 +23,7 @@ type Flow struct {
 // CourierConfig configures a Courier. Its functions must not call the courier.
 type CourierConfig struct {
 	Flow
-	Epoch batch.Epoch // of the master or owner that the courier serves
+	Epoch batch.Epoch // the epoch of the master or owner that the courier serves
 	// Admit is [Master.Admit] or [Slot.Admit].
 	Admit func(Run) bool
 	// NewSpace returns a space for the bodies that arrive in one run. The courier closes it.
@@ -45,14 +45,14 @@ type Courier struct {
 	runs map[Run]*traffic
 }
 
-// traffic is a Run at a courier.
+// traffic is a courier's state for one Run.
 type traffic struct {
 	failed bool
 
 	whole      int64 // the bytes that count against Flow.Whole
 	inTransit  int64 // the bytes that count against Flow.Window
 	departures map[route]*departure
-	turns      []*departure // those with blocks left, the next one first
+	turns      []*departure // the parcels with unsent blocks, in the order of their turns
 
 	space    *spill.Space // nil until it is needed
 	arrivals map[FrameID]*arrival
@@ -68,8 +68,8 @@ type route struct {
 type departure struct {
 	parcel  Parcel
 	to      int
-	epoch   batch.Epoch // of the recipient
-	block   int         // the next one to send
+	epoch   batch.Epoch // the epoch of the recipient
+	block   int         // the index of the next block to send
 	stored  int         // the number of pieces that the recipient has acknowledged
 	unacked []int64     // the sizes of the pieces that were sent after those
 }
@@ -78,7 +78,7 @@ type departure struct {
 type arrival struct {
 	body   *spill.Blocks
 	stored int           // the number of pieces in body
-	early  map[int]Piece // those that have overtaken another, by index; the sender's window bounds them
+	early  map[int]Piece // the pieces that arrived out of order, by index; the sender's window bounds them
 }
 
 // NewCourier returns a courier without traffic.

@@ -8,7 +8,8 @@ import (
 
 // This file holds the part of the protocol in which slots deliver output to the targets of sinks.
 
-// delivery is what a slot knows about its targets. They work on one batch at a time, the one after the store's.
+// delivery is what a slot knows about its targets. They work on one batch at a time, the one after the last batch in
+// the slot's store.
 type delivery struct {
 	holder *work      // the run whose output the targets are checking or have prepared
 	busy   bool       // Deliver or Withdraw is in progress

@@ -17,9 +17,9 @@ type Master struct {
 	placement Placement
 	committed Ref
 	finished  bool
-	reports   []Report // the latest of each slot
-	furthest  []Report // by slot: the one with the highest Applied that any of its owners has sent
-	runs      []*run   // the live ones, in the order in which they began
+	reports   []Report // the latest report of each slot
+	furthest  []Report // by slot: the report with the highest Applied that any of its owners has sent
+	runs      []*run   // the live runs, in the order in which they began
 	begun     uint64
 	decisions uint64
 	out       Output
@@ -40,17 +40,17 @@ type Completion struct {
 	Err error
 }
 
-// run is a Run at the master.
+// run is the master's state for one Run.
 type run struct {
 	id            Run
 	ref, previous Ref
 	owners        []batch.Epoch // nil until the first call is sent
 	step          uint32
 	kind          Kind
-	bodies        [][]byte    // of a step that is not sent yet
-	replies       []*Reply    // of the current step, by slot
+	bodies        [][]byte    // the requests of a step that is not sent yet
+	replies       []*Reply    // the replies to the current step, by slot
 	awaited       []int       // the slots whose replies are missing
-	frames        [][]FrameID // by slot: sent to it and not yet named in a call
+	frames        [][]FrameID // by slot: the frames sent to the slot that no call has named yet
 	prepared      bool
 	err           error
 }

@@ -78,10 +78,10 @@ type Report struct {
 	// Restored is set once the owner has read the slot's journal. The fields below it are zero until then.
 	Restored   bool
 	Generation uint64
-	Master     batch.Epoch // the one that the slot obeys
-	Applied    batch.Txid  // the output up to it has been delivered
+	Master     batch.Epoch // the epoch of the master that the slot obeys
+	Applied    batch.Txid  // the output up to this txid has been delivered
 	Receipts   string      // describes that output; the protocol does not read it
-	Progress   Progress    // of a restore
+	Progress   Progress    // the progress of a restore
 }
 
 // Progress is the amount of work done, in bytes. Total is 0 if it is not known.
@@ -167,8 +167,8 @@ func (r Reply) with(body *spill.Blocks) Parcel {
 
 // Piece carries some consecutive blocks of a parcel from one [Courier] to another.
 type Piece struct {
-	Parcel Parcel      // with only those blocks
-	Sender batch.Epoch // for the Ack
+	Parcel Parcel      // holds only the blocks of this piece
+	Sender batch.Epoch // the epoch to which the Ack is addressed
 	Index  int         // from 0
 	Last   bool
 }

@@ -16,33 +16,34 @@ const maxUnapplied = 2
 // not safe for concurrent use.
 type Slot struct {
 	self     Report   // the slot's state as it is reported
-	decision Decision // the latest that the slot has accepted
+	decision Decision // the latest decision that the slot has accepted
 	// early is the latest decision that arrived during a restore or a seed. It is considered afterwards.
 	early *Decision
 
 	work []*work // in the order of arrival
-	// pending follows the store without a gap. The work of a restored write set is nil.
+	// pending holds the write sets of the consecutive txids after the store's last batch. The *work of a restored write
+	// set is nil.
 	pending   Pending[*work]
 	committed batch.Txid // the last txid known to be committed; the store and pending cover it
-	sealed    Run        // the last that was added to pending
+	sealed    Run        // the last run that was added to pending
 	appends   []*work    // waiting for the journal; the first is in progress
 	applying  bool
 	delivery  delivery
 
 	seed    *Seed // waiting for other work to end, or in progress
 	seeding bool
-	over    bool // after Resign or Stop
+	over    bool // set once the slot has issued Resign or Stop
 	out     []Action
 }
 
-// work is a Run at a slot.
+// work is a slot's state for one Run.
 type work struct {
 	run     Run
 	frames  map[FrameID]*spill.Blocks
 	call    *Call // waiting or executing
 	step    uint32
 	ref     Ref
-	reply   Reply // of Prepare, until the journal has the write sets
+	reply   Reply // the reply to Prepare, held back until the journal has the write sets
 	offers  bool  // its last call is an Offer, and has begun
 	spilled bool  // its write sets are on disk
 	busy    bool
@@ -151,7 +152,7 @@ func (s *Slot) decide(d Decision) {
 	}
 }
 
-// accept follows a decision that is newer than all before.
+// accept applies a decision that is newer than all those received so far.
 func (s *Slot) accept(d Decision) {
 	if d.Committed.Txid > s.committed {
 		if !s.pending.Leads(s.self.Applied, d.Committed) {

@@ -35,7 +35,7 @@ func decode(b []byte, read func(r *enc.Reader) error) error {
 type position struct {
 	generation uint64
 	mark       txstate.Mark
-	receipts   deliver.Receipts // of the batches up to the mark
+	receipts   deliver.Receipts // the receipts of the batches up to the mark
 }
 
 // after returns the position that follows a record.
@@ -109,7 +109,7 @@ type write struct {
 	committed batch.Txid
 	sets      []*state.WriteSet
 	output    []byte           // what the slot delivers; it is left out if it is empty and last
-	receipts  deliver.Receipts // of this batch alone
+	receipts  deliver.Receipts // the receipts of this batch alone
 }
 
 func (w *write) encode() []byte {
@@ -215,8 +215,8 @@ type page struct {
 	state  string
 	rows   []pebblestate.Row
 	more   bool
-	next   cursor           // if more is set
-	shards int              // of the store
+	next   cursor           // where the next page begins, if more is set
+	shards int              // the number of shards in the store
 	size   pebblestate.Size // in reply to opSize and opDiskBytes
 }
 

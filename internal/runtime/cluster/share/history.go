@@ -30,7 +30,7 @@ type history struct {
 type snapshot struct {
 	*pebblestate.Snapshot
 	shards      int
-	refs        int // the history's, and one for each reader
+	refs        int // one reference for the history, and one for each reader
 	used, until time.Time
 }
 

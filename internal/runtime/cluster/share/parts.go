@@ -146,7 +146,7 @@ type assembly struct {
 	prepared
 	ref    protocol.Ref
 	parts  int
-	writer *spill.Writer // of the last set; nil until that has a write
+	writer *spill.Writer // writes the last set; nil until that set has a write
 }
 
 func newAssembly(ref protocol.Ref, space *spill.Space) *assembly {

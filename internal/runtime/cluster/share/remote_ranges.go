@@ -23,7 +23,7 @@ const (
 // These limit the ranges that are requested together.
 const (
 	maxRanges     = 4096
-	maxWideRanges = 128 // if each costs a seek in every shard
+	maxWideRanges = 128 // the limit if each range costs a seek in every shard
 	maxRangeBytes = 256 << 10
 )
 
@@ -72,7 +72,7 @@ func (r *remote) ReadRanges(
 type merge struct {
 	*remote
 	at      pebblestate.Point
-	read    stageport.SlotRead // with the ranges that have not been assigned to the streams
+	read    stageport.SlotRead // holds the ranges that have not been assigned to the streams
 	streams []stream           // by slot
 	memory  quota.Account
 	held    time.Time // when the slots were last asked to keep the snapshot
@@ -81,9 +81,9 @@ type merge struct {
 // stream is one slot's part of a merge.
 type stream struct {
 	ranges []stageport.Range // not yet fetched
-	limit  int               // of the last page, in rows
+	limit  int               // the row limit of the last page
 	rows   []pebblestate.Row // fetched and not yet yielded
-	bytes  int               // of rows after the last fetch
+	bytes  int               // the size of rows after the last fetch
 	full   int               // the length of rows after the last fetch
 }
 

@@ -27,10 +27,10 @@ type request struct {
 	op op
 	at pebblestate.Point
 	cursor
-	access stageport.Access  // of opScan
-	ranges []stageport.Range // of opScan, disjoint and in the order of the access
-	limit  int               // of opScan, in rows
-	slot   int               // of opSeed
+	access stageport.Access  // used only by opScan
+	ranges []stageport.Range // the ranges of an opScan, disjoint and in the order of the access
+	limit  int               // the most rows that an opScan returns
+	slot   int               // the slot whose rows an opSeed requests
 }
 
 func (q *request) encode() []byte {

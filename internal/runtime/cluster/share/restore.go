@@ -30,11 +30,11 @@ type restore struct {
 	limit batch.Txid // no later txid is applied
 
 	db      *pebblestate.DB
-	at      position      // of the database, including group
-	attempt batch.Attempt // of the last write sets that were applied; zero if there were none
+	at      position      // the database's position once group is written
+	attempt batch.Attempt // the attempt of the last write sets that were applied; zero if there were none
 	pending protocol.Pending[prepared]
 	group   []pebblestate.Commit
-	bytes   int // that the group takes in memory
+	bytes   int // the memory that group takes
 
 	files   *spill.Pool // nil until a batch has several parts
 	partial *assembly   // the batch whose parts are being read, or nil
@@ -164,7 +164,7 @@ func (r *restore) loadImage(ctx context.Context, v txstate.JournalView) error {
 	})
 }
 
-// replay reads the records after the database's mark, and applies those that a later one knows to be committed.
+// replay reads the records after the database's mark, and applies those that a later record marks as committed.
 func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 	r.pending = nil
 	r.group = nil
@@ -210,7 +210,7 @@ func (r *restore) replay(ctx context.Context, v txstate.JournalView) error {
 	return r.flush(ctx)
 }
 
-// assemble takes the next record. If that is the last of its batch, it returns the batch's write sets and output.
+// assemble adds the next record. If the record is the last of its batch, it returns the batch's write sets and output.
 func (r *restore) assemble(w *write) (p prepared, _ error) {
 	if w.part <= 1 {
 		r.dropPartial()

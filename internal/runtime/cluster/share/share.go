@@ -80,7 +80,7 @@ type Share struct {
 	cfg     Config
 	db      atomic.Pointer[pebblestate.DB]
 	history history
-	files   *spill.Pool // of the restored batches that had parts
+	files   *spill.Pool // the temporary files of the restored batches that had parts
 
 	// imaging is held while an image is written. It guards the next three fields.
 	imaging           sync.Mutex
@@ -98,7 +98,7 @@ type prepared struct {
 	sets     []*state.WriteSet
 	output   *spill.Blocks
 	receipts deliver.Receipts
-	mark     txstate.Mark // after its last record
+	mark     txstate.Mark // the journal's mark after the batch's last record
 	space    *spill.Space // holds the sets and the output if they were restored from parts; otherwise nil
 }
 
@@ -287,8 +287,8 @@ func (s *Share) Seed(
 	return s.history.add(part.DB, generation, time.Now())
 }
 
-// Compact releases old snapshots, and writes a new image if the applied writes since the last one are larger than it.
-// The caller repeats it every few seconds.
+// Compact releases old snapshots, and writes a new image if the applied writes since the last image are larger than
+// that image. The caller repeats it every few seconds.
 func (s *Share) Compact(ctx context.Context) error {
 	s.history.expire(time.Now())
 	s.imaging.Lock()
