@@ -20,7 +20,7 @@ const limitBlocks = "SELECT set_config(name, '16MB', false) FROM pg_settings " +
 // chooseProtocol prepares the connection for the best protocol, and returns its options for START_REPLICATION.
 func (s *session) chooseProtocol(ctx context.Context) (options string, _ error) {
 	// A fork cannot start again, and so could not fall back.
-	if s.onlyCommitted || s.forked || s.env.NewScratchFile == nil || !canSendEarly(s.stream.ParameterStatus("server_version")) {
+	if s.fallback != nil || s.forked || s.env.NewScratchFile == nil || !canSendEarly(s.stream.ParameterStatus("server_version")) {
 		return "proto_version '1'", nil
 	}
 	return "proto_version '2', streaming 'on'", s.stream.exec(ctx, "start replication", limitBlocks)
@@ -32,19 +32,6 @@ func canSendEarly(version string) bool {
 	major, minor := releaseOf(version)
 	fixed, hadFault := fixedSenders[major]
 	return !hadFault || minor > fixed
-}
-
-var errOnlyCommitted = fmt.Errorf("a transaction cannot be received before its commit, so %w", errStartAgain)
-
-// fallBackOn returns nil if cause is nil. Otherwise it ends the session, and the later ones ask only for committed
-// transactions. So a fault that only an early transfer runs into never stops the pipeline.
-func (d *decoder) fallBackOn(cause error) error {
-	if cause == nil {
-		return nil
-	}
-	d.onlyCommitted = true
-	d.env.Logger.Info("until the next start, large transactions are received only after their commit", "cause", cause)
-	return errOnlyCommitted
 }
 
 // keep takes the current message, which is part of a block.

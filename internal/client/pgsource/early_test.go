@@ -170,8 +170,8 @@ func (w *twins) agree(fallsBack bool) {
 	if created, open := w.scratch.created.Load(), w.scratch.open.Load(); (created > 0) != early || open != 0 {
 		w.t.Errorf("%d files were created, and %d are open", created, open)
 	}
-	if w.onlyCommitted != (fallsBack && early) {
-		w.t.Errorf("has fallen back: %t", w.onlyCommitted)
+	if (w.fallback != nil) != (fallsBack && early) {
+		w.t.Errorf("has fallen back: %t", w.fallback != nil)
 	}
 }
 
@@ -240,6 +240,19 @@ func TestEarlyTransactionFallsBack(t *testing.T) {
 	}
 }
 
+func TestEarlyTransactionsResumeAfterAFallback(t *testing.T) {
+	t.Parallel()
+	w := newTwins(t, testenv.Postgres(t))
+	w.write("x: BEGIN; ALTER TABLE b ADD n int;" + insertRows("b", 3000) + "COMMIT")
+	w.agree(true)
+	if w.fallback != nil {
+		w.fallback.passed = time.Now().Add(-minFallback)
+	}
+	w.scratch.created.Store(0)
+	w.writeLive("x:"+insertRows("a", 1), "x:"+insertRows("a", 3000))
+	w.agree(false)
+}
+
 func TestEarlyTransactionWithChangedDefinitions(t *testing.T) {
 	t.Parallel()
 	a, b := insertRows("a", 1200), insertRows("b", 1200)
@@ -251,7 +264,7 @@ func TestEarlyTransactionWithChangedDefinitions(t *testing.T) {
 	} {
 		w.write(steps...)
 		w.agree(true)
-		w.onlyCommitted = false
+		w.fallback = nil
 	}
 	// A change that was found before a transaction began does not matter.
 	w.write("x:" + a + b)
@@ -291,7 +304,7 @@ func TestEarlyTransactionThatMissesAChangeHarmsNoOther(t *testing.T) {
 	w.oracle.catchUp()
 	many, one := insertRows("b", 1200), insertRows("b", 1)
 	w.writeLive("y:"+insertRows("a", 1), "x:"+many, "y:"+one, "x: ROLLBACK", "y:"+one)
-	w.agree(w.onlyCommitted) // on a busy server, the ALTER TABLE itself may arrive early
+	w.agree(w.fallback != nil) // on a busy server, the ALTER TABLE itself may arrive early
 }
 
 // See checkDefinitions. The server omits the rows of an attached partition, and fails on those of a created one.
@@ -352,7 +365,7 @@ func TestRandomEarlyTransactions(t *testing.T) {
 				for range rng.IntN(8) {
 					step()
 				}
-				w.onlyCommitted = false
+				w.fallback = nil
 				w.during(func(catchUp func()) {
 					for range 8 {
 						catchUp()
@@ -362,7 +375,7 @@ func TestRandomEarlyTransactions(t *testing.T) {
 			}
 			w.write("0: COMMIT", "1: COMMIT", "2: COMMIT")
 			w.catchUp()
-			w.agree(w.onlyCommitted) // that depends on where the blocks end
+			w.agree(w.fallback != nil) // that depends on where the blocks end
 		})
 	}
 }

@@ -52,7 +52,7 @@ func (s *session) follow(parent context.Context) error {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if errors.Is(err, errReconnect) || errors.Is(err, errOnlyCommitted) {
+	if errors.Is(err, errReconnect) || errors.Is(err, errOtherProtocol) {
 		s.releaseSlot(ctx)
 	}
 	if !errors.Is(err, errStalled) {

@@ -37,8 +37,8 @@ type Receiver struct {
 	copyFaults  map[string]copyFault           // by source
 	lockedOut   time.Time                      // when a change of the publication has last waited for a lock in vain
 
-	// onlyCommitted says that sessions no longer ask for transactions before their commit. Only Run uses it.
-	onlyCommitted bool
+	// fallback is set while sessions do not ask for transactions before their commit. Only Run uses it.
+	fallback *fallback
 
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status

@@ -92,6 +92,9 @@ func (d *decoder) run(ctx context.Context) error {
 		if frame, err = d.read(); err == nil && frame != nil {
 			err = d.take(ctx, frame)
 		}
+		if err == nil && d.commit == 0 {
+			err = d.endFallback()
+		}
 	}
 	return err
 }
