@@ -86,7 +86,8 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 	wanted.Table = func(table relname.Name, needed bool) bool {
 		matches := func(pattern string) bool { return pgsource.Matches(pattern, table) }
 		unused = slices.DeleteFunc(unused, matches)
-		if pgsource.IsOwnTable(table.Name) && !slices.Contains(f.tables, table.String()) {
+		isReserved := pgsource.IsOwnTable(table.Name) || strings.HasPrefix(table.Name, "tridentd_") && !needed
+		if isReserved && !slices.Contains(f.tables, table.String()) {
 			return false
 		}
 		selected := needed || len(f.tables)+len(f.views) == 0 || slices.ContainsFunc(f.tables, matches)

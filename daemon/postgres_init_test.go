@@ -76,8 +76,7 @@ key" (n int);
 CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
 CREATE TABLE computed (n int, id int GENERATED ALWAYS AS (n + 1) STORED PRIMARY KEY);
 CREATE TABLE hollow (); ALTER TABLE hollow REPLICA IDENTITY FULL;
-CREATE TABLE tridentd_sinks (id int PRIMARY KEY);
-CREATE TABLE tridentd_jobs (id int PRIMARY KEY);
+CREATE TABLE tridentd_progress (id int PRIMARY KEY);
 CREATE VIEW plain AS SELECT 1 AS one`
 
 func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
@@ -88,8 +87,8 @@ func TestPostgresInitWritesAFileThatRuns(t *testing.T) {
 	r.tells(text, "'${DATABASE_URL}'", "CREATE TYPE app.mood AS ENUM ('sad', 'it''s ok', 'glad');", "PRIMARY KEY (code)",
 		"CREATE DOMAIN cents AS bigint NOT NULL CHECK", "twice bigint GENERATED", "-- CREATE TABLE scratch", "\nCREATE TABLE kinds",
 		"-- CREATE TABLE computed", "-- CREATE TABLE hollow", "\nCREATE TABLE visits", "\nCREATE TABLE totals",
-		"CREATE TYPE medal AS ENUM", "CREATE TYPE award AS (m public.medal, p public.pair);", "\nCREATE TABLE tridentd_jobs")
-	r.lacks(text+messages, "secret", r.server.Addr(t), "visits_north", "tridentd_sinks", "plain")
+		"CREATE TYPE medal AS ENUM", "CREATE TYPE award AS (m public.medal, p public.pair);")
+	r.lacks(text+messages, "secret", r.server.Addr(t), "visits_north", "tridentd_progress", "plain")
 	r.tells(messages, "REPLICA IDENTITY FULL", "SET LOGGED", "tridentd query "+r.file+" totals_2")
 
 	r.views["totals_2"] = `SELECT "user", count(*) AS records, sum(due) AS total FROM app."Order" GROUP BY 1`

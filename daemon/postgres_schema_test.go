@@ -40,7 +40,7 @@ func newFollowing(t *testing.T, settings string) *following {
 
 func (f *following) write(settings string) {
 	f.t.Helper()
-	text, _ := f.initialize("--exclude-table", "tridentd_*") // the tables that the sinks write
+	text, _ := f.initialize()
 	text, _, _ = strings.Cut(strings.Replace(text, "${DATABASE_URL}", f.as, 1), "CREATE MATERIALIZED VIEW")
 	f.put("shop.sql", text+settings+"CREATE TABLE tridentd_out WITH (connector = 'postgres', table = 'tridentd_out') AS "+orderRows+";")
 	f.addView("listed", orderRows)
