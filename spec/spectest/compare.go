@@ -6,7 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -263,7 +263,7 @@ func equal(v value.Value, l *spec.Literal, typ string) bool {
 	case v.IsNull() || l.Kind == spec.LiteralNull:
 		return v.IsNull() && l.Kind == spec.LiteralNull
 	case v.IsNested() || v.IsJSON() || l.Kind == spec.LiteralList || l.Kind == spec.LiteralMap:
-		return equalJSON(value.AppendJSON(nil, v), l, typ)
+		return equalJSON(value.AppendJSON(nil, v), l.AppendJSON(nil))
 	}
 	if written := l.Kind == spec.LiteralText; typ == vec.Any.String() && written != (v.Kind() == value.String) {
 		switch v.Kind() {
@@ -299,44 +299,36 @@ func equalNumbers(a, b string) bool {
 	return err == nil && x.Cmp(y) == 0
 }
 
-// equalJSON reports whether a JSON document matches an expected literal.
-func equalJSON(text []byte, want *spec.Literal, typ string) bool {
-	var doc any
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.UseNumber()
-	if err := dec.Decode(&doc); err != nil {
-		return false
-	}
-	// A sink's fields come as JSON whatever its format is, even CSV. As in a typed column, a test may quote their numbers.
-	if number, is := doc.(json.Number); is && want.Kind == spec.LiteralText && typ != vec.Any.String() {
-		return isDecimalText(want.Text, number.String())
-	}
-	return equalDocument(doc, want)
-}
-
-// equalDocument is equalJSON for a decoded document. It compares numbers by value, and ignores the order of fields. An
-// expected string matches only a string. An expected number also matches the string that a decimal is written as.
-func equalDocument(doc any, want *spec.Literal) bool {
-	switch d := doc.(type) {
-	case bool:
-		return want.Kind == spec.LiteralBool && want.Text == strconv.FormatBool(d)
-	case json.Number:
-		return want.Kind == spec.LiteralNumber && (want.Text == d.String() || equalNumbers(want.Text, d.String()))
-	case string:
-		if want.Kind == spec.LiteralNumber {
-			return isDecimalText(d, want.Text)
+// equalJSON reports whether two JSON documents are equal. It compares numbers by value, and ignores the order of
+// fields.
+func equalJSON(a, b []byte) bool {
+	var docs [2]any
+	for i, text := range [][]byte{a, b} {
+		dec := json.NewDecoder(bytes.NewReader(text))
+		dec.UseNumber()
+		if err := dec.Decode(&docs[i]); err != nil {
+			return false
 		}
-		return want.Kind == spec.LiteralText && want.Text == d
-	case []any:
-		return want.Kind == spec.LiteralList && slices.EqualFunc(d, want.List, equalDocument)
-	case map[string]any:
-		return want.Kind == spec.LiteralMap && maps.EqualFunc(d, want.Fields, equalDocument)
+		docs[i] = canonical(docs[i])
 	}
-	return want.Kind == spec.LiteralNull
+	return reflect.DeepEqual(docs[0], docs[1])
 }
 
-// isDecimalText reports whether text is how a decimal with the value of a JSON number is written.
-func isDecimalText(text, number string) bool {
-	d, err := decimal.Parse(number)
-	return err == nil && d.String() == text
+// canonical replaces each number in a decoded document by its canonical text.
+func canonical(doc any) any {
+	switch d := doc.(type) {
+	case json.Number:
+		if x, err := decimal.Parse(d.String()); err == nil {
+			return x.String()
+		}
+	case []any:
+		for i := range d {
+			d[i] = canonical(d[i])
+		}
+	case map[string]any:
+		for k := range d { // order: the fields are independent
+			d[k] = canonical(d[k])
+		}
+	}
+	return doc
 }
