@@ -115,7 +115,7 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	case d == nil && traits.Decode != nil:
 		s.Decode.Kind = traits.Decode(s.Settings.ConnectorValue(s.connector))
 	case d == nil && s.connector != "" && !n.Has("decode"):
-		b.Add(n.KeyAt, "", "%s needs %s: json, csv, avro, protobuf, string or bytes",
+		b.Add(n.KeyAt, "", "%s needs %s: json, csv, avro, protobuf, parquet, debezium, string or bytes",
 			phrase.Source(name), phrase.ByLanguage{YAML: "decode", SQL: "a format"})
 	}
 	if t := n.Get("time"); t != nil && b.eventTime(s, t) {
