@@ -86,7 +86,9 @@ func TestARemovedViewExceedsEveryStalenessLimit(t *testing.T) {
 
 	j.acceptsStaleness(conn, "1h")
 	j.awaitAnswer(conn, "SELECT 'sum ' || sum(units) FROM sales", "sum 12")
-	j.tells(readAfter(t, conn, "off", "SELECT total.units FROM sales, total"), "total is no longer in the pipeline", "55000")
+	for _, after := range []string{"off", "now"} {
+		j.tells(readAfter(t, conn, after, "SELECT total.units FROM sales, total"), "total is no longer in the pipeline", "55000")
+	}
 	for _, path := range []string{"states/total", "states/total/rows", "states/total/download", "sql?q=TABLE+total"} {
 		for limit, want := range map[string]int{"1h": http.StatusServiceUnavailable, "": http.StatusOK} {
 			if status, _ := p.stalenessOf(path, limit); status != want {

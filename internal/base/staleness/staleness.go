@@ -141,6 +141,8 @@ type Reader struct {
 	At     time.Time
 	// Limit is the greatest staleness that the reader accepts; 0 for any. It may be DefaultLimit until Report is set.
 	Limit time.Duration
+	// CaughtUp says that the reader has waited for the sources, which Report may not show yet.
+	CaughtUp bool
 	// Rewound says that the snapshot is from before a suspension, so that all its rows are as old as that source.
 	Rewound bool
 	// Observe, if set, is called with the staleness of an accepted answer, before its first row.
@@ -175,6 +177,9 @@ func (r *Reader) Check(sources []string, removed ...string) error {
 			fmt.Errorf("max_staleness is %s, and %s is no longer in the pipeline, so its rows are not up to date",
 				r.Limit, removed[0]),
 			"add it to the pipeline again, or set the limit to 0 to read its last rows")
+	}
+	if r.CaughtUp {
+		return nil
 	}
 	if r.Rewound && len(sources) > 0 {
 		for name, s := range r.Report.Sources { // order: only the stalest counts

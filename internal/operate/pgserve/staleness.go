@@ -32,10 +32,9 @@ func (s *session) freshness(ctx context.Context) freshness {
 func (s *session) checkingStaleness(ctx context.Context, v *view) context.Context {
 	r := &staleness.Reader{Report: v.freshness.report, At: v.freshness.at, Rewound: v.freshness.rewound}
 	r.Warn = s.warnOnce
-	if !v.freshness.caughtUp {
-		r.Limit = s.settings.maxStaleness
-		r.Observe = s.warnIfStale
-	}
+	r.CaughtUp = v.freshness.caughtUp
+	r.Limit = s.settings.maxStaleness
+	r.Observe = s.warnIfStale
 	return staleness.NewContext(ctx, r)
 }
 
