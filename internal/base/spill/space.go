@@ -1,6 +1,6 @@
-// Package spill keeps the buffers of batches within a memory budget, by moving their content to a temporary file.
+// Package spill keeps the buffers of batches within a memory budget, by moving their content to temporary files.
 //
-// A [Pool] is the budget of all batches in flight, and a [Space] is one batch's part of it, with its file. Each buffer
+// A [Pool] is the budget of all batches in flight, and a [Space] is one batch's part of it, with its files. Each buffer
 // reports its size to an [Account], which says when the buffer must be written out as a [Run]. That depends on the limit
 // and on timing, so a buffer must give the same result whenever, and however often, it is spilled.
 //
@@ -11,7 +11,6 @@ package spill
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"slices"
@@ -31,15 +30,10 @@ type Limits struct {
 	Ceiling int64
 }
 
-// File is a temporary file. Writes append, and are never concurrent. Close removes the file.
-type File interface {
-	io.WriteCloser
-	io.ReaderAt
-}
-
 // Pool is the memory budget of one executor. A nil Pool has no limit. It is safe for concurrent use.
 type Pool struct {
 	limits Limits
+	procs  int
 	piece  int
 	create func() (File, error)
 	held   *atomic.Int64 // see Sharing
@@ -55,13 +49,14 @@ const (
 	maxPiece      = 8 << 20
 )
 
-// NewPool returns a pool for up to procs tasks at once, or nil if there is no budget. create opens a new file.
+// NewPool returns a pool for up to procs tasks at once, or nil if there is no budget. create opens a new file,
+// and may be called by all of those tasks at once.
 func NewPool(l Limits, procs int, create func() (File, error)) *Pool {
 	if l.Budget == 0 {
 		return nil
 	}
 	piece := min(max(l.Budget/int64(piecesPerProc*procs), 1), maxPiece)
-	return &Pool{limits: l, piece: int(piece), create: create, held: new(atomic.Int64), spaces: map[*Space]bool{}}
+	return &Pool{limits: l, procs: procs, piece: int(piece), create: create, held: new(atomic.Int64), spaces: map[*Space]bool{}}
 }
 
 // Sharing returns a pool that shares the budget of p, but has its own files and is closed by itself.
@@ -69,7 +64,7 @@ func (p *Pool) Sharing(create func() (File, error)) *Pool {
 	if p == nil {
 		return nil
 	}
-	return &Pool{limits: p.limits, piece: p.piece, create: create, held: p.held, spaces: map[*Space]bool{}}
+	return &Pool{limits: p.limits, procs: p.procs, piece: p.piece, create: create, held: p.held, spaces: map[*Space]bool{}}
 }
 
 // Held returns the bytes that the spaces have in memory.
@@ -130,9 +125,8 @@ type storage struct {
 	pinnedOnTrial int64 // the bytes that unfinished trials have pinned; not part of pinned
 	closed        bool
 
-	writing sync.Mutex // held while the file is created, extended or closed
-	file    File
-	size    atomic.Int64
+	files [maxFiles]file
+	size  atomic.Int64 // of all files
 }
 
 // Piece is the size in bytes of a buffer that is worth spilling, and of the pieces in which spilled data is processed.
@@ -188,7 +182,7 @@ func (s *Space) Cancel(cause error) {
 
 var errClosed = errors.New("the batch has ended")
 
-// Close returns the space's memory to the pool and removes its file. Its runs can no longer be read.
+// Close returns the space's memory to the pool and removes its files. Its runs can no longer be read.
 func (s *Space) Close() {
 	if s == nil {
 		return
@@ -202,48 +196,7 @@ func (s *Space) Close() {
 	delete(s.pool.spaces, s)
 	s.pool.mu.Unlock()
 
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if s.file != nil && s.size.Swap(0) > 0 {
-		_ = s.fail(errClosed)
-		_ = s.file.Close() // its content is no longer needed
-	}
-}
-
-// write appends b to the file, and returns its offset.
-func (s *Space) write(b []byte) (offset int64) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	s.mu.Lock()
-	closed := s.closed
-	s.mu.Unlock()
-	err := s.Err()
-	if closed {
-		err = errClosed
-	}
-	if err == nil && s.file == nil {
-		s.file, err = s.pool.create()
-	}
-	if err == nil {
-		offset = s.size.Add(int64(len(b))) - int64(len(b))
-		s.spilled.Add(int64(len(b)))
-		_, err = s.file.Write(b)
-	}
-	if err != nil {
-		_ = s.fail(err)
-	}
-	return offset
-}
-
-// readAt fills b from a part of the file that has been written.
-func (s *Space) readAt(b []byte, offset int64) error {
-	if err := s.Err(); err != nil {
-		return err
-	}
-	if n, err := s.file.ReadAt(b, offset); n < len(b) {
-		return s.fail(err)
-	}
-	return nil
+	s.closeFiles()
 }
 
 // hold changes what the space holds, and reports whether the pool is then over its budget.
