@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,9 @@ func affordableBuilders(o *Options, all sections) int {
 	return int(max(MemTables*o.MemTableBytes/(builderBytes+builderRows*rowBytes), 1))
 }
 
+// buildersForAllCores returns the number of builders that keep all cores busy. A builder often waits for the device.
+func buildersForAllCores() int { return 2 * runtime.GOMAXPROCS(0) }
+
 // tableBuild builds the tables of one write. Its goroutines take the groups in order, and finish those that they have
 // taken, so the first error in key order is always found.
 type tableBuild struct {
@@ -37,9 +41,9 @@ type tableBuild struct {
 	failed atomic.Bool
 }
 
-// buildTables writes sections as synced tables, on up to the given number of cores, and returns their paths in key
-// order. After an error it leaves no file. series makes the file names unique among concurrent writes.
-func buildTables(db *DB, all sections, series uint64, cores int) (paths []string, _ error) {
+// buildTables writes sections as synced tables, up to limit at a time, and returns their paths in key order. After an
+// error it leaves no file. series distinguishes the writes whose tables exist at the same time.
+func buildTables(db *DB, all sections, series uint64, limit int) (paths []string, _ error) {
 	groups := all.group(db.opts.tableKeys)
 	b := &tableBuild{groups: groups, tables: make([]stagedTables, len(groups)), errs: make([]error, len(groups))}
 	var files atomic.Uint64
@@ -49,7 +53,7 @@ func buildTables(db *DB, all sections, series uint64, cores int) (paths []string
 	}
 
 	var builders sync.WaitGroup
-	for range min(cores, len(groups), affordableBuilders(&db.opts, all)) {
+	for range min(limit, len(groups), affordableBuilders(&db.opts, all)) {
 		builders.Go(b.work)
 	}
 	builders.Wait()

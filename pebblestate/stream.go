@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -182,7 +181,7 @@ func ingestStream(db *DB, b *pebble.Batch, rows sections) error {
 	if !ok {
 		return errors.New("the head of a streamed write has operations that a table cannot hold")
 	}
-	paths, err := buildTables(db, append(sections{sectionOf(head...)}, rows...), 0, runtime.GOMAXPROCS(0))
+	paths, err := buildTables(db, append(sections{sectionOf(head...)}, rows...), 0, buildersForAllCores())
 	if err != nil {
 		return db.failedWrite(err)
 	}
