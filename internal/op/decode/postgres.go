@@ -63,13 +63,20 @@ func postgresText(field catalog.Target, mem *vec.Arena) func(text []byte) (value
 		field.SQL = &catalog.SQLColumn{Name: name, Type: sqlTypes[t.Kind]}
 	}
 	reader, conformer := newSQLReader(field, mem, nil), NewConformer([]catalog.Target{field})
+	// The reader would only pass these types to SetText, unless that fails.
+	declared := field.SQL.Type
+	isPlain := !declared.Array &&
+		(declared.IsInt() || declared.IsTime() || declared.Is(sqlfunc.Numeric) || declared.Is(sqlfunc.Text))
 	return func(text []byte) (value.Value, error) {
 		c := field.Column
 		c.Reset(t, 1)
 		if !inSQL && t.Kind == vec.Any && string(text) == "null" { // only SQL has two nulls
 			return value.NullValue(), nil
 		}
-		err := reader.setText(c, 0, text)
+		var err error
+		if !isPlain || SetText(c, 0, text) != nil {
+			err = reader.setText(c, 0, text)
+		}
 		if err == nil && len(conformer) > 0 {
 			err = conformer[0].convert(c, 0)
 		}

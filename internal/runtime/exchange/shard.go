@@ -77,13 +77,17 @@ func (g *Shard) Keys() int { return g.distinct }
 // Key returns the key of delta i.
 func (g *Shard) Key(i int) []byte { return g.keyOf(g.order[i]) }
 
-// prefetchDistance is how many deltas ahead of the reader are brought into the processor's cache.
-const prefetchDistance = 12
+const (
+	// cachedDeltas is about how many deltas are still in the processor's cache after they have been sorted.
+	cachedDeltas = 1024
+	// prefetchDistance is how many deltas ahead of the reader are brought back there.
+	prefetchDistance = 12
+)
 
 // Delta returns delta i. It is fastest if i ascends.
 func (g *Shard) Delta(i int) []byte {
-	// A piece can exceed the cache, and its deltas lie in the order of their arrival.
-	if g.pieceBytes > 0 && i+prefetchDistance < len(g.order) {
+	// A shard can exceed the cache, and its deltas lie in the order of their arrival.
+	if len(g.order) > cachedDeltas && i+prefetchDistance < len(g.order) {
 		later := &g.refs[g.order[i+prefetchDistance]&g.index]
 		g.from[later.task].PrefetchEntry(later.Delta)
 	}
