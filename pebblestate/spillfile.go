@@ -10,15 +10,16 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 const (
 	// spillPrefix begins the names of temporary files in the data directory.
 	spillPrefix = "spill-"
 	// spillCheckBytes is how much is written to such a file between two checks of the free space.
-	spillCheckBytes = 4 << 20
-	// slowRemovalBytes is the size from which the system takes tens of milliseconds to free such a file.
-	slowRemovalBytes = 256 << 20
+	spillCheckBytes = 512 << 10
+	// slowRemovalBytes is the file size from which the system takes tens of milliseconds to free all files of a batch.
+	slowRemovalBytes = 256 << 20 / spill.MaxFiles
 )
 
 // SpillFile is a temporary file for data that a batch cannot keep in memory. Where the system allows, it is unlinked as
@@ -64,7 +65,8 @@ func newSpillFile(o *Options) (*SpillFile, error) {
 // Write appends to the file. It leaves Options.MinFreeBytes of the device to the database.
 func (f *SpillFile) Write(b []byte) (int, error) {
 	if end := f.written + int64(len(b)); end > f.checked {
-		if checkFree(f.opts, int64(len(b))+spillCheckBytes) != nil {
+		const unchecked = spill.MaxFiles * spillCheckBytes // the other files of the batch grow too
+		if checkFree(f.opts, int64(len(b))+unchecked) != nil {
 			return 0, f.full(errors.New("too little space is left"))
 		}
 		f.checked = end + spillCheckBytes
@@ -78,10 +80,10 @@ func (f *SpillFile) Write(b []byte) (int, error) {
 func (f *SpillFile) ReadAt(b []byte, offset int64) (int, error) { return f.file.ReadAt(b, offset) }
 
 // Close removes the file. A large one is freed in the background, so that the next batch need not wait, unless that batch
-// may need its space.
+// may need the space of all such files.
 func (f *SpillFile) Close() error {
 	isSlow := f.path == "" && f.written >= slowRemovalBytes
-	if isSlow && checkFree(f.opts, 2*f.written) == nil {
+	if isSlow && checkFree(f.opts, spill.MaxFiles*f.written) == nil {
 		go func() { _ = f.file.Close() }() // it has no name, and its content is no longer needed
 		return nil
 	}
@@ -101,7 +103,7 @@ func (f *SpillFile) failure(err error) error {
 
 func (f *SpillFile) full(cause error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreFull, "spill",
-		fmt.Errorf("the batch does not fit in memory, and the device of %s is full after %d bytes of temporary data: %w",
+		fmt.Errorf("the batch does not fit in memory, and the device of %s is full after %d bytes in a temporary file: %w",
 			f.opts.Dir, f.written, cause), remedyFull)
 }
 

@@ -11,11 +11,11 @@ type File interface {
 	io.ReaderAt
 }
 
-// The system lets only one thread at a time write to a file. So a space begins a further file when all that it has are
-// busy, up to one for each task that can run. An offset in a space is the index of the file, followed by the bits of the
-// position in it.
 const (
-	maxFiles     = 8
+	// MaxFiles limits the files of a space. The system lets only one thread at a time write to a file. So a space begins a
+	// further file when all that it has are busy, up to one for each task that can run.
+	MaxFiles = 8
+	// An offset in a space is the index of the file, followed by this many bits for the position in it.
 	positionBits = 56
 )
 
@@ -28,7 +28,7 @@ type file struct {
 
 // lockFile locks the first file that is not busy, or else waits for one. It returns its index.
 func (s *Space) lockFile() int {
-	usable := min(s.pool.procs, maxFiles)
+	usable := min(s.pool.procs, MaxFiles)
 	for i := range usable {
 		if s.files[i].writing.TryLock() {
 			return i

@@ -10,7 +10,7 @@ import (
 )
 
 func TestWritersDoNotWaitForEachOther(t *testing.T) {
-	const writers, together = 20, 8
+	const writers = 20
 	created := make(chan *spilltest.File, writers)
 	proceed := make(chan struct{})
 	space := spill.NewPool(spill.Limits{Budget: 1}, writers, func() (spill.File, error) {
@@ -30,7 +30,7 @@ func TestWritersDoNotWaitForEachOther(t *testing.T) {
 		})
 	}
 	var files []*spilltest.File
-	for range together {
+	for range spill.MaxFiles {
 		files = append(files, <-created)
 	}
 	close(proceed)

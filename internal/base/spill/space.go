@@ -125,7 +125,7 @@ type storage struct {
 	pinnedOnTrial int64 // the bytes that unfinished trials have pinned; not part of pinned
 	closed        bool
 
-	files [maxFiles]file
+	files [MaxFiles]file
 	size  atomic.Int64 // of all files
 }
 
