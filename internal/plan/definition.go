@@ -74,6 +74,8 @@ type Definition struct {
 	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
 	// name. It belongs to the store, so each stored definition takes it over from the previous one.
 	Migrations map[string]string `json:"migrations,omitempty"`
+	// Revision is the newest revision that has written to the store. Like Migrations, it belongs to the store.
+	Revision Revision `json:"revision,omitzero"`
 	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
 	// Migrations, it belongs to the store.
 	RemovedViews map[string]string `json:"removed_views,omitempty"`

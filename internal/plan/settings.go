@@ -31,6 +31,8 @@ type RunSettings struct {
 	// Cluster spreads the work over several processes. If it is nil, one process runs the pipeline.
 	Cluster *Cluster
 
+	// Revision orders this version of the pipeline among others.
+	Revision Revision
 	// Migration is the migration that the pipeline declares, or nil.
 	Migration *Migration
 	// AutoMigration makes a start of a pipeline in SQL apply the changes that need no decision, as a reload does.

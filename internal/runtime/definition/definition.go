@@ -68,6 +68,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Logical = was.Logical
 	d.Producers = was.Producers
 	d.Migrations = was.Migrations
+	d.Revision = was.Revision
 	d.TimeZone = was.TimeZone
 	d.UnicodeCase = was.UnicodeCase
 	d.RemovedViews = was.RemovedViews
@@ -187,6 +188,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	txid := a.Txid
 	everyState := func(string) bool { return true }
 	c.Is.Migrations = c.Was.Migrations
+	c.Is.Revision = c.Was.Revision.Advance(a.Plan.Revision)
 	c.Is.RemovedViews = c.RemovedViews(everyState)
 	if c.Is.IncompleteViews, err = c.IncompleteViews(ctx, db, everyState); err != nil {
 		return nil, err

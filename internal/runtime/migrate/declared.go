@@ -32,6 +32,9 @@ import (
 // it returns the error with which that start refuses db, as far as that is known without reading any record. It writes
 // nothing.
 func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bool, _ error) {
+	if err := definition.CheckRevision(ctx, db, p); err != nil {
+		return false, err
+	}
 	declared, err := definition.Pending(ctx, db, p)
 	if err != nil {
 		return false, err

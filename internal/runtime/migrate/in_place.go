@@ -55,6 +55,9 @@ var reloading = Options{Automatic: true, reloading: true}
 // CheckReload returns an error if a running pipeline cannot change to p, as far as that is known without reading any
 // record. It writes nothing, so batches may run meanwhile.
 func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
+	if err := definition.CheckRevision(ctx, db, p); err != nil {
+		return err
+	}
 	if _, last := db.Ledger(); last == 0 { // a change has nothing to invalidate
 		return definition.CheckQueries(ctx, db, p)
 	}

@@ -301,6 +301,7 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 func (m *migration) edits(r *resolution) Edits {
 	is, copies := r.change.Is, &r.copies
 	is.Migrations = r.change.Applied()
+	is.Revision = r.change.Was.Revision.Advance(m.Plan.Revision)
 	is.RemovedViews = r.change.RemovedViews(r.stays)
 	is.IncompleteViews = r.incomplete
 	is.Roles = r.change.RolesAfter(r.stays).With(r.RenamedRoles())

@@ -80,6 +80,10 @@ func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script
 	if err != nil {
 		return nil, err
 	}
+	// The store takes the revision of p only together with its views. Until then, the old processes can take over.
+	if previous.Revision, err = definition.RevisionOf(ctx, db); err != nil {
+		return nil, err
+	}
 	if err := checkReadsAlike(previous, p); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,9 @@ func (t *Target) announce(r *resolution) Result {
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.
 func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	if err := definition.CheckRevision(ctx, db, pl); err != nil {
+		return nil, err
+	}
 	pl, err := definition.TypesOn(ctx, db, pl)
 	if err != nil {
 		return nil, err
