@@ -6,8 +6,8 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 

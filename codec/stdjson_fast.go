@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
 )
 
 // stdSetter stores a JSON value in v, which is zero. It returns false if it cannot be sure to agree with encoding/json.

@@ -3,7 +3,7 @@ package codec
 import (
 	"reflect"
 
-	"github.com/tridentd/tridentd/internal/format/jsontag"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 )
 
 // warningsOf returns the warnings of a decoder that has any. The engine logs them when the pipeline starts.

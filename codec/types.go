@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
 )
 
 // node says how one Go type is read. It is compiled once, when the pipeline is built, and shared by goroutines.

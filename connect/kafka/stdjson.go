@@ -6,7 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/sink"
 )
 

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/sink"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/format/jsontag"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/sink"
 )
 
