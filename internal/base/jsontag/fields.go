@@ -26,7 +26,15 @@ type Field struct {
 // Fields returns the fields of a struct in declaration order, including those promoted from embedded structs. Of the
 // fields with one name the shallowest wins, then a tagged one. If that leaves several, none is used.
 func Fields(t reflect.Type) []Field {
-	all := candidates(t)
+	return FieldsWith(t, func(sf reflect.StructField) reflect.StructField { return sf })
+}
+
+// Rewrite returns the declaration to use in place of a field's own.
+type Rewrite func(reflect.StructField) reflect.StructField
+
+// FieldsWith is like Fields for the rewritten declarations of the fields.
+func FieldsWith(t reflect.Type, rewrite Rewrite) []Field {
+	all := candidates(t, rewrite)
 	rank := func(f Field) int {
 		if f.Tagged {
 			return 2 * len(f.Index)
@@ -48,7 +56,7 @@ type embedding struct {
 
 // candidates lists the fields of t before conflicts are resolved. Like encoding/json it goes breadth first and visits
 // each struct type once. So a struct that is embedded twice loses its own fields, but not those that it embeds in turn.
-func candidates(t reflect.Type) (all []Field) {
+func candidates(t reflect.Type, rewrite Rewrite) (all []Field) {
 	visited := map[reflect.Type]bool{}
 	for level := []embedding{{of: t}}; len(level) > 0; {
 		var next []embedding
@@ -58,7 +66,7 @@ func candidates(t reflect.Type) (all []Field) {
 			}
 			visited[e.of] = true
 			twice := slices.ContainsFunc(level[i+1:], func(o embedding) bool { return o.of == e.of })
-			fields, embedded := e.members(twice)
+			fields, embedded := e.members(twice, rewrite)
 			all = append(all, fields...)
 			next = append(next, embedded...)
 		}
@@ -69,8 +77,9 @@ func candidates(t reflect.Type) (all []Field) {
 }
 
 // members returns the struct's own fields and the structs that it embeds.
-func (e embedding) members(ambiguous bool) (fields []Field, structs []embedding) {
+func (e embedding) members(ambiguous bool, rewrite Rewrite) (fields []Field, structs []embedding) {
 	for sf := range e.of.Fields() {
+		sf = rewrite(sf)
 		of := sf.Type
 		if of.Kind() == reflect.Pointer && of.Name() == "" {
 			of = of.Elem()

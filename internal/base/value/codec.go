@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/state"
@@ -24,7 +25,7 @@ type Codec[T any] struct {
 }
 
 // Row encodes a Go type as a row of values: like Codec, and in addition nested structs, slices and maps, each as
-// one column of type "any" that holds JSON text (maps by sorted key).
+// one column of type "any" that holds JSON text (maps by sorted key). A Protobuf message is a column of bytes.
 type Row[T any] struct {
 	layout
 	at []mem.Field[T] // by field
@@ -66,6 +67,9 @@ func (l *layout) Columns() []state.Column {
 	cols := make([]state.Column, len(l.fields))
 	for i := range l.fields {
 		cols[i] = state.Column{Name: l.fields[i].name, Type: column(l.fields[i].kind)}
+		if l.fields[i].message {
+			cols[i].Type = "bytes"
+		}
 	}
 	return cols
 }
@@ -142,6 +146,8 @@ type field struct {
 	null  nullability
 	index []int        // the path through embedded structs; empty for the whole value
 	typ   reflect.Type // the type without its nullable wrapper: X for *X and {V X; Valid bool}
+
+	message bool // a field of kindJSON is a Protobuf message or a pointer to one, and is kept as bytes instead
 }
 
 // kindJSON is the kind of a field that is not a scalar, and so is kept as JSON text.
@@ -203,17 +209,20 @@ func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
 	if !jsonToo || !encodable(t, map[reflect.Type]bool{}) {
 		return field{}, false
 	}
-	return field{kind: kindJSON, typ: t}, true
+	return field{kind: kindJSON, typ: t, message: isMessage(t)}, true
 }
 
-// encodable reports whether a value of type t survives a round trip through encoding/json.
+// encodable reports whether a value of type t survives a round trip through a JSON column.
 func encodable(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
 	}
 	seen[t] = true
-	if implements[json.Marshaler, json.Unmarshaler](t) || implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t) {
+	if marshalsJSON(t) || isMessage(t) {
 		return true
+	}
+	if isExtended(t) && jsontag.Custom(t) { // marshalJSON would bypass its methods
+		return false
 	}
 	switch t.Kind() {
 	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer, reflect.Interface:
@@ -228,12 +237,22 @@ func encodable(t reflect.Type, seen map[reflect.Type]bool) bool {
 		return false
 	case reflect.Struct:
 		for f := range t.Fields() {
+			f = asStored(f)
 			if f.Tag.Get("json") != "-" && (!f.IsExported() && !f.Anonymous || !encodable(f.Type, seen)) {
 				return false
 			}
 		}
+		if isExtended(t) {
+			return !slices.ContainsFunc(JSONFields(t), func(f jsontag.Field) bool { return !isReachable(t, f) })
+		}
 	}
 	return true
+}
+
+// marshalsJSON reports whether encoding/json always uses the type's own methods, in both directions.
+func marshalsJSON(t reflect.Type) bool {
+	return implements[json.Marshaler, json.Unmarshaler](t) ||
+		implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t)
 }
 
 func implements[M, U any](t reflect.Type) bool {
@@ -257,7 +276,7 @@ func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
 
 func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, error) {
 	_, single := fieldOf(t, false)
-	if single || t.Kind() != reflect.Struct {
+	if single || t.Kind() != reflect.Struct || isMessage(t) {
 		if _, ok := fieldOf(t, row); !ok {
 			return layout{}, unsupported(t, "", row)
 		}
@@ -295,7 +314,8 @@ func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
 			continue
 		}
 		f, ok := fieldOf(sf.Type, row)
-		if sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && (!ok || f.kind == kindJSON) {
+		embedded := sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && !isMessage(sf.Type)
+		if embedded && (!ok || f.kind == kindJSON) {
 			if err := l.addFields(sf.Type, slices.Concat(base, sf.Index), row); err != nil {
 				return err
 			}
@@ -422,13 +442,13 @@ func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
 }
 
 func (f *field) appendJSON(dst []byte, v reflect.Value) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v.Interface()); err != nil {
+	if f.message {
+		return appendMessage(dst, v)
+	}
+	text, err := marshalJSON(v, 0)
+	if err != nil {
 		return dst, fmt.Errorf("column %s: %w", f.name, err)
 	}
-	text := bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 	if string(text) == "null" {
 		return AppendBinary(dst, NullValue()), nil
 	}
@@ -554,11 +574,14 @@ func (f *field) store(target reflect.Value, v Value) error {
 			mem.ScalarOf(target).SetDecimal(v.Decimal())
 		}
 	case kindJSON:
+		if f.message {
+			return storeMessage(target, v)
+		}
 		if v.IsNested() { // an imported row
 			v = JSONOf(mem.Text(AppendJSON(nil, v)))
 		}
 		if ok = v.IsJSON(); ok {
-			if err := json.Unmarshal(v.ref.Bytes(), target.Addr().Interface()); err != nil {
+			if err := unmarshalJSON(v.ref.Bytes(), target); err != nil {
 				return fmt.Errorf("%w: %w", ErrCorrupt, err)
 			}
 		}

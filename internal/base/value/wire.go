@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // Wire encodes a Go type so that a value can be handed from one task to another, in the form of AppendBinary: structs,
@@ -21,7 +22,8 @@ type Wire[T any] struct{ w *AnyWire }
 
 // WireOf returns the codec of T: scalars as in KeyOf, structs of exported fields (a `trident:"-"` tag leaves a field out, which
 // then is zero on the other side), pointers, slices, arrays and maps of these, and types that marshal and unmarshal themselves as
-// binary, text or JSON. Interfaces, functions, channels and unexported fields are an error.
+// binary, text or JSON, and generated Protobuf messages. Interfaces, functions, channels and unexported fields are
+// an error.
 func WireOf[T any]() (*Wire[T], error) {
 	w, err := AnyWireOf(reflect.TypeFor[T]())
 	if err != nil {
@@ -70,16 +72,25 @@ type wire struct {
 	dec func(b []byte, v reflect.Value) ([]byte, error)
 	// nullable is true if some value of the type is encoded as null.
 	nullable bool
+	message  bool // the type is encoded as a Protobuf message
+	marshals bool // the type is encoded by its own methods
 }
 
 type wireCompiler struct {
 	types map[reflect.Type]*wire // the compiled types, including those still being compiled
+	// noMessages is set within a type that has a marshaler. If such a type contains a Protobuf message, stores hold
+	// the output of its marshaler.
+	noMessages bool
 }
 
 // compile compiles t, which lies at path within the outermost type.
 func (c *wireCompiler) compile(t reflect.Type, path string) (*wire, error) {
 	if w := c.types[t]; w != nil {
 		return w, nil
+	}
+	if !c.noMessages && marshaled(new(wire), t) {
+		within := wireCompiler{types: map[reflect.Type]*wire{}, noMessages: true}
+		return within.compile(t, path)
 	}
 	w := &wire{}
 	c.types[t] = w
@@ -135,6 +146,10 @@ func (c *wireCompiler) fill(w *wire, t reflect.Type, path string) error {
 		w.pointer(t, elem)
 		return nil
 	case reflect.Struct:
+		if protobytes.IsMessage(t) && !c.noMessages {
+			w.protobuf()
+			return nil
+		}
 		return c.structure(w, t, path)
 	}
 	return cantCross(t, path)
@@ -423,6 +438,7 @@ func marshaled(w *wire, t reflect.Type) bool {
 	default:
 		return false
 	}
+	w.marshals = true
 	w.enc = func(dst []byte, v reflect.Value, _ int) ([]byte, error) {
 		s, err := marshal(v.Addr().Interface())
 		if err != nil {
