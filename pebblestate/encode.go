@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -34,6 +35,8 @@ const (
 	heldVersion = 9
 	// suspendedVersion adds Suspensions before the checksum. Only entries that skip an operator have it.
 	suspendedVersion = 10
+	// keptVersion adds SinkDigest.Kept before the checksum. Only entries that keep a sink's earlier output have it.
+	keptVersion = 11
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -56,9 +59,25 @@ func readPartition(r *enc.Reader) batch.Partition {
 	return batch.Partition{Source: r.String(), Topic: r.String(), Number: r.Int32()}
 }
 
+// versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
+func versionOf(e *txstate.Entry) byte {
+	switch {
+	case slices.ContainsFunc(e.Sinks, func(s txstate.SinkDigest) bool { return s.Kept }):
+		return keptVersion
+	case len(e.Suspensions) > 0:
+		return suspendedVersion
+	case len(e.HeldSinks) > 0:
+		return heldVersion
+	case len(e.Corrected) > 0:
+		return correctedVersion
+	}
+	return entryVersion
+}
+
 func appendEntry(b []byte, e *txstate.Entry) []byte {
 	begin := len(b)
-	b = append(b, entryVersion)
+	version := versionOf(e)
+	b = append(b, version)
 	b = enc.AppendUvarint(b, uint64(e.Txid))
 	b = enc.AppendUvarint(b, uint64(e.Attempt.Epoch))
 	b = enc.AppendUvarint(b, uint64(e.Attempt.N))
@@ -139,19 +158,21 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	for i := range e.Refusals {
 		b = appendRefusal(b, &e.Refusals[i])
 	}
-	if len(e.Corrected)+len(e.HeldSinks)+len(e.Suspensions) > 0 {
-		b[begin] = correctedVersion
+	if version >= correctedVersion {
 		b = enc.AppendList(b, e.Corrected, enc.AppendString)
 	}
-	if len(e.HeldSinks)+len(e.Suspensions) > 0 {
-		b[begin] = heldVersion
+	if version >= heldVersion {
 		b = enc.AppendList(b, e.HeldSinks, enc.AppendString)
 	}
-	if len(e.Suspensions) > 0 {
-		b[begin] = suspendedVersion
+	if version >= suspendedVersion {
 		b = enc.AppendList(b, e.Suspensions, func(b []byte, s txstate.Suspension) []byte {
 			return enc.AppendString(enc.AppendString(b, s.Operator), s.Cause)
 		})
+	}
+	if version >= keptVersion {
+		for _, s := range e.Sinks {
+			b = enc.AppendBool(b, s.Kept)
+		}
 	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
@@ -178,8 +199,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > suspendedVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, suspendedVersion)
+	if r.Err() == nil && (version < plainVersion || version > keptVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, keptVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -244,7 +265,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -269,6 +290,11 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			e.Suspensions = readSlice(r, 2, func() txstate.Suspension {
 				return txstate.Suspension{Operator: r.String(), Cause: r.String()}
 			})
+		}
+		if version >= keptVersion {
+			for i := range e.Sinks {
+				e.Sinks[i].Kept = r.Bool()
+			}
 		}
 	}
 	return e, r.Done()

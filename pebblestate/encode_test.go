@@ -224,7 +224,7 @@ func TestPositionRoundTrip(t *testing.T) {
 
 func TestUnknownVersions(t *testing.T) {
 	e := appendEntry(nil, &goldenEntry)
-	e[0] = suspendedVersion + 1
+	e[0] = keptVersion + 1
 	p := appendPosition(nil, &goldenPosition)
 	p[0] = positionVersion + 1
 	_, eerr := decodeEntry(e)
@@ -275,6 +275,15 @@ func TestEntryWithSuspensions(t *testing.T) {
 	want.Suspensions = []txstate.Suspension{{Operator: "join.1", Cause: "is late"}, {Operator: "join.2"}}
 	got, err := decodeEntry(appendEntry(nil, &want))
 	if err != nil || !reflect.DeepEqual(got.Suspensions, want.Suspensions) || got.HeldSinks != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestEntryWithKeptOutput(t *testing.T) {
+	want := goldenEntry.Clone()
+	want.Sinks = []txstate.SinkDigest{{Sink: "a", Records: 1, Chain: 2}, {Sink: "b", Records: 3, Chain: 4, Kept: true}}
+	got, err := decodeEntry(appendEntry(nil, &want))
+	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

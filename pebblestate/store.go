@@ -148,6 +148,23 @@ func (db *DB) ForgetRecorded(ctx context.Context) error {
 	})
 }
 
+// ReplaceRecorded atomically makes e the only batch that is recorded but not committed. The caller must have checked
+// that no external system holds output of the later ones. It is for this module's own use.
+func (db *DB) ReplaceRecorded(ctx context.Context, e txstate.Entry) error {
+	return store{db}.write(ctx, func(w *writer) (func(), error) {
+		rec := &db.rec
+		w.txid = e.Txid
+		if err := txstate.CheckRecord(rec.epoch, rec.committed.txid, nil, &e); err != nil {
+			return nil, err
+		}
+		if err := w.b.DeleteRange(txidKey(kindRecorded, e.Txid+1), []byte{kindRecorded + 1}, nil); err != nil {
+			return nil, err
+		}
+		done := func() { rec.recorded = []txstate.Entry{e.Clone()} }
+		return done, w.set(txidKey(kindRecorded, e.Txid), appendEntry(nil, &e))
+	})
+}
+
 // write calls build to fill a Pebble batch, and syncs the batch. It then calls the function that build returned, which
 // may update db.rec, and publishes the result.
 func (s store) write(ctx context.Context, build func(w *writer) (done func(), err error)) error {

@@ -40,6 +40,9 @@ type SinkDigest struct {
 	// Chain is the digest of the records and of all earlier output to the sink. The destination holds it once it has
 	// committed the batch.
 	Chain uint64
+	// Kept says that the destination has the output of an earlier attempt, which an operator chose to keep (the command
+	// keep-output). Records and Chain then describe that output, and cannot be computed again.
+	Kept bool
 }
 
 // StaticVersion records that a batch began to use a new version of a static table.

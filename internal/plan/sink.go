@@ -35,8 +35,9 @@ type Sink struct {
 type SinkTraits struct {
 	// Destination is Sink.Describe without the streams that feed the sink.
 	Destination string
-	// SharedRows names the state of package upsert that holds the sink's rows by key, if another sink upserts to a SQL
-	// table of the same name.
+	// Rows names the state of package upsert that holds the sink's rows by key. It is empty unless the sink upserts.
+	Rows string
+	// SharedRows is Rows if another sink upserts to a SQL table of the same name.
 	SharedRows string
 	// KeyedByRecord says that the key of that state is the topic and the key of a sink.Record, and not the table's columns.
 	KeyedByRecord bool

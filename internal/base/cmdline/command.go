@@ -34,6 +34,7 @@ var (
 	CreateSavepoint  = Command{name: "savepoint create", function: "admin.CreateSavepoint"}
 	RestoreSavepoint = Command{name: "savepoint restore", fixed: "NAME", function: "admin.Restore"}
 	Abandon          = Command{name: "abandon", function: "admin.Abandon"}
+	KeepOutput       = Command{name: "keep-output", function: "admin.KeepOutput"}
 	Resync           = Command{name: "resync", function: "admin.Resync"}
 	Detach           = Command{name: "detach", function: "admin.Detach"}
 	Repair           = Command{name: "repair", function: "admin.Repair"}

@@ -33,6 +33,8 @@ var (
 
 	From = Flag{name: "--from", field: "VerifyOptions.From"}
 
+	NoDelete = Flag{name: "--no-delete", field: "KeepOptions.NoDelete"}
+
 	Name       = Flag{name: "--name", field: "SavepointOptions.Name"}
 	AnySinks   = Flag{name: "--any-sinks", field: "RestoreOptions.AnySinks"}
 	OtherStore = Flag{name: "--other-store", field: "RestoreOptions.OtherStore"}

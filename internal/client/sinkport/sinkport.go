@@ -93,3 +93,21 @@ type Readable interface {
 	// IsEmpty reports whether the destination of a claimed sink is known to have no rows.
 	IsEmpty(ctx context.Context) (bool, error)
 }
+
+// Replacer is a sink that upserts, and can replace all rows of its destination.
+type Replacer interface {
+	// Replace is sink.Table.Refill for records as the sink gets them in a batch. It is atomic.
+	Replace(ctx context.Context, r sink.Refill) error
+}
+
+// Log is a sink that appends keyed records, and can read them back.
+type Log interface {
+	// LastKeys returns the keys that the last output of a claimed sink has written to its default topic or to one of
+	// topics. It may add keys of earlier outputs. If it returns none, the destination no longer shows that output.
+	LastKeys(ctx context.Context, topics []string) (map[LogKey]bool, error)
+	// KeyOf returns the key under which a record is written.
+	KeyOf(r *sink.Record) LogKey
+}
+
+// LogKey identifies a row in a Log.
+type LogKey struct{ Topic, Key string }
