@@ -21,6 +21,9 @@ type Env struct {
 	// has fetched from others remain unplanned.
 	Aligned bool
 	Dir     string // base of relative paths; empty: the working directory
+	// EventTime is set if the source has a watermark. Its emitter should then offer a new partition before it plans any
+	// record that was written after the partition was created. Otherwise the partition's first records can be late.
+	EventTime bool
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.
 	Upsert bool

@@ -156,5 +156,8 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 		return c.Overrides.Sources(s.ID)
 	}
 	aligned := slices.ContainsFunc(c.Plan.Transactions, func(t *plan.Transactions) bool { return t.Commits == s.ID || t.Sources[s.ID] != nil })
-	return s.Open(plan.Env{Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)), Aligned: aligned})
+	return s.Open(plan.Env{
+		Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)),
+		Aligned: aligned, EventTime: s.Time != nil,
+	})
 }
