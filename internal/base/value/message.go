@@ -56,3 +56,7 @@ func (w *wire) protobuf() {
 		return rest, storeMessage(v, s)
 	}
 }
+
+// HasMarshaler reports whether t has methods with which a Wire can encode it. They take precedence over the canonical
+// form of the messages within t.
+func HasMarshaler(t reflect.Type) bool { return marshaled(new(wire), t) }
