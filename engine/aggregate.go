@@ -404,6 +404,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	out := Stream[Total[K, R]]{n: &node[Total[K, R]]{}, flow: flow{p: p, sources: g.s.sources}}
 	step := ""
 	out.trail = g.s.trail.downstream(&step)
+	out.trail.id = stepID{plan.VersionOfStep, name}
 	if err := a.Err(); err != nil {
 		p.errorf("batch aggregate %s: %w", name, err)
 	}

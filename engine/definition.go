@@ -23,6 +23,9 @@ type trail struct {
 
 	state     string // the state that the operator reads
 	updatesOf string // the state whose Updates start here
+
+	id         stepID // the step whose version applies here; zero if there is none
+	storedRows bool   // an updating stream starts here, at the rows of state
 }
 
 // downstream returns the trail of a stream that an operator derives from t.
@@ -106,6 +109,7 @@ func (p *Pipeline) define(t *trail, name string, last ...string) {
 	for i := range paths {
 		paths[i].Steps = append(slices.Clip(paths[i].Steps), last...)
 	}
+	p.lineages[len(p.defined)] = t
 	p.defined = append(p.defined, plan.StateDefinition{Schema: state.Schema{Name: name}, Paths: paths, Tables: tables, Joins: t.joins()})
 }
 
@@ -128,6 +132,7 @@ func (p *Pipeline) roles() plan.Roles {
 // report what has changed.
 func (p *Pipeline) definition() *plan.Definition {
 	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
+	p.defineVersions(d.Roles)
 	for _, s := range p.sources {
 		part := plan.Part{Name: s.plan.ID, Settings: []plan.Setting{
 			{Name: "input", Value: s.desc, Items: s.inputs},
@@ -145,7 +150,7 @@ func (p *Pipeline) definition() *plan.Definition {
 		}
 		if t := s.plan.Time; t != nil {
 			part.Settings = append(part.Settings,
-				plan.Setting{Name: "time", Value: "a function"},
+				plan.Setting{Name: "time", Value: "a function" + s.timeVersion},
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
 				plan.Setting{Name: "idle", Value: or(t.Idle, plan.DefaultIdle).String(), Policy: true},
 				plan.Setting{Name: "future", Value: or(t.Future, plan.DefaultFuture).String(), Policy: true})

@@ -72,6 +72,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 	step := "persist " + name
 	out := Stream[U]{n: &node[U]{}, flow: flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
 	out.trail.state = name
+	out.trail.id = stepID{plan.VersionOfState, name}
 	if p.hasStage(name) {
 		p.errorf("state %s: a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}

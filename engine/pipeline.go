@@ -68,6 +68,9 @@ type Pipeline struct {
 	bySlots    []string             // see DeliveredBySlots
 	steps      int
 
+	versions map[stepID]string // see Stream.Version
+	lineages map[int]*trail    // by the index in defined
+
 	pure       bool // see PureFunctions
 	retractors []*retractor
 	oldRows    map[*plan.Exchange][]oldRowFunc
@@ -88,6 +91,8 @@ type sourceDef struct {
 	desc   string
 	decode string
 	inputs []string // the individual inputs that desc lists
+
+	timeVersion string // ends the description of its event time; empty if that has no version
 
 	skipTombstones bool
 	agesRows       bool                   // an operator compares its watermark with the times of stored rows
@@ -185,6 +190,8 @@ func WithLedger(l Ledger) PipelineOption {
 // and "_", at most 64 characters in all.
 func New(name string, opts ...PipelineOption) *Pipeline {
 	p := &Pipeline{name: name, states: plan.Roles{}, names: map[string]bool{}, timed: map[*plan.State][]*sourceDef{}, placed: map[*plan.Persist]int{}}
+	p.versions = map[stepID]string{}
+	p.lineages = map[int]*trail{}
 	p.checkName("pipeline", name)
 	if names.Reserved(name) {
 		p.errorf("pipeline name %q: it is reserved for the directory of savepoints", name)

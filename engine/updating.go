@@ -112,6 +112,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		rows.Emit |= plan.EmitCloses
 	}
 	s.stage(step)
+	out.trail.storedRows = true
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
 	s.p.report.updating(s.name, columnNames(rows.Schema.Key))

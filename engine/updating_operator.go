@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/protobytes"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
@@ -181,6 +182,7 @@ func (o *operator) defineStates() {
 	for _, s := range append(all, o.e.OwnState(), o.e.IndexState()) {
 		if s != nil {
 			d := plan.StateDefinition{Schema: state.Schema{Name: s.Schema.Name}, Paths: paths}
+			o.p.lineages[len(o.p.defined)] = o.trail
 			o.p.defined = append(o.p.defined, d)
 			o.trail = &trail{from: []*trail{o.trail}, join: &s.Schema}
 		}
@@ -198,6 +200,7 @@ func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 // outputOf returns the stream after an operator, which has no event time.
 func outputOf[R any](o *operator) Stream[R] {
 	n := &node[R]{stepName: stepName{step: o.name, kind: "operator"}}
+	o.trail.id = stepID{plan.VersionOfState, o.name}
 	return Stream[R]{n: n, flow: flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}}
 }
 
@@ -322,6 +325,9 @@ func storedColumns[T any](name string) []state.Column {
 func appendColumns(dst []state.Column, name string, t reflect.Type, outer []reflect.Type) []state.Column {
 	if mem.KindOf(t) != mem.None || slices.Contains(outer, t) {
 		return append(dst, state.Column{Name: name, Type: scalarName(t)})
+	}
+	if protobytes.IsMessage(t) && !slices.ContainsFunc(append(outer, t), value.HasMarshaler) {
+		return append(dst, state.Column{Name: name, Type: "protobuf"})
 	}
 	outer = append(outer, t)
 	switch t.Kind() {

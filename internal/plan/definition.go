@@ -14,7 +14,7 @@ import (
 
 // Definition describes what determines a pipeline's results, part by part. The store keeps it as JSON, so that package
 // plandiff can say how a changed pipeline differs and which states that invalidates. It covers only what the pipeline
-// declares: a change inside a Go function is invisible.
+// declares: a change inside a Go function is invisible, unless its step declares a version.
 type Definition struct {
 	// Sources are sorted by name.
 	Sources []Part `json:"sources"`
@@ -201,6 +201,8 @@ type StateDefinition struct {
 	// Joins names the states in which rows wait before they reach this one, such as those of joins. Their order does
 	// not depend on their names.
 	Joins []string `json:"joins,omitempty"`
+	// Versions are those of the steps in Go that its rows depend on, sorted by subject.
+	Versions []StepVersion `json:"versions,omitempty"`
 	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
 	// schema does not, such as a mean of integers from a mean of floats.
 	Cells []byte `json:"cells,omitempty"`

@@ -267,6 +267,7 @@ func (r *resolver) renames() error {
 		}
 		sorting.Stable(paths, func(a, b plan.Path) int { return strings.Compare(a.Source, b.Source) })
 		w.States[i].Paths = paths
+		w.States[i].Versions = r.renamedVersions(w.States[i].Versions)
 	}
 	clear(taken)
 	for _, old := range slices.Sorted(maps.Keys(r.d.Rename)) {

@@ -53,6 +53,8 @@ type Difference struct {
 	Order []int
 	// Sink names the sink in SQL whose rows the state holds. Messages name that instead.
 	Sink string
+	// KeepsRetractions says that the state can still compute the retractions of its rows if the difference is accepted.
+	KeepsRetractions bool
 }
 
 // Subject names what differs, with its kind.
@@ -229,6 +231,7 @@ func (c *comparison) states() {
 			c.schema(w, i)
 			c.retraction(name)
 			c.paths(w, i)
+			c.versions(w, i)
 		}
 	}
 }

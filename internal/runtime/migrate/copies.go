@@ -112,7 +112,8 @@ func (p *copyPlanner) disturbs(c plan.Copy) bool {
 	owner := p.r.Roles.Owner(c.Schema.Name)
 	ofOwner := func(name string) bool { return p.r.Roles.Owner(name) == owner }
 	accepted := func(s plandiff.Step) bool {
-		return s.Action == plandiff.ActionAccept && (ofOwner(s.Name) || slices.ContainsFunc(s.Difference.States, ofOwner))
+		return s.Action == plandiff.ActionAccept && !s.Difference.KeepsRetractions &&
+			(ofOwner(s.Name) || slices.ContainsFunc(s.Difference.States, ofOwner))
 	}
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {

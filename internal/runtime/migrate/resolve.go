@@ -247,6 +247,7 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if r.refusal != nil {
 		return r, nil
 	}
+	r.resendVersioned()
 	if err := c.MigrateFailures(ctx, db, r.Resolution, r.decisions); err != nil {
 		return nil, err
 	}
