@@ -38,6 +38,7 @@ const (
 	pebble     = "github.com/cockroachdb/pebble"
 	compress   = "github.com/klauspost/compress"
 	prometheus = "github.com/prometheus/client_golang"
+	protobuf   = "google.golang.org/protobuf" // Pebble and Prometheus link it anyway
 	exprLang   = "github.com/expr-lang/expr"
 )
 
@@ -101,8 +102,8 @@ var light = map[string][]string{
 	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "state": nil, "txstate": nil, "window": nil,
 
 	"emitter/file": {compress, "github.com/fsnotify", "github.com/pierrec/lz4"},
-	"engine":       {pebble, compress, prometheus},
-	"cli":          {pebble, compress, prometheus, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
+	"engine":       {pebble, compress, prometheus, protobuf},
+	"cli":          {pebble, compress, prometheus, protobuf, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
 }
 
 // impure are the packages of the standard library that a pure state machine has no use for.
