@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -14,8 +16,11 @@ import (
 // first. combine must be associative, because values are combined within a partition, then across partitions, then with
 // the state. Both functions must depend only on their arguments. A struct A has one column per field, named as for any
 // value type. Any other A has one column, called name.
+//
+// If combine panics, its second argument is a bad record, and the first stays as it was. That argument can stand for all
+// of a key's records in one partition and batch, so check single values in lift.
 func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggregation[T] {
-	c := &combiner[T, A]{name: name, lift: lift, combine: combine}
+	c := &combiner[T, A]{name: name, lift: lift, combine: combine, mutable: isMutable(reflect.TypeFor[A]())}
 	c.row, c.err = value.RowOf[A](scalarName[A](name)...)
 	return c
 }
@@ -47,6 +52,7 @@ type combiner[T, A any] struct {
 	err     error
 	lift    func(T) A
 	combine func(A, A) A
+	mutable bool // combine can change its arguments in place
 }
 
 func (c *combiner[T, A]) Columns() []state.Column { return columnsOf(c.row, "combine") }
@@ -84,7 +90,8 @@ func guard(name string, f func()) (err error) {
 			if !ok {
 				cause = fmt.Errorf("%v", r)
 			}
-			err = batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, fmt.Errorf("its function panicked: %w", cause),
+			cause = fmt.Errorf("its function panicked: %w%s", cause, usercode.PanicSite())
+			err = batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, cause,
 				"fix the function; nothing of this batch was applied")
 		}
 	}()
@@ -142,6 +149,9 @@ type combineTable[T, A any] struct {
 	c     *combiner[T, A]
 	slots []combined[A]
 	saved combined[A]
+
+	logs        []undoLog[T] // by slot; empty unless A is mutable and Save is called
+	savedValues int          // the length of the saved slot's log
 }
 
 type combined[A any] struct {
@@ -152,6 +162,8 @@ type combined[A any] struct {
 func (t *combineTable[T, A]) Reset() {
 	clear(t.slots)
 	t.slots = t.slots[:0]
+	clear(t.logs)
+	t.logs = t.logs[:0]
 }
 
 func (t *combineTable[T, A]) New() int {
@@ -160,17 +172,20 @@ func (t *combineTable[T, A]) New() int {
 }
 
 func (t *combineTable[T, A]) Add(slot int, v T) error {
-	s := &t.slots[slot]
+	t.add(&t.slots[slot], v)
+	if slot < len(t.logs) {
+		t.logs[slot].values = append(t.logs[slot].values, v)
+	}
+	return nil
+}
+
+func (t *combineTable[T, A]) add(s *combined[A], v T) {
 	a := t.c.lift(v)
 	if s.has {
 		a = t.c.combine(s.a, a)
 	}
 	s.a, s.has = a, true
-	return nil
 }
-
-func (t *combineTable[T, A]) Save(slot int)    { t.saved = t.slots[slot] }
-func (t *combineTable[T, A]) Restore(slot int) { t.slots[slot] = t.saved }
 
 func (t *combineTable[T, A]) Append(dst []byte, slot int) []byte {
 	dst, err := appendCustom(dst, t.c.name, t.c.row, t.slots[slot].a)
@@ -183,6 +198,9 @@ func (t *combineTable[T, A]) Append(dst []byte, slot int) []byte {
 // Reduce returns a custom aggregate that processes values one at a time, ordered by batch, source partition and offset.
 // A key starts with its first value, and f combines the current result with each further value. f need not be
 // associative, so there is no pre-aggregation: all values of a batch are sent to the state.
+//
+// If f panics, or returns a result that cannot be stored, the value is a bad record. The result stays as it was, even if f
+// has already changed a map or a slice in it.
 func Reduce[T any](name string, f func(acc, v T) T) Aggregation[T] {
 	return newFolder(name, "reduce", func(acc *T, has bool, v T) {
 		if !has {
@@ -248,23 +266,33 @@ func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 			err = errors.New("other aggregates follow it")
 		}
 	}
-	for has := old != nil; err == nil && len(items) > 0; has = true {
-		var b []byte
-		if b, items, err = readSized(items); err != nil {
-			break
-		}
-		var v T
-		if v, err = f.items.Decode(b); err != nil {
-			break
-		}
-		if err := guard(f.name, func() { f.step(&acc, has, v) }); err != nil {
-			return dst, err
+	if err == nil {
+		if panicked := guard(f.name, func() { err = f.fold(&acc, old != nil, items) }); panicked != nil {
+			return dst, panicked
 		}
 	}
 	if err != nil {
 		return dst, damaged([]string{f.name}, 0, err)
 	}
 	return appendCustom(dst, f.name, f.row, acc)
+}
+
+// fold applies encoded values to acc. has is false for a new key.
+func (f *folder[T, A]) fold(acc *A, has bool, items []byte) error {
+	var v, zero T
+	for ; len(items) > 0; has = true {
+		encoded, rest, err := readSized(items)
+		if err != nil {
+			return err
+		}
+		v = zero
+		if err := f.items.DecodeInto(encoded, &v); err != nil {
+			return err
+		}
+		f.step(acc, has, v)
+		items = rest
+	}
+	return nil
 }
 
 // foldTable keeps the encoded values of each slot.
@@ -307,5 +335,5 @@ func (t *foldTable[T, A]) Restore(slot int) { t.slots[slot] = t.saved }
 
 func (t *foldTable[T, A]) Append(dst []byte, slot int) []byte {
 	s := &t.slots[slot]
-	return append(binary.AppendUvarint(append(dst, byte(tagList)), s.n), s.items...)
+	return appendValues(dst, s.n, s.items)
 }

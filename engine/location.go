@@ -1,68 +1,9 @@
 package engine
 
-import (
-	"fmt"
-	"path"
-	"runtime"
-	"slices"
-	"strings"
-)
-
-// moduleDir is the directory of this module as stack frames spell it, which depends on how the program was built.
-var moduleDir = func() string {
-	_, file, _, _ := runtime.Caller(0)
-	return path.Dir(path.Dir(file))
-}()
-
-// callers returns the calling goroutine's innermost stack frames.
-func callers() (all []runtime.Frame) {
-	var pcs [64]uintptr
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
-	for more := true; more; {
-		var f runtime.Frame
-		f, more = frames.Next()
-		all = append(all, f)
-	}
-	return all
-}
-
-// inEngine reports whether a frame belongs to the code that calls the user's functions, or that the user calls.
-func inEngine(f runtime.Frame) bool {
-	dir := path.Dir(f.File)
-	return (dir == moduleDir+"/engine" || dir == moduleDir+"/agg") && !strings.HasSuffix(f.File, "_test.go")
-}
-
-// position names a frame's file without its directory, so that it is the same on every machine.
-func position(f runtime.Frame) string { return fmt.Sprintf("%s:%d", path.Base(f.File), f.Line) }
+import "github.com/tridentd/tridentd/internal/base/usercode"
 
 // callSite returns " (at FILE:LINE)" for the user's call into this package.
-func callSite() string {
-	frames := callers()
-	i := slices.IndexFunc(frames, func(f runtime.Frame) bool { return !inEngine(f) })
-	if i < 0 {
-		return ""
-	}
-	return " (at " + position(frames[i]) + ")"
-}
+func callSite() string { return usercode.CallSite() }
 
-// panicSite returns the file and line at which the current panic began. If that is in code that the user's function
-// called, it adds the line of that call. It returns "" if no user code is involved. It must be called by a deferred
-// function.
-func panicSite() string {
-	frames := callers()
-	frames = frames[slices.IndexFunc(frames, func(f runtime.Frame) bool { return f.Function == "runtime.gopanic" })+1:]
-	frames = slices.DeleteFunc(frames, func(f runtime.Frame) bool {
-		return strings.HasPrefix(f.Function, "runtime.") || strings.HasPrefix(f.Function, "internal/runtime/")
-	})
-	end := slices.IndexFunc(frames, inEngine)
-	if end < 0 {
-		end = len(frames)
-	}
-	switch end {
-	case 0:
-		return ""
-	case 1:
-		return " (at " + position(frames[0]) + ")"
-	}
-	return " (at " + position(frames[0]) + ", called from " + position(frames[end-1]) + ")"
-}
+// panicSite returns " (at FILE:LINE)" for the current panic. It must be called by a deferred function.
+func panicSite() string { return usercode.PanicSite() }

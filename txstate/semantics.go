@@ -26,9 +26,11 @@ const (
 	Semantics5 Semantics = 5
 	// Semantics6 includes the corrections that docs/internals/format.md lists for version 6.
 	Semantics6 Semantics = 6
+	// Semantics7 includes the corrections that docs/internals/format.md lists for version 7.
+	Semantics7 Semantics = 7
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics6
+	CurrentSemantics = Semantics7
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.

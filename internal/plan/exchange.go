@@ -9,6 +9,8 @@ type Exchange struct {
 	Name string
 	// Kind says what happens to the deltas.
 	Kind ExchangeKind
+	// Custom is set if the deltas are those of an agg.Combine, agg.Reduce or agg.Fold.
+	Custom CustomAggregate
 
 	// Next creates a task of the next stage. It is nil if nothing reads the exchange's rows.
 	Next func() StageTask

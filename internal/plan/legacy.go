@@ -78,6 +78,13 @@ type Legacy struct {
 	ForgetsSnapshots bool
 	// IgnoresPartitionColumns reads no column from the directories NAME=VALUE in the path of a file.
 	IgnoresPartitionColumns bool
+
+	// Behaviours of versions 1 to 6.
+
+	// KeepsFailedCalls keeps what the function of an agg.Combine has changed in place before it panicked. Under a TTL in
+	// event time, it lets a value on which an aggregate's function fails connect the values before and after it, and
+	// folds only the values that the row covers at the end of the batch.
+	KeepsFailedCalls bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -115,6 +122,9 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.MergesServers = true
 		l.ForgetsSnapshots = true
 		l.IgnoresPartitionColumns = true
+	}
+	if Predates(version, txstate.Semantics7) {
+		l.KeepsFailedCalls = true
 	}
 	return l
 }

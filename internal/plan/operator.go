@@ -50,6 +50,8 @@ type KeyContext struct {
 	Key []byte
 	// OnBad is the policy for a row on which a user's function fails.
 	OnBad OnBad
+	// StepPolicies lists the steps that override OnBad.
+	StepPolicies StepPolicies
 	// Now is the operator's current time in nanoseconds: the watermark or the batch timestamp, as the Clock of
 	// Process.State says. Timers up to it are due. It is txstate.NoTime while there is no watermark.
 	Now int64

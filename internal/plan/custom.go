@@ -1,0 +1,16 @@
+package plan
+
+// CustomAggregate is an aggregate that calls a user's functions when it applies deltas. The deltas name the records of
+// their values, so that a value on which a function fails can be rejected. Package custom implements it.
+type CustomAggregate interface {
+	// NewApplier creates an Applier for one goroutine.
+	NewApplier() Applier
+}
+
+// Applier replaces Fold.Merge and State.Update for a CustomAggregate.
+type Applier interface {
+	// Apply returns the value of c.Key after its concatenated deltas, or nil if it has rejected all their values. old is
+	// nil if the key is absent. digested stands for the change in the state's digest. Both results are valid until the
+	// next call. Of the context, it needs only Batch, Key, OnBad, StepPolicies, Meter and Reject.
+	Apply(c *KeyContext, old, deltas []byte) (value, digested []byte, err error)
+}
