@@ -71,7 +71,7 @@ func (d Database) connect(ctx context.Context, p purpose) (*conn, error) {
 		cfg.RuntimeParams["replication"] = "database"
 	}
 	cfg.ValidateConnect = requirePrimary
-	pg, err := pgconn.ConnectConfig(ctx, cfg)
+	pg, err := sqldb.ConnectPostgres(ctx, d.URL, d.PasswordFile, cfg)
 	if err != nil {
 		return nil, connectFailure(cfg, err)
 	}

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -34,7 +32,7 @@ func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _
 		return s, err
 	}
 	cfg.ValidateConnect = requirePrimary
-	pg, err := pgconn.ConnectConfig(ctx, cfg)
+	pg, err := sqldb.ConnectPostgres(ctx, d.URL, d.PasswordFile, cfg)
 	if err != nil {
 		return s, failure("connect", err)
 	}

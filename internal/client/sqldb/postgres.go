@@ -27,7 +27,7 @@ const connectTimeout = 10 * time.Second
 // OpenPostgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection
 // string (host=… user=…). It does not connect. The password comes from passwordFile, which is reread for each
 // connection. If passwordFile is empty, it comes from the URL, PGPASSWORD or ~/.pgpass. Of several hosts it picks the
-// primary, unless the URL has target_session_attrs.
+// primary, unless the URL has target_session_attrs. Connections are closed when their server stops answering.
 func OpenPostgres(url, passwordFile string) (*DB, error) {
 	cfg, err := ParsePostgres(url, passwordFile)
 	if err != nil {
@@ -41,28 +41,25 @@ func OpenPostgres(url, passwordFile string) (*DB, error) {
 	if cfg.RuntimeParams["application_name"] == "" {
 		cfg.RuntimeParams["application_name"] = "tridentd"
 	}
-	if cfg.ValidateConnect == nil && HasSeveralHosts(&cfg.Config) {
-		cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	if passwordFile != "" {
+		if _, err := readPassword(passwordFile); err != nil {
+			return nil, err
+		}
 	}
-	onReuse := stdlib.OptionResetSession(leaveStandby)
-	if passwordFile == "" {
-		return &DB{DB: stdlib.OpenDB(*cfg, onReuse), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
-	}
-	if _, err := readPassword(passwordFile); err != nil {
-		return nil, err
-	}
-	withPassword := stdlib.OptionBeforeConnect(func(_ context.Context, c *pgx.ConnConfig) (err error) {
-		c.Password, err = readPassword(passwordFile)
+	beforeConnect := func(ctx context.Context, c *pgx.ConnConfig) (err error) {
+		monitorConnection(ctx, url, passwordFile, &c.Config)
+		if passwordFile != "" {
+			c.Password, err = readPassword(passwordFile)
+		}
 		return err
-	})
-	return &DB{DB: stdlib.OpenDB(*cfg, onReuse, withPassword), Dialect: Postgres{}, Place: PostgresPlace(cfg)}, nil
+	}
+	pool := stdlib.OpenDB(*cfg, stdlib.OptionResetSession(leaveStandby), stdlib.OptionBeforeConnect(beforeConnect))
+	place := strings.Join(hostNames(&cfg.Config), ",") + "/" + cfg.Database
+	return &DB{DB: pool, Dialect: Postgres{}, Place: place}, nil
 }
 
 // HasSeveralHosts reports whether a URL lists more than one server.
-func HasSeveralHosts(cfg *pgconn.Config) bool {
-	isOther := func(f *pgconn.FallbackConfig) bool { return f.Host != cfg.Host || f.Port != cfg.Port }
-	return slices.ContainsFunc(cfg.Fallbacks, isOther)
-}
+func HasSeveralHosts(cfg *pgconn.Config) bool { return len(hostNames(cfg)) > 1 }
 
 // leaveStandby keeps a pool from reusing a connection to a standby. After a failover, a name can lead to the former
 // primary for a while.
@@ -92,7 +89,7 @@ func ParsePostgres(url, passwordFile string) (*pgx.ConnConfig, error) {
 	return cfg, nil
 }
 
-// PostgresSession returns the configuration of one connection that is not pooled. It reads the password's file.
+// PostgresSession returns the configuration for ConnectPostgres. It reads the password's file.
 func PostgresSession(url, passwordFile string) (*pgconn.Config, error) {
 	cfg, err := ParsePostgres(url, passwordFile)
 	if err != nil {
