@@ -93,7 +93,7 @@ func (e *Lease) state() (tenancy, error) {
 		if cause := e.lock.conn.Err(); cause != nil {
 			err = fmt.Errorf("%w: %w (%s)", err, failure(cause).Err, batch.CodeOf(cause))
 		}
-		err = e.lose(err)
+		err = e.lose(lapseError{err})
 	}
 	if err != nil {
 		return expired, err
@@ -247,7 +247,7 @@ func (e *Lease) sameSession() bool {
 	if s.ID == e.session || s.ID == 0 {
 		return true
 	}
-	e.lose(errors.New("the session in which it was taken has ended")) //nolint:errcheck // Err returns it
+	e.lose(lapseError{errors.New("the session in which it was taken has ended")}) //nolint:errcheck // Err returns it
 	return false
 }
 
@@ -264,6 +264,14 @@ func (e *Lease) watch() <-chan zk.Event {
 	}
 	return gone
 }
+
+// lapseError is the cause of a loss that is due to time alone, so that the lock may still be free.
+type lapseError struct{ error }
+
+func (e lapseError) Unwrap() error { return e.error }
+
+// Lapsed makes the supervisor request the lock again.
+func (lapseError) Lapsed() bool { return true }
 
 // lose marks the lock as lost, and returns the lease's error. Only the first cause is kept.
 func (e *Lease) lose(cause error) error {

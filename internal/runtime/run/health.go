@@ -81,10 +81,10 @@ func (h *health) setClosing(err error) {
 }
 
 // stepDown forgets a term that has lost its lock, except for the failure counts of its mirrors.
-func (h *health) stepDown() {
+func (h *health) stepDown(role Role) {
 	before := h.get()
 	left := addFailures(before.left, before.term.get().mirrors.status())
-	h.update(func(c *condition) { *c = condition{role: Standby, lock: c.lock, left: left} })
+	h.update(func(c *condition) { *c = condition{role: role, lock: c.lock, left: left} })
 }
 
 // end records the result of the run.

@@ -31,7 +31,8 @@ func errNoLock(pipeline string) error {
 	return e
 }
 
-// underLock runs one term for each lease on the pipeline's lock. Without Config.Standby it stops after the first.
+// underLock runs one term for each lease on the pipeline's lock. Without Config.Standby it never waits for another
+// process.
 //
 // A leader takes the lock, then the data directory, then claims its epoch in the store and under the lock. It closes
 // the store before it releases the lock, so that the next leader finds the directory free.
@@ -68,8 +69,10 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.release(ctx, lease.Release)
 		lost := err != nil && batch.CodeOf(err) == batch.CodeLockLost
 		switch {
-		case !lost || !s.cfg.Standby:
+		case !lost:
 			return err
+		case !s.cfg.Standby:
+			return s.continueAfterLapses(ctx, lock, lease, err)
 		case isClosed(s.shutdown.requested.c):
 			// Losing the lock is not an error for a standby at any other time, so it is not one during a stop. The next
 			// leader repeats the batches that were dropped.
@@ -86,7 +89,7 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		}
 		s.store.standBy()
 		s.paused.Store(false) // a standby refuses the command resume, so the pause must end here
-		s.health.stepDown()
+		s.health.stepDown(Standby)
 	}
 }
 
@@ -97,12 +100,17 @@ func (s *Supervisor) newLock() (txstate.Lock, error) {
 	return s.cfg.Plan.NewLock()(plan.Env{Logger: s.log})
 }
 
-// takeStore opens the store under the lease, unless Start has. It waits for the previous leader to leave the data
-// directory, which a paused process does only when it resumes. It returns false and no error if the run drains first.
+// takeStore opens the store under the lease, unless Start has.
 func (s *Supervisor) takeStore(ctx context.Context, lease txstate.Lease) (ok bool, err error) {
 	if !s.OpensLate() {
 		return true, nil
 	}
+	return s.awaitStore(ctx, lease)
+}
+
+// awaitStore opens the store under the lease. It waits for the previous leader to leave the data directory, which a
+// paused process does only when it resumes. It returns false and no error if the run drains first.
+func (s *Supervisor) awaitStore(ctx context.Context, lease txstate.Lease) (ok bool, err error) {
 	ctx, cancel := s.retrier(nil).interruptible(ctx)
 	defer cancel()
 	for waiting := false; ; waiting = true {

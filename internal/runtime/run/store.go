@@ -21,6 +21,8 @@ var (
 		errors.New("this process is a standby, and has no data open"), "send the request to the leader")
 	errWorkerLoading = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("this worker has not loaded the ledger yet"), "retry in a moment")
+	errUnlocked = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("the store is closed until this process has the pipeline's lock again"), "retry when it is ready")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("the store is being opened again after a failed write"), "retry in a moment")
 	errCopied = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
@@ -55,6 +57,7 @@ type storePhase uint8
 const (
 	storeWaiting   storePhase = iota // waiting for the next term
 	storeFollowing                   // open for reads, as a copy of the journal
+	storeUnlocked                    // waiting for the next term of a process that is not a standby
 	storeInUse
 	storeCopied // reads go to a storeCopy
 	storeClosed
@@ -194,6 +197,8 @@ func (s *Store) current() (*pebblestate.DB, error) {
 		return s.db, nil
 	case s.phase == storeClosed:
 		return nil, errEnded
+	case s.phase == storeUnlocked:
+		return nil, errUnlocked
 	case s.phase == storeWaiting:
 		if s.worker {
 			return nil, errWorkerLoading
