@@ -121,14 +121,19 @@ type sinkDef struct {
 	indivisible error
 }
 
-// sinkTraits describes the sinks that may share the rows of a table.
+// sinkTraits describes the sinks that upsert.
 func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.sinks {
+		if !s.upsert {
+			continue
+		}
+		traits := plan.SinkTraits{Rows: s.rows, KeyedByRecord: true}
 		shares := func(o *sinkDef) bool { return o != s && o.table == s.table }
 		if s.table != "" && slices.ContainsFunc(p.sinks, shares) {
-			all[s.plan.Name] = plan.SinkTraits{SharedRows: s.rows, KeyedByRecord: true}
+			traits.SharedRows = s.rows
 		}
+		all[s.plan.Name] = traits
 	}
 	return all
 }

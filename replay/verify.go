@@ -73,6 +73,10 @@ type Report struct {
 	// and the states that can be queried were compared. The digests of operators' private states and of sinks, and with
 	// them the chain, were taken from the ledger.
 	Adopted int64
+	// KeptOutputs counts the compared batches for which a sink has kept the output of an earlier attempt (see
+	// admin.KeepOutput). That sink's digest was taken from the ledger. LastKeptOutput is the last of these batches.
+	KeptOutputs    int64
+	LastKeptOutput batch.Txid
 	// PrivateDiffers reports that the final states differ only in the form of operators' private rows, as they may in a
 	// store that an earlier release began.
 	PrivateDiffers bool

@@ -111,6 +111,7 @@ type LedgerSink struct {
 	Sink    string `json:"sink"`
 	Records int64  `json:"records"`
 	Digest  string `json:"digest"`
+	Kept    bool   `json:"kept,omitempty"` // the output is that of an earlier attempt: see the command keep-output
 }
 
 // LedgerRefusal is a row that the database of a sink or of an external state did not accept.
@@ -159,7 +160,7 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 		out.Statics = append(out.Statics, LedgerStatic{s.Name, s.Rows, digestText(s.Digest)})
 	}
 	for _, s := range e.Sinks {
-		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, digestText(s.Chain)})
+		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, digestText(s.Chain), s.Kept})
 	}
 	for _, r := range e.Refusals {
 		out.Refusals = append(out.Refusals, LedgerRefusal{Sink: r.Sink, State: r.State, Key: r.Key, Cause: r.Cause})

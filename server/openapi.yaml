@@ -1149,7 +1149,11 @@ components:
           items:
             type: object
             required: [sink, records, digest]
-            properties: {sink: {type: string}, records: {type: integer}, digest: {type: string}}
+            properties:
+              sink: {type: string}
+              records: {type: integer}
+              digest: {type: string}
+              kept: {type: boolean, description: The sink has kept the output of an earlier attempt.}
         refusals:
           type: array
           items:

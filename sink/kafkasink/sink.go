@@ -15,11 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // Sink writes to Kafka. See the package's documentation for what it guarantees.
 type Sink struct {
+	port
 	cfg Config
 	log hclog.Logger
 
@@ -49,6 +51,7 @@ func New(cfg Config) (*Sink, error) {
 		return nil, err
 	}
 	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
+	s.port = sinkport.New(s, abilities{s})
 	s.refresh.Go(s.keepAlive)
 	return s, nil
 }

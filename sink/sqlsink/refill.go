@@ -40,12 +40,17 @@ func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
 // Refill implements sink.Table in one transaction. It updates existing rows, so that other columns keep their values.
 // The sink needs a key.
 func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
+	return s.refillAfter(ctx, r, func(*transaction) error { return nil })
+}
+
+// refillAfter is Refill with a step that runs first, in the same transaction.
+func (s *Sink) refillAfter(ctx context.Context, r sink.Refill, first func(*transaction) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.claimed || s.out != nil {
 		return s.failure("refill", errUnclaimed)
 	}
-	err := s.in(ctx, func(tx *transaction) error { return s.refill(ctx, tx, r) })
+	err := s.in(ctx, func(tx *transaction) error { return s.refill(ctx, tx, r, first) })
 	if err != nil {
 		s.drop()
 		return s.failure("refill", err)
@@ -54,11 +59,14 @@ func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
 	return nil
 }
 
-func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill) error {
+func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, first func(*transaction) error) error {
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 		return err
 	}
 	if err := s.allowLongStatements(ctx, tx); err != nil {
+		return err
+	}
+	if err := first(tx); err != nil {
 		return err
 	}
 	exec := func(statement string, args ...any) error {

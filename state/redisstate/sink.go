@@ -84,7 +84,7 @@ func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	}
 	t.ours = true // entries that are there before the first batch stay, like the rows of a table
 	s := &hashSink{Sink: t, t: t}
-	s.Port = sinkport.New(s, rekeyer{h, t})
+	s.Port = sinkport.New(s, abilities{h, t})
 	return s, nil
 }
 
@@ -100,13 +100,30 @@ type hashSink struct {
 	t *table
 }
 
-type rekeyer struct {
+// abilities has the methods of a hashSink that only the runtime calls.
+type abilities struct {
 	hash Hash
 	t    *table
 }
 
+// Replace implements sinkport.Replacer.
+func (r abilities) Replace(ctx context.Context, refill sink.Refill) error {
+	rows := refill.Rows
+	refill.Rows = func(yield func(*sink.Record, error) bool) {
+		for row, err := range rows {
+			if err == nil {
+				row = &sink.Record{Key: row.Value, Value: row.Value} // the value has the key's columns too
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	}
+	return r.t.Refill(ctx, refill)
+}
+
 // Rekey implements sinkport.Rekeyer.
-func (r rekeyer) Rekey(former sinkport.Form, migration batch.Txid) {
+func (r abilities) Rekey(former sinkport.Form, migration batch.Txid) {
 	r.hash.Key = former.Key
 	r.t.formerKeys = newReader(r.hash.schema("").Key)
 	for i, name := range former.Key {

@@ -90,7 +90,9 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.Decl.Sinks {
 		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
-		all[s.Name] = plan.SinkTraits{Destination: s.Destination(), SharedRows: p.sharedRows(s), OnServer: onServer}
+		all[s.Name] = plan.SinkTraits{
+			Destination: s.Destination(), Rows: p.upsertedRows(s), SharedRows: p.sharedRows(s), OnServer: onServer,
+		}
 	}
 	return all
 }
@@ -107,6 +109,14 @@ func (p *Pipeline) sharedRows(s *decl.Sink) string {
 	}
 	table := tableOf(s)
 	if table == "" || !slices.ContainsFunc(p.Decl.Sinks, func(o *decl.Sink) bool { return o != s && tableOf(o) == table }) {
+		return ""
+	}
+	return p.upsertedRows(s)
+}
+
+// upsertedRows returns the name of the state that holds the rows of s, or "" if s does not upsert.
+func (p *Pipeline) upsertedRows(s *decl.Sink) string {
+	if s.Deletes == nil {
 		return ""
 	}
 	for _, op := range p.Binder.Written.Operators {

@@ -131,7 +131,7 @@ func (p Program) root(a *app) *cobra.Command {
 		a.offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), a.offline(a.remote(a.reads(ledgerCommand(a)))),
 		a.remote(a.reads(lagCommand(a))), a.offline(a.remote(a.reads(explainCommand(a)))),
 		a.offline(a.reads(replayCommand(a))), a.offline(a.remote(a.reads(diffCommand(a)))),
-		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), repairCommand(a),
+		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), a.changes(keepOutputCommand(a)), repairCommand(a),
 		a.remote(resyncCommand(a)), detachCommand(a), a.remote(reclaimCommand(a)),
 		savepointCommand(a), offsetsCommand(a), stateCommand(a),
 		a.remote(deadLettersCommand(a), "reinject"), transactionsCommand(a),

@@ -261,6 +261,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	for _, s := range e.Sinks {
 		put("sink", "%s: %d records, digest %s (of these and all before)", s.Sink, s.Records, s.Digest)
+		if s.Kept {
+			put("kept", "sink %s has the output of an earlier attempt", s.Sink)
+		}
 	}
 	for _, name := range e.HeldSinks {
 		put("held sink", "%s", name)

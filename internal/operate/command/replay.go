@@ -168,6 +168,9 @@ func replayLine(rep replay.Report) string {
 	} else if rep.PrivateDiffers {
 		except = append(except, "the layout of operators' private rows, which an earlier release wrote")
 	}
+	if rep.KeptOutputs > 0 {
+		except = append(except, "the output that sinks have kept")
+	}
 	if len(except) > 0 {
 		how = "except for " + strings.Join(except, " and ")
 	}
@@ -181,6 +184,14 @@ func replayLine(rep replay.Report) string {
 		line += fmt.Sprintf("\n%s batches were recorded with operators that this release replaces: their input and the states that "+
 			"can be queried were compared, and the recorded digests of private states and sinks, and the recorded chain, were adopted",
 			humanize.Int(rep.Adopted))
+	}
+	if rep.KeptOutputs > 0 {
+		batches := fmt.Sprintf("txid %d", rep.LastKeptOutput)
+		if rep.KeptOutputs > 1 {
+			batches = fmt.Sprintf("%s batches up to %s", humanize.Int(rep.KeptOutputs), batches)
+		}
+		line += "\nin " + batches + ", sinks have kept the output of an earlier attempt (keep-output): " +
+			"their digests were adopted from the ledger, which names the sinks and the offsets"
 	}
 	return line
 }

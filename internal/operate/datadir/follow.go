@@ -42,6 +42,8 @@ func Follow(ctx context.Context, t *Target, o ReplayOptions) (total replay.Repor
 			total.Batches += rep.Batches
 			total.Records += rep.Records
 			total.Kept += rep.Kept
+			total.KeptOutputs += rep.KeptOutputs
+			total.LastKeptOutput = max(total.LastKeptOutput, rep.LastKeptOutput)
 			total.Took += rep.Took
 			total.To = rep.To
 			total.States = rep.States

@@ -57,15 +57,20 @@ func (p *Program) stateDigests(res *Result) (all []txstate.StateDigest) {
 	return all
 }
 
-// adoptedSink returns the recorded digest of a sink's output, if the batch adopts one.
+// adoptedSink returns the recorded digest of a sink's output, if the batch adopts one or the sink has kept it.
 func (j *Job) adoptedSink(name string) (_ txstate.SinkDigest, ok bool) {
-	if !j.Adopts() {
+	if j.Record == nil {
 		return txstate.SinkDigest{}, false
 	}
 	for _, s := range j.Record.Sinks {
-		if s.Sink == name {
+		if s.Sink == name && (s.Kept || j.Adopts()) {
 			return s, true
 		}
 	}
 	return txstate.SinkDigest{}, false
+}
+
+// KeepsOutput reports whether an operator has let a sink keep the output of an earlier attempt of a batch.
+func KeepsOutput(e *txstate.Entry) bool {
+	return slices.ContainsFunc(e.Sinks, func(s txstate.SinkDigest) bool { return s.Kept })
 }

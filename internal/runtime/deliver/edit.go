@@ -100,17 +100,7 @@ func (e *Edit) sample(ctx context.Context, db Store) (*sink.Output, error) {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	rows := func(yield func(StoredRow, error) bool) {
-		for row, err := range snap.Scan(ctx, stored[i].State, nil, nil) {
-			change := plan.Change{Weight: 1}
-			if err == nil {
-				change.Row, err = upsert.Settled(row.Value)
-			}
-			if !yield(StoredRow{Key: row.Key, Change: change}, err) {
-				return
-			}
-		}
-	}
+	rows := storedRows(ctx, snap, stored[i].State, upsert.Settled)
 	err = Encode(e.Plan, e.Sink, stored[i].State, rows, func(first sink.Part) bool {
 		out.Parts = []sink.Part{first}
 		return false

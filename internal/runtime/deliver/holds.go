@@ -64,7 +64,10 @@ func (c *Targets) Untouched(ctx context.Context, txid batch.Txid, res *compute.R
 }
 
 // Withdrawn says that the recorded batches have been discarded, so that new ones will have their txids.
-func (c *Targets) Withdrawn() { c.recovered = 0 }
+func (c *Targets) Withdrawn() {
+	c.recovered = 0
+	c.offered.Store(0)
+}
 
 // Recheck schedules a check of each named sink's destination, for the next batch that does not hold the sink.
 func (c *Targets) Recheck(sinks []string) {

@@ -34,6 +34,8 @@ type table struct {
 	of   *plan.ExternalState
 	// validated is the progress at which the table was last found or left. It has been validated against the ledger.
 	validated sink.Progress
+	// attempt is that of the last batch that this run has offered to the table.
+	attempt batch.Attempt
 }
 
 // openTables opens the tables and returns the highest epoch that one of them holds.
@@ -385,13 +387,12 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 		}
 		next := point{res.Job.Txid, chain}
 		switch p := t.progress; {
-		case next.is(p):
+		case next.is(p) && !t.mayHaveOtherRows(res.Job.Attempt):
 			c.cfg.Logger.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
 			t.validated = p
 			continue
 		case p.Txid == res.Job.Txid:
-			// The table has an earlier attempt of the batch, which read other ranges or came from another pipeline.
-			// That attempt never committed.
+			// The table has an earlier attempt of the batch, which never committed and may have computed other rows.
 			c.cfg.Logger.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
 			if err := c.refill(ctx, t, at); err != nil {
 				return nil, err
@@ -401,6 +402,7 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 				return nil, err
 			}
 		}
+		t.attempt = res.Job.Attempt
 		changes := *res.Changes[i] // a copy, so that a retried commit starts from the same changes
 		changes.Epoch, changes.Chain = c.epoch, chain
 		out, err := c.withDrops(ctx, res, t.of, &changes)

@@ -255,6 +255,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
 	c.failed = ""
+	c.offered.Store(uint64(res.Job.Txid))
 	if err := c.checkResumed(ctx, head, res); err != nil {
 		return err
 	}
@@ -290,14 +291,17 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 	var all []delivery
 	for i, t := range c.sinks {
 		out := res.Outputs[i]
-		if out == nil {
-			continue
-		}
-		if !t.claimed {
+		if !t.claimed && (out != nil || t.inDoubt) {
 			if err := t.claim(ctx, c.epoch); err != nil {
 				c.failed = t.name
 				return nil, err
 			}
+		}
+		if err := t.checkPublished(res.Job.Txid, out); err != nil {
+			return nil, err
+		}
+		if out == nil {
+			continue
 		}
 		out.Epoch = c.epoch
 		before := head.Given[i]
@@ -308,10 +312,6 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 		case p.Txid == out.Txid && p.Chain == out.Chain && !bySlots(out):
 			c.cfg.Logger.Info("the sink's target holds the batch already", "sink", t.name, "txid", uint64(out.Txid))
 			continue
-		case p.Txid == out.Txid:
-			return nil, t.blame(batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
-				fmt.Errorf("the target holds txid %d with different output: digest %016x, this attempt has %016x", p.Txid, p.Chain, out.Chain),
-				"start the pipeline as it was when that output was written (file, program, build), until the batch has committed; then change it"))
 		case p.Txid != before.Txid || p.Chain != before.Chain:
 			advice := phrase.Of("make sure that only one process runs the pipeline and that nothing else changes its progress, then start again")
 			if t.hasLostBatches(before) {
@@ -351,13 +351,19 @@ func withOp(op string, err error) error {
 func (c *Targets) RollBack(ctx context.Context, to compute.Head) error {
 	for _, t := range c.sinks {
 		if t.progress.Txid > to.Txid && !isDivided(t.progress) {
-			return c.cfg.Program.Located(t.blame(batch.NewError(batch.Permanent, batch.CodeSinkAhead, "",
+			return c.cfg.Program.Located(t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkAhead, "",
 				errors.New("the target holds the batch, which can't be rolled back"),
-				"run the pipeline as it is until the batch has committed")), t.progress.Txid)
+				phrase.Of("run the pipeline as it is until the batch has committed; %s", KeepRemedy))), t.progress.Txid)
 		}
 	}
+	return c.rollBackMarkersAndTables(ctx, to)
+}
+
+// rollBackMarkersAndTables takes the sinks that slots deliver, and the external states, back to the last commit.
+func (c *Targets) rollBackMarkersAndTables(ctx context.Context, to compute.Head) error {
 	for i, t := range c.sinks {
-		if t.progress.Txid > to.Txid { // slots prepare a batch only after they have delivered all earlier ones
+		// Slots prepare a batch only after they have delivered all earlier ones.
+		if t.progress.Txid > to.Txid && isDivided(t.progress) {
 			if err := t.mark(ctx, to.Given[i].Progress(c.epoch)); err != nil {
 				return err
 			}
@@ -382,7 +388,7 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 		return err
 	}
 	for _, t := range c.sinks {
-		if t.progress.Txid == txid && !t.repeats() && !isDivided(t.progress) {
+		if t.holds(txid) && !t.repeats() {
 			return phrase.AdviseAlso(e, phrase.Of("sink %s already holds the batch, so the pipeline cannot change until it "+
 				"has committed", t.name))
 		}
@@ -394,7 +400,7 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 // DeliveredTo names the sinks whose last batch is txid, as far as this run knows.
 func (c *Targets) DeliveredTo(txid batch.Txid) (names []string) {
 	for _, t := range c.sinks {
-		if t.progress.Txid == txid && !isDivided(t.progress) {
+		if t.holds(txid) {
 			names = append(names, t.name)
 		}
 	}

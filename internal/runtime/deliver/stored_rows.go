@@ -1,11 +1,13 @@
 package deliver
 
 import (
+	"context"
 	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -14,6 +16,23 @@ import (
 type StoredRow struct {
 	Key []byte
 	plan.Change
+}
+
+// storedRows yields an insert for each key in the state of a sink with upserts. rowOf takes the row from a key's value.
+func storedRows(
+	ctx context.Context, snap *pebblestate.Snapshot, state string, rowOf func(value []byte) ([]byte, error),
+) iter.Seq2[StoredRow, error] {
+	return func(yield func(StoredRow, error) bool) {
+		for row, err := range snap.Scan(ctx, state, nil, nil) {
+			change := plan.Change{Weight: 1}
+			if err == nil {
+				change.Row, err = rowOf(row.Value)
+			}
+			if !yield(StoredRow{Key: row.Key, Change: change}, err) {
+				return
+			}
+		}
+	}
 }
 
 // encodedBytes is the size of the stored rows that are encoded at once.

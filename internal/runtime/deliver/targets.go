@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -26,6 +27,8 @@ type Options struct {
 	// Abandons says that the run only abandons recorded batches and delivers nothing. It then tolerates a sink that has
 	// lost its last batches.
 	Abandons bool
+	// Gathered, if set, is a copy of a stopped cluster's store with the rows of its slots. Targets are filled from it.
+	Gathered *pebblestate.DB
 	// Refill names the external states whose tables are overwritten with the local state at the start.
 	Refill []string
 	// ApproveOverwrite, if set, is called before Fresh or Refill destroys rows that the store does not hold.
@@ -64,12 +67,27 @@ type Targets struct {
 	failed  string   // see Failed
 	// recovered is the batch that an earlier run may have begun to deliver, or 0.
 	recovered batch.Txid
+	// offered is the last batch that this run or an earlier one may have begun to deliver, or 0.
+	offered atomic.Uint64
 	// delivering is held during Deliver, which may still hang when a run that has stopped calls Settle.
 	delivering sync.Mutex
 }
 
 // New returns targets that are not open yet.
-func New(cfg Config) *Targets { return &Targets{cfg: cfg} }
+func New(cfg Config) *Targets {
+	if own := cfg.Store; cfg.Gathered != nil {
+		cfg.Store = func() Store { return gatheredStore{cfg.Gathered, own().Placement()} }
+	}
+	return &Targets{cfg: cfg}
+}
+
+// gatheredStore is Options.Gathered with the placement of the original, to which the progress of sinks refers.
+type gatheredStore struct {
+	*pebblestate.DB
+	placement pebblestate.Placement
+}
+
+func (s gatheredStore) Placement() pebblestate.Placement { return s.placement }
 
 // Open opens the targets, if the options say to deliver, and returns the highest epoch that one of them holds.
 func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
@@ -94,6 +112,7 @@ func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Sn
 	c.epoch = snap.Epoch
 	if len(snap.Recorded) > 0 {
 		c.recovered = snap.Txid + 1
+		c.offered.Store(uint64(c.recovered))
 	}
 	if err := c.approveOverwrites(ctx, snap); err != nil {
 		return err

@@ -29,9 +29,9 @@ func (t *target) connection() string {
 	return ""
 }
 
-// transactionsOf groups the deliveries of a batch. A group takes the position of its first delivery.
-func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) (all []*transaction) {
-	shared := map[string]*transaction{}
+// byConnection groups deliveries. A group takes the position of its first delivery.
+func byConnection(deliveries []delivery) (all []*transaction, shared map[string]*transaction) {
+	shared = map[string]*transaction{}
 	for _, d := range deliveries {
 		connection := d.connection()
 		tx := shared[connection]
@@ -45,9 +45,15 @@ func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) (al
 		}
 		tx.deliveries = append(tx.deliveries, d)
 	}
+	return all, shared
+}
+
+// transactionsOf groups the deliveries of a batch, and adds the output that sinks on the same connection hold already.
+func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) []*transaction {
+	all, shared := byConnection(deliveries)
 	for i, t := range c.sinks {
 		out := res.Outputs[i]
-		if out == nil || t.progress.Txid != out.Txid || isDivided(t.progress) {
+		if out == nil || !t.holds(out.Txid) {
 			continue
 		}
 		if tx := shared[t.connection()]; tx != nil {

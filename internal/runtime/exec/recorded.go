@@ -1,12 +1,16 @@
 package exec
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -15,7 +19,7 @@ import (
 )
 
 // recordCheck makes sure that a batch that is already recorded produces the recorded result, because a target may hold
-// it. The only exception is a batch of an older release whose result a correction changes.
+// it. The exceptions are a batch of an older release whose result a correction changes, and one after KeepOutput.
 type recordCheck struct {
 	*env
 	targets     *deliver.Targets
@@ -29,22 +33,35 @@ func (c *recordCheck) inheritCorrections(r *compute.Record) {
 	}
 }
 
-// compare fails if a result differs from the batch's record and no correction explains that.
+// compare fails if a result differs from the batch's record, or from what a sink has, and no exception applies.
 func (c *recordCheck) compare(res *compute.Result) error {
 	r := res.Job.Record
 	switch {
 	case r == nil:
+		return nil
+	case compute.KeepsOutput(&r.Entry):
+		res.Corrections = r.Corrected
 	case r.Foreign == nil && (c.remote == nil || res.Corrected), !res.Corrected && c.matchesRecord(res):
 		res.Corrections = r.Corrected
 	case r.Foreign == nil:
-		return verify.Disagreement("process")
+		return cmp.Or(c.targets.CheckRetry(res), adviseKeeping(verify.Disagreement("process")))
 	case !res.AcceptAsCorrected():
+		if len(r.DeliveredTo) > 0 {
+			return adviseKeeping(r.Foreign)
+		}
 		return r.Foreign
 	default:
 		c.corrections.Store(new(res.Corrections))
 		c.warnOfCorrection(res)
 	}
-	return nil
+	return c.targets.CheckRetry(res)
+}
+
+func adviseKeeping(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return phrase.AdviseAlso(e, deliver.KeepRemedy)
+	}
+	return err
 }
 
 // matchesRecord reports whether a batch that another build or plan text recorded has the recorded result.

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -17,6 +18,9 @@ type outline struct {
 	starts  map[string][]batch.Position // the first position of each joining partition, by source
 	chain   uint64                      // the digest chain of the last entry
 	records int64                       // the number of records read from Options.From on
+	// keptOutputs and lastKeptOutput are as in Report.
+	keptOutputs    int64
+	lastKeptOutput batch.Txid
 }
 
 func (o *outline) take(e *txstate.Entry, from batch.Txid) {
@@ -29,6 +33,10 @@ func (o *outline) take(e *txstate.Entry, from batch.Txid) {
 	o.chain = e.Chain
 	if e.Txid >= from {
 		o.records += e.Counts.Read
+		if compute.KeepsOutput(e) {
+			o.keptOutputs++
+			o.lastKeptOutput = e.Txid
+		}
 	}
 }
 

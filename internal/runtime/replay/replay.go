@@ -73,6 +73,8 @@ type Report struct {
 	Kept           int64
 	Reworded       int64
 	Adopted        int64
+	KeptOutputs    int64
+	LastKeptOutput batch.Txid
 	PrivateDiffers bool
 	TextDiffers    bool
 	Before         *Different
@@ -265,6 +267,8 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	rep.Kept = r.kept.Load()
 	rep.Reworded = r.reworded
 	rep.Adopted = r.adopted
+	rep.KeptOutputs = r.outline.keptOutputs
+	rep.LastKeptOutput = r.outline.lastKeptOutput
 	if before != nil {
 		r.before = r.describe(ctx, before)
 		rep.Before = r.before

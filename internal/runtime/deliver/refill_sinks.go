@@ -1,0 +1,216 @@
+package deliver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/op/upsert"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// A sink that upserts cannot keep the output of a lost attempt: the store does not know those rows, so no later batch
+// would correct or delete them. The sink gets the stored rows of the last commit instead, with that commit's progress.
+
+// refillBytes is the size above which the rows of a sink are streamed from the store.
+const refillBytes = 8 << 20
+
+// refillSinks takes the sinks k.Refilled and k.Rewritten back to head. at is the timestamp of records that have none.
+func (c *Targets) refillSinks(ctx context.Context, head compute.Head, at time.Time, k Keeping) error {
+	var rewritten []delivery
+	for i, t := range c.sinks {
+		deletes := slices.Contains(k.Refilled, t.name)
+		if !deletes && !slices.Contains(k.Rewritten, t.name) {
+			continue
+		}
+		like := sink.Output{Txid: head.Given[i].Txid, Epoch: c.epoch, Chain: head.Given[i].Chain, Time: at}
+		out, err := withRecords(like, c.writtenRows(ctx, c.cfg.Plan.Sinks[i]), refillBytes, nil)
+		if err != nil {
+			return t.blame(err)
+		}
+		d := delivery{target: t, out: out}
+		if !deletes {
+			rewritten = append(rewritten, d)
+		} else if err := c.refillSink(ctx, d); err != nil {
+			return adviseNoDelete(t.blame(err))
+		}
+	}
+	return c.rewrite(ctx, rewritten...)
+}
+
+func adviseNoDelete(err error) error {
+	if e, ok := errors.AsType[*batch.Error](err); ok {
+		return phrase.AdviseAlso(e, phrase.Of("to write the sink's rows without deleting others, %s",
+			cmdline.KeepOutput.With(cmdline.NoDelete).Run()))
+	}
+	return err
+}
+
+// writtenRows returns a record for each row that the committed batches have left in a sink that upserts.
+func (c *Targets) writtenRows(ctx context.Context, s *plan.Sink) source {
+	state := c.cfg.Plan.SinkTraits[s.Name].Rows
+	return func(yield func(sink.Part) bool) error {
+		snap, err := c.cfg.Store().Snapshot()
+		if err != nil {
+			return err
+		}
+		defer snap.Close() //nolint:errcheck // it only reads
+		return Encode(c.cfg.Plan, s, state, storedRows(ctx, snap, state, upsert.Written), yield)
+	}
+}
+
+// refillSink writes the rows of a delivery, and deletes the rows that the lost attempt has added.
+func (c *Targets) refillSink(ctx context.Context, d delivery) (err error) {
+	if table, ok := sinkport.As[sinkport.Replacer](d.Sink); ok {
+		return c.replace(ctx, table, d)
+	}
+	log, _ := sinkport.As[sinkport.Log](d.Sink)
+	if d.out, err = withTombstones(ctx, log, d.out); err != nil {
+		return err
+	}
+	return c.rewrite(ctx, d)
+}
+
+func (c *Targets) replace(ctx context.Context, table sinkport.Replacer, d delivery) error {
+	r := sink.Refill{
+		Progress: sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain},
+		Keep:     sink.NoTimestamp,
+	}
+	r.Rows = func(yield func(*sink.Record, error) bool) {
+		for _, record := range d.out.All() {
+			if record.Value != nil && !yield(record, nil) {
+				return
+			}
+		}
+		if err := d.out.Err(); err != nil {
+			yield(nil, err)
+		}
+	}
+	if tolerant(c.cfg.Plan) {
+		r.Refused = func(_ []byte, cause string) { c.warnOfRefusal(d.name, cause) }
+	}
+	if err := table.Replace(ctx, r); err != nil {
+		return err
+	}
+	d.progress = r.Progress
+	return nil
+}
+
+func (c *Targets) warnOfRefusal(sink, cause string) {
+	c.cfg.Logger.Warn("the sink's destination refuses a row and is filled without it", "sink", sink, "cause", cause)
+}
+
+// withTombstones adds to rows a tombstone for each other key that the log's last output has written.
+func withTombstones(ctx context.Context, log sinkport.Log, rows *sink.Output) (*sink.Output, error) {
+	topics := map[string]bool{}
+	for _, r := range rows.All() {
+		topics[log.KeyOf(r).Topic] = true
+	}
+	extra, err := log.LastKeys(ctx, slices.Sorted(maps.Keys(topics)))
+	if err != nil {
+		return nil, err
+	}
+	if len(extra) == 0 {
+		return nil, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
+			errors.New("the batch's records were not found in the destination, so the keys to delete are unknown"), "")
+	}
+	for _, r := range rows.All() {
+		delete(extra, log.KeyOf(r))
+	}
+	byKey := func(a, b sinkport.LogKey) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key))
+	}
+	var tombstones []sink.Record
+	for _, k := range slices.SortedFunc(maps.Keys(extra), byKey) {
+		tombstones = append(tombstones, sink.Record{Topic: k.Topic, Key: []byte(k.Key), Timestamp: sink.NoTimestamp})
+	}
+	return withRecords(*rows, func(yield func(sink.Part) bool) error {
+		if len(tombstones) > 0 && !yield(sink.Part{Records: tombstones}) {
+			return nil
+		}
+		return sourceOf(rows)(yield)
+	}, refillBytes, nil)
+}
+
+// rewrite commits deliveries that belong to no batch.
+func (c *Targets) rewrite(ctx context.Context, deliveries ...delivery) error {
+	transactions, _ := byConnection(deliveries)
+	for _, tx := range transactions {
+		if err := c.prepareAccepted(ctx, tx); err != nil {
+			return err
+		}
+		if err := tx.commit(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareAccepted prepares a transaction. If the pipeline skips bad records, it leaves out the rows that are refused,
+// because the store also has those that the destination has refused before.
+func (c *Targets) prepareAccepted(ctx context.Context, tx *transaction) error {
+	for {
+		for i := range tx.deliveries {
+			if err := tx.deliveries[i].inMemory(nil); err != nil {
+				return err
+			}
+		}
+		screened, err := tx.screen(ctx, math.MaxInt32)
+		for _, d := range tx.deliveries {
+			err = cmp.Or(d.out.Err(), err)
+		}
+		d := &tx.deliveries[screened.Member]
+		switch {
+		case err != nil:
+			return d.blame(err)
+		case len(screened.Refused) == 0:
+			tx.prepared = screened.Prepared
+			return nil
+		case !tolerant(c.cfg.Plan):
+			return d.blame(batch.NewError(batch.Permanent, batch.CodeBadRecord, "",
+				fmt.Errorf("a row cannot be written again: %s", screened.Refused[0].Cause),
+				"change the destination so that it accepts the row, and repeat the command"))
+		}
+		if err := c.dropRefused(d, screened.Refused); err != nil {
+			return d.blame(err)
+		}
+	}
+}
+
+// dropRefused removes the refused records from a delivery.
+func (c *Targets) dropRefused(d *delivery, refusals []sink.Refusal) (err error) {
+	refused := map[int]bool{}
+	for _, r := range refusals {
+		refused[r.Index] = true
+		c.warnOfRefusal(d.name, r.Cause)
+	}
+	all := d.out
+	d.out, err = withRecords(*all, func(yield func(sink.Part) bool) error {
+		index := 0
+		return sourceOf(all)(func(part sink.Part) bool {
+			var accepted []sink.Record
+			for _, r := range part.Records {
+				if !refused[index] {
+					accepted = append(accepted, r)
+				}
+				index++
+			}
+			return len(accepted) == 0 || yield(sink.Part{Records: accepted})
+		})
+	}, refillBytes, nil)
+	if err == nil && d.out.Count == all.Count {
+		return errBadRefusals
+	}
+	return err
+}
