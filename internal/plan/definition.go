@@ -25,6 +25,8 @@ type Definition struct {
 	// Roles has the identity of each state. In a store, it also covers the states that earlier pipelines have left.
 	// Package definition stores it beside the other fields.
 	Roles Roles `json:"-"`
+	// Types has the shapes of the Go types that are stored. Package definition stores it beside the other fields.
+	Types GoTypes `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.
 	Replicas []Replica `json:"-"`
 	// Flows are sorted by name.

@@ -19,6 +19,7 @@ type Migration struct {
 	Backfill  []string
 	FromInput bool
 	Drop      []string
+	Convert   []Conversion // no flag can say this
 }
 
 // Check returns an error if the migration cannot be applied to any store.
@@ -27,7 +28,7 @@ func (m *Migration) Check() error {
 	switch {
 	case m.FromInput && !fills:
 		return errors.New("it reads from the input, but rebuilds and backfills no state")
-	case !fills && !m.Accept && len(m.Rename)+len(m.Drop) == 0:
+	case !fills && !m.Accept && len(m.Rename)+len(m.Drop)+len(m.Convert) == 0:
 		return errors.New("it decides nothing")
 	}
 	return nil

@@ -47,6 +47,11 @@ type Plan struct {
 	Compiler Compiler
 	// FillPlanner lets a migration fill states from other states. It is nil for a pipeline in Go.
 	FillPlanner FillPlanner
+	// Reshaper lets a migration rewrite the values of Go types. It is nil unless the pipeline is in Go.
+	Reshaper Reshaper
+	// HashesTypes makes Sum cover the shapes of the stored types. It is set for a store that has had the same Text with
+	// other shapes.
+	HashesTypes bool
 }
 
 // Computation is what a plan computes: the results of its batches, and the ways in which clients can read them.
@@ -104,4 +109,9 @@ type Computation struct {
 func (p *Plan) IsSQL() bool { return len(p.SQLColumns) > 0 }
 
 // Sum returns the hash of Text, by which the store and the ledger identify the plan.
-func (p *Plan) Sum() uint64 { return xxhash.Sum64String(p.Text) }
+func (p *Plan) Sum() uint64 {
+	if p.HashesTypes {
+		return xxhash.Sum64String(p.Text + "\ntypes " + p.Types().Digest)
+	}
+	return xxhash.Sum64String(p.Text)
+}

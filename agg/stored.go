@@ -1,0 +1,158 @@
+package agg
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/aggport"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+)
+
+// This file implements aggport.Typed.
+
+// keeper is an accumulator that stores values of any Go type.
+type keeper interface{ kept() aggport.Value }
+
+func (*First[V]) kept() aggport.Value    { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*Last[V]) kept() aggport.Value     { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*Collect[V]) kept() aggport.Value  { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*FirstN[V]) kept() aggport.Value   { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*LastN[V]) kept() aggport.Value    { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*MinBy[V, W]) kept() aggport.Value { return aggport.Value{Type: reflect.TypeFor[V]()} }
+func (*MaxBy[V, W]) kept() aggport.Value { return aggport.Value{Type: reflect.TypeFor[V]()} }
+
+func (*Distinct[V]) kept() aggport.Value {
+	return aggport.Value{Type: reflect.TypeFor[V](), Hashed: true}
+}
+
+func (*combineTable[T, A]) StoredTypes() aggport.Types {
+	return aggport.Types{Result: reflect.TypeFor[A](), Rewrite: rewriteCustom}
+}
+
+func (*foldTable[T, A]) StoredTypes() aggport.Types {
+	return aggport.Types{Result: reflect.TypeFor[A](), Input: reflect.TypeFor[T](), Rewrite: rewriteCustom}
+}
+
+func (t *table[T, A]) StoredTypes() aggport.Types {
+	empty := t.f.empty
+	var all []accumulator
+	for _, part := range t.f.parts {
+		all = append(all, part.In(&empty))
+	}
+	return typesOf(all)
+}
+
+// typesOf describes accumulators that have no values yet.
+func typesOf(all []accumulator) aggport.Types {
+	values := make([]aggport.Value, len(all))
+	var empty emptyCells
+	for i, acc := range all {
+		empty = append(empty, acc.append(nil))
+		if k, ok := acc.(keeper); ok {
+			values[i] = k.kept()
+		}
+	}
+	return aggport.Types{Values: values, Rewrite: empty.rewrite}
+}
+
+var errOtherCells = errors.New("the row has other aggregates than the stored definition")
+
+func rewriteCustom(cells []byte, e aggport.Edit) (out []byte, err error) {
+	r := enc.NewReader(cells)
+	t := tag(r.Byte())
+	out = append(out, byte(t))
+	rows := 1
+	rewrite := e.Result
+	if t == tagList {
+		rows = r.Count(1)
+		rewrite = e.Input
+		out = enc.AppendUvarint(out, uint64(rows))
+	} else if t != tagCustom {
+		return nil, errOtherCells
+	}
+	for range rows {
+		row, err := rewrite(r.Bytes())
+		if err != nil {
+			return nil, err
+		}
+		out = appendSized(out, row)
+	}
+	return out, r.Done()
+}
+
+// emptyCells has the cell of each built-in aggregate before its first value.
+type emptyCells [][]byte
+
+func (empty emptyCells) rewrite(cells []byte, e aggport.Edit) (out []byte, _ error) {
+	var stored [][]byte
+	err := eachCell(cells, func(t tag, payload []byte) error {
+		stored = append(stored, append([]byte{byte(t)}, payload...))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var wanted, origins []int
+	for i, cell := range empty {
+		if e.OnlyLists && tag(cell[0]) != tagCollect {
+			continue
+		}
+		wanted = append(wanted, i)
+		if e.Origins[i] >= 0 {
+			origins = append(origins, e.Origins[i])
+		}
+	}
+	if len(origins) != len(stored) {
+		return nil, errOtherCells
+	}
+	slices.Sort(origins)
+	for _, i := range wanted {
+		at := slices.Index(origins, e.Origins[i])
+		if at < 0 {
+			out = append(out, empty[i]...)
+		} else if out, err = appendRewritten(out, stored[at], e.Values[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// appendRewritten appends a valid cell, with each of its Go values rewritten. A null stands for no value, and stays.
+func appendRewritten(dst, cell []byte, rewrite func([]byte) ([]byte, error)) ([]byte, error) {
+	values := valuesOf(cell)
+	dst = append(dst, cell[:len(cell)-len(values)]...)
+	for len(values) > 0 {
+		v, rest, err := value.ViewBinary(values)
+		encoded := values[:len(values)-len(rest)]
+		if err == nil && !v.IsNull() {
+			encoded, err = rewrite(encoded)
+		}
+		if err != nil {
+			return nil, err
+		}
+		dst = append(dst, encoded...)
+		values = rest
+	}
+	return dst, nil
+}
+
+// valuesOf returns the end of a valid cell, which has its Go values.
+func valuesOf(cell []byte) []byte {
+	r := enc.NewReader(cell)
+	switch tag(r.Byte()) {
+	case tagFirst, tagLast:
+	case tagCollect:
+		r.Uvarint()
+	case tagFirstN, tagLastN:
+		r.Uvarint()
+		r.Uvarint()
+	case tagMinBy, tagMaxBy:
+		rest, _ := value.SkipBinary(r.Rest())
+		return rest
+	default:
+		return nil
+	}
+	return r.Rest()
+}

@@ -1,0 +1,35 @@
+// Package aggport lets the engine see and rewrite the Go values in the cells of package agg, without making that a
+// part of the public API.
+package aggport
+
+import "reflect"
+
+// Typed is implemented by the tables of package agg.
+type Typed interface{ StoredTypes() Types }
+
+// Types describes the Go values in the cells of an aggregation.
+type Types struct {
+	// Result is the accumulator of a custom aggregate, and nil for any other. Input is what the deltas of a fold hold.
+	Result, Input reflect.Type
+	// Values has the argument of each built-in aggregate.
+	Values []Value
+	// Rewrite returns a value or a delta with its cells edited.
+	Rewrite func(cells []byte, e Edit) ([]byte, error)
+}
+
+// Value is the argument of a built-in aggregate.
+type Value struct {
+	Type   reflect.Type // nil if the aggregate's column describes it
+	Hashed bool         // the cell has only hashes of the values
+}
+
+// Edit says how cells are rewritten. Each function returns the new encoding of a value.
+type Edit struct {
+	Result, Input func([]byte) ([]byte, error)
+
+	// The remaining fields are for built-in aggregates. Values and Origins have an element for each of the new cells.
+	Values  []func([]byte) ([]byte, error)
+	Origins []int // the cell's previous position, or -1 for a new one
+	// OnlyLists says that the cells are only those of collect, as agg.CutLists returns them.
+	OnlyLists bool
+}

@@ -1,0 +1,225 @@
+package shape
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Effect is a set of consequences that an edit has for stored values.
+type Effect uint16
+
+// The effects of edits.
+const (
+	// Widens: a field can hold more values.
+	Widens Effect = 1 << iota
+	// Adds: a field is new, and is zero in stored values.
+	Adds
+	// Removes: a field is gone.
+	Removes
+	// Renames: a field that is stored by position has another name.
+	Renames
+	// Reencodes: stored values stay readable, but equal values have other bytes from now on.
+	Reencodes
+	// Misreads: the new type would take stored values for those of another field, or miss them, without an error.
+	Misreads
+	// NeedsRewrite: the new type can read the stored values only after they have been rewritten.
+	NeedsRewrite
+	// NeedsAccept: the user has to confirm what happens to the stored values.
+	NeedsAccept
+	// NeedsFunction: only the user knows how to convert the stored values.
+	NeedsFunction
+)
+
+// Unreadable are the effects with which the new type must not decode the stored bytes.
+const Unreadable = NeedsRewrite | NeedsFunction
+
+// Edit is the difference between two shapes.
+type Edit struct {
+	Effects Effect
+	// Changes describes each change with the path of its field. It is empty if the shapes are the same.
+	Changes []string
+	// Kept is the shape to record if the stored values are not rewritten: the new one, with the removed names.
+	Kept *Shape
+}
+
+// Has reports whether the edit has any of the effects.
+func (e *Edit) Has(effects Effect) bool { return e.Effects&effects != 0 }
+
+// OnlyReorders reports whether the edit changes the order of fields, and nothing else.
+func (e *Edit) OnlyReorders() bool {
+	return e.Has(NeedsRewrite) && !e.Has(Widens|Adds|Removes|Renames|NeedsFunction)
+}
+
+// String lists the changes.
+func (e *Edit) String() string { return strings.Join(e.Changes, ", ") }
+
+// Compare returns the edit that leads from the shape of stored values to another.
+func Compare(was, is *Shape) *Edit {
+	c := comparison{Edit: Edit{Kept: is.clone()}, seen: map[[2]*Shape]bool{}}
+	c.compare(Root(was), Root(c.Kept), place{})
+	if c.Has(Adds) && c.Has(Removes) { // a field may have been renamed, or moved to another struct
+		c.Effects |= NeedsFunction
+	}
+	return &c.Edit
+}
+
+type comparison struct {
+	Edit
+	seen map[[2]*Shape]bool
+}
+
+// place locates a part of a value.
+type place struct {
+	path   string
+	inJSON bool
+}
+
+func (p place) within(suffix string) place {
+	p.path = strings.TrimPrefix(p.path+suffix, ".")
+	return p
+}
+
+func (p place) String() string {
+	if p.path == "" {
+		return "the type"
+	}
+	return "field " + p.path
+}
+
+func (c *comparison) note(effects Effect, format string, args ...any) {
+	c.Effects |= effects
+	c.Changes = append(c.Changes, fmt.Sprintf(format, args...))
+}
+
+func (c *comparison) compare(was, is *Node, at place) {
+	pair := [2]*Shape{was.Shape, is.Shape}
+	if c.seen[pair] {
+		return
+	}
+	c.seen[pair] = true
+	retyped := func(effects Effect) { c.note(effects, "%s was %s and is %s", at, was, is) }
+	switch {
+	case was.Kind == is.Kind && was.Size == is.Size && was.Format == is.Format:
+		c.compareParts(was, is, at)
+	case was.Kind == Array && is.Kind == Slice:
+		retyped(Widens)
+		c.compareParts(was, is, at)
+	case is.Kind == Nullable && was.Kind != Boxed:
+		retyped(Widens)
+		c.compare(was, is.Element(), at)
+	case is.Kind == Boxed && was.Kind != Nullable:
+		retyped(Widens | NeedsRewrite | NeedsAccept)
+		c.compare(was, is.Element(), at)
+	case is.Kind == Opaque && at.inJSON: // its author keeps the stored values readable
+		retyped(Reencodes)
+	default:
+		retyped(scalarEffects(was.Shape, is.Shape, at.inJSON))
+	}
+}
+
+// scalarEffects returns the effects of replacing a shape with one of another kind or size.
+func scalarEffects(was, is *Shape, inJSON bool) Effect {
+	wasInteger := was.Kind == Int || was.Kind == Uint
+	grows := is.Size > was.Size
+	switch {
+	case wasInteger && grows && (is.Kind == Int || is.Kind == was.Kind), was.Kind == Blob && is.Kind == Bytes:
+		return Widens
+	case was.Kind == Float && is.Kind == Float && grows: // new values are rounded differently
+		return Widens | Reencodes
+	case !wasInteger, is.Kind != Decimal && (is.Kind != Float || !grows):
+		return NeedsFunction
+	case inJSON:
+		return Widens | Reencodes
+	}
+	return Widens | NeedsRewrite | NeedsAccept
+}
+
+func (c *comparison) compareParts(was, is *Node, at place) {
+	switch is.Kind {
+	case Struct, Object:
+		c.compareFields(was, is, at)
+	case JSON:
+		at.inJSON = true
+		c.compare(was.Element(), is.Element(), at)
+	case Nullable, Boxed, Quoted:
+		c.compare(was.Element(), is.Element(), at)
+	case Slice, Array:
+		c.compare(was.Element(), is.Element(), at.within("[]"))
+	case Map:
+		c.compare(was.Enter(was.Key), is.Enter(is.Key), at.within("[key]"))
+		c.compare(was.Element(), is.Element(), at.within("[]"))
+	default:
+	}
+}
+
+func (c *comparison) compareFields(was, is *Node, at place) {
+	origins := Origins(was.Shape, is.Shape)
+	is.Removed = append(is.Removed, was.Removed...)
+	for i, f := range was.Fields {
+		if slices.Contains(origins, i) {
+			continue
+		}
+		effects := Removes | NeedsFunction
+		if at.inJSON {
+			effects = Removes | Reencodes
+			is.Removed = append(is.Removed, f.Name)
+		}
+		if slices.Contains(origins, -1) {
+			effects |= Misreads
+		}
+		c.note(effects, "%s is removed", at.within("."+f.Name))
+	}
+	last := -1 // the highest origin so far
+	for i, origin := range origins {
+		f := &is.Fields[i]
+		field := at.within("." + f.Name)
+		if origin < 0 {
+			c.noteAdded(was.Shape, f.Name, field)
+			continue
+		}
+		if origin < last {
+			c.noteMoved(was.Fields[last].Name, field)
+		}
+		last = max(last, origin)
+		c.compareLabels(&was.Fields[origin], f, field)
+		c.compare(was.Field(origin), is.Field(i), field)
+	}
+}
+
+func (c *comparison) noteAdded(was *Shape, name string, field place) {
+	sameName := func(other string) bool { return strings.EqualFold(other, name) }
+	switch {
+	case !field.inJSON:
+		c.note(Adds|NeedsRewrite|NeedsAccept, "%s is added", field)
+	case slices.ContainsFunc(was.Removed, sameName):
+		c.note(Adds|NeedsRewrite|Misreads, "%s is added again", field)
+	default:
+		c.note(Adds|Reencodes, "%s is added", field)
+	}
+}
+
+func (c *comparison) noteMoved(after string, field place) {
+	effects := NeedsRewrite | Misreads
+	if field.inJSON {
+		effects = Reencodes
+	}
+	c.note(effects, "%s now follows %s", field, after)
+}
+
+// compareLabels compares the names and options of a field.
+func (c *comparison) compareLabels(was, is *Field, field place) {
+	if was.Omit != is.Omit {
+		c.note(Reencodes, "%s has other options", field)
+	}
+	effects := Renames | NeedsAccept
+	switch {
+	case was.Name == is.Name:
+		return
+	case field.inJSON:
+		effects = Reencodes
+	case was.Embedded && is.Embedded:
+		effects = 0
+	}
+	c.note(effects, "%s takes the place of %s", field, was.Name)
+}

@@ -1,0 +1,75 @@
+package value
+
+import (
+	"reflect"
+
+	"github.com/tridentd/tridentd/internal/base/mem"
+)
+
+// AnyRow is a Row for a type that is known only at run time. It is slower, so it is not for batches. Its methods take a
+// pointer to a value of that type.
+type AnyRow struct{ layout }
+
+// AnyRowOf is like RowOf.
+func AnyRowOf(t reflect.Type) (*AnyRow, error) {
+	l, err := layoutOf(t, "value", nil, true)
+	return &AnyRow{l}, err
+}
+
+// AnyCellOf is like CellOf.
+func AnyCellOf(t reflect.Type) (*AnyRow, error) {
+	l, err := cellLayout(t, "value", nil)
+	return &AnyRow{l}, err
+}
+
+// RowField describes the Go value behind a column.
+type RowField struct {
+	Name     string
+	Type     reflect.Type // without the wrapper of a Nullable scalar
+	Nullable bool         // it is a pointer to a scalar, or has the form {V X; Valid bool}
+	Message  bool         // it is a Protobuf message, or a pointer to one
+}
+
+// Fields describes the columns.
+func (r *AnyRow) Fields() (all []RowField) {
+	for _, f := range r.fields {
+		all = append(all, RowField{Name: f.name, Type: f.typ, Nullable: f.null != never, Message: f.message})
+	}
+	return all
+}
+
+// Append is like Row.Encode.
+func (r *AnyRow) Append(dst []byte, from any) (_ []byte, err error) {
+	whole := reflect.ValueOf(from).Elem()
+	for i := 0; i < len(r.fields) && err == nil; i++ {
+		f := &r.fields[i]
+		switch v := f.in(whole); {
+		case f.kind == kindJSON:
+			dst, err = f.appendJSON(dst, v)
+		case f.null == pointer && v.IsNil(), f.null == pair && !v.Field(pairValid).Bool():
+			dst = append(dst, binNull)
+		case f.null == pair:
+			dst, err = f.appendCell(dst, mem.ScalarOf(v.Field(pairV)))
+		default:
+			dst, err = f.appendCell(dst, mem.ScalarOf(reflect.Indirect(v)))
+		}
+	}
+	return dst, err
+}
+
+// DecodeInto is like Row.DecodeInto.
+func (r *AnyRow) DecodeInto(b []byte, into any) error {
+	return r.decode(b, reflect.ValueOf(into).Elem(), DecodeBinary)
+}
+
+// Marshals reports whether the type is encoded by its own methods.
+func (c *AnyWire) Marshals() bool { return c.w.marshals }
+
+// IsMessage reports whether the type is encoded as a Protobuf message.
+func (c *AnyWire) IsMessage() bool { return c.w.message }
+
+// CutListHeader returns the length and the elements of the list with which b begins. null is true if b begins with null.
+func CutListHeader(b []byte) (n int, null bool, rest []byte, err error) { return listOf(b) }
+
+// AppendListHeader begins a list of n elements, in the form of AppendBinary.
+func AppendListHeader(dst []byte, n int) []byte { return appendList(dst, n) }
