@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
@@ -135,7 +136,7 @@ func client(cluster kafka.Config, logger hclog.Logger, opts ...kgo.Opt) (*kgo.Cl
 	if err != nil {
 		return nil, err
 	}
-	cl, err := kgo.NewClient(append(slices.Clone(all), opts...)...)
+	cl, err := kafkaconn.NewClient("", append(slices.Clone(all), opts...)...)
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka", err, "correct the client's options")
 	}

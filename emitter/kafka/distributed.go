@@ -3,9 +3,8 @@ package kafka
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 )
 
 // role is what an emitter does in a cluster.
@@ -30,7 +29,7 @@ func (e *Emitter) OpenReader(context.Context) error {
 	if e.opened || e.closed {
 		panic("kafka: OpenReader of an emitter that was opened or closed before")
 	}
-	client, err := kgo.NewClient(e.opts...)
+	client, err := kafkaconn.NewClient("", e.opts...)
 	if err != nil {
 		return configError("kafka", "correct the client's options", "%w", err)
 	}

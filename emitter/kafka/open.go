@@ -11,12 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 )
 
 // openPatience bounds how long Open waits for single brokers once the cluster has answered. Their partitions are
@@ -35,7 +35,7 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 		panic("kafka: Open of an emitter that was opened or closed before")
 	}
 	e.first = first
-	client, err := kgo.NewClient(e.opts...)
+	client, err := kafkaconn.NewClient("", e.opts...)
 	e.client = client
 	e.mu.Unlock()
 	if err != nil {

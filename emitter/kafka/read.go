@@ -14,6 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 )
 
 // scratch is the reusable memory of one call of Read.
@@ -177,7 +178,7 @@ func (y *replayer) connect() (*kgo.Client, error) {
 		return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "read", fmt.Errorf("source %s was closed", y.e.id), "")
 	}
 	if y.client == nil {
-		client, err := kgo.NewClient(y.e.opts...)
+		client, err := kafkaconn.NewClient("", y.e.opts...)
 		if err != nil {
 			return nil, configError("kafka", "correct the client's options", "%w", err)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/reuse"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 )
 
 const (
@@ -51,7 +52,7 @@ func Survey(ctx context.Context, cfg Config, id string, env emitter.Env, q emitt
 		return nil, err
 	}
 	c := surveyClient{e}
-	if e.client, err = kgo.NewClient(e.opts...); err != nil {
+	if e.client, err = kafkaconn.NewClient("", e.opts...); err != nil {
 		c.Close()
 		return nil, configError("kafka", "correct the client's options", "%w", err)
 	}

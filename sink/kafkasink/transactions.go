@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -28,7 +29,7 @@ func Transactions(cfg Config) (sink.Transactions, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(slices.Clone(cfg.Client), kgo.MaxVersions(versions()))...)
+	client, err := kafkaconn.NewClient(cfg.Pipeline, append(slices.Clone(cfg.Client), kgo.MaxVersions(versions()))...)
 	if err != nil {
 		return nil, configError("kafka", "correct the client's options", "%w", err)
 	}
@@ -94,7 +95,7 @@ func transaction(prefix string, d *kadm.DescribedTransaction) sink.Transaction {
 func (t *transactions) Settle(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, t.s.cfg.Timeout)
 	defer cancel()
-	client, err := kgo.NewClient(append(slices.Clone(t.s.cfg.Client), kgo.MaxVersions(versions()), kgo.TransactionalID(id),
+	client, err := kafkaconn.NewClient(t.s.cfg.Pipeline, append(slices.Clone(t.s.cfg.Client), kgo.MaxVersions(versions()), kgo.TransactionalID(id),
 		kgo.TransactionTimeout(t.s.cfg.TransactionTimeout))...)
 	if err != nil {
 		return configError("kafka", "correct the client's options", "%w", err)

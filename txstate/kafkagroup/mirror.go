@@ -18,6 +18,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -100,7 +101,7 @@ func New(cfg Config) (*Mirror, error) {
 	versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), maxOffsetCommit)
 	versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), maxOffsetFetch)
 	limitTransactions(versions)
-	client, err := kgo.NewClient(append(slices.Clone(cfg.Client), kgo.MaxVersions(versions), kgo.RequestRetries(requestRetries))...)
+	client, err := kafkaconn.NewClient(cfg.Pipeline, append(slices.Clone(cfg.Client), kgo.MaxVersions(versions), kgo.RequestRetries(requestRetries))...)
 	if err != nil {
 		return nil, configError("kafka", "correct the client's options", "%w", err)
 	}

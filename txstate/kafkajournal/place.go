@@ -24,6 +24,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -176,7 +177,7 @@ func (c connection) fork() (_ *connection, err error) {
 }
 
 func (c connection) newClient(more ...kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(slices.Concat(c.opts, more)...)
+	client, err := kafkaconn.NewClient(c.pipeline, slices.Concat(c.opts, more)...)
 	if err != nil {
 		return nil, misconfigured("correct the client's options", "%w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/downtime"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
@@ -27,7 +28,7 @@ func (s *Supervisor) Status() Status {
 		Ledger: s.trimmer.status.Load(),
 	}
 	st.Rejected, st.Warnings = s.notices.Report()
-	st.Warnings = slices.Concat(st.Warnings, s.importWarnings())
+	st.Warnings = slices.Concat(st.Warnings, s.importWarnings(), downtime.Warnings(st.Pipeline))
 	st.FailedViews = s.failedViews.get()
 	st.Slow = s.slowReports()
 	if open := s.open.Load(); open != nil {

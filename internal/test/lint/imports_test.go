@@ -49,7 +49,7 @@ var owners = map[string][]string{
 
 	// Stores and servers. The test kits import Pebble for its file systems.
 	pebble:                      {"pebblestate", "internal/operate/scripted", "replay/replaytest"},
-	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
+	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "internal/client/kafkaconn", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
 	"github.com/jcmturner":      {"emitter/kafka"},
 	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
 	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb", "internal/operate/pgserve", "internal/operate/pgvalue"},
