@@ -32,6 +32,10 @@ type Emitter struct {
 	now     func() time.Time // for status and backoff; no result depends on it
 	dec     kgo.Decompressor
 
+	eventTime bool // emitter.Env.EventTime; see added.go
+	// awaitsAdmission is set while an added partition must join before any range is planned. Writers hold mu.
+	awaitsAdmission atomic.Bool
+
 	opts   []kgo.Opt
 	client *kgo.Client // metadata, offsets and prefetching; set by Open
 	replay *replayer
@@ -92,6 +96,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 	}
 	e := &Emitter{
 		id: id, cfg: cfg, pattern: pattern, log: log, now: time.Now, dec: kgo.DefaultDecompressor(),
+		eventTime:  env.EventTime,
 		opts:       opts,
 		ready:      make(chan struct{}, 1),
 		poke:       make(chan struct{}, 1),
@@ -197,6 +202,9 @@ func (e *Emitter) Admit(starts []batch.Position) {
 		e.wake(leader)
 	}
 	sorting.Sort(e.order, batch.Partition.Compare)
+	if len(e.discovered) == 0 {
+		e.awaitsAdmission.Store(false)
+	}
 }
 
 // wake makes the fetcher of a broker look for work. The caller holds e.mu.
@@ -231,7 +239,7 @@ func (e *Emitter) Plan(id batch.Partition, from int64, limit emitter.Limit) (bat
 		return batch.Range{}, false
 	}
 	p.mu.Lock()
-	if p.state != admitted || p.failed {
+	if p.state != admitted || p.failed || e.awaitsAdmission.Load() {
 		p.mu.Unlock()
 		return batch.Range{}, false
 	}
@@ -290,9 +298,10 @@ func (e *Emitter) Status() []emitter.Status {
 			end = p.lso
 		}
 		err := p.trouble(now)
+		plannable := err == nil && !e.awaitsAdmission.Load()
 		out[i] = emitter.Status{
 			Partition: id, End: end, LogEnd: p.hw, Start: p.logStart,
-			AtEnd:  err == nil && p.answered && p.buf.ahead == 0 && p.buf.planned == p.buf.next && p.buf.next >= p.hw,
+			AtEnd:  plannable && p.answered && p.buf.ahead == 0 && p.buf.planned == p.buf.next && p.buf.next >= p.hw,
 			Oldest: p.buf.oldest(),
 			Err:    err,
 		}

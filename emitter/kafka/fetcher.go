@@ -247,6 +247,13 @@ func (f *fetcher) fetch(s survey) {
 	incremental := f.session.reduce(req)
 	markAsked(s.wants, e.now())
 	resp, err := e.send(e.ctx, e.client.Broker(int(f.broker)), wire, wait)
+	var answers map[partitionKey]*kmsg.FetchResponseTopicPartition
+	if err == nil {
+		answers = answersIn(resp, names)
+		if e.eventTime && hasGrown(s.wants, answers) {
+			err = f.findAdded()
+		}
+	}
 	markAsked(s.wants, time.Time{})
 	switch {
 	case e.ctx.Err() != nil:
@@ -268,12 +275,6 @@ func (f *fetcher) fetch(s survey) {
 	f.session.advance(resp.SessionID)
 	f.probeAt = e.now().Add(probePause)
 
-	answers := make(map[partitionKey]*kmsg.FetchResponseTopicPartition)
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			answers[partitionKey{cmp.Or(t.Topic, names[t.TopicID]), t.Partitions[i].Partition}] = &t.Partitions[i]
-		}
-	}
 	news := false
 	for _, w := range s.wants {
 		if rp := answers[partitionKey{w.p.id.Topic, w.p.id.Number}]; rp != nil {
@@ -288,6 +289,17 @@ func (f *fetcher) fetch(s survey) {
 	} else {
 		f.wait = min(2*f.wait, maxWait)
 	}
+}
+
+// answersIn indexes the partitions of a response. names has the topics that it identifies by ID.
+func answersIn(resp *kmsg.FetchResponse, names map[topicID]string) map[partitionKey]*kmsg.FetchResponseTopicPartition {
+	answers := make(map[partitionKey]*kmsg.FetchResponseTopicPartition)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			answers[partitionKey{cmp.Or(t.Topic, names[t.TopicID]), t.Partitions[i].Partition}] = &t.Partitions[i]
+		}
+	}
+	return answers
 }
 
 // markAsked records when the fetch of the partitions was sent. The zero time means that no fetch is in progress.

@@ -61,17 +61,7 @@ const settleTime = 500 * time.Millisecond
 func (e *Emitter) metadata(ctx context.Context, topics []string) (map[string]*kmsg.MetadataResponseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
-	if topics == nil {
-		req.Topics = nil
-	}
-	for _, name := range topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = new(name)
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, e.client)
+	resp, err := metadataRequest(topics).RequestWith(ctx, e.client)
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +72,20 @@ func (e *Emitter) metadata(ctx context.Context, topics []string) (map[string]*km
 		}
 	}
 	return m, nil
+}
+
+func metadataRequest(topics []string) *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = false
+	if topics == nil {
+		req.Topics = nil
+	}
+	for _, name := range topics {
+		t := kmsg.NewMetadataRequestTopic()
+		t.Topic = new(name)
+		req.Topics = append(req.Topics, t)
+	}
+	return req
 }
 
 // wanted returns the metadata of the source's topics. Topics that don't exist are left out, and those that cannot be
@@ -153,6 +157,9 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 			continue
 		}
 		t.other = topicID{}
+		if e.eventTime {
+			e.offerAdded(t, mt)
+		}
 		e.updatePartitions(t, mt, now)
 	}
 	for name, t := range e.topics {

@@ -1,0 +1,51 @@
+package kafka
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/emitter"
+)
+
+func TestAddedPartitionJoinsBeforeLaterRecordsArePlanned(t *testing.T) {
+	t.Parallel()
+	for name, role := range map[string]role{"one process": whole, "a cluster's master": planning} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := fakeCluster(t)
+			c.create("busy", 1, nil)
+			c.create("grown", 1, nil)
+			cfg := c.config("busy", "grown")
+			cfg.DiscoverEvery = time.Hour
+			e, err := New("src", cfg, emitter.Env{EventTime: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			e.role = role
+			s := &source{Emitter: e, t: t}
+			t.Cleanup(s.close)
+			starts, err := s.Open(t.Context(), nil, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Admit(starts)
+			busy, added := part("busy", 0), part("grown", 1)
+			s.atEnd(busy, 0)
+
+			c.grow("grown", 2)
+			c.produce("grown", 1, "earlier")
+			c.produce("busy", 0, "later")
+			s.eventually("the later record is fetched", func() bool { return s.status(busy).End == 1 })
+			starts = s.Discovered()
+			if len(starts) != 1 || starts[0].Partition != added || starts[0].Next != 0 {
+				t.Fatalf("discovered %v", starts)
+			}
+			if r, ok := s.Plan(busy, 0, emitter.Limit{}); ok {
+				t.Fatalf("%v is planned before the added partition has joined", r)
+			}
+			s.Admit(starts)
+			s.planTo(busy, 0, 1, emitter.Limit{})
+			s.planTo(added, 0, 1, emitter.Limit{})
+		})
+	}
+}
