@@ -160,6 +160,14 @@ func (t Target[T]) NoTransactions() Target[T] { t.cfg.Plain = true; return t }
 // MaxRecordBytes limits the size of a record. The default is the brokers' default limit, about 1 MB.
 func (t Target[T]) MaxRecordBytes(n int32) Target[T] { t.cfg.MaxRecordBytes = n; return t }
 
+// AcceptLossUpTo lets the pipeline continue although the brokers have lost output of batches up to a txid, as in an
+// unclean leader election. The error batch.CodeLogTruncated names that txid. The lost records are not sent again, and a
+// loss of later output still stops the pipeline.
+func (t Target[T]) AcceptLossUpTo(txid batch.Txid) Target[T] {
+	t.cfg.AcceptLossUpTo = txid
+	return t
+}
+
 // Describe names the topic and the form of the records.
 func (t Target[T]) Describe() string {
 	what := []string{"kafka topic " + t.cfg.Topic, t.form}

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/client/durability"
 )
 
 const (
@@ -251,6 +252,9 @@ func (t *topicState) deletes() bool { return strings.Contains(t.configs["cleanup
 // topicRows returns the findings about a topic. Unless one of them is an error, a summary precedes them.
 func (c *checker) topicRows(t *topicState) []doctor.Finding {
 	rows := slices.Concat(c.access(t), c.leaders(t), c.replicas(t), c.positions(t), c.cleanup(t), c.retention(t))
+	if len(t.meta.Partitions) > 0 {
+		rows = append(rows, durability.Check("", t.configs, len(t.meta.Partitions[0].Replicas))...)
+	}
 	for i := range rows {
 		rows[i].Subject = "kafka topic " + t.name
 	}

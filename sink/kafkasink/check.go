@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/durability"
 )
 
 // checkTimeout limits the total duration of Check.
@@ -48,7 +49,10 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	if err != nil {
 		return append(all, doctor.Of(topic, phrase.FromContext(ctx).Error(s.failure("metadata", err))))
 	}
-	all = append(all, s.checkTopic(describeTopic(ctx, client, cfg.Topic), topic, len(found[cfg.Topic].Partitions))...)
+	rules := describeTopic(ctx, client, cfg.Topic)
+	partitions := found[cfg.Topic].Partitions
+	all = append(all, s.checkTopic(rules, topic, len(partitions))...)
+	all = append(all, durability.Check(topic, rules.settings, partitions.NumReplicas())...)
 	if cfg.Plain {
 		return append(all, doctor.Finding{Subject: progress, Text: "sends without transactions: at least once"})
 	}

@@ -52,6 +52,9 @@ type Config struct {
 	Routed bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32
+	// AcceptLossUpTo lets the sink continue although the brokers have lost output of batches up to this txid. Any other
+	// loss fails it with batch.CodeLogTruncated.
+	AcceptLossUpTo batch.Txid
 	// Head returns the prefix of each non-null record value: its schema ID. It is called at each claim, and digests
 	// exclude its result. nil means no prefix.
 	Head func(ctx context.Context) ([]byte, error)

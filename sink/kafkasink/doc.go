@@ -12,5 +12,8 @@
 // A broker refuses a whole record batch without naming the record. The sink then finds it by sending parts of the batch
 // in transactions that it aborts.
 //
-// NewPlain uses none of this, and delivers at least once.
+// The group also holds the end of the output in each partition, by which the sink notices that a leader election has
+// removed records.
+//
+// NewPlain uses no transactions and no group, and delivers at least once.
 package kafkasink

@@ -85,6 +85,11 @@ var tooOld = diagnosis{
 		phrase.Set(phrase.Option("transactions", "off").InGo("kafka.Target.NoTransactions"))),
 }
 
+// isTooOld reports whether a broker lacks a request. franz-go does not export this error.
+func isTooOld(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "broker is too old")
+}
+
 // diagnoseClient classifies an error that no broker has sent.
 func (s *Sink) diagnoseClient(err error) diagnosis {
 	const reach = "check that the brokers run and can be reached from here"
@@ -101,7 +106,7 @@ func (s *Sink) diagnoseClient(err error) diagnosis {
 		return transient(batch.CodeUnavailable, "the connection was closed",
 			"check that the brokers' listener is meant for this way of connecting (TLS or not, SASL or not), "+
 				"and the user and the password")
-	case strings.Contains(err.Error(), "broker is too old"): // franz-go does not export this error
+	case isTooOld(err):
 		return tooOld
 	}
 	return transient(batch.CodeUnavailable, "", reach)

@@ -19,7 +19,7 @@ func NewPlain(cfg Config) (*sink.Repeating, error) {
 		return nil, err
 	}
 	cfg.Plain = true
-	return sink.AtLeastOnce(&plain{&Sink{cfg: cfg, log: cfg.Logger}}), nil
+	return sink.AtLeastOnce(&plain{newSink(cfg)}), nil
 }
 
 // Refusals implements sink.ScreeningSender. Without a transaction no record can be sent on trial, so only the topics'
@@ -55,7 +55,11 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	if err := p.connect(ctx); err != nil {
 		return err
 	}
-	if err := s.produce(ctx, out); err != nil {
+	if err := s.watch.Loss(); err != nil {
+		return err
+	}
+	sent := produced{}
+	if err := s.produce(ctx, out, sent); err != nil {
 		if tooLarge(err) && s.adoptTopicLimit(ctx, out) {
 			err = batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch",
 				fmt.Errorf("the batch is sent again in pieces that fit the topic's max.message.bytes: %w", err), "")
@@ -65,10 +69,17 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	}
 	s.connected.Store(true)
 	s.sent.Store(true)
-	return nil
+	// If the brokers do not answer, the previous tails stay. Failing would duplicate the batch.
+	checking, stop := context.WithTimeout(ctx, lossCheckTimeout)
+	defer stop()
+	if newer, err := s.watch.advance(checking, s.client, out.Txid, sent); err == nil {
+		s.watch.committed(newer)
+	}
+	return s.watch.Loss()
 }
 
 func (p *plain) Close(context.Context) error {
+	p.s.stopWatching()
 	p.s.drop()
 	return nil
 }

@@ -15,9 +15,13 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
+// produced has the offset after the last record that each partition has acknowledged.
+type produced map[topicPartition]int64
+
 // produce sends the records of a batch and returns when the brokers have them all. ctx ends after the transaction
-// timeout; the client's own limit would count from the records' timestamps.
-func (s *Sink) produce(ctx context.Context, out *sink.Output) error {
+// timeout; the client's own limit would count from the records' timestamps. It fills sent, which may be read only
+// after a success.
+func (s *Sink) produce(ctx context.Context, out *sink.Output, sent produced) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.txid = out.Txid
@@ -31,7 +35,8 @@ parts:
 		for records := range slices.Chunk(part.Records, slabRecords) {
 			slab := make([]kgo.Record, len(records))
 			done := func(rec *kgo.Record, err error) {
-				if err == nil {
+				if err == nil { // the client calls this serially, and in order for each partition
+					sent[topicPartition{rec.Topic, rec.Partition}] = rec.Offset + 1
 					return
 				}
 				mu.Lock()

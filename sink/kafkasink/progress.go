@@ -41,14 +41,18 @@ type stamp struct {
 	Pipeline string      `json:"pipeline"`
 	Sink     string      `json:"sink"`
 	Epoch    batch.Epoch `json:"epoch"`
-	Chain    string      `json:"chain"` // 16 hexadecimal digits
+	Chain    string      `json:"chain"`         // 16 hexadecimal digits
+	Tail     tail        `json:"tail,omitzero"` // see tails.go
 }
 
 // stampVersion is the format version of the metadata. Readers accept later versions, which only add fields.
 const stampVersion = 1
 
-func (c *Config) stamp(p sink.Progress) string {
-	b, err := json.Marshal(stamp{Version: stampVersion, Pipeline: c.Pipeline, Sink: c.Sink, Epoch: p.Epoch, Chain: fmt.Sprintf("%016x", p.Chain)})
+func (c *Config) stamp(p sink.Progress, t tail) string {
+	b, err := json.Marshal(stamp{
+		Version: stampVersion, Pipeline: c.Pipeline, Sink: c.Sink,
+		Epoch: p.Epoch, Chain: fmt.Sprintf("%016x", p.Chain), Tail: t,
+	})
 	if err != nil {
 		panic("kafkasink: metadata of plain fields doesn't encode: " + err.Error())
 	}
@@ -158,8 +162,8 @@ func (s *Sink) fetch(ctx context.Context, client *kgo.Client, stable bool) (p si
 	return p, err
 }
 
-// write adds the progress to the open transaction. If none is open, this begins one.
-func (s *Sink) write(ctx context.Context, p sink.Progress) error {
+// write adds the progress and some tails to the open transaction. If none is open, this begins one.
+func (s *Sink) write(ctx context.Context, p sink.Progress, newer tails) error {
 	id, epoch, err := s.client.ProducerID(ctx)
 	if err != nil {
 		return err
@@ -180,13 +184,8 @@ func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	if err != nil {
 		return err
 	}
-	meta := s.cfg.stamp(p)
-	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	part.Partition = 0
-	part.Offset = int64(p.Txid)
-	part.Metadata = &meta
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
-	topic.Topic, topic.Partitions = s.cfg.Topic, []kmsg.TxnOffsetCommitRequestTopicPartition{part}
+	topic.Topic, topic.Partitions = s.cfg.Topic, s.offsetsOf(p, newer)
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID = txn
 	req.ProducerID = id
@@ -212,9 +211,9 @@ func (s *Sink) write(ctx context.Context, p sink.Progress) error {
 	return nil
 }
 
-// commitProgress writes the progress in a transaction without output, and commits it.
+// commitProgress writes the progress and all tails in a transaction without output, and commits it.
 func (s *Sink) commitProgress(ctx context.Context, p sink.Progress) error {
-	if err := s.write(ctx, p); err != nil {
+	if err := s.write(ctx, p, s.watch.all()); err != nil {
 		return err
 	}
 	return s.endBare(ctx, kgo.TryCommit)

@@ -121,7 +121,8 @@ func (t *trial) send(ctx context.Context, records []suspect) (answer *kerr.Error
 	}
 	sending, cancel := context.WithTimeout(ctx, t.cfg.TransactionTimeout)
 	defer cancel()
-	err = t.produce(sending, &sink.Output{Txid: t.out.Txid, Time: t.out.Time, Parts: []sink.Part{part}, Count: int64(len(records))})
+	out := &sink.Output{Txid: t.out.Txid, Time: t.out.Time, Parts: []sink.Part{part}, Count: int64(len(records))}
+	err = t.produce(sending, out, produced{})
 	if !refusesRecords(err) {
 		return nil, err
 	}

@@ -25,11 +25,15 @@ type Sink struct {
 	cfg Config
 	log hclog.Logger
 
+	watch        *lossWatch
+	stopWatching func()
+
 	mu       sync.Mutex
 	client   *kgo.Client   // created by a claim; nil before the first claim and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
 	epoch    batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
 	open     *sink.Progress
+	pending  tails      // of the open transaction
 	bare     bool       // the open transaction has no records, so the client does not know of it
 	txid     batch.Txid // selects the partition for records without a key
 	head     []byte     // the result of Config.Head
@@ -50,10 +54,18 @@ func New(cfg Config) (*Sink, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
-	s.port = sinkport.New(s, abilities{s})
+	s := newSink(cfg)
 	s.refresh.Go(s.keepAlive)
 	return s, nil
+}
+
+// newSink returns a sink with validated settings. The caller closes it.
+func newSink(cfg Config) *Sink {
+	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
+	s.watch = newLossWatch(&s.cfg)
+	s.stopWatching = s.watch.start()
+	s.port = sinkport.New(s, abilities{s})
+	return s
 }
 
 // Progress implements sink.Sink.
@@ -125,6 +137,14 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if p.Epoch > epoch {
 		return fail("claim", sink.Deposed("topic "+s.cfg.Topic, p.Epoch, epoch))
 	}
+	stored, err := s.fetchTails(ctx)
+	if err != nil {
+		return fail("reading the progress", err)
+	}
+	s.watch.committed(stored)
+	if !s.connected.Load() { // a loss does not fail the claim, because starting over needs one
+		s.watch.checkAll(ctx)
+	}
 	if p.Epoch < epoch {
 		p.Epoch = epoch
 		if err := s.commitProgress(ctx, p); err != nil {
@@ -157,6 +177,7 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 		return configError("kafka", "correct the client's options", "%w", err)
 	}
 	s.client, s.rules = client, map[string]topicRules{}
+	s.watch.use(client)
 	if s.cfg.Head != nil {
 		s.head, err = s.cfg.Head(ctx)
 	}
@@ -213,6 +234,9 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	if s.client == nil {
 		return nil, s.failure("prepare", errUnclaimed)
 	}
+	if err := s.watch.Loss(); err != nil {
+		return nil, err
+	}
 	refused, err := s.screen(ctx, out, max(limit, 1))
 	if err != nil {
 		// The transaction stays open until the next claim resolves it.
@@ -249,21 +273,27 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 	ctx, stop := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
 	defer stop()
 	s.bare = out.Count == 0 && len(out.Parts) == 0 && out.Stream == nil
+	sent := produced{}
 	if !s.bare {
 		if err := s.client.BeginTransaction(); err != nil {
 			return err
 		}
-		if err := s.produce(ctx, out); err != nil {
+		if err := s.produce(ctx, out, sent); err != nil {
 			return err
 		}
 	}
 	answering, done := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer done()
 	p := sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}
-	if err := s.write(answering, p); err != nil {
+	newer, err := s.watch.advance(answering, s.client, out.Txid, sent)
+	if err != nil {
+		return err
+	}
+	if err := s.write(answering, p, newer); err != nil {
 		return err
 	}
 	s.open = &p
+	s.pending = newer
 	s.sent.Store(true)
 	return nil
 }
@@ -294,6 +324,7 @@ func (s *Sink) end(ctx context.Context, how kgo.TransactionEndTry) error {
 	}
 	if how == kgo.TryCommit {
 		s.progress = p
+		s.watch.committed(s.pending)
 	}
 	return nil
 }
@@ -308,6 +339,7 @@ func (s *Sink) Forget(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	p := sink.Progress{Epoch: s.progress.Epoch}
+	s.watch.forget()
 	if err := s.commitProgress(ctx, p); err != nil {
 		s.drop()
 		return s.failure("resetting the progress", err)
@@ -319,6 +351,7 @@ func (s *Sink) Forget(ctx context.Context) error {
 // Close implements sink.Sink. It leaves an open transaction for the brokers or the next claim to resolve.
 func (s *Sink) Close(context.Context) error {
 	close(s.closing)
+	s.stopWatching()
 	s.refresh.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,6 +18,7 @@ type topicRules struct {
 	// maxAhead and maxBehind are how far a timestamp may be from the broker's clock, in milliseconds.
 	maxAhead, maxBehind int64
 	maxBytes            int64
+	settings            map[string]string // the whole configuration; nil unless known
 }
 
 // defaultRules are those of Kafka 4. They apply if the user may not describe the topic's configuration.
@@ -37,6 +38,7 @@ func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicR
 	for _, c := range rs[0].Configs {
 		settings[c.Key] = c.MaybeValue()
 	}
+	rules.settings = settings
 	read := func(name string, into *int64) {
 		if n, err := strconv.ParseInt(settings[name], 10, 64); err == nil {
 			*into = n

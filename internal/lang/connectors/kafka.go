@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	connect "github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/connector"
@@ -218,6 +219,11 @@ func kafkaTarget(more ...connector.Setting) []connector.Setting {
 			Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes",
 			Doc: "The maximum record size.",
 		},
+		connector.Setting{
+			Name: "accept_loss_up_to", Kind: connector.Int, Min: 1, Default: "none",
+			Doc: "Continues although the brokers have lost output of batches up to this txid, which the error " +
+				"`log_truncated` names.",
+		},
 	)
 }
 
@@ -355,7 +361,7 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 		Topic: c.Get("topic").Text, Compression: c.Get("compression").Text, Plain: c.Get("transactions").Text == "off",
 		Partitioner:        kafkasink.Partitioners[c.Get("partitioner").Text],
 		TransactionTimeout: c.Get("transaction_timeout").Duration, MaxRecordBytes: int32(limit.Int),
-		ExactTimestamps: c.Get("timestamp").Set,
+		ExactTimestamps: c.Get("timestamp").Set, AcceptLossUpTo: batch.Txid(c.Get("accept_loss_up_to").Int),
 	}}
 	probe, err := k.Open(c.Pipeline, c.Name, emitter.Env{}) // validates the settings without I/O
 	if err != nil {

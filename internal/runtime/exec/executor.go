@@ -114,6 +114,9 @@ func New(cfg Config) *Executor {
 func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	snap, err := x.takeOver(ctx)
 	if err == nil {
+		err = x.watchForLoss()
+	}
+	if err == nil {
 		err = x.planner.openHolds(ctx, x.committer.targets)
 	}
 	if err == nil {
@@ -133,6 +136,9 @@ func (x *Executor) Close(ctx context.Context) error {
 func (x *Executor) Plan(ctx context.Context, b *batch.Batch, recorded bool) (ok bool, err error) {
 	x.planning.Lock()
 	defer x.planning.Unlock()
+	if err := x.committer.targets.Loss(); err != nil {
+		return false, x.located(err, 0)
+	}
 	if err = x.revive(ctx); err == nil {
 		ok, err = x.planner.planBatch(ctx, b, recorded)
 	}

@@ -1,0 +1,28 @@
+package deliver
+
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+)
+
+// WatchesLoss reports whether the result of Loss can change between batches.
+func (c *Targets) WatchesLoss() bool {
+	return slices.ContainsFunc(c.sinks, func(t *target) bool {
+		_, ok := sinkport.As[sinkport.LossWatcher](t.Sink)
+		return ok
+	})
+}
+
+// Loss returns an error if a sink has noticed that its destination has lost committed output. It does no I/O, and any
+// goroutine may call it once the targets are open.
+func (c *Targets) Loss() error {
+	for _, t := range c.sinks {
+		if w, ok := sinkport.As[sinkport.LossWatcher](t.Sink); ok {
+			if err := w.Loss(); err != nil {
+				return t.blame(err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package kafkasink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+)
+
+// An unclean leader election can remove records that the brokers have acknowledged. The sink's progress is in another
+// partition, and does not show that. The sink therefore keeps the tail of its output in each partition, and validates
+// it as a consumer validates its position: after an election, the tail's leader epoch must not end before the tail.
+
+const (
+	// lossCheckEvery is the time between two checks of all tails. A batch also checks those that it replaces.
+	lossCheckEvery = 10 * time.Second
+	// lossCheckTimeout bounds such a check. Partitions that do not answer are left to the next one.
+	lossCheckTimeout = 3 * time.Second
+	// shownLosses bounds the list of partitions in a message.
+	shownLosses = 8
+)
+
+// topicPartition identifies a partition that the sink writes to.
+type topicPartition struct {
+	topic  string
+	number int32
+}
+
+func (p topicPartition) compare(o topicPartition) int {
+	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.number, o.number))
+}
+
+// tail is the end of the sink's output in a partition. The zero value means that there is none.
+type tail struct {
+	End int64 `json:"end"` // the offset after the last record
+	// Epoch is the partition's leader epoch just after that record was written.
+	Epoch int32      `json:"leader_epoch"`
+	Txid  batch.Txid `json:"txid"`
+}
+
+type tails map[topicPartition]tail
+
+// lossWatch holds the tails of the committed output, and validates them. It is safe for concurrent use.
+type lossWatch struct {
+	cfg *Config
+
+	mu     sync.Mutex  // guards the fields below; never held during I/O
+	client *kgo.Client // the sink's latest client, which may be closed; nil before the first
+	tails  tails
+	loss   error
+}
+
+func newLossWatch(cfg *Config) *lossWatch { return &lossWatch{cfg: cfg, tails: tails{}} }
+
+// Loss implements sinkport.LossWatcher.
+func (s abilities) Loss() error { return s.watch.Loss() }
+
+// Loss returns the first loss that has been found and is not accepted, or nil.
+func (w *lossWatch) Loss() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.loss
+}
+
+func (w *lossWatch) use(client *kgo.Client) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.client = client
+}
+
+// committed notes the tails of output that has committed.
+func (w *lossWatch) committed(newer tails) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.Copy(w.tails, newer)
+}
+
+// all returns a copy of the tails.
+func (w *lossWatch) all() tails {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.tails)
+}
+
+// of returns the tail in one partition.
+func (w *lossWatch) of(p topicPartition) tail {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tails[p]
+}
+
+// forget ceases to watch the output so far. It keeps zero tails, with which the stored ones are overwritten.
+func (w *lossWatch) forget() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p := range w.tails {
+		w.tails[p] = tail{}
+	}
+	w.loss = nil
+}
+
+// start checks all tails regularly, until stop is called.
+func (w *lossWatch) start() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		ticker := time.NewTicker(lossCheckEvery)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+				w.checkAll(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// checkAll validates the tails in all partitions whose leaders answer. Loss has the result.
+func (w *lossWatch) checkAll(ctx context.Context) {
+	w.mu.Lock()
+	client := w.client
+	partitions := slices.Collect(maps.Keys(w.tails))
+	w.mu.Unlock()
+	listing, cancel := context.WithTimeout(ctx, lossCheckTimeout)
+	defer cancel()
+	epochs, unlisted := leaderEpochs(listing, client, partitions)
+	validating, cancel := context.WithTimeout(ctx, lossCheckTimeout)
+	defer cancel()
+	if err := errors.Join(unlisted, w.validate(validating, client, epochs)); err != nil {
+		w.cfg.Logger.Debug("some partitions were not checked for lost records", "error", err)
+	}
+}
+
+// advance returns the tails of a batch that has just been produced. It first validates the tails that they will replace,
+// because no later check could.
+func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.Txid, sent produced) (tails, error) {
+	epochs, err := leaderEpochs(ctx, client, slices.Collect(maps.Keys(sent)))
+	if err == nil {
+		err = w.validate(ctx, client, epochs)
+	}
+	if err = cmp.Or(w.Loss(), err); err != nil {
+		return nil, err
+	}
+	newer := tails{}
+	for p, epoch := range epochs {
+		newer[p] = tail{End: sent[p], Epoch: epoch, Txid: txid}
+	}
+	return newer, nil
+}
+
+// validate checks the tails in the partitions whose leader epochs have risen since. Loss has the result. The error
+// is that of a partition which could not be checked.
+func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, epochs map[topicPartition]int32) error {
+	doubted := tails{}
+	for p, epoch := range epochs {
+		if t := w.of(p); t.End > 0 && epoch > t.Epoch {
+			doubted[p] = t
+		}
+	}
+	ends, err := epochEnds(ctx, client, doubted)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var losses []string
+	var last batch.Txid
+	for _, p := range slices.SortedFunc(maps.Keys(ends), topicPartition.compare) {
+		t := doubted[p]
+		if ends[p] >= t.End || w.tails[p] != t {
+			continue
+		}
+		text := fmt.Sprintf("the log of topic %s partition %d was truncated at offset %d, and the sink had written up to %d",
+			p.topic, p.number, ends[p], t.End)
+		if t.Txid > w.cfg.AcceptLossUpTo {
+			losses = append(losses, text)
+			last = max(last, t.Txid)
+			continue
+		}
+		w.cfg.Logger.Warn("continuing without lost output, as the sink's settings allow", "loss", text)
+		t.End = ends[p]
+		w.tails[p] = t
+	}
+	if len(losses) > 0 && w.loss == nil {
+		w.loss = w.cfg.lossError(losses, last)
+		w.cfg.Logger.Error("the brokers have lost output of the sink", "error", w.loss)
+	}
+	return err
+}
+
+// lossError returns the error for truncated partitions. last is the last batch that has lost records.
+func (c *Config) lossError(losses []string, last batch.Txid) error {
+	if more := len(losses) - shownLosses; more > 0 {
+		losses = append(losses[:shownLosses], fmt.Sprintf("and %d more", more))
+	}
+	txid := fmt.Sprint(uint64(last))
+	setting := phrase.Option("accept_loss_up_to", txid).InGo("kafka.Target.AcceptLossUpTo(" + txid + ")")
+	accept := phrase.Of("%s on the sink, and start again", phrase.Set(setting))
+	if c.Plain { // it stores no tails
+		accept = phrase.Plain("start again")
+	}
+	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "checking the output",
+		fmt.Errorf("the brokers have lost acknowledged output of batches up to txid %d, as in an unclean leader election: %s",
+			last, strings.Join(losses, "; ")),
+		phrase.Of("to continue without the lost records, %s; to write all output again, %s", accept, remedy.StartOver))
+}

@@ -1,0 +1,144 @@
+package kafkasink
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// electing is a cluster whose leaders change. internal/test/outage has a real unclean election.
+type electing struct {
+	t       *testing.T
+	cluster *kfake.Cluster
+	cfg     Config
+	epoch   batch.Epoch
+}
+
+func newElecting(t *testing.T) *electing {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "out", "routed"))
+	t.Cleanup(cluster.Close)
+	cfg := Config{Pipeline: "p", Sink: "s", Topic: "out", Client: []kgo.Opt{kgo.SeedBrokers(cluster.ListenAddrs()...)}}
+	return &electing{t: t, cluster: cluster, cfg: cfg}
+}
+
+func (e *electing) must(err error) {
+	e.t.Helper()
+	if err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+func (e *electing) claimed() *Sink {
+	s, err := New(e.cfg)
+	e.must(err)
+	e.t.Cleanup(func() { s.Close(e.t.Context()) })
+	e.epoch++
+	_, err = s.Claim(e.t.Context(), e.epoch)
+	e.must(err)
+	return s
+}
+
+// send commits three records to the partition txid % 2 of a topic.
+func (e *electing) send(s sink.Sink, txid batch.Txid, topic string) error {
+	r := sink.Record{Topic: topic, Timestamp: sink.NoTimestamp, Value: []byte("v")}
+	out := &sink.Output{Txid: txid, Epoch: e.epoch, Time: time.Now(), Count: 3}
+	out.Parts = []sink.Part{{Records: []sink.Record{r, r, r}}}
+	if err := s.Prepare(e.t.Context(), out); err != nil {
+		return err
+	}
+	return s.Commit(e.t.Context())
+}
+
+// electUncleanly begins new leader epochs, and reports that the earlier ones end at offset 1.
+func (e *electing) electUncleanly() {
+	e.cluster.ShufflePartitionLeaders()
+	e.cluster.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		e.cluster.KeepControl()
+		resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+		for _, asked := range req.(*kmsg.OffsetForLeaderEpochRequest).Topics {
+			topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: asked.Topic}
+			for _, p := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{
+					Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, EndOffset: 1,
+				})
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+		return resp, nil, true
+	})
+}
+
+func (e *electing) lost(err error, texts ...string) {
+	e.t.Helper()
+	if batch.CodeOf(err) != batch.CodeLogTruncated || batch.KindOf(err) != batch.Permanent {
+		e.t.Fatalf("got %v, want log_truncated", err)
+	}
+	for _, text := range texts {
+		if !strings.Contains(err.Error(), text) {
+			e.t.Errorf("%q lacks %q", err, text)
+		}
+	}
+}
+
+func TestCleanElectionIsNoLoss(t *testing.T) {
+	e := newElecting(t)
+	s := e.claimed()
+	for txid := range batch.Txid(4) {
+		e.must(e.send(s, txid+1, "out"))
+		e.cluster.ShufflePartitionLeaders()
+	}
+	e.must(e.claimed().watch.Loss())
+}
+
+func TestLossIsReportedUntilItIsAccepted(t *testing.T) {
+	e := newElecting(t)
+	s := e.claimed()
+	e.must(e.send(s, 2, "out"))
+	e.must(e.send(s, 3, "out"))
+	e.electUncleanly()
+	e.lost(e.send(s, 5, "out"), "partition 1 was truncated at offset 1, and the sink had written up to 3")
+	e.lost(e.claimed().watch.Loss(), "up to txid 3", "partition 0", "partition 1")
+	e.cfg.AcceptLossUpTo = 2
+	e.lost(e.claimed().watch.Loss(), "partition 1")
+	e.cfg.AcceptLossUpTo = 3
+	e.must(e.claimed().watch.Loss())
+	e.cfg.AcceptLossUpTo = 0
+	e.must(e.send(e.claimed(), 5, "out"))
+}
+
+func TestStartingOverForgetsALoss(t *testing.T) {
+	e := newElecting(t)
+	e.must(e.send(e.claimed(), 1, "out"))
+	e.electUncleanly()
+	s := e.claimed()
+	e.lost(s.watch.Loss())
+	e.must(s.Forget(t.Context()))
+	e.must(s.watch.Loss())
+	e.must(e.claimed().watch.Loss())
+}
+
+func TestLossInAnotherTopicIsFoundWithoutABatch(t *testing.T) {
+	e := newElecting(t)
+	s := e.claimed()
+	e.must(e.send(s, 1, "routed"))
+	e.electUncleanly()
+	s.watch.checkAll(t.Context())
+	e.lost(s.watch.Loss(), "topic routed partition 1")
+}
+
+func TestLossWithoutTransactions(t *testing.T) {
+	e := newElecting(t)
+	s, err := NewPlain(e.cfg)
+	e.must(err)
+	defer s.Close(t.Context())
+	e.must(e.send(s, 1, "out"))
+	e.electUncleanly()
+	e.lost(e.send(s, 3, "out"), "topic out partition 1")
+}
