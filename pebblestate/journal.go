@@ -85,25 +85,33 @@ func Push(ctx context.Context, o Options) error {
 }
 
 // openJournaled fences o.Journal, brings the database up to date with it, and sends all further writes to it. An empty
-// journal is initialized from the database.
+// journal is initialized from the database, and so is an unused one.
 func openJournaled(ctx context.Context, o Options) (db *DB, err error) {
 	if err := o.Journal.Fence(ctx); err != nil {
 		return nil, err
 	}
 	var head txstate.JournalHead
+	replaces := false
 	err = o.Journal.Read(ctx, func(v txstate.JournalView) (err error) {
 		head = v.Head()
 		if head.Empty() {
 			db, err = open(ctx, o)
-		} else {
-			db, err = openCopy(ctx, o, v)
+			return err
+		}
+		db, err = openCopy(ctx, o, v)
+		if refusal := err; batch.CodeOf(refusal) == batch.CodeStoreForeign {
+			if db, replaces, err = openReplacement(ctx, o, v); err == nil && !replaces {
+				return refusal
+			}
 		}
 		return err
 	})
 	if err == nil {
 		err = db.checkSeed(head)
 	}
-	if err == nil {
+	if replaces && err == nil {
+		err = db.replaceUnused(ctx, head)
+	} else if err == nil {
 		err = db.attach(ctx, head)
 	}
 	if err == nil && head.Guarded {

@@ -66,6 +66,8 @@ func openRecent(ctx context.Context, o Options, head txstate.JournalHead) (*DB, 
 		return db, nil
 	case snap.Txid == 0 && len(snap.Positions) == 0:
 		err = ErrNotExist
+	case at.Journal != head.End.Journal && at.Journal != 0 && !db.hasBatches(): // its journal was unused, and is replaced
+		err = ErrNotExist
 	case at.Journal != head.End.Journal:
 		err = db.diverged(head, "it was changed without the journal, or is another store of the pipeline")
 	case at.Offset < head.Image:
@@ -85,7 +87,9 @@ func (db *DB) diverged(head txstate.JournalHead, why string) error {
 		"as docs/reference/no-disk.md describes"
 	remedy := "to continue from the journal, move the directory away; to continue from the directory, " + replaceJournal
 	if head.End.Txid == 0 {
-		remedy = "the journal has no committed batch, so keep this directory unless you are starting over: " + replaceJournal
+		remedy = "the journal has no committed batch, so keep this directory unless you are starting over: " +
+			"stop the other replicas and run this one, which replaces a journal that an empty replica has begun; " +
+			"if that run is refused, " + replaceJournal
 	}
 	return batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 		fmt.Errorf("%s, at txid %d, is not a copy of %s, at txid %d: %s", db.opts.Dir, db.rec.committed.txid, db.opts.Journal.Name(), head.End.Txid, why),
