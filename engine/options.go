@@ -66,8 +66,13 @@ type Options struct {
 	Worker string
 	// Revision is any text that distinguishes two versions of a cluster's pipeline whose plan and build are the same.
 	// Change it, for example, when the file of a static table changes. The workers with a new revision take over
-	// together, at one txid.
+	// together, at one txid. It does not say which version is the newer one: see [WithRevision] and LatestRevision.
 	Revision string
+	// LatestRevision is the Revision that a deployment tool wanted when it started this process. It orders versions
+	// with the same [WithRevision] in a way that allows the tool's rollbacks: a run is refused if the store has another
+	// Revision that was the latest more recently. The machines' clocks must agree to within the time between two
+	// deployments. Default: none, and Revision orders nothing.
+	LatestRevision string
 	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
 	// becomes the leader.
 	AfterOpen func()
@@ -114,6 +119,10 @@ func (o Options) check() error {
 	if o.Drain && !o.UntilCaughtUp {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",
 			errors.New("Options.Drain is set for a run that does not end"), "set Options.UntilCaughtUp too")
+	}
+	if o.LatestRevision != "" && o.Revision == "" {
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "start",
+			errors.New("Options.LatestRevision is set for a run that has no revision of its own"), "set Options.Revision too")
 	}
 	return o.checkMemory()
 }

@@ -62,6 +62,7 @@ type Pipeline struct {
 
 	savepoints plan.Savepoints
 	migration  *plan.Migration
+	revision   int64
 	keeper     Keeper
 	journal    JournalPlace
 	cluster    plan.ClusterSettings // Slots is 0 without a cluster
@@ -311,7 +312,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		Computation: plan.Computation{Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics},
 		RunSettings: plan.RunSettings{
 			Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,
-			Migration: p.migration, SpellMigration: spellMigration,
+			Migration: p.migration, SpellMigration: spellMigration, Revision: plan.Revision{Number: p.revision},
 		},
 	}
 	pl.Queries, pl.Streams = sortedQueries(p.queries), sync.OnceValue(p.readableStreams)

@@ -55,6 +55,7 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	}
 	o = o.withDefaults()
 	pl.Caller = cmdline.CallerOf(ctx)
+	pl.Revision.Name, pl.Revision.WantedAt = o.deployment()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), o.CacheBytes, pl.Batch.MaxBytes)
 	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl)}
 	o.Logger = runLogger{o.Logger, pl.Speller()}

@@ -51,6 +51,12 @@ data_of() {
     jq -r '.kind as $k | .data | to_entries[] | "\(.key) \(if $k == "Secret" then .value else .value | @base64 end)"'
 }
 
+# variables_of: reads a pod or a pod template, and prints NAME=VALUE for each variable, as of a start at this moment.
+variables_of() {
+  jq -r --slurpfile maps <(kubectl get configmaps -o json) '.spec.containers[0].env[] | .valueFrom.configMapKeyRef as $ref
+    | "\(.name)=\(.value // ($maps[0].items[] | select(.metadata.name == $ref.name) | .data[$ref.key]))"'
+}
+
 # run_pod NAME PORT [VARIABLE=VALUE]: runs the pod's command with its volumes in a directory, metrics on PORT and the API
 # on PORT + 1. The variable breaks the pod, which then must be alive and not ready.
 run_pod() {
@@ -65,7 +71,7 @@ run_pod() {
     | join(" ")' <<<"$pod")
   local relocate="s#(^|=)/#\\1$root/#; s#=:9642#=127.0.0.1:$2#; s#=:8642#=127.0.0.1:$(($2 + 1))#; s#=:8543#=127.0.0.1:0#"
   mapfile -t args < <(jq -r '.spec.containers[0].args[]' <<<"$pod" | sed -E "$relocate")
-  mapfile -t environment < <(jq -r '.spec.containers[0].env[] | "\(.name)=\(.value)"' <<<"$pod" | sed -E "$relocate")
+  mapfile -t environment < <(variables_of <<<"$pod" | sed -E "$relocate")
   for name in $(jq -r '.spec.containers[0].envFrom[]?.secretRef.name' <<<"$pod"); do
     while read -r key value; do environment+=("$key=$(base64 -d <<<"$value")"); done < <(data_of secret "$name")
   done
@@ -83,6 +89,36 @@ mounted() { kubectl get deployment "$1" -o json | jq -er '.spec.template.spec.vo
 
 # has_version CONFIGMAP VERSION: the ConfigMap exists, and its file v has that text.
 has_version() { [[ $(kubectl get configmap "$1" -o 'jsonpath={.data.v}') == "$2" ]]; }
+
+# template_of NAME: prints the pod template of a Deployment.
+template_of() { kubectl get deployment "$1" -o json | jq .spec.template; }
+
+# starts_as latest|outdated TEMPLATE: a pod of the template that starts now finds that its revision is that.
+starts_as() {
+  local variables own latest found=outdated
+  variables=$(variables_of <<<"$2")
+  own=$(sed -n 's/^TRIDENTD_REVISION=//p' <<<"$variables")
+  latest=$(sed -n 's/^TRIDENTD_LATEST_REVISION=//p' <<<"$variables")
+  [[ $own != "$latest" ]] || found=latest
+  [[ -n $own && -n $latest && $found == "$1" ]]
+}
+
+# check_revisions HELM NAME ARGUMENT...: an upgrade outdates the old pods, and a rollback the new ones.
+check_revisions() {
+  local helm=$1 name=$2 values=("${IMAGE[@]}" "${@:3}") old new
+  "$helm" install "$name" "$CHART" "${values[@]}" --set-string files.v=1 >/dev/null
+  old=$(template_of "$name")
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=1 --set replicas=2 >/dev/null
+  [[ $(template_of "$name") == "$old" ]] # scaling restarts no pod
+  starts_as latest "$old"
+  "$helm" upgrade "$name" "$CHART" "${values[@]}" --set-string files.v=2 >/dev/null
+  new=$(template_of "$name")
+  starts_as latest "$new"
+  starts_as outdated "$old"
+  "$helm" rollback "$name" >/dev/null
+  starts_as latest "$(template_of "$name")"
+  starts_as outdated "$new"
+}
 
 # check_rollbacks HELM NAME ARGUMENT...: upgrades and rollbacks keep the files of old pods, and give new pods theirs.
 check_rollbacks() {
@@ -190,6 +226,8 @@ check_chart() {
   kubectl get pod standbys -o json | jq -e '.spec.containers[0].args | index("--standby")'
   check_rollbacks "$HELM3" three "${kafka[@]}" --set storage.mode=kafka
   check_rollbacks helm four "${kafka[@]}" --set storage.mode=kafka
+  check_revisions "$HELM3" ordered-three "${kafka[@]}" --set storage.mode=kafka
+  check_revisions helm ordered-four "${kafka[@]}" --set storage.mode=kafka
   install_chart workers deployment "${cluster[@]}" --set storage.mode=cluster,replicas=3
   kubectl get pod workers -o json | jq -e '.spec.containers[0].readinessProbe.httpGet.path == "/readyz"'
   kubectl get pod workers -o json | jq -e '.spec.containers[0].env | any(.name == "TRIDENTD_REVISION")'

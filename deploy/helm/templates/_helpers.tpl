@@ -4,11 +4,16 @@
 {{ .Release.Name }}
 {{- end }}
 
+{{/* Names the version of the pipeline. .Release.Revision would not do, because a rollback renders nothing again. */}}
+{{- define "tridentd.revision" -}}
+{{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 }}
+{{- end }}
+
 {{/* The ConfigMap that pods mount. A Deployment has one for each version of the pipeline: see configmap.yaml. */}}
 {{- define "tridentd.configMap" -}}
 {{ include "tridentd.name" . }}
 {{- if eq .Values.storage.mode "volume" }}-pipeline
-{{- else }}-version-{{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 }}{{ end -}}
+{{- else }}-version-{{ include "tridentd.revision" . }}{{ end -}}
 {{- end }}
 
 {{/*

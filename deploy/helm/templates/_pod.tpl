@@ -67,9 +67,14 @@ spec:
         - {name: TRIDENTD_DATA_DIR, value: /var/lib/tridentd}
         # Replays build a copy of the store there.
         - {name: TMPDIR, value: /var/lib/tridentd/.tmp}
-        {{- if eq .Values.storage.mode "cluster" }}
+        {{- if $diskless }}
         # Makes changed files a new version of the pipeline, which takes effect at one txid.
-        - {name: TRIDENTD_REVISION, value: {{ list .Values.pipeline .Values.files | toJson | sha256sum | trunc 10 | quote }}}
+        - {name: TRIDENTD_REVISION, value: {{ include "tridentd.revision" . | quote }}}
+        # Read at each start of the container, so an old pod cannot undo a rollout, and the pods of a rollback can.
+        # A rollback to an older chart removes the ConfigMap.
+        - name: TRIDENTD_LATEST_REVISION
+          valueFrom:
+            configMapKeyRef: {name: {{ include "tridentd.name" . }}-revision, key: latest, optional: true}
         {{- end }}
         {{- with .Values.outputDir | default (ternary "" "/var/lib/tridentd/pipeline.output" $diskless) }}
         - {name: TRIDENTD_OUTPUT_DIR, value: {{ quote . }}}

@@ -25,6 +25,15 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 immutable: true
 data: {{ $data }}
+---
+# The pods of all versions share this one, and each upgrade or rollback changes it before the Deployment.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "tridentd.name" . }}-revision
+  labels: {{- include "tridentd.labels" . | nindent 4 }}
+data:
+  latest: {{ include "tridentd.revision" . | quote }}
 {{- end }}
 {{- with $kept }}
 ---

@@ -32,6 +32,7 @@ type Declaration struct {
 	Memory     int64
 	Rejected   time.Duration // the retention of _rejected
 	Savepoints plan.Savepoints
+	Revision   int64
 	Migration  *plan.Migration
 	Cluster    *setting.Node
 	// AutoMigration is the setting migration.auto, or nil.
@@ -118,6 +119,9 @@ func (b *reader) readSettings(root *setting.Node) {
 	}
 	if n := root.Get("memory_limit"); n != nil {
 		d.Memory = n.Int
+	}
+	if n := root.Get("revision"); n != nil {
+		d.Revision = n.Int
 	}
 	d.Savepoints = savepointsOf(root.Get("savepoints"))
 	d.Migration = b.migration(root.Get("migration"))

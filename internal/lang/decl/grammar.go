@@ -19,6 +19,11 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 				Doc:     "The pipeline name, also used for its data directory and default consumer group.",
 				Example: "pipeline: words",
 			},
+			{
+				Name: "revision", Kind: setting.Int, Min: 1, Default: "none",
+				Doc: "The number of this version of the pipeline. Once it has run, a version with a lower number " +
+					"or with none is refused, so an old standby cannot undo a rollout.",
+			},
 			batchField(),
 			ledgerField(),
 			clusterField(),

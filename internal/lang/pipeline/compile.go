@@ -76,6 +76,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.Batch = d.Limits
 	pl.Ledger = d.Ledger
 	pl.Memory = d.Memory
+	pl.Revision.Number = d.Revision
 	pl.Savepoints, pl.Migration = saves, d.Migration
 	pl.AutoMigration, pl.Declared = d.AutoMigration != nil && d.AutoMigration.Bool, d.Digests()
 	pl.Text = p.text(computed)

@@ -47,6 +47,7 @@ type Runner struct {
 	yes       bool
 	standby   bool
 	revision  string
+	latest    string // --latest-revision
 	watch     bool
 	startOver bool
 	follower  *follower // nil unless the pipeline is read from a file
@@ -90,7 +91,10 @@ func runCommand(a *app) *cobra.Command {
 		flags.StringVar(&r.Worker, "worker", "",
 			"name of this worker in the status of a cluster (default: host name and process ID)")
 		flags.StringVar(&r.revision, "revision", "",
-			"in a cluster, any text; a new one rolls out a change that the plan does not show, such as a static table's file")
+			"any name for this version; in a cluster, a new one rolls out a change that the plan does not show, "+
+				"such as a static table's file")
+		flags.StringVar(&r.latest, "latest-revision", "",
+			"the --revision that the deployment wants now; a version never replaces one that was wanted more recently")
 		flags.StringVar(&r.onStop, "on-stop", "exit",
 			"after a failure that a restart does not fix: exit, or hold (report the cause and serve the committed data until a reload)")
 	})
@@ -140,6 +144,9 @@ func (r *Runner) Check() error {
 	}
 	if r.watch && (r.until != "" || r.standby) {
 		return usage.Errorf("--watch cannot be used with --until or --standby, because such a run does not reload")
+	}
+	if r.latest != "" && r.revision == "" {
+		return usage.Errorf("--latest-revision needs --revision")
 	}
 	if r.startOver && r.standby {
 		return usage.Errorf("--start-over cannot be used with --standby: stop all replicas, and start one without it")
@@ -226,7 +233,7 @@ func (r *Runner) runOnce(
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
-		Drain: r.drain, Grace: grace,
+		Drain: r.drain, Grace: grace, LatestRevision: r.latest,
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
 	started()

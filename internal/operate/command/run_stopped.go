@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -27,6 +28,9 @@ import (
 // holds reports whether the process stays up after err. It does not if another process has the pipeline.
 func (r *Runner) holds(err error) bool {
 	if r.onStop != "hold" || err == nil || batch.KindOf(err) != batch.Permanent {
+		return false
+	}
+	if errors.Is(err, definition.ErrNotLatest) { // only a new process can learn of a rollback
 		return false
 	}
 	return !slices.Contains([]batch.Code{batch.CodeStoreInUse, batch.CodeLockHeld, batch.CodeLockLost}, batch.CodeOf(err))

@@ -98,7 +98,8 @@ func version(cfg *Config) string {
 	}
 	code, _, _ := strings.Cut(cfg.Build, " ") // workers may differ in their architecture
 	return fmt.Sprintf("%016x", xxhash.Sum64String(fmt.Sprintln(
-		p.Sum(), txstate.CurrentSemantics, p.Ledger.Changes, outside, p.SlotSinks(), migration, code, cfg.Revision)))
+		p.Sum(), txstate.CurrentSemantics, p.Ledger.Changes, outside, p.SlotSinks(), migration, code, cfg.Revision,
+		p.Revision.Number)))
 }
 
 // New returns a worker that has not joined yet. It does no I/O.

@@ -1,21 +1,53 @@
 package migrate
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// changes returns Result.Changes. It leaves out the states that users have not named.
-func (r *resolution) changes() (all []string) {
+// ChangedAtStart names the tables, views, states and sinks that a start of p adds, changes or removes. It names none if
+// the start applies a declared migration, which only a newer version can have. p must have passed AtStart.
+func ChangedAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (subjects []string, _ error) {
+	if differs, err := definition.Differs(ctx, db, p); !differs {
+		return nil, err
+	}
+	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
+	if err != nil || r.declared {
+		return nil, err
+	}
+	for _, c := range r.visibleChanges() {
+		subjects = append(subjects, c.subject)
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects), nil
+}
+
+// changes returns Result.Changes.
+func (r *resolution) changes() (lines []string) {
+	for _, c := range r.visibleChanges() {
+		lines = append(lines, c.subject+": "+c.effect)
+	}
+	return lines
+}
+
+// visibleChange says what happens to one part of the pipeline.
+type visibleChange struct{ subject, effect string }
+
+// visibleChanges leaves out the states that users have not named.
+func (r *resolution) visibleChanges() (all []visibleChange) {
 	c := r.change
 	said := map[string]bool{}
 	for _, s := range c.Wording().Steps(r.Steps) {
 		isCompanion := s.Kind == plandiff.State && r.Roles.IsCompanion(s.Subject)
-		if line := s.What() + ": " + describeStep(&s); !isCompanion && !slices.Contains(all, line) {
-			all = append(all, line)
+		change := visibleChange{s.What(), describeStep(&s)}
+		if !isCompanion && !slices.Contains(all, change) {
+			all = append(all, change)
 			said[s.What()] = true
 		}
 	}
@@ -23,7 +55,7 @@ func (r *resolution) changes() (all []string) {
 		kind, _ := plan.SubjectOf(d.Flow)
 		implied := c.Plan.IsSQL() && kind != plandiff.Sink && kind != "index"
 		if !implied && !said[d.Name] {
-			all = append(all, d.Name+": "+d.Aspect)
+			all = append(all, visibleChange{d.Name, d.Aspect})
 		}
 	}
 	return all

@@ -66,8 +66,16 @@ func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 // checkSuperseded returns an error if another version of the pipeline has applied a declared migration since this
 // process first saw the store. The two definitions may still be compatible, as after a rebuild for a changed function,
 // but this process has the older version. With automatic migration, it also returns an error if another version has
-// changed the stored definition.
+// changed the stored definition. If revisions order the two versions, they decide instead.
 func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
+	revision, err := definition.RevisionOf(ctx, db)
+	if err != nil {
+		return err
+	}
+	if s.cfg.Plan.Revision.Compare(revision) != 0 {
+		s.firstSeen.Store(nil)
+		return definition.CheckRevision(ctx, db, s.cfg.Plan)
+	}
 	applied, known, err := definition.Migrations(ctx, db)
 	if err != nil || !known {
 		return err

@@ -62,6 +62,11 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if err != nil {
 			return err
 		}
+		if own == s.cfg.Plan { // otherwise the changes come from the database's views
+			if err := s.warnOfUnorderedChange(ctx, db); err != nil {
+				return err
+			}
+		}
 		lead()
 		if s.member == nil {
 			if err := migrate.Recover(ctx, db, s.log); err != nil {
