@@ -130,6 +130,9 @@ func lostInput(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (string, e
 			}
 		}
 	}
+	if len(began) == 0 { // no source needs to be contacted
+		return "", nil
+	}
 	asking, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
 	for _, source := range exec.Survey(asking, p.Sources, snap.Positions, emitter.SurveyQuery{}) {
