@@ -40,6 +40,7 @@ func must(t *testing.T, err error) {
 // process is a running tridentd with a data directory of its own.
 type process struct {
 	program, pipeline, file, data, log string
+	flags                              []string
 
 	cmd    *exec.Cmd
 	exited chan struct{}
@@ -52,18 +53,12 @@ func start(t *testing.T, pipeline, file string, flags ...string) *process {
 	must(t, err)
 	log, err := os.CreateTemp(t.ArtifactDir(), pipeline+"-*.log")
 	must(t, err)
-	defer log.Close()
+	must(t, log.Close())
 	p := &process{
 		program: cmp.Or(*program, self), pipeline: pipeline, file: file, data: t.TempDir(), log: log.Name(),
-		exited: make(chan struct{}),
+		flags: flags,
 	}
-	p.cmd = p.command(context.Background(), "run", append([]string{"--listen", "127.0.0.1:0"}, flags...)...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	must(t, p.cmd.Start())
-	go func() {
-		defer close(p.exited)
-		p.cmd.Wait()
-	}()
+	p.run(t)
 	t.Cleanup(func() {
 		p.kill()
 		if t.Failed() {
@@ -72,6 +67,22 @@ func start(t *testing.T, pipeline, file string, flags ...string) *process {
 		}
 	})
 	return p
+}
+
+// run starts the process, also again after kill.
+func (p *process) run(t *testing.T) {
+	t.Helper()
+	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_APPEND, 0)
+	must(t, err)
+	defer log.Close()
+	p.cmd = p.command(context.Background(), "run", append([]string{"--listen", "127.0.0.1:0"}, p.flags...)...)
+	p.cmd.Stdout, p.cmd.Stderr = log, log
+	must(t, p.cmd.Start())
+	p.exited = make(chan struct{})
+	go func() {
+		defer close(p.exited)
+		p.cmd.Wait()
+	}()
 }
 
 // command prepares a tridentd command on the process's file and data directory.
