@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -46,7 +47,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 	mergeable := a.Exact() || lists && agg.Appendable(zero(a))
 	e := aggregate.Persistent{
-		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists},
+		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: customOf("aggregate "+name, a)},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
 		Zero: func() []byte { return zero(a) }, Mergeable: mergeable, Appends: lists,
 		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
@@ -103,6 +104,8 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 				c.timed, c.ttl = true, op.TTL
 			}
 		}
+		c.step = "aggregate " + name
+		c.locator = newLocator(c.step, a, c.timed)
 		c.lists = a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
 		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: phrase.Plain("lower the batch's MaxRecords")}
@@ -135,12 +138,14 @@ type groupKey[K comparable] struct {
 type combine[K comparable, T any] struct {
 	g       Grouped[K, T]
 	name    string
+	step    string
 	index   int
 	p       *Pipeline
 	careful bool
 
 	table    agg.Table[T]
 	newTable func() agg.Table[T]
+	locator  *locator
 	slots    map[groupKey[K]]int32
 	texts    keytable.Table // replaces slots for plain string keys, without windows or event-time TTL
 	keys     []byte         // the encoded keys, concatenated
@@ -187,8 +192,7 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 	if n := len(c.ends); n > 0 && c.added > 2*c.sampledAt {
 		samples, size := min(n, 4), math.MaxInt
 		for i := range samples { // take the smallest sample, so that one hot key does not inflate the estimate
-			c.cells = c.table.Append(c.cells[:0], i*n/samples)
-			size = min(size, copies*len(c.cells))
+			size = min(size, copies*c.slotBytes(i*n/samples))
 		}
 		c.sampledAt, c.groupBytes = c.added, size
 		if c.lists {
@@ -196,6 +200,9 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 		}
 	}
 	size := len(c.keys) + len(c.ends)*(perGroup+c.groupBytes) + c.added*c.valueBytes
+	if c.locator != nil {
+		size += c.locator.origins.Bytes()
+	}
 	if !c.canFlushEarly {
 		if err := c.account.Pin(size, &c.content); err != nil {
 			rc.fail(err)
@@ -212,11 +219,24 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 	}
 }
 
+// slotBytes returns the size of a slot's cells, or 0 for a user's accumulator that cannot be stored at present.
+func (c *combine[K, T]) slotBytes(slot int) int {
+	switch {
+	case c.locator == nil:
+		c.cells = c.table.Append(c.cells[:0], slot)
+		return len(c.cells)
+	case c.locator.encode(c.table, slot) == nil:
+		return len(c.locator.cells)
+	}
+	return 0
+}
+
 func (c *combine[K, T]) reset(rc *rec) {
 	c.account = rc.tc.Space.Account()
 	c.added = 0
 	c.sampledAt = 0
 	c.table.Reset()
+	c.locator.reset()
 	clear(c.slots)
 	c.texts.Reset()
 	c.keys = c.keys[:0]
@@ -290,8 +310,11 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	}
 	if c.careful {
 		ok := c.addCarefully(rc, k, slot, v)
-		if ok && c.timed {
+		switch {
+		case c.timed && ok:
 			c.latest.Note(int(slot), rc.time)
+		case c.timed && !rc.tc.Legacy.KeepsFailedCalls:
+			c.runs.Undo()
 		}
 		return ok
 	}
@@ -303,6 +326,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		return false
 	}
 	c.live[slot] = true
+	c.locator.note(rc, int(slot))
 	if c.timed {
 		c.latest.Note(int(slot), rc.time)
 	}
@@ -310,12 +334,13 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 }
 
 func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bool {
-	ok, err := addCarefully(rc, c.table, int(slot), "aggregate "+c.name, v)
+	ok, err := addCarefully(rc, c.table, c.locator, int(slot), c.step, v)
 	switch {
 	case err != nil:
 		c.fail(rc, k, err)
 	case ok:
 		c.live[slot] = true
+		c.locator.note(rc, int(slot))
 		return true
 	}
 	return false
@@ -323,18 +348,25 @@ func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bo
 
 // addCarefully adds v to a slot, and restores the slot if v turns out to be a bad record. In that case it applies the
 // bad-record policy and returns false with a nil error. It returns any other error to the caller.
-func addCarefully[T any](rc *rec, table agg.Table[T], slot int, step string, v T) (ok bool, err error) {
-	table.Save(slot)
-	if !rc.guard(step, func() { err = table.Add(slot, v) }) {
-		table.Restore(slot)
-		return false, nil
+func addCarefully[T any](rc *rec, table agg.Table[T], l *locator, slot int, step string, v T) (ok bool, err error) {
+	undoes := l.undoes(rc, step)
+	if undoes {
+		table.Save(slot)
 	}
-	if isBadRecord(err) {
-		table.Restore(slot)
+	if rc.guard(step, func() { err = table.Add(slot, v) }) {
+		if !isBadRecord(err) {
+			return err == nil, err
+		}
 		rc.bad(step, err)
-		return false, nil
 	}
-	return err == nil, err
+	if undoes {
+		if cause := catch(func() { table.Restore(slot) }); cause != nil {
+			rc.fail(batch.NewError(batch.Permanent, batch.CodeUserError, step,
+				fmt.Errorf("a value that was accepted fails when it is added again: %w", cause),
+				"make the functions depend only on their arguments; nothing of this batch was applied"))
+		}
+	}
+	return false, nil
 }
 
 func isBadRecord(err error) bool {
@@ -378,7 +410,7 @@ func (c *combine[K, T]) flush(rc *rec) {
 		if c.timed {
 			cells = c.runs.AppendSpan(cells, c.latest[slot])
 		}
-		c.cells = c.table.Append(cells, slot)
+		c.cells = c.locator.appendDelta(rc, cells, c.table, slot, key)
 		if err := out.Add(key, c.cells); err != nil {
 			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 			return
@@ -419,13 +451,21 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 		return out
 	}
 	e := plan.NewExchange(name, a.Merge)
+	own := customOf("aggregate "+name, a)
+	if own != nil {
+		e.Kind = &plan.Shuffle{Merge: custom.Concatenate}
+		e.Custom = own
+	}
 	out.at = []*int{&e.Parallel}
 	e.Next = func() plan.StageTask {
 		dec, err := decoderOf[R](a.Columns())
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
-		return &stageTask[K, R]{chains: chains[Total[K, R]]{n: out.n}, name: name, key: g.codec, total: a.Update, dec: dec}
+		return &stageTask[K, R]{
+			chains: chains[Total[K, R]]{n: out.n}, name: name, key: g.codec,
+			total: a.Update, custom: newCustomTotal(own), dec: dec,
+		}
 	}
 	g.exchange(name, a, e)
 	step = "batch aggregate " + aggregateNames(a.Columns()) + " by " + columnNames(g.codec.Columns())
@@ -437,12 +477,13 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 // stageTask emits the totals of one shard of a BatchAggregate.
 type stageTask[K comparable, R any] struct {
 	chains[Total[K, R]]
-	name  string
-	key   *value.Codec[K]
-	total func(dst, old, delta []byte) ([]byte, error) // turns a merged delta into the cells of the total
-	cells []byte
-	dec   func(cells []byte, dst *R) error
-	row   int64
+	name   string
+	key    *value.Codec[K]
+	total  func(dst, old, delta []byte) ([]byte, error) // turns a merged delta into the cells of the total
+	custom *customTotal                                 // replaces total, unless it is nil
+	cells  []byte
+	dec    func(cells []byte, dst *R) error
+	row    int64
 }
 
 func (t *stageTask[K, R]) Begin(tc *plan.TaskContext) error {
@@ -455,7 +496,11 @@ func (t *stageTask[K, R]) Begin(tc *plan.TaskContext) error {
 func (t *stageTask[K, R]) Row(key, delta []byte) error {
 	var v Total[K, R]
 	var err error
-	if t.cells, err = t.total(t.cells[:0], nil, delta); err != nil {
+	if t.custom != nil {
+		if t.cells = t.custom.of(&t.rc, key, delta); t.cells == nil {
+			return t.rc.err
+		}
+	} else if t.cells, err = t.total(t.cells[:0], nil, delta); err != nil {
 		return fmt.Errorf("%s, key %s: %w", t.name, value.KeyText(key), err)
 	}
 	if v.Key, err = t.key.Decode(key); err == nil {

@@ -77,3 +77,14 @@ func panicError(v any) error {
 	}
 	return fmt.Errorf("panic: %v%s", v, panicSite())
 }
+
+// catch calls a user's function, and returns its panic as an error.
+func catch(f func()) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = panicError(v)
+		}
+	}()
+	f()
+	return nil
+}

@@ -5,6 +5,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -44,7 +45,7 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 	case s.remove != nil:
 		t.p.errorf("Remove: table %s already has a condition", t.name)
 		return t
-	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(f) }):
+	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(t.name, f) }):
 		return t
 	}
 	s.remove = f
@@ -55,16 +56,17 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 
 // onStoredRow adapts a condition to encoded rows. The table's declaration has already checked that V is a valid row
 // type.
-func onStoredRow[V any](f func(V) bool) func([]byte) (bool, error) {
+func onStoredRow[V any](table string, f func(V) bool) func(*plan.KeyContext, []byte) (bool, bool, error) {
 	rows, _ := value.RowOf[V]()
-	return func(row []byte) (holds bool, err error) {
-		defer func() {
-			if v := recover(); v != nil {
-				err = panicError(v)
-			}
-		}()
+	return func(c *plan.KeyContext, row []byte) (holds, rejected bool, _ error) {
 		v, err := rows.Decode(row)
-		return err == nil && f(v), err
+		if err != nil {
+			return false, false, err
+		}
+		if cause := catch(func() { holds = f(v) }); cause != nil {
+			return false, true, custom.Reject(c, plan.Rejected{Step: "capture " + table}, cause)
+		}
+		return holds, false, nil
 	}
 }
 

@@ -35,20 +35,28 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 			panic(err) // the same call succeeded above
 		}
 		table, live := a.NewTable(), false
+		locator := newLocator(step, a, false)
+		total := newCustomTotal(customOf(step, a))
 		var delta, cells []byte
 		b.begin = append(b.begin, func(*rec) {
 			table.Reset()
 			table.New()
+			locator.reset()
 			live = false
 		})
 		b.end = append(b.end, func(rc *rec) {
 			if !live {
 				return
 			}
-			delta = table.Append(delta[:0], 0)
+			delta = locator.appendDelta(rc, delta[:0], table, 0, nil)
 			var r R
 			var err error
-			if cells, err = a.Update(cells[:0], nil, delta); err == nil {
+			if total == nil {
+				cells, err = a.Update(cells[:0], nil, delta)
+			} else if cells = total.of(rc, nil, delta); cells == nil {
+				return
+			}
+			if err == nil {
 				err = dec(cells, &r)
 			}
 			if err != nil {
@@ -66,7 +74,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 			var err error
 			if b.careful {
 				var ok bool
-				if ok, err = addCarefully(rc, table, 0, step, v); !ok && err == nil {
+				if ok, err = addCarefully(rc, table, locator, 0, step, v); !ok && err == nil {
 					return
 				}
 			} else if err = table.Add(0, v); isBadRecord(err) {
@@ -80,6 +88,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 				rc.fail(aggregateError(step, err).At(rc.tc.Partition, rc.offset))
 				return
 			}
+			locator.note(rc, 0)
 			live = true
 		}
 	})

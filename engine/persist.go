@@ -60,7 +60,9 @@ func (s *KV[K, V]) Delete(key K) (err error) {
 // PartitionPersist calls update with each partition's values in a batch, in offset order, and update modifies the named
 // state freely. It is Trident's partitionPersist. Partitions are processed one at a time, in order, and each sees the
 // writes of the earlier ones. If update fails, nothing of the batch is applied, and the pipeline stops unless the error
-// is [Transient]. The key columns are named as for [GroupBy].
+// is [Transient]. That holds under every bad-record policy, because no single record is at fault.
+//
+// The key columns are named as for [GroupBy].
 func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V]) error, keyName ...string) {
 	persist(s, name, func(b *Batch, values []T, st *KV[K, V], _ plan.ReadWriter) error { return update(b, values, st) }, keyName)
 }
@@ -137,7 +139,7 @@ func persist[K comparable, V, T any](
 				if v := recover(); v != nil {
 					err = panicError(v)
 				}
-				err = persistError(err, step, part)
+				err = persistError(err, step, b, part)
 			}()
 			return update(&Batch{b: b, part: part, step: step}, rows.([]T), &KV[K, V]{ctx: ctx, st: st, key: key, row: row}, st)
 		},
@@ -171,12 +173,17 @@ func persist[K comparable, V, T any](
 	return def
 }
 
-func persistError(err error, step string, p batch.Partition) error {
+func persistError(err error, step string, b *batch.Batch, p batch.Partition) error {
 	if err == nil {
 		return nil
 	}
 	if t := asTransient(err, step); t != nil {
 		return t.At(p, batch.NoOffset)
+	}
+	for _, r := range b.Ranges {
+		if r.Partition == p {
+			err = fmt.Errorf("%w, on the values of offsets [%d,%d)", err, r.Start, r.End)
+		}
 	}
 	return batch.NewError(batch.Permanent, batch.CodeUserError, step, fmt.Errorf("update function: %w", err),
 		"fix the function; nothing of this batch was applied").At(p, batch.NoOffset)

@@ -26,7 +26,7 @@ type Table[K comparable, V any] struct {
 
 // Static declares a table that is read in full when the pipeline starts. It is copied into the store, so that a replay
 // sees the content that each batch used. A changed file is a new version, which applies from a recorded txid. Two rows
-// with the same key are an error.
+// with the same key stop the pipeline under every bad-record policy, as does a row on which dec or key fails.
 func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, dec codec.Decoder[V], key func(V) K) Table[K, V] {
 	p.addState(name)
 	if err := dec.Err(); err != nil {
@@ -61,16 +61,20 @@ func buildTable[K comparable, V any](name string, parts []plan.StaticPart, dec c
 	for _, part := range parts {
 		d := dec.New()
 		hive.Announce(d, plan.PartitionColumnsOf(&part))
-		if err := d.Begin(slices.Clone(part.Chunk.Fields)); err != nil {
+		if err := beginDecoding(d, slices.Clone(part.Chunk.Fields)); err != nil {
 			return nil, badRow(name, part.Partition, batch.NoOffset, err)
 		}
 		for i := range part.Chunk.Records {
 			r := &part.Chunk.Records[i]
 			v := new(V)
-			if err := d.Decode(r, v); err != nil {
+			var k K
+			err := decodeCarefully(d, r, v)
+			if err == nil {
+				err = catch(func() { k = key(*v) })
+			}
+			if err != nil {
 				return nil, badRow(name, part.Partition, r.Offset, err)
 			}
-			k := key(*v)
 			if _, twice := table[k]; twice {
 				return nil, badRow(name, part.Partition, r.Offset, fmt.Errorf("a second row with key %v", k))
 			}

@@ -108,6 +108,11 @@ func (rc *rec) rejectWith(rej plan.Rejected) {
 			rej.Value = value.AppendJSON(nil, v)
 		}
 	}
+	rc.addRejected(rej)
+}
+
+// addRejected records a complete rejection.
+func (rc *rec) addRejected(rej plan.Rejected) {
 	rc.tc.Rejected = append(rc.tc.Rejected, rej)
 	if err := rc.tc.CheckRejected(); err != nil {
 		rc.fail(err)
@@ -291,7 +296,7 @@ func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error {
 func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 	if !t.header || !slices.Equal(t.fields, c.Fields) {
 		t.fields, t.header = slices.Clone(c.Fields), true
-		if err := t.dec.Begin(t.fields); err != nil {
+		if err := beginDecoding(t.dec, t.fields); err != nil {
 			t.header = false
 			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err)).
 				At(t.rc.tc.Partition, batch.NoOffset)
@@ -311,7 +316,13 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 		rc.offset = r.Offset
 		rc.time = txstate.NoTime
 		t.v = zero
-		if err := t.dec.Decode(r, &t.v); err != nil {
+		var err error
+		if rc.tc.Careful {
+			err = decodeCarefully(t.dec, r, &t.v)
+		} else {
+			err = t.dec.Decode(r, &t.v)
+		}
+		if err != nil {
 			if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
 				return e.At(rc.tc.Partition, r.Offset)
 			}
@@ -329,6 +340,18 @@ func (t *sourceTask[T]) Process(c *batch.Chunk) error {
 		}
 	}
 	return nil
+}
+
+// beginDecoding calls d.Begin, and returns a panic as an error.
+func beginDecoding[T any](d codec.Decode[T], fields []string) (err error) {
+	panicked := catch(func() { err = d.Begin(fields) })
+	return cmp.Or(panicked, err)
+}
+
+// decodeCarefully calls d.Decode, and returns a panic as an error.
+func decodeCarefully[T any](d codec.Decode[T], r *batch.Record, into *T) (err error) {
+	panicked := catch(func() { err = d.Decode(r, into) })
+	return cmp.Or(panicked, err)
 }
 
 func (t *sourceTask[T]) End() error {

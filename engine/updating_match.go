@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -172,22 +172,22 @@ func canBeNull[K comparable](keys *value.Codec[K]) bool {
 
 // pairCondition returns the join.Condition of Matching.Where.
 func pairCondition[A, B any](name string, where func(A, B) bool, wireA *value.Wire[A], wireB *value.Wire[B]) join.Condition {
-	return func(c *plan.KeyContext, left, right []byte, pairs int64) (_ bool, err error) {
+	return func(c *plan.KeyContext, left, right []byte, pairs int64) (matches bool, _ error) {
 		a, errA := decodeWire(wireA, left)
 		b, errB := decodeWire(wireB, right)
 		if err := cmp.Or(errA, errB); err != nil {
 			return false, err
 		}
-		defer func() {
-			switch cause := recover(); {
-			case cause == nil || pairs <= 0:
-			case c.OnBad == plan.Stop:
-				err = batch.NewError(batch.Permanent, batch.CodeBadRecord, name, fmt.Errorf("panic: %v", cause),
-					"fix the rows or the join's condition, or set OnBadRecord to Skip or DeadLetter")
-			default:
-				c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: fmt.Sprintf("panic: %v", cause)})
-			}
-		}()
-		return where(a, b), nil
+		cause := catch(func() { matches = where(a, b) })
+		switch {
+		case cause == nil:
+			return matches, nil
+		case pairs <= 0 && !IsTransient(cause): // the pair was rejected when it was new
+			return false, nil
+		case c.Legacy.KeepsFailedCalls && c.OnBad != plan.Stop:
+			c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: cause.Error()})
+			return false, nil
+		}
+		return false, custom.Reject(c, plan.Rejected{Step: name}, cause)
 	}
 }

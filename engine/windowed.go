@@ -16,6 +16,7 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 	p.exchanges = append(p.exchanges, e)
 	attachExchange(g.s, index, func(b *builder) push[T] {
 		v := &valueSender[K, T]{g: g, name: name, e: e, index: index, table: a.NewTable(), careful: b.careful}
+		v.locator = newLocator("aggregate "+name, a, false)
 		b.begin = append(b.begin, v.reset)
 		return v.send
 	})
@@ -30,13 +31,14 @@ type valueSender[K comparable, T any] struct {
 	index   int
 	careful bool
 
-	table agg.Table[T]
-	mark  plan.Watermark
-	delta keyedwindow.Delta
-	key   []byte
-	cells []byte
-	wire  []byte
-	buf   []byte
+	table   agg.Table[T]
+	locator *locator
+	mark    plan.Watermark
+	delta   keyedwindow.Delta
+	key     []byte
+	cells   []byte
+	wire    []byte
+	buf     []byte
 }
 
 func (s *valueSender[K, T]) reset(rc *rec) {
@@ -58,7 +60,9 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 	if !s.lift(rc, v) {
 		return
 	}
-	s.cells = s.table.Append(s.cells[:0], 0)
+	s.locator.reset()
+	s.locator.note(rc, 0)
+	s.cells = s.locator.appendDelta(rc, s.cells[:0], s.table, 0, s.key)
 	out := s.cells
 	if s.g.windows.Shape.Kind() == window.OfSession {
 		if !s.session(rc, &v) {
@@ -79,7 +83,7 @@ func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 	var err error
 	if s.careful {
 		var ok bool
-		if ok, err = addCarefully(rc, s.table, slot, step, v); !ok && err == nil {
+		if ok, err = addCarefully(rc, s.table, s.locator, slot, step, v); !ok && err == nil {
 			return false
 		}
 	} else if err = s.table.Add(slot, v); isBadRecord(err) {

@@ -63,6 +63,9 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 	schema, open := a.Schemas()
 	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends}
 	e := plan.NewExchange(name, nil)
+	if a.Custom != nil {
+		e.Custom = a.Custom
+	}
 	if a.Windows.Keyed() {
 		e.Kind = &plan.Process{
 			State: &plan.State{Schema: open}, Output: rows,

@@ -18,8 +18,9 @@ type Options struct {
 	Mirrored bool
 	// History says that the exchange after the mirror is that of an asof.History.
 	History bool
-	// Hides, if set, is a condition for removing rows. It gets each row of the mirror that a batch sets.
-	Hides func(row []byte) (bool, error)
+	// Hides, if set, is a condition for removing rows. It gets each row of the mirror that a batch sets. If it rejects
+	// the row, the table keeps the previous version.
+	Hides func(c *plan.KeyContext, row []byte) (hidden, rejected bool, err error)
 }
 
 // Exchanges returns the number of a table's exchanges.

@@ -122,31 +122,39 @@ func (o *table) publish(key, old []byte, x *entry) error {
 
 // relay emits the steps of a key as deltas for the table after a mirror: see plan.Table and asof.History.
 func (o *table) relay(steps []step) error {
-	if !o.History {
-		steps = steps[len(steps)-1:]
-	}
-	for _, s := range steps {
-		o.val = o.val[:0]
-		if o.History {
-			o.val = ttl.AppendTimed(o.val, s.time)
-		}
-		if s.row != nil && o.Hides != nil {
-			var err error
-			if s.hidden, err = o.Hides(s.row); err != nil {
+	if !o.History { // only the last version that is not rejected counts
+		for i := len(steps) - 1; i >= 0; i-- {
+			if rejected, err := o.relayStep(steps[i]); err != nil || !rejected {
 				return err
 			}
 		}
-		switch {
-		case s.row != nil && !s.hidden:
-			o.val = append(append(o.val, plan.TableSets), s.row...)
-		case s.row != nil || !o.History: // a history takes a deletion as a tombstone, which follows the newest version
-			o.val = append(o.val, plan.TableRemoves)
-		}
-		if err := o.c.Emit(o.val); err != nil {
+		return nil
+	}
+	for _, s := range steps {
+		if _, err := o.relayStep(s); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (o *table) relayStep(s step) (rejected bool, err error) {
+	o.val = o.val[:0]
+	if o.History {
+		o.val = ttl.AppendTimed(o.val, s.time)
+	}
+	if s.row != nil && o.Hides != nil {
+		if s.hidden, rejected, err = o.Hides(o.c, s.row); err != nil || rejected {
+			return rejected, err
+		}
+	}
+	switch {
+	case s.row != nil && !s.hidden:
+		o.val = append(append(o.val, plan.TableSets), s.row...)
+	case s.row != nil || !o.History: // a history takes a deletion as a tombstone, which follows the newest version
+		o.val = append(o.val, plan.TableRemoves)
+	}
+	return false, o.c.Emit(o.val)
 }
 
 // Wake implements plan.Operator.

@@ -21,6 +21,7 @@ type Count struct {
 
 	seen   int64
 	open   []counted
+	before []counted // the open windows before a value that may be rejected
 	closed []run
 	chunks chunker
 	wasN   int64 // the N with which rows that refer to chunks were written; 0 if there are none
@@ -53,21 +54,14 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 		return nil, false, err
 	}
 	for _, d := range deltas {
-		if o.seen%o.Every == 0 {
-			o.open = append(o.open, counted{start: o.seen})
+		var err error
+		if o.Custom != nil {
+			err = o.addCustom(c, d)
+		} else {
+			err = o.add(d)
 		}
-		o.seen++
-		for i := range o.open {
-			w := &o.open[i]
-			w.changed = true
-			if o.Lists {
-				w.add(d)
-				continue
-			}
-			var err error
-			if w.cells, err = o.Update(nil, w.cells, d); err != nil {
-				return nil, false, err
-			}
+		if err != nil {
+			return nil, false, err
 		}
 		for len(o.open) > 0 && o.open[0].start+o.N <= o.seen { // more than one only where N has been changed
 			if err := o.close(c, key, &o.open[0]); err != nil {
@@ -94,7 +88,25 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	}
 	o.closed = o.closed[n:]
 	o.val = o.store(o.val[:0])
-	return o.val, true, nil // also without windows: the numbering continues
+	return o.val, o.seen > 0, nil // also without windows: the numbering continues
+}
+
+// add adds the cells of one row to all its windows.
+func (o *Count) add(cells []byte) (err error) {
+	if o.seen%o.Every == 0 {
+		o.open = append(o.open, counted{start: o.seen})
+	}
+	o.seen++
+	for i := range o.open {
+		w := &o.open[i]
+		w.changed = true
+		if o.Lists {
+			w.add(cells)
+		} else if w.cells, err = o.Update(nil, w.cells, cells); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // detach makes the rows that were written with another N whole. Their keys end elsewhere, so nothing replaces them

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -18,6 +19,8 @@ type Aggregate struct {
 	Update func(dst, old, delta []byte) ([]byte, error)
 	// Lists says that the cells have a list of collect, and that both functions are agg.Merge.
 	Lists bool
+	// Custom is set for a user's aggregate. Tasks then send a custom.Delta in the place of cells.
+	Custom *custom.Aggregate
 }
 
 // RowKind says why a row is emitted.

@@ -51,6 +51,7 @@ type session struct {
 	span
 	content // its values' deltas, merged
 	changed bool
+	value   []byte // the result of a user's aggregate, if it has been computed
 }
 
 type span struct{ start, end int64 }
@@ -61,34 +62,17 @@ func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
 // Key implements plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
-	if err := o.load(old); err != nil {
-		return nil, false, opstate.Corrupt(err)
+	var err error
+	if o.Custom != nil {
+		err = o.placeCustom(c, old, deltas)
+	} else {
+		err = o.place(c, old, deltas, o.take)
 	}
-	o.was = append(o.was[:0], o.open...)
-	o.late = o.late[:0]
-	for _, b := range deltas {
-		d, err := readDelta(b)
-		if err != nil {
-			return nil, false, err
-		}
-		if o.ByBatch {
-			d.Time = c.Now
-		}
-		if d.Origin != nil && o.alone(d.Time) <= c.Now {
-			o.late = append(o.late, d)
-			continue
-		}
-		if err := o.take(&d); err != nil {
-			return nil, false, err
-		}
+	if err != nil {
+		return nil, false, err
 	}
 	for i := range o.late {
-		d := &o.late[i]
-		if from, to := o.touched(d.Time, d.Time); from < to {
-			if err := o.take(d); err != nil {
-				return nil, false, err
-			}
-		} else if err := o.turnAway(c, d); err != nil {
+		if err := o.turnAway(c, &o.late[i]); err != nil {
 			return nil, false, err
 		}
 	}
@@ -102,6 +86,39 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	return o.val, true, nil
 }
 
+// place loads the sessions of a key, and calls take with each delta that belongs to one. It leaves the others in o.late.
+func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take func(Delta) error) error {
+	if err := o.load(old); err != nil {
+		return opstate.Corrupt(err)
+	}
+	o.was = append(o.was[:0], o.open...)
+	o.late = o.late[:0]
+	for _, b := range deltas {
+		d, err := readDelta(b)
+		if err != nil {
+			return err
+		}
+		if o.ByBatch {
+			d.Time = c.Now
+		}
+		if d.Origin != nil && o.alone(d.Time) <= c.Now {
+			o.late = append(o.late, d)
+		} else if err := take(d); err != nil {
+			return err
+		}
+	}
+	late := o.late[:0]
+	for _, d := range o.late {
+		if from, to := o.touched(d.Time, d.Time); from == to {
+			late = append(late, d)
+		} else if err := take(d); err != nil {
+			return err
+		}
+	}
+	o.late = late
+	return nil
+}
+
 // touched returns which open sessions a chain of values from first to last would become part of.
 func (o *Session) touched(first, last int64) (from, to int) {
 	from = sort.Search(len(o.open), func(i int) bool { return o.open[i].end > first })
@@ -113,7 +130,7 @@ func (o *Session) touched(first, last int64) (from, to int) {
 }
 
 // take makes a value part of a session.
-func (o *Session) take(d *Delta) error {
+func (o *Session) take(d Delta) error {
 	last := d.Time + d.Length
 	from, to := o.touched(d.Time, last)
 	s := session{span: span{d.Time, o.alone(last)}, content: content{cells: d.Cells}, changed: true}
@@ -199,6 +216,11 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 
 // total puts the value of a settled session without chunks into o.cells.
 func (o *Session) total(s *session) (err error) {
+	if o.Custom != nil {
+		err = o.evaluate(s)
+		o.cells = append(o.cells[:0], s.value...)
+		return o.Custom.Stop(o.chunks.key, err)
+	}
 	o.cells, err = o.Update(o.cells[:0], nil, s.cells)
 	return err
 }

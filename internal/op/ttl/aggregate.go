@@ -62,17 +62,27 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 	if !o.periods.Several() {
 		o.periods.DropLogged()
 	}
+	rejectedAll := len(deltas) > 0
+	for _, d := range deltas {
+		added, err := o.add(d)
+		if err != nil {
+			return nil, false, err
+		}
+		rejectedAll = rejectedAll && !added
+	}
+	switch {
+	case rejectedAll && old == nil:
+		return nil, false, nil
+	case o.periods.Empty():
+		return nil, false, o.rows.expire(c, key)
+	case rejectedAll:
+		o.val = o.periods.Save(o.val[:0])
+		return o.val, true, nil
+	}
 	if err := c.RetractRow(key); err != nil {
 		return nil, false, err
 	}
-	for _, d := range deltas {
-		if err := o.add(d); err != nil {
-			return nil, false, err
-		}
-	}
 	switch {
-	case o.periods.Empty():
-		return nil, false, o.rows.delete(c, key)
 	case o.from == storedRow && old != nil && len(o.deltas) > 0 && o.rows.extends(c):
 		o.row, err = c.Output.(plan.ListOutput).Extend(key, o.deltas)
 	default:
@@ -87,24 +97,42 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 	return o.val, true, o.rows.emit(c, o.row)
 }
 
-// add adds a delta to its period.
-func (o *periodAggregate) add(delta []byte) error {
-	r, l := enc.NewReader(delta), &o.periods
+// add adds a delta to its period, and reports whether any of its values was accepted.
+func (o *periodAggregate) add(delta []byte) (added bool, _ error) {
+	r := enc.NewReader(delta)
 	span := Span{Last: r.Varint(), First: r.Varint()}
-	delta = r.Rest()
-	if r.Err() != nil {
-		return r.Err()
+	switch {
+	case r.Err() != nil:
+		return false, r.Err()
+	case o.rows.Custom != nil:
+		return o.addCustom(span, r.Rest())
 	}
+	return true, o.addCells(span, r.Rest())
+}
+
+// record adds values to the periods, and to the log if the key has several periods.
+func (o *periodAggregate) record(span Span, delta []byte) (Effect, error) {
+	l := &o.periods
 	last, hadSeveral := l.Last(), l.Several()
 	effect := l.Add(o.c.Now, span)
 	if !hadSeveral && l.Several() {
 		if err := o.compute(); err != nil {
-			return err
+			return effect, err
 		}
 		l.log.Set(l.logKey(last.Start, 0), o.row)
 	}
 	if hadSeveral || l.Several() {
 		l.Log(delta)
+	}
+	return effect, nil
+}
+
+// addCells records values, and notes how compute finds the aggregate of the last period.
+func (o *periodAggregate) addCells(span Span, delta []byte) error {
+	l := &o.periods
+	effect, err := o.record(span, delta)
+	if err != nil {
+		return err
 	}
 	switch effect {
 	case Extends:
@@ -130,21 +158,27 @@ func (o *periodAggregate) compute() (err error) {
 	case storedRow:
 		o.row, _, err = o.c.Output.Get(o.key)
 	case loggedValues:
-		err = o.readLog()
+		err = o.readLog(o.periods.Last())
 	case ownRow:
 	}
 	for i := 0; i < len(o.deltas) && err == nil; i++ {
 		o.row, _, err = o.rows.update(o.row, o.deltas[i])
 	}
 	o.from, o.deltas = ownRow, o.deltas[:0]
+	if o.rows.Custom != nil {
+		return o.rows.Custom.Stop(o.key, err)
+	}
 	return err
 }
 
-// readLog sets o.row and o.deltas to the entries of the last period, in the order of their arrival.
-func (o *periodAggregate) readLog() error {
+// readLog sets o.row and o.deltas to the entries of a period, in the order of their arrival.
+func (o *periodAggregate) readLog(period Period) error {
 	o.arrivals.Restart(o.c.Index)
 	defer o.arrivals.Restart(o.c.Index)
-	for e := range o.periods.Logged(o.periods.Last().Start) {
+	for e := range o.periods.Logged(period.Start) {
+		if e.At >= period.End {
+			break
+		}
 		o.arrivals.Set(enc.AppendUint64(nil, e.Number), opstate.AppendTime(nil, e.At))
 	}
 	o.row, o.deltas = nil, o.deltas[:0]

@@ -124,34 +124,57 @@ const (
 // Add takes the times of some values that belong to one period. Values that are all before the watermark and before the
 // last period count for the first period.
 func (l *Periods) Add(watermark int64, values Span) Effect {
-	own := Period{values.First, opstate.Plus(values.Last, l.TTL)}
-	l.added, l.at = l.added+1, own.Start
+	effect, whole := l.Preview(watermark, values)
+	l.added++
+	l.at = l.periodOfValues(watermark, values).Start
 	switch {
 	case l.Empty():
-		l.held, l.last = opstate.Plus(watermark, l.TTL), own
-		return Extends
-	case own.Start >= l.last.End:
+		l.held = opstate.Plus(watermark, l.TTL)
+	case effect == Follows:
 		l.setEarlier(l.last)
-		l.held, l.last = max(l.held, opstate.Plus(watermark, l.TTL)), own
-		return Follows
+		l.held = max(l.held, opstate.Plus(watermark, l.TTL))
+	case effect != Extends:
+		for e, ok := l.earlier.Preceding(l.keyOf(whole.End)); ok && periodOf(e).overlaps(whole); e, ok = l.earlier.Preceding(e.Key) {
+			l.earlier.Delete(e.Key)
+		}
+	}
+	if effect == Precedes {
+		l.setEarlier(whole)
+	} else {
+		l.last = whole
+	}
+	return effect
+}
+
+// Preview returns what Add would, and the period to which the values would then belong.
+func (l *Periods) Preview(watermark int64, values Span) (Effect, Period) {
+	own := l.periodOfValues(watermark, values)
+	switch {
+	case l.Empty():
+		return Extends, own
+	case own.Start >= l.last.End:
+		return Follows, own
 	case own.Start >= l.last.Start:
-		l.last = l.last.union(own)
-		return Extends
-	case values.Last < watermark && !own.overlaps(l.last):
-		first := l.First()
-		own, l.at = Period{first.Start, max(own.End, first.End)}, first.Start
+		return Extends, l.last.union(own)
 	}
 	whole, effect := own, Extends
 	for e, ok := l.earlier.Preceding(l.keyOf(own.End)); ok && periodOf(e).overlaps(own); e, ok = l.earlier.Preceding(e.Key) {
 		whole, effect = whole.union(periodOf(e)), Joins
-		l.earlier.Delete(e.Key)
 	}
 	if !own.overlaps(l.last) {
-		l.setEarlier(whole)
-		return Precedes
+		return Precedes, whole
 	}
-	l.last = l.last.union(whole)
-	return effect
+	return effect, l.last.union(whole)
+}
+
+// periodOfValues returns the period for which some values count.
+func (l *Periods) periodOfValues(watermark int64, values Span) Period {
+	own := Period{values.First, opstate.Plus(values.Last, l.TTL)}
+	if own.Start < l.last.Start && values.Last < watermark && !own.overlaps(l.last) {
+		first := l.First()
+		return Period{first.Start, max(own.End, first.End)}
+	}
+	return own
 }
 
 func (l *Periods) setEarlier(period Period) {

@@ -43,6 +43,9 @@ type Runs struct {
 	latest  []run // by key
 	account spill.Account
 	bytes   int
+
+	changed int // the key of the latest call of Of
+	before  run // its run before that call
 }
 
 type run struct {
@@ -75,10 +78,22 @@ func (r *Runs) Of(key []byte, at int64) uint32 {
 	if n == len(r.latest) {
 		r.latest = append(r.latest, run{Span: Span{at, at}})
 		r.bytes = r.bytes + len(key) + perKey
-	} else if last := &r.latest[n]; !last.Extend(at, r.ttl) {
+		r.changed, r.before = n, run{Span: Span{math.MaxInt64, txstate.NoTime}} // no value extends an empty span
+		return 0
+	}
+	last := &r.latest[n]
+	r.changed, r.before = n, *last
+	if !last.Extend(at, r.ttl) {
 		*last = run{Span{at, at}, last.number + 1}
 	}
-	return r.latest[n].number
+	return last.number
+}
+
+// Undo reverses the latest call of Of, whose value has been rejected.
+func (r *Runs) Undo() {
+	if r.ttl != 0 {
+		r.latest[r.changed] = r.before
+	}
 }
 
 // AppendRun appends the result of Of for the key in dst[start:], in bytes that sort as the runs do.

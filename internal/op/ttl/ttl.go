@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -35,6 +36,8 @@ type Operator struct {
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
 	Emit   plan.Emit
 	Lists  bool // see plan.State
+	// Custom is set for a user's aggregate. Tasks then send a custom.Delta in the place of cells.
+	Custom *custom.Aggregate
 
 	val       []byte
 	cur, next []byte
@@ -50,9 +53,11 @@ func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State 
 	}
 	rows.Mergeable, rows.TimeSources = false, nil
 	kept := &plan.State{Schema: Schema(rows.Schema), Clock: clock}
+	aggregate, _ := e.Custom.(*custom.Aggregate)
 	newOperator := func() plan.Operator {
 		return &Operator{
 			TTL: int64(ttl), Timed: clock == plan.ClockEvent, Update: rows.Update, Emit: rows.Emit, Lists: rows.Lists, Merge: merge,
+			Custom: aggregate,
 		}
 	}
 	e.Kind = &plan.Process{State: kept, Output: rows, NewOperator: newOperator}
@@ -81,11 +86,8 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	if len(deltas) == 0 && until > c.Now {
 		return old, true, nil
 	}
-	if err := c.RetractRow(key); err != nil {
-		return nil, false, err
-	}
 	if len(deltas) == 0 {
-		return nil, false, o.delete(c, key)
+		return nil, false, o.expire(c, key)
 	}
 	if old != nil && until > c.Now && o.extends(c) {
 		return o.extend(c, key, until, deltas)
@@ -98,11 +100,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	if old == nil {
 		until = math.MinInt64
 	}
-	for _, d := range deltas {
-		at, d, err := o.split(c, d)
-		if err != nil {
-			return nil, false, err
-		}
+	add := func(at int64, cells []byte) error {
 		switch {
 		case !has:
 			at = max(at, c.Now)
@@ -110,10 +108,30 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		case until == math.MinInt64:
 			at = max(at, c.Now)
 		}
-		if row, has, err = o.update(row, d); err != nil {
+		updated, keep, err := o.update(row, cells)
+		if err != nil {
+			return err
+		}
+		row, has = updated, keep
+		until = max(until, opstate.Plus(at, o.TTL))
+		return nil
+	}
+	changed := false
+	for _, d := range deltas {
+		added, err := o.sift(c, d, add)
+		if err != nil {
 			return nil, false, err
 		}
-		until = max(until, opstate.Plus(at, o.TTL))
+		changed = changed || added
+	}
+	switch {
+	case !changed && old == nil:
+		return nil, false, nil
+	case !changed:
+		return o.Key(c, key, old, nil)
+	}
+	if err := c.RetractRow(key); err != nil {
+		return nil, false, err
 	}
 	if !has {
 		if there {
@@ -128,7 +146,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 // update returns a row after a delta. It is valid until the second call after this one.
 func (o *Operator) update(row, delta []byte) (_ []byte, keep bool, err error) {
 	row, keep, err = o.Update(o.next[:0], row, delta)
-	if keep {
+	if keep && err == nil {
 		o.next, o.cur = o.cur, row
 	}
 	return row, keep, err
@@ -154,6 +172,9 @@ func (o *Operator) split(c *plan.KeyContext, delta []byte) (at int64, cells []by
 
 // extend is Key for a row with lists that has not expired. It avoids reading the row, which may be long.
 func (o *Operator) extend(c *plan.KeyContext, key []byte, until int64, deltas [][]byte) ([]byte, bool, error) {
+	if err := c.RetractRow(key); err != nil {
+		return nil, false, err
+	}
 	o.cells = o.cells[:0]
 	for _, d := range deltas {
 		at, cells, err := o.split(c, d)
@@ -181,6 +202,14 @@ func (o *Operator) emit(c *plan.KeyContext, row []byte) error {
 		return nil
 	}
 	return c.Emit(row)
+}
+
+// expire retracts and deletes the row of a key.
+func (o *Operator) expire(c *plan.KeyContext, key []byte) error {
+	if err := c.RetractRow(key); err != nil {
+		return err
+	}
+	return o.delete(c, key)
 }
 
 func (o *Operator) delete(c *plan.KeyContext, key []byte) error {

@@ -52,12 +52,13 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 	k := &keyWorker{worker: w, process: process}
 	task := &w.frame.context
 	k.lasting = plan.KeyContext{
-		Meter:   &w.meter,
-		Changes: plan.Changes{Meter: &w.meter},
-		OnBad:   w.stages.OnBad,
-		Output:  &operatorOutput{keys: k, worker: w},
-		Node:    func(key []byte) ([]byte, bool, error) { return w.readNode(w.ctx, key) },
-		PutNode: k.putNode,
+		Meter:        &w.meter,
+		Changes:      plan.Changes{Meter: &w.meter},
+		OnBad:        w.stages.OnBad,
+		StepPolicies: w.stages.plan.StepPolicies,
+		Output:       &operatorOutput{keys: k, worker: w},
+		Node:         func(key []byte) ([]byte, bool, error) { return w.readNode(w.ctx, key) },
+		PutNode:      k.putNode,
 		Emit: func(row []byte) error {
 			if !w.sends {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")

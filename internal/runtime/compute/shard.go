@@ -163,6 +163,7 @@ type shardBatch struct {
 	growth  longlist.Watch
 	read    func(string) state.Reader
 	old     oldRows
+	custom  *customFold // nil until updateCustom is called
 	indexes indexes
 	reads   int64 // of keys, since the last shard; the indexes count their own
 }
@@ -264,11 +265,15 @@ func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOu
 			return err
 		}
 	}
+	m := merging{merge: fold.Merge, state: fold.State}
+	if w.exchange.Custom != nil {
+		m = merging{state: fold.State, custom: true}
+	}
 	return w.withTask(out, func() (err error) {
 		if idle && w.in.due.Has(out.shard) {
 			err = w.createTotal(ctx, fold.State, out)
 		} else {
-			err = w.mergeKeys(ctx, merging{merge: fold.Merge, state: fold.State}, out)
+			err = w.mergeKeys(ctx, m, out)
 		}
 		if err == nil && closes && !idle {
 			err = w.closeWindows(ctx, out)
@@ -284,7 +289,10 @@ func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOu
 // for the rows that it rejects. If shards share tasks, the caller ends it.
 func (w *shardWorker) withTask(out *shardOutput, work func() error) error {
 	if !w.sends && w.exchange.Process() == nil {
-		return work()
+		if err := work(); err != nil || !w.inTask {
+			return err
+		}
+		return w.endTask(out) // a customFold has begun it
 	}
 	defer func() { out.peeked = w.frame.context.Peeked }()
 	if err := w.beginTask(out.shard); err != nil {
@@ -381,12 +389,13 @@ type merging struct {
 	merge     plan.MergeFunc
 	divisible bool
 	state     *plan.State // nil for a shuffle
+	custom    bool        // the deltas are concatenated for updateCustom
 }
 
 // mergeKeys combines the deltas of each key, then updates the state or forwards the result.
 func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput) error {
 	emits := w.sends && (m.state == nil || m.state.Emit&plan.EmitUpdates != 0)
-	deletes := emits && m.state != nil && m.state.Emit&plan.EmitDeletes != 0
+	deletes := emits && m.state != nil && m.state.Emit&plan.EmitDeletes != 0 && !m.custom
 	for i := 0; i < w.sorted.Len() || w.sorted.More(); {
 		if i == w.sorted.Len() {
 			if err := w.nextPiece(); err != nil {
@@ -403,7 +412,12 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 			}
 		}
 		row := delta
-		if m.state != nil {
+		switch {
+		case m.custom:
+			if row, err = w.updateCustom(ctx, key, delta, out); err != nil {
+				return err
+			}
+		case m.state != nil:
 			out.digest = out.digest.bytes(key).bytes(delta)
 			out.changes++
 			value, err := w.update(ctx, m.state, key, delta, out)

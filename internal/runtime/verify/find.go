@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -73,15 +74,21 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 	}
 	for _, x := range d.InOrder() {
 		key := string(d.Key(&x))
+		delta := d.Value(&x)
+		if e.Custom != nil && e.Process() == nil {
+			if located, _, err := custom.ReadDelta(delta); err == nil {
+				delta = located.Cells
+			}
+		}
 		old, ok := all[key]
 		if !ok {
-			all[key] = d.Value(&x)
+			all[key] = delta
 			continue
 		}
-		sum := append(slices.Clone(old), d.Value(&x)...)
+		sum := append(slices.Clone(old), delta...)
 		if merge := e.Merger(); merge != nil { // without a merger, the deltas stay concatenated
 			// It did merge when the batch ran, or the batch would have failed.
-			if m, err := merge(nil, old, d.Value(&x)); err == nil {
+			if m, err := merge(nil, old, delta); err == nil {
 				sum = m
 			}
 		}

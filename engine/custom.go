@@ -1,0 +1,145 @@
+package engine
+
+import (
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/op/custom"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// aggregation is an agg.Aggregation of any type.
+type aggregation interface{ Columns() []state.Column }
+
+// customOf returns the aggregate of a step if it is an agg.Combine, agg.Reduce or agg.Fold, and otherwise nil.
+func customOf(step string, a aggregation) *custom.Aggregate {
+	if f, ok := a.(custom.Functions); ok {
+		return &custom.Aggregate{Functions: f, Step: step}
+	}
+	return nil
+}
+
+// locator makes the deltas of a custom aggregate in one task, which name the records of their values. It is nil for
+// other aggregates, whose deltas are their cells.
+type locator struct {
+	aggregate *custom.Aggregate
+	origins   custom.Origins
+	timed     bool // the operator needs the event time of each value
+	cells     []byte
+}
+
+func newLocator(step string, a aggregation, timed bool) *locator {
+	aggregate := customOf(step, a)
+	if aggregate == nil {
+		return nil
+	}
+	return &locator{aggregate: aggregate, origins: custom.Origins{Combined: agg.HasCombine(a.Columns())}, timed: timed}
+}
+
+func (l *locator) reset() {
+	if l != nil {
+		l.origins.Reset()
+	}
+}
+
+// note records that the current value has been added to a slot.
+func (l *locator) note(rc *rec, slot int) {
+	if l != nil {
+		l.addOrigin(rc, slot)
+	}
+}
+
+func (l *locator) addOrigin(rc *rec, slot int) {
+	at := int64(txstate.NoTime)
+	if l.timed {
+		at = rc.time
+	}
+	switch {
+	case rc.r != nil:
+		l.origins.Add(rc.tc.Batch, slot, &rc.tc.Partition, rc.offset, at)
+	case rc.from != nil && rc.from.record:
+		l.origins.Add(rc.tc.Batch, slot, &rc.from.part, rc.from.offset, at)
+	default:
+		l.origins.Add(rc.tc.Batch, slot, nil, 0, at)
+	}
+}
+
+// undoes reports whether a table must be able to undo the next value. That has a cost for an agg.Combine, which is of no
+// use if a bad record stops the task.
+func (l *locator) undoes(rc *rec, step string) bool {
+	if l == nil || !l.origins.Combined {
+		return true
+	}
+	return rc.tc.Policy(plan.RejectBad, step) != plan.Stop && !rc.tc.Legacy.KeepsFailedCalls
+}
+
+// slotEncoder is an agg.Table of any type.
+type slotEncoder interface {
+	Append(dst []byte, slot int) []byte
+}
+
+// appendDelta appends the delta of the slot of a key. It stops the task if a user's accumulator cannot be stored.
+func (l *locator) appendDelta(rc *rec, dst []byte, table slotEncoder, slot int, key []byte) []byte {
+	if l == nil {
+		return table.Append(dst, slot)
+	}
+	if err := l.encode(table, slot); err != nil {
+		rc.fail(l.aggregate.Stop(key, err))
+		return dst
+	}
+	return l.origins.AppendDelta(dst, slot, l.cells)
+}
+
+// encode puts the cells of a slot into l.cells.
+func (l *locator) encode(table slotEncoder, slot int) (err error) {
+	defer func() {
+		switch v := recover().(type) {
+		case nil:
+		case *batch.Error:
+			err = v
+		default:
+			err = batch.NewError(batch.Permanent, batch.CodeUserError, "", panicError(v), "fix the accumulator's marshaler")
+		}
+	}()
+	l.cells = table.Append(l.cells[:0], slot)
+	return nil
+}
+
+// customTotal computes the results of a custom aggregate that has no state, in one task.
+type customTotal struct {
+	applier plan.Applier
+	context plan.KeyContext
+	rc      *rec
+}
+
+// newCustomTotal returns nil if a is nil.
+func newCustomTotal(a *custom.Aggregate) *customTotal {
+	if a == nil {
+		return nil
+	}
+	t := &customTotal{applier: a.NewApplier()}
+	t.context.Reject = func(r plan.Rejected) { t.rc.addRejected(r) }
+	return t
+}
+
+// of returns the cells of the aggregate of some deltas. It returns nil if it has rejected all their values, or has
+// stopped the task.
+func (t *customTotal) of(rc *rec, key, deltas []byte) []byte {
+	if rc.err != nil {
+		return nil
+	}
+	t.rc = rc
+	c := &t.context
+	c.Batch = rc.tc.Batch
+	c.OnBad = rc.tc.OnBad
+	c.StepPolicies = rc.tc.StepPolicies
+	c.Meter = rc.tc.Meter
+	c.Key = key
+	cells, _, err := t.applier.Apply(c, nil, deltas)
+	if err != nil {
+		rc.fail(err)
+		return nil
+	}
+	return cells
+}
