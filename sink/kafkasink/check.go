@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/durability"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 )
 
 // checkTimeout limits the total duration of Check.
@@ -35,7 +36,7 @@ func Check(ctx context.Context, cfg Config) []doctor.Finding {
 	defer s.Close(ctx) //nolint:errcheck // nothing was written
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	client, err := kgo.NewClient(append(slices.Clone(cfg.Client), kgo.MaxVersions(versions()))...)
+	client, err := kafkaconn.NewClient(cfg.Pipeline, append(slices.Clone(cfg.Client), kgo.MaxVersions(versions()))...)
 	if err != nil {
 		return []doctor.Finding{doctor.Of(progress, configError("kafka", "correct the client's options", "%w", err))}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -87,7 +88,7 @@ type keyScan struct {
 
 func (k *keyScan) run(ctx context.Context, cfg *Config) error {
 	from := map[string]map[int32]kgo.Offset{k.end.Topic: {k.end.Partition: kgo.NewOffset().AtStart()}}
-	consumer, err := kgo.NewClient(append(slices.Clone(cfg.Client),
+	consumer, err := kafkaconn.NewClient(cfg.Pipeline, append(slices.Clone(cfg.Client),
 		kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())...)
 	if err != nil {
 		return err

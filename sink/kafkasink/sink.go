@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -82,7 +83,7 @@ func (s *Sink) StableProgress(ctx context.Context) (sink.Progress, error) {
 func (s *Sink) readProgress(ctx context.Context, stable bool) (sink.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	client, err := kgo.NewClient(append(slices.Clone(s.cfg.Client), kgo.MaxVersions(versions()))...)
+	client, err := kafkaconn.NewClient(s.cfg.Pipeline, append(slices.Clone(s.cfg.Client), kgo.MaxVersions(versions()))...)
 	if err != nil {
 		return sink.Progress{}, configError("kafka", "correct the client's options", "%w", err)
 	}
@@ -167,7 +168,7 @@ const (
 func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	// The batch is in memory anyway, so the client buffers much of it and sends full record batches.
 	defaults := []kgo.Opt{kgo.MaxBufferedRecords(maxBuffered), kgo.ConcurrentTransactionsBackoff(transactionBackoff)}
-	client, err := kgo.NewClient(slices.Concat(defaults, s.cfg.Client, opts, []kgo.Opt{
+	client, err := kafkaconn.NewClient(s.cfg.Pipeline, slices.Concat(defaults, s.cfg.Client, opts, []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(codecs[s.cfg.Compression]),
 		kgo.ProducerBatchMaxBytes(s.cfg.MaxRecordBytes),
