@@ -5,7 +5,6 @@ package compat
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 )
 
@@ -21,8 +20,6 @@ const (
 	sales    = "in/sales.jsonl"
 	rates    = "in/rates.jsonl"
 	captured = "in/debezium.jsonl"
-	visits   = "in/visits.jsonl"
-	bursts   = "in/bursts.jsonl"
 )
 
 // input holds the content of files by their names.
@@ -38,7 +35,6 @@ func generate(period int) input {
 	in.items(period)
 	in.sales(period)
 	in.captured(period)
-	in.large(period)
 	return in
 }
 
@@ -158,30 +154,6 @@ func (in input) captured(period int) {
 	event(500, "d", key(7), "null") // a change of the key
 	event(500, "c", "null", row(707, 7, "note 7"))
 	event(501, "c", "null", row(2, 2, "again"))
-}
-
-// large adds the visits of one user, one a minute, and bursts in which each of many users has one row.
-func (in input) large(period int) {
-	first, last := 0, 300
-	if period > 0 {
-		first, last = 300, 420
-	}
-	for id := first; id < last; id++ {
-		in.add(visits, `{"id":%d,"user":"u","page":"/%s/%d","at":%q}`, id, strings.Repeat("page", 14), id, atMinute(id))
-	}
-	burst := func(id, user, minute int) {
-		in.add(bursts, `{"id":%d,"user":"u%d","at":%q}`, id, user, atMinute(minute))
-	}
-	if period == 0 {
-		for id := range 1600 {
-			burst(id, id, id/80)
-		}
-		return
-	}
-	for user := 1; user < 1600; user += 5 {
-		burst(3*(1000+user), user, 30)
-	}
-	burst(9001, 9001, 500)
 }
 
 // events adds the input for one period of 48 minutes of event time. Each file of events has 28 records, of which

@@ -4,7 +4,7 @@ package compat
 
 import (
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -29,80 +29,88 @@ func (r *recorder) resumeWith(input, content string) {
 	r.Rounds = append(r.Rounds, []string{input})
 }
 
-// layered runs a pipeline with layers and a shared join index. One join is then removed, so that the rows of the index
-// have a retired bit.
-func (r *recorder) layered() {
-	const removed = "CREATE MATERIALIZED VIEW cheap AS SELECT id, fee FROM items JOIN shops USING (shop) WHERE price < 300;\n"
-	r.start("tridentd", "layered.sql", items, shops)
-	r.grow(r.Pipeline, []byte(removed))
+// seeking runs a pipeline with joins that seek, and with each kind of key that a sink adds or checks.
+func (r *recorder) seeking() {
+	r.start("tridentd", "seeking.sql", items, shops)
 	r.do(runLine)
-	r.edit(r.Pipeline, removed, "")
-	r.grow(items, generate(1)[items])
-	r.do(runLine)
-	r.also("sql SELECT id FROM listed LIMIT 20")
+	r.also("sqlite digested", "sqlite numbered", "sqlite checked")
+	r.allChange = true
 
-	d := r.definition()
-	if len(d.Layers) < 2 {
-		r.t.Errorf("the store has %d layers, want several", len(d.Layers))
+	plans := string(toJSON(r.t, r.definition().Queries))
+	for _, part := range []string{`"Seeks"`, `"percentiles"`, `"Kind":"digest"`, `"Kind":"numbered"`, `"Kind":"checked"`} {
+		if !strings.Contains(plans, part) {
+			r.t.Errorf("no stored plan has %s", part)
+		}
 	}
-	i := slices.IndexFunc(d.JoinIndexes, func(x plan.JoinIndex) bool { return len(x.Joins()) == 2 && x.Retired != 0 })
-	if i < 0 {
-		r.t.Fatalf("no index has two joins and a retired one: %+v", d.JoinIndexes)
+	for _, table := range []string{"sqlite digested", "sqlite numbered"} {
+		if r.read(table)[0]["tridentd_key"] == nil {
+			r.t.Errorf("%s has no column tridentd_key", table)
+		}
 	}
-	r.require("a row", d.JoinIndexes[i].State, "", anyRow)
-	r.require("a row", "listed", "(sorted)", anyRow)
 }
 
-// heldSink leaves a sink that is held, with an update, a deletion and an insertion waiting in the store. Resuming only
-// corrects the failing row, so those changes must come from the store.
-func (r *recorder) heldSink() {
+// suspendedView leaves a suspended view with a held sink. The batch that the view has missed also changes one of its
+// pairs. Resuming only deletes the rows that made it run away.
+func (r *recorder) suspendedView() {
+	const people = "in/people.jsonl"
+	written, missed, deleted := input{}, input{}, input{}
+	for id, phone := range []string{"a", "a", "b", "c", "c"} {
+		written.add(people, `{"id":%d,"phone":%q}`, id, phone)
+	}
+	missed.add(people, `{"id":1,"phone":"b"}`)
+	for id := 10; id < 3000; id++ {
+		missed.add(people, `{"id":%d,"phone":""}`, id)
+		deleted.add(people, `{"id":%d,"gone":true}`, id)
+	}
+
+	r.start("tridentd", "runaway.sql")
+	r.grow(people, written[people])
+	r.do(runLine)
+	r.grow(people, missed[people])
+	r.Suspended = "duplicates"
+	r.Failing = map[string]string{r.Suspended: "[code=suspended]"}
+	r.runUntilReading(r.Suspended, "suspended")
+	r.resumeWith(people, string(deleted[people]))
+	r.also("sqlite pairs")
+	r.allChange = true
+	r.require("a row", "_suspended", "", anyRow)
+}
+
+// nested leaves nested structs in states and on both sides of joins. Transfers 1 and 3 and receipt 4 wait for their
+// matches. Resuming also lowers transfer 1, so that the ranking needs a row that it has only stored.
+func (r *recorder) nested() {
 	const (
-		orders  = "in/orders.jsonl"
-		sink    = "sqlite shares"
-		written = `{"id":1,"quantity":1}
-{"id":2,"quantity":2}
-{"id":3,"quantity":4}
-`
-		waiting = `{"id":4,"quantity":0}
-{"id":1,"quantity":5}
-{"id":2,"gone":true}
-{"id":5,"quantity":10}
-`
+		transfers = "in/transfers.jsonl"
+		receipts  = "in/receipts.jsonl"
 	)
-	r.start("tridentd", "held.sql")
-	r.execSQLite("CREATE TABLE shares (id INTEGER NOT NULL PRIMARY KEY, percent INTEGER)")
-	r.grow(orders, []byte(written))
-	r.do(runLine)
-	before := r.read(sink)
-	r.grow(orders, []byte(waiting))
-	r.exits(4, runLine)
-	r.resumeWith(orders, `{"id":4,"quantity":20}`+"\n")
-	r.also(sink)
-	r.allChange = true
-
-	if d := difference(r.read(sink), before, nil); d != "" {
-		r.t.Errorf("the held sink has changed: %s", d)
+	transfer := func(in input, id, cents, fee int) {
+		in.add(transfers, `{"id":%d,"bank":"b","account":"a%d","amount":{"cents":%d,"fee":%d},"refund":{"cents":%[1]d},`+
+			`"parts":[{"cents":9,"fee":%[4]d},{"cents":%[3]d}],"at":%[5]q}`, id, id%2, cents, fee, atMinute(id))
 	}
-	r.inspect(func(db *pebblestate.DB, _ *pebblestate.Snapshot, _ []state.Schema) {
-		stored, err := db.Store().Load(r.t.Context())
-		check(r.t, err)
-		var held []string
-		for entry, err := range db.Store().Entries(r.t.Context(), 1, stored.Txid+1) {
-			check(r.t, err)
-			held = entry.HeldSinks
-		}
-		if !slices.Equal(held, []string{"shares"}) {
-			r.t.Errorf("the last batch holds the sinks %q, want shares", held)
-		}
-	})
-}
+	receipt := func(in input, id, fee int) {
+		in.add(receipts, `{"id":%d,"charged":{"cents":%d,"fee":%d},"at":%q}`, id, 1000+id, fee, atMinute(id))
+	}
+	stored, more := input{}, input{}
+	transfer(stored, 1, 500, 1)
+	transfer(stored, 2, 300, 2)
+	transfer(stored, 3, 7, 0)
+	receipt(stored, 2, 20)
+	receipt(stored, 4, 40)
+	receipt(more, 1, 10)
+	receipt(more, 2, 21)
+	receipt(more, 3, 30)
+	transfer(more, 4, 60, 4)
+	transfer(more, 1, 50, 5)
 
-// ownSource runs the example of a source that is built on package polled.
-func (r *recorder) ownSource() {
-	r.Program = "ownsource"
-	r.Pipeline = "words"
-	r.grow("spool/0", []byte("to be or not to be"))
+	r.Program = "nested"
+	r.Pipeline = "payments"
+	for _, file := range []string{receipts, transfers} {
+		r.grow(file, stored[file])
+		r.resumeWith(file, string(more[file]))
+	}
 	r.do(runLine)
-	r.resumeWith("spool/1", "let it be")
 	r.allChange = true
+	for _, operator := range []string{"waiting.", "matched.", "largest."} {
+		r.require("a row", operator, "", anyRow)
+	}
 }

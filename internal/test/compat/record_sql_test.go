@@ -38,44 +38,56 @@ CREATE TABLE totals WITH (connector = 'postgres', url = '${DATABASE_URL}', table
 		r.allChange = true
 		r.finish(postgresPrefix+"source", func() { time.Sleep(time.Until(due)) })
 	})
-	t.Run("adopted", func(t *testing.T) {
+	t.Run("views", func(t *testing.T) {
 		r := newRecorder(t)
-		r.adoptTypes()
-		r.finish(postgresPrefix+"adopted", func() {})
+		r.followViews()
+		r.finish(postgresPrefix+"views", func() {})
 	})
 }
 
-// adoptTypes leaves a store that has adopted a wider number and a new label, and has rows that need them.
-func (r *recorder) adoptTypes() {
+// followViews leaves a store that has imported views twice, and has refused one. A sink writes one of them by
+// tridentd_key. On resuming, the database has other rows and a replaced view.
+func (r *recorder) followViews() {
 	const (
-		types = "CREATE TYPE status AS ENUM ('open', 'paid'%s);"
-		table = `
-CREATE TABLE orders (
-  id bigint PRIMARY KEY, status status, amount numeric(6,2), boxes integer,
-  pieces integer GENERATED ALWAYS AS (boxes * 12) STORED
-);
-INSERT INTO orders VALUES (1, 'open', 19.95, 1), (2, 'paid', 5, 2);
+		pipeline = `SET connections.postgres.url = '${DATABASE_URL}';
+SET connections.postgres.views = 'reports.*';
+SET connections.postgres.on_gap = 'resync';
+SET ledger.retention.age = '0s';
+CREATE TABLE copied WITH (connector = 'sqlite', path = 'out.db', table = 'copied', create_table = true) AS
+  SELECT * FROM reports.revenue;
 `
-		widened = `
-ALTER TABLE orders ALTER amount TYPE numeric(12,4);
-INSERT INTO orders VALUES (3, 'lost', 1234567.8901, 3);
+		created = `
+CREATE TYPE status AS ENUM ('open', 'paid');
+CREATE TABLE orders (id bigint PRIMARY KEY, status status, amount numeric(6,2), unread text);
+INSERT INTO orders VALUES (1, 'open', 19.95), (2, 'paid', 5), (3, NULL, 120);
+CREATE FUNCTION gross(net numeric) RETURNS numeric LANGUAGE sql IMMUTABLE RETURN net * 1.2;
+CREATE SCHEMA reports;
+CREATE VIEW reports.revenue AS SELECT status, sum(gross(amount)) AS total FROM orders GROUP BY status;
+`
+		migrated = `
+CREATE VIEW reports.large AS SELECT id, amount FROM orders WHERE amount > 100;
+CREATE VIEW reports.located AS SELECT id, ctid AS location FROM orders;
+INSERT INTO orders VALUES (4, 'paid', 250);
 `
 	)
-	r.start("tridentd", "adopting.sql")
-	useDatabase(r.t, []byte(fmt.Sprintf(types, "")+table))
+	r.Program = "tridentd"
+	r.Pipeline = "views.sql"
+	r.grow(r.Pipeline, []byte(pipeline))
+	useDatabase(r.t, []byte(created))
 	r.do(runLine)
-	execPostgres(r.t, "ALTER TYPE status ADD VALUE 'lost'")
-	execPostgres(r.t, widened)
+	execPostgres(r.t, migrated)
 	r.do(runLine)
-	if adopted := r.definition().Adopted; len(adopted) != 2 {
-		r.t.Errorf("the store has adopted %+v, want status and amount", adopted)
+	if i := r.definition().Import; i == nil || len(i.Views) < 2 || len(i.Refused) != 1 {
+		r.t.Errorf("the store has imported %+v, want two views and a refused one", i)
 	}
-	// The dump is one transaction, which could not use a label that it has added.
-	writeFile(r.t, filepath.Join(r.root, dumpFile), []byte(fmt.Sprintf(types, ", 'lost'")+table+widened))
+	writeFile(r.t, filepath.Join(r.root, dumpFile), []byte(created+migrated))
 	r.resumeWith(databasePrefix+"changes.sql", `
-UPDATE orders SET status = 'lost', amount = 0.0001 WHERE id = 1;
-UPDATE orders SET status = 'paid', boxes = 4 WHERE id = 3;
+UPDATE orders SET status = 'paid' WHERE id = 1;
+UPDATE orders SET amount = 130 WHERE id = 3;
+CREATE OR REPLACE VIEW reports.large AS SELECT id, amount FROM orders WHERE amount > 10;
 `)
+	r.also("sqlite copied",
+		"sql SELECT * FROM reports.revenue ORDER BY status", "sql SELECT * FROM reports.large ORDER BY id")
 	r.allChange = true
 }
 

@@ -89,14 +89,12 @@ func TestRecordPlans(t *testing.T) {
 func TestRecordFixtures(t *testing.T) {
 	for name, build := range map[string]func(*recorder){
 		"operators-yaml": func(r *recorder) { r.operators("tridentd", "operators.yaml") },
-		"updating-yaml":  func(r *recorder) { r.updating("tridentd", "updating.yaml") },
 		"relational-sql": (*recorder).relational,
 		"capture-yaml":   func(r *recorder) { r.capture("tridentd", "capture.yaml") },
-		"large-yaml":     func(r *recorder) { r.large("tridentd", "large.yaml") },
 		"half-delivered": (*recorder).halfDelivered,
-		"layered-sql":    (*recorder).layered,
-		"held-sink":      (*recorder).heldSink,
-		"ownsource-go":   (*recorder).ownSource,
+		"seeking-sql":    (*recorder).seeking,
+		"suspended-view": (*recorder).suspendedView,
+		"nested-go":      (*recorder).nested,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {

@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,13 +12,6 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
-
-// updating runs a pipeline with every operator of updating streams.
-func (r *recorder) updating(program, pipeline string) {
-	r.runShop(program, pipeline)
-	r.requireIndexes("by_shop", "ranking", "over_rows", "over_all", "over_time", "inner", "left", "right", "full", "semi",
-		"anti", "expiring_join", "append_join", "as_of", "rates", "keyed_events")
-}
 
 // relational runs a pipeline with every operator of SQL.
 func (r *recorder) relational() {
@@ -49,39 +41,6 @@ func (r *recorder) capture(program, pipeline string) {
 	r.do(runLine)
 	r.allChange = true
 	r.require("the position of a row", "items", ".positions", anyRow)
-}
-
-// large runs a pipeline with the layouts for keys with many rows, for short-lived keys and for long lists.
-func (r *recorder) large(program, pipeline string) {
-	files := []string{visits}
-	if program == "tridentd" {
-		files = append(files, bursts)
-	}
-	r.start(program, pipeline, files...)
-	// A list becomes long, and a join moves into its index, when a later batch adds to it.
-	all := generate(0)[visits]
-	most := len(all)*9/10 + bytes.IndexByte(all[len(all)*9/10:], '\n') + 1
-	writeFile(r.t, r.path(visits), all[:most])
-	r.do(runLine)
-	r.grow(visits, all[most:])
-	r.do(runLine)
-	r.allChange = true
-
-	isChunk := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Value, []byte{0x80, 0x00}) }
-	for _, name := range []string{"session_list.open", "counted_list.open"} {
-		r.require("a chunk", name, "", isChunk)
-	}
-	isOfIndex := func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Key, []byte{0xff}) }
-	for _, name := range []string{"short_sessions.open", "join_in_trees.join"} {
-		r.require("a row of an index", name, "", isOfIndex)
-	}
-	if program == "tridentd" {
-		for _, layout := range []string{"runs", "segments"} {
-			r.require(layout, "join_in_"+layout, "", func(row pebblestate.Row) bool {
-				return bytes.Contains(row.Key, []byte(layout))
-			})
-		}
-	}
 }
 
 // requireIndexes checks that each of the named operators has rows in its index state.

@@ -49,7 +49,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
-		"d8447103/operators-yaml", "7e3183f9/operators-yaml",
+		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml",
 	} {
 		t.Run(name+"/exported", func(t *testing.T) {
 			t.Parallel()

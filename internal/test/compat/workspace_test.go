@@ -45,6 +45,8 @@ type manifest struct {
 
 	// Failing has the error of each view that has a failing row in the stored data. Resuming corrects these rows.
 	Failing map[string]string
+	// Suspended names a view that is suspended in the stored data. The run that resumes must fill it again.
+	Suspended string
 	// Volatile lists, by table, the columns that depend on the clock or the seed of a resumed batch.
 	Volatile map[string][]string
 	// Expiring is true if closed windows have the default retention, so that a later run may drop them.
@@ -157,6 +159,9 @@ func (w *workspace) resume() {
 	for _, files := range w.Rounds {
 		for _, file := range files {
 			w.grow(file, readFile(w.t, w.root, moreDir, filepath.Base(file)))
+		}
+		if w.Suspended != "" {
+			w.runUntilReading(w.Suspended, "")
 		}
 		w.do(runLine)
 	}
