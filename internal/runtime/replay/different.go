@@ -5,17 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -105,35 +101,6 @@ func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *verify.Differe
 	return errors.Join(found, err)
 }
 
-// causes returns likely reasons why a batch produced a different result.
-func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
-	const byHand = "the store was changed by hand, or by a damaged disk"
-	if d.Kept && !slices.ContainsFunc(d.Keys, func(k verify.KeyDifference) bool { return k.Got != nil && k.Got.Op == state.Set }) {
-		return []string{"the kept changes differ from what was written: " + byHand}
-	}
-	var all []string
-	if r.before != nil {
-		all = append(all, fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid))
-	}
-	e := r.entry(ctx, d.Txid)
-	if e != nil {
-		if names := definition.CorrectionsFor(r.plan, e); len(names) > 0 {
-			all = append(all, fmt.Sprintf("the batch was recorded under semantics version %d, and this release corrects "+
-				"results that it may have (%s: see docs/internals/format.md)", e.Semantics, strings.Join(names, ", ")))
-		}
-	}
-	if e != nil && e.Plan != r.plan.Sum() {
-		all = append(all, "the pipeline's definition has changed since")
-	}
-	if now := exec.Build(); e != nil && e.Build != now {
-		all = append(all, fmt.Sprintf("the batch was made by another build (%s, this is %s)", e.Build, now))
-	}
-	if len(all) == 0 {
-		all = append(all, "a function of the pipeline isn't pure (a clock, a random number, map order), or "+byHand)
-	}
-	return all
-}
-
 // compareHead compares what the next batch would resume from, once the replay has reached the end of the ledger: the
 // chain, the batch timestamp, and every position with the totals of its ranges.
 func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
@@ -145,14 +112,10 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 		return err
 	}
 	want := &r.storeHead
+	var undigested string
 	different := func(what, want, got string) error {
-		d := &Different{Txid: r.last, What: what, Want: want, Got: got, Causes: []string{
-			"all batches match, so the committed position was changed outside a batch (disk corruption or a manual edit)",
-		}}
-		if r.before != nil {
-			d.Causes = []string{fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid)}
-		}
-		return d
+		causes := r.finalCauses(ctx, "the committed position was", undigested)
+		return &Different{Txid: r.last, What: what, Want: want, Got: got, Causes: causes}
 	}
 	chain := got.Chain
 	if r.last > r.base { // the replayed chain continues from the difference before From
@@ -178,6 +141,9 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 		case g == nil:
 			return different("the position of "+w.Partition.String(), positionText(w), "none")
 		case positionText(w) != positionText(g):
+			if w.Next == g.Next && w.EventTime != g.EventTime {
+				undigested = r.blameFunction("that computes the event times of " + w.Source)
+			}
 			return different("the position of "+w.Partition.String(), positionText(w), positionText(g))
 		}
 	}
@@ -218,13 +184,13 @@ func (r *run) compareStates(ctx context.Context, db *pebblestate.DB, fingerprint
 	if err != nil || skipped != (tolerated{}) && len(keys) == 0 {
 		return skipped, err
 	}
-	d := &Different{
+	var undigested string
+	for _, k := range keys {
+		undigested = cmp.Or(undigested, r.undigested(k.State))
+	}
+	return skipped, &Different{
 		Txid: r.last, What: "the final states", Want: fmt.Sprintf("digest %016x", want), Got: fmt.Sprintf("digest %016x", got), Keys: keys,
-		Causes:  []string{"all batches match, so the states were changed outside a batch (disk corruption or a manual edit)"},
+		Causes:  r.finalCauses(ctx, "the states were", undigested),
 		speller: r.plan.Speller(),
 	}
-	if r.before != nil {
-		d.Causes = []string{fmt.Sprintf("a batch before txid %d already differs, first at txid %d", r.o.From, r.before.Txid)}
-	}
-	return skipped, d
 }

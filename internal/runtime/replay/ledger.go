@@ -21,6 +21,16 @@ type outline struct {
 	// keptOutputs and lastKeptOutput are as in Report.
 	keptOutputs    int64
 	lastKeptOutput batch.Txid
+
+	deployments []batch.Txid // the first txid of each series of entries that one program has computed
+	program     program      // of the last entry
+}
+
+// program identifies what has computed an entry.
+type program struct {
+	build     string
+	plan      uint64
+	semantics txstate.Semantics
 }
 
 func (o *outline) take(e *txstate.Entry, from batch.Txid) {
@@ -29,6 +39,10 @@ func (o *outline) take(e *txstate.Entry, from batch.Txid) {
 			o.starts = map[string][]batch.Position{}
 		}
 		o.starts[p.Source] = append(o.starts[p.Source], p)
+	}
+	if p := (program{e.Build, e.Plan, e.Semantics}); p != o.program {
+		o.program = p
+		o.deployments = append(o.deployments, e.Txid)
 	}
 	o.chain = e.Chain
 	if e.Txid >= from {
