@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"time"
@@ -164,7 +165,7 @@ const verifySpill = 16 << 10
 // returns the first difference. It changes GOMAXPROCS while it runs.
 func (in *Input) Verify(ctx context.Context, build Build, o Options) (differences []string, err error) {
 	found := func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) }
-	want, err := in.once(ctx, build, vfs.NewMem(), Circumstances{Procs: 1, Pending: 1, Check: true})
+	want, err := in.once(ctx, build, vfs.NewMem(), sent{}, Circumstances{Procs: 1, Pending: 1, Check: true})
 	if batch.CodeOf(err) == batch.CodeNotDeterministic {
 		return []string{err.Error()}, nil // this error is more precise than a comparison of the stores
 	}
@@ -187,7 +188,7 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for _, c := range all {
 		runtime.GOMAXPROCS(c.Procs)
-		got, err := in.once(ctx, build, vfs.NewMem(), c)
+		got, err := in.once(ctx, build, vfs.NewMem(), sent{}, c)
 		if err != nil {
 			return differences, fmt.Errorf("%s: %w", c, err)
 		}
@@ -204,7 +205,7 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 			return differences, fmt.Errorf("%d batches made only %d syncs: a commit wasn't synced", len(in.Batches), syncs)
 		}
 		for _, p := range points {
-			got, err := in.once(ctx, build, p.fs, Circumstances{Procs: 2, Pending: 2})
+			got, err := in.once(ctx, build, p.fs, maps.Clone(p.sent), Circumstances{Procs: 2, Pending: 2})
 			if err != nil {
 				return differences, fmt.Errorf("after a crash at sync %d of %d: %w", p.sync, syncs, err)
 			}
@@ -216,8 +217,9 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	return differences, nil
 }
 
-// once runs the batches that the store in fs does not hold yet, and returns the resulting ledger and digest.
-func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, c Circumstances) (_ *outcome, err error) {
+// once runs the batches that the store in fs does not hold yet, and returns the resulting ledger and digest. It adds
+// their records for sinks to output.
+func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, output sent, c Circumstances) (_ *outcome, err error) {
 	pl, err := build()
 	if err != nil {
 		return nil, err
@@ -232,10 +234,13 @@ func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, c Circumstanc
 			err = cerr
 		}
 	}()
+	_, last := db.Ledger()
+	output.forgetAfter(last)
+	c.OnOutput = output.add
 	if err := in.Run(ctx, pl, db, c); err != nil {
 		return nil, err
 	}
-	o := &outcome{pl: pl, fs: fs}
+	o := &outcome{pl: pl, fs: fs, sent: output}
 	if o.entries, err = Entries(ctx, db); err != nil {
 		return nil, err
 	}

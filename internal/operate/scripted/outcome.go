@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -25,6 +27,7 @@ type outcome struct {
 	fs      vfs.FS
 	entries []txstate.Entry
 	digest  uint64
+	sent    sent
 }
 
 // diff describes the first difference between got and o, or returns "" if there is none.
@@ -35,7 +38,8 @@ func (o *outcome) diff(ctx context.Context, got *outcome) string {
 	for i := range o.entries {
 		w, g := &o.entries[i], &got.entries[i]
 		if w.Chain != g.Chain {
-			return fmt.Sprintf("txid %d is the first that differs: %s%s", w.Txid, entryDiff(w, g), o.rows(ctx, got))
+			details := o.sent.diff(got.sent, o.pl, w.Txid) + o.rows(ctx, got)
+			return fmt.Sprintf("txid %d is the first that differs: %s%s", w.Txid, entryDiff(w, g), details)
 		}
 	}
 	if o.digest != got.digest {
@@ -50,9 +54,15 @@ func entryDiff(w, g *txstate.Entry) string {
 			return fmt.Sprintf("what was read of %s", w.Ranges[j].Range)
 		}
 	}
-	for j := range w.States {
-		if j >= len(g.States) || w.States[j] != g.States[j] {
-			return "state " + w.States[j].State
+	for _, s := range slices.Concat(w.States, g.States) {
+		inBoth := slices.Contains(w.States, s) && slices.Contains(g.States, s)
+		if !inBoth && s.State != compute.SinksState {
+			return "state " + s.State
+		}
+	}
+	for _, s := range slices.Concat(w.Sinks, g.Sinks) {
+		if !slices.Contains(w.Sinks, s) || !slices.Contains(g.Sinks, s) {
+			return "sink " + s.Sink
 		}
 	}
 	return fmt.Sprintf("what it changed: %v, not %v", g.States, w.States)
@@ -106,7 +116,7 @@ func (o *outcome) compare(ctx context.Context, got *outcome, each func(name stri
 	if err != nil {
 		return err
 	}
-	seen := map[string]bool{}
+	seen := map[string]bool{compute.SinksState: true} // its rows are only digests of the output
 	for _, s := range append(schemas, more...) {
 		if seen[s.Name] {
 			continue
@@ -128,6 +138,7 @@ func (o *outcome) compare(ctx context.Context, got *outcome, each func(name stri
 type crashPoint struct {
 	sync int // its number, from 1
 	fs   vfs.FS
+	sent sent // by the whole run, also after this point
 }
 
 // crash runs the batches, and returns copies of the file system as a crash just before a sync would have left it. It
@@ -136,7 +147,7 @@ type crashPoint struct {
 func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (points []crashPoint, syncs int, err error) {
 	stride := 1
 	if limit > 0 { // count the syncs first, so that only the needed copies take memory
-		n, err := in.syncs(ctx, build, vfs.NewMem(), func(int) {})
+		n, err := in.syncs(ctx, build, vfs.NewMem(), sent{}, func(int) {})
 		if err != nil {
 			return nil, 0, err
 		}
@@ -144,9 +155,11 @@ func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (point
 	}
 	mem := vfs.NewCrashableMem()
 	rng := rand.New(rand.NewPCG(1, 2)) // picks the blocks that are lost
-	syncs, err = in.syncs(ctx, build, mem, func(n int) {
+	output := sent{}
+	syncs, err = in.syncs(ctx, build, mem, output, func(n int) {
 		if n%stride == 0 {
-			points = append(points, crashPoint{n, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 - lost, RNG: rng})})
+			left := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 - lost, RNG: rng})
+			points = append(points, crashPoint{n, left, output})
 		}
 	})
 	return points, syncs, err
@@ -154,7 +167,7 @@ func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (point
 
 // syncs runs the batches and returns the number of syncs. Before every sync, it calls the function each with that
 // sync's number.
-func (in *Input) syncs(ctx context.Context, build Build, mem vfs.FS, each func(n int)) (int, error) {
+func (in *Input) syncs(ctx context.Context, build Build, mem vfs.FS, output sent, each func(n int)) (int, error) {
 	var mu sync.Mutex
 	n := 0
 	fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -167,7 +180,7 @@ func (in *Input) syncs(ctx context.Context, build Build, mem vfs.FS, each func(n
 		}
 		return nil
 	}))
-	_, err := in.once(ctx, build, fs, Circumstances{Procs: 2, Pending: 2})
+	_, err := in.once(ctx, build, fs, output, Circumstances{Procs: 2, Pending: 2})
 	mu.Lock()
 	defer mu.Unlock()
 	return n, err

@@ -41,6 +41,10 @@ func (c *comparison) explain(ctx context.Context) error {
 	if d.rangeIndex >= 0 && d.step == "" {
 		c.trace(ctx, d)
 	}
+	return d.asError()
+}
+
+func (d *finding) asError() error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "computed twice, the batch came to two results: %s", d.what)
 	if d.key != "" {
@@ -98,22 +102,32 @@ func (c *comparison) find() *finding {
 			}
 		}
 	}
+	if d := c.output(); d != nil {
+		return d
+	}
 	for _, s := range []state.Schema{compute.RejectedSchema(), compute.WindowsSchema(), compute.TimersSchema(), compute.DeadSchema(), compute.SinksSchema()} {
 		if d := c.state(&s); d != nil {
 			return d
 		}
 	}
-	for i, a := range c.first.Outputs {
-		if b := c.second.Outputs[i]; a != nil && b != nil && compute.OutputDigest(0, a) != compute.OutputDigest(0, b) {
-			return &finding{
-				what: "sink " + c.plan.Sinks[i].Name, offset: batch.NoOffset, rangeIndex: -1,
-				first: fmt.Sprintf("digest %016x", compute.OutputDigest(0, a)), second: fmt.Sprintf("digest %016x", compute.OutputDigest(0, b)),
-			}
-		}
-	}
 	return &finding{
 		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, rangeIndex: -1,
 	}
+}
+
+// output finds the first record that differs in the output for a sink.
+func (c *comparison) output() *finding {
+	for i, first := range c.first.Outputs {
+		if all := Records(first, c.second.Outputs[i]); len(all) > 0 {
+			d := all[0]
+			return &finding{
+				what: fmt.Sprintf("sink %s, record %d", c.plan.Sinks[i].Name, d.Number), first: d.First, second: d.Second,
+				part: d.Partition, offset: d.Offset,
+				rangeIndex: slices.IndexFunc(c.first.Job.Ranges, func(r batch.Range) bool { return r.Partition == d.Partition }),
+			}
+		}
+	}
+	return nil
 }
 
 // laterRejected compares the rejected rows of the stages after the sources. It matches tasks by their stage and shard,

@@ -37,14 +37,22 @@ func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job,
 		return cmp.Or(first.Job.Space.Err(), j.Space.Err())
 	case equal:
 		return nil
-	case first.Spilled() || second.Spilled():
+	}
+	c := &comparison{plan: p, stages: s, before: prior.Times, first: first, second: second}
+	spilled := first.Spilled() || second.Spilled()
+	if !spilled && j.Runner == nil {
+		return c.explain(ctx)
+	}
+	// The deltas that would explain the difference are on disk or in other processes.
+	if d := c.output(); d != nil {
+		return cmp.Or(first.Job.Space.Err(), j.Space.Err(), d.asError())
+	}
+	if spilled {
 		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check",
 			errors.New("computed twice, the batch came to two results"),
 			NotDeterministicRemedy+"; to find the function, raise memory_limit until the batch fits in memory")
-	case j.Runner != nil: // the deltas that would explain it are in other processes
-		return Disagreement("check")
 	}
-	return (&comparison{plan: p, stages: s, before: prior.Times, first: first, second: second}).explain(ctx)
+	return Disagreement("check")
 }
 
 // failedAgain is the failure of a second run whose first one succeeded.

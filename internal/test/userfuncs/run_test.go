@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
@@ -123,7 +125,8 @@ func prepare(t *testing.T, p *engine.Pipeline, batches [][]event) *outcome {
 		steps = append(steps, scripted.Step{Watermark: start.Add(30 * time.Minute)})
 	}
 	script := must(scripted.NewScript(pl, "test", nil, steps))
-	o := &outcome{t: t, plan: script.Plan(pl), input: script.Input(), db: must(scripted.OpenMemory(t.Context(), pl))}
+	store := pebblestate.Options{Dir: "data", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 4, CreateIfMissing: true}
+	o := &outcome{t: t, plan: script.Plan(pl), input: script.Input(), db: must(pebblestate.Open(t.Context(), store))}
 	t.Cleanup(func() {
 		if err := o.db.Close(); err != nil {
 			t.Error(err)
