@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"time"
 
@@ -75,6 +76,9 @@ func LookupAsOf[T any, K comparable, V, R any](
 	o.add("lookup in " + t.name + " as of the event time")
 	o.trail.state = t.name
 	o.defineStates()
+	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).rewrittenBy(func(r reshaping) plan.RewriteRow {
+		return asof.RewriteWait(afterValues(1, rewriteCarried(r.values(storedValue))))
+	})
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	sendAsOf(s, o, table.history, keyEncoder(keys, key), wire)

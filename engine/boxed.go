@@ -62,6 +62,7 @@ func newMover(in flow, typ reflect.Type, step *stepName, emit boxedNode) *mover 
 func (m *mover) begin(kind string) (err error) {
 	m.out, m.exchange, m.index = m.in.p.addRowsExchange(m.step, kind, "")
 	after(&m.out, m.in.flow)
+	m.in.p.sends(m.typ)
 	m.wire, err = value.AnyWireOf(m.typ)
 	return err
 }

@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // An operator that passes values on unchanged carries each of them as a group of one row (rows.go), so that it keeps
@@ -38,3 +42,25 @@ func readCarried[T any](wire *value.Wire[T], b []byte) (v T, r row, err error) {
 	}
 	return values.vals[0], rows[0], nil
 }
+
+// rewriteCarried rewrites the value in what a carrier has encoded.
+func rewriteCarried(rewrite plan.RewriteValue) plan.RewriteValue {
+	return func(b []byte) ([]byte, error) {
+		rows, err := readGroup(nil, []side{undecodedSide{}}, b)
+		if err != nil || len(rows) != 1 {
+			return nil, cmp.Or(err, errCutOff)
+		}
+		from, block, _ := readPartition(b) // readGroup has checked both
+		row, _, _ := sized(block)
+		header := row[:len(row)-len(rows[0].wire)]
+		wire, err := rewrite(rows[0].wire)
+		return enc.AppendBytes(appendPartition(nil, from), slices.Concat(header, wire)), err
+	}
+}
+
+// undecodedSide skips the value of a block's only row.
+type undecodedSide struct{}
+
+func (undecodedSide) reset()                          {}
+func (undecodedSide) size() int                       { return 0 }
+func (undecodedSide) add([]byte) ([]byte, int, error) { return nil, 0, nil }

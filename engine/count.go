@@ -1,11 +1,16 @@
 package engine
 
-import "github.com/tridentd/tridentd/internal/plan"
+import (
+	"reflect"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
 
 // attachExchange is like attach for a consumer that sends the values to the exchange with the given index. It also
 // counts the values that are sent.
 func attachExchange[T any](s Stream[T], index int, f func(b *builder) push[T]) {
 	s.p.inflows.add(index, s.at)
+	s.p.sends(reflect.TypeFor[T]())
 	attach(s, func(b *builder) push[T] {
 		var rows int64
 		b.begin = append(b.begin, func(*rec) { rows = 0 })

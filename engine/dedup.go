@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"encoding/binary"
+	"reflect"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -86,6 +87,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.followWatermark(x)
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
+	o.stores(reflect.TypeFor[K]())
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"reflect"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -25,6 +26,7 @@ func GroupBy[K comparable, T any](s Stream[T], key func(T) K, name ...string) Gr
 		s.p.errorf("GroupBy: %w", err)
 		return g
 	}
+	s.p.sends(reflect.TypeFor[K]())
 	s.p.describe("  group by %s", columnNames(g.codec.Columns()))
 	return g
 }

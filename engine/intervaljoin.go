@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"reflect"
 	"strings"
 	"time"
 
@@ -183,9 +184,12 @@ func joinInTime[K comparable, A, B, R any](
 	}
 	out.n.renamed()
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
+	right := reflect.TypeFor[B]()
 	if !j.op.Pairs {
 		wireB = nil // the values of b are never emitted, so only their keys and times are sent
+		right = nil
 	}
+	p.storesWaiting(&e.OwnState().Schema, reflect.TypeFor[K](), reflect.TypeFor[A](), right)
 	sendTimed(b, e, index, 1, &out.n.stepName, wireB, keyed(keys, keyB))
 	stageOf(e, out, func(t *operatorTask[R], _, encoded []byte) error {
 		joined, err := join.ReadMatch(encoded)

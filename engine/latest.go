@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -95,6 +97,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
+	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), rows.Columns())
 	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	attachExchange(s, index, func(b *builder) push[T] {

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -19,7 +20,9 @@ type Measure[T any] struct {
 	column    state.Column
 	function  aggfunc.Call
 	arguments []func(dst []byte, row T) ([]byte, error)
-	where     func(T) bool // nil for all rows
+	where     func(T) bool   // nil for all rows
+	kept      reflect.Type   // of the first argument; nil if there is none
+	sortedBy  []reflect.Type // see Order.goTypes
 	err       error
 }
 
@@ -101,6 +104,7 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	m.function.Args++
 	if m.function.Args == 1 {
 		m.function.Type = cell.Columns()[0].Type
+		m.kept = reflect.TypeFor[V]()
 	}
 	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })
 	return m
@@ -227,6 +231,7 @@ func withOrder[T any](m Measure[T], order Order[T]) Measure[T] {
 	if err := order.check(); err != nil {
 		m.err = fmt.Errorf("measure %s: %w", m.column.Name, err)
 	}
+	m.sortedBy = order.goTypes
 	m.function.Args++
 	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) {
 		values, err := order.encode(nil, row)

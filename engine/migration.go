@@ -15,7 +15,7 @@ type Migration struct {
 	// give each change a new one.
 	Name string
 	// Accept keeps the rows of states although the steps that feed them have changed. It also treats a state or source
-	// that appears to have been renamed as a new one.
+	// that appears to have been renamed as a new one, and keeps the values of a stored type that has gained a field.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
 	// name, prefix it with "state:" or "source:".
@@ -29,6 +29,8 @@ type Migration struct {
 	FromInput bool
 	// Drop names states that are no longer in the pipeline, and whose rows are to be deleted.
 	Drop []string
+	// Convert has the functions that rewrite the stored values of edited types. See [Convert].
+	Convert []Conversion
 }
 
 // WithMigration declares the migration from the previous version of the pipeline. The first run that leads applies it
@@ -43,7 +45,9 @@ func WithMigration(m Migration) PipelineOption {
 		p.migration = &plan.Migration{
 			Name: m.Name, Accept: m.Accept, FromInput: m.FromInput,
 			Rebuild: slices.Clone(m.Rebuild), Backfill: slices.Clone(m.Backfill), Drop: slices.Clone(m.Drop),
+			Convert: make([]plan.Conversion, len(m.Convert)), // see planConversions
 		}
+		p.types.conversions = slices.Clone(m.Convert)
 		for _, old := range slices.Sorted(maps.Keys(m.Rename)) {
 			r, err := plan.ParseRename(old + "=" + m.Rename[old])
 			if err != nil {
@@ -78,6 +82,7 @@ func spellMigration(m *plan.Migration) string {
 	add(len(m.Rebuild) > 0, "Rebuild: %#v", m.Rebuild)
 	add(len(m.Backfill) > 0, "Backfill: %#v", m.Backfill)
 	add(len(m.Drop) > 0, "Drop: %#v", m.Drop)
+	add(len(m.Convert) > 0, "Convert: %s", spellConversions(m.Convert))
 	add(m.FromInput, "FromInput: true")
 	return "engine.WithMigration(engine.Migration{" + strings.Join(fields, ", ") + "})"
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,8 +12,9 @@ import (
 
 // Order is an order of rows, for [TopN] and [OverRows]. [Ascending] and [Descending] make one.
 type Order[T any] struct {
-	types      []string // of the sort values
-	descending []bool   // for each sort value
+	types      []string       // of the sort values
+	goTypes    []reflect.Type // of the results of the functions
+	descending []bool         // for each sort value
 	encode     func(dst []byte, row T) ([]byte, error)
 	err        error
 }
@@ -27,7 +29,7 @@ func Descending[T any, V comparable](f func(T) V) Order[T] { return orderBy(f, t
 func orderBy[T any, V comparable](f func(T) V, descending bool) Order[T] {
 	_, errKey := value.KeyOf[V]() // a row could also hold JSON text, which has no useful order
 	codec, errRow := value.RowOf[V]()
-	o := Order[T]{err: cmp.Or(errKey, errRow)}
+	o := Order[T]{goTypes: []reflect.Type{reflect.TypeFor[V]()}, err: cmp.Or(errKey, errRow)}
 	if o.err == nil {
 		o.encode = func(dst []byte, row T) ([]byte, error) { return codec.Encode(dst, f(row)) }
 		for _, c := range codec.Columns() {
@@ -42,6 +44,7 @@ func orderBy[T any, V comparable](f func(T) V, descending bool) Order[T] {
 func (o Order[T]) Then(next Order[T]) Order[T] {
 	return Order[T]{
 		types: slices.Concat(o.types, next.types), descending: slices.Concat(o.descending, next.descending),
+		goTypes: slices.Concat(o.goTypes, next.goTypes),
 		encode: func(dst []byte, row T) (_ []byte, err error) {
 			if dst, err = o.encode(dst, row); err != nil {
 				return dst, err

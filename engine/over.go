@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -69,6 +70,11 @@ func Over[R any, K comparable, T any](
 	}
 	o.add(step + " per " + columnNames(g.codec.Columns()))
 	o.defineStates()
+	stored := o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]())
+	storeMeasures(stored, measures)
+	stored.rewrittenBy(func(r reshaping) plan.RewriteRow {
+		return over.RewriteTimed(len(rows.Key), afterValues(1+w.arguments, r.values(storedValue)))
+	})
 	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, v T) ([]byte, error) {
 		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
 	})
@@ -139,6 +145,7 @@ func OverRows[R any, K comparable, T any](
 	}
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
+	storeMeasures(o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).sortedBy("", order.goTypes), measures)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
 		if dst, err = order.encode(dst, row); err != nil {
 			return dst, err

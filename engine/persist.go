@@ -146,6 +146,7 @@ func persist[K comparable, V, T any](
 	}
 	p.persists = append(p.persists, def)
 	p.define(s.trail, name, "persist")
+	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), row.Columns())
 	p.report.dependsOnBatches(&name, perBatch)
 	p.describe("  state %s: rows by %s, kept by partition", name, columnNames(key.Columns()))
 	// The size of the memory that a value points to is unknown, so each value is counted with a fixed estimate.

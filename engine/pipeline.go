@@ -62,6 +62,7 @@ type Pipeline struct {
 
 	savepoints plan.Savepoints
 	migration  *plan.Migration
+	types      goTypes
 	revision   int64
 	keeper     Keeper
 	journal    JournalPlace
@@ -282,7 +283,7 @@ func (p *Pipeline) Validate() error {
 //	Name  string    the pipeline's name
 //	Lines []string  a description for people, which the command validate prints
 //	Text  string    a canonical description of everything that determines the results
-//	Sum() uint64    the hash of Text, which the ledger records
+//	Sum() uint64    the hash of Text, which the ledger records unless a stored type has been edited
 func (p *Pipeline) Plan() (*released.Plan, error) {
 	if p.compiled != nil || p.compileErr != nil {
 		return p.compiled, p.compileErr
@@ -365,6 +366,9 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	}
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
+	if errs := p.planTypes(pl); len(errs) > 0 {
+		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
+	}
 	pl.Report = p.report.finish(pl.Sources)
 	if err := p.planCluster(pl); err != nil {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -136,6 +137,9 @@ func readAll[K comparable, V any](
 	}
 	if err := answers.AdmitAs(ctx, snap, &schema); err != nil {
 		return nil, err
+	}
+	if err := checkReader(answers.GoTypes(name), &schema, keyTypeOf[K](), reflect.TypeFor[V]()); err != nil {
+		return nil, readError(name, err)
 	}
 	rows := map[K]V{}
 	for row, err := range snap.Scan(ctx, name, nil, nil) {

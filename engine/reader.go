@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 	"time"
 
@@ -48,6 +49,9 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 	d, err := newRowDecoder[K, V](schema)
 	if err != nil && run.PlanOf(h.run).IsSQL() {
 		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
+	}
+	if err == nil {
+		err = checkReader(run.PlanOf(h.run).Types().States[name], &schema, reflect.TypeFor[K](), reflect.TypeFor[V]())
 	}
 	if err != nil {
 		return nil, readError(name, err)

@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
+	"reflect"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -45,6 +46,7 @@ func shuffle(b *builder, _ *stepName, keys [][]byte) placer[any] {
 // pipeline's definition because results can depend on it. Within a partition, values are ordered by their original
 // source id, topic, partition and offset. They keep their event times. All fields of T must be exported.
 func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[T] {
+	s.p.sends(reflect.TypeFor[K]())
 	codec, err := value.KeyOf[K]()
 	if err != nil {
 		s.p.errorf("PartitionBy: %w", err)

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -124,6 +125,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	p.checkDistributed(def.plan)
 	p.sources = append(p.sources, def)
+	p.decodes(id, reflect.TypeFor[T]())
 	p.describe("source %s: %s, decode %s", id, def.desc, def.decode)
 	if def.skipTombstones {
 		p.describe("  tombstones are skipped")

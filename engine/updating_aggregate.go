@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -54,6 +55,7 @@ func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total 
 	s.stage("state " + name)
 	o.add("aggregate " + aggregateNames(a.results.Schema.Values) + grouping)
 	a.define()
+	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
 	p.report.countsUpdates(name, o.trail)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, row T) ([]byte, error) {
 		if a.TTL > 0 {

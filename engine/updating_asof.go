@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -32,6 +33,7 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 	o.add(step)
 	o.trail.state, o.obstacle = t.name, "what its lookup has found is not stored"
 	o.defineStates()
+	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]())
 	o.p.report.updating(name, "the whole row")
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	sendChanges(withinHistory(u, o, l.table.history, at), o,

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -38,7 +39,7 @@ func Changes[T any](u Updating[T], name string) Stream[Change[T]] {
 	if len(u.producers) > 0 {
 		o.p.report.dependsOnBatches(&name, perBatchEvents)
 	}
-	return changesOf(u, o, nil, func(_ *rec, dst []byte, _ T) ([]byte, error) { return dst, nil })
+	return changesOf(u, o, nil, nil, func(_ *rec, dst []byte, _ T) ([]byte, error) { return dst, nil })
 }
 
 // Upserts returns one change for each key whose row a batch has changed: an [OpUpsert] with the new row, or an
@@ -53,11 +54,13 @@ func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Str
 		return outputOf[Change[T]](o)
 	}
 	o.p.report.dependsOnBatches(&name, perBatchEvents)
-	return changesOf(u, o, keys.Columns(), keyEncoder(keys, key))
+	return changesOf(u, o, reflect.TypeFor[K](), keys.Columns(), keyEncoder(keys, key))
 }
 
-// changesOf builds Changes if there are no key columns, and Upserts otherwise.
-func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key encoder[T]) Stream[Change[T]] {
+// changesOf builds Changes if there are no key columns, and Upserts otherwise. keyType may be nil.
+func changesOf[T any](
+	u Updating[T], o *operator, keyType reflect.Type, columns []state.Column, key encoder[T],
+) Stream[Change[T]] {
 	wire, err := value.WireOf[T]()
 	if err != nil {
 		o.p.errorf("%s: %w", o.name, err)
@@ -79,6 +82,11 @@ func changesOf[T any](u Updating[T], o *operator, columns []state.Column, key en
 	}
 	o.add(step)
 	o.defineStates()
+	if o.upserts || o.retractor != nil {
+		o.stores(keyType).rows(reflect.TypeFor[T]()).rewrittenBy(func(r reshaping) plan.RewriteRow {
+			return upsert.RewriteAppended(r.values(storedValue))
+		})
+	}
 	o.p.report.appendOnly(o.name)
 	sendChanges(u, o, key, wireEncoder(wire))
 	out := outputOf[Change[T]](o)
@@ -132,7 +140,7 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}
 	o := uncheckedOperator(name+".sink", inputOf(u.s))
 	o.p.states[o.name] = plan.Identity{Role: plan.RoleSink, Owner: name}
-	changes := changesOf(u, o, columns, key)
+	changes := changesOf(u, o, nil, columns, key)
 	def := sendTo(changes, name, target, func(c Change[T], r *sink.Record) error {
 		if c.Op == OpDelete {
 			return encodeDelete(c.Row, r)

@@ -3,11 +3,13 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -150,6 +152,14 @@ func joinRows[K comparable, A, B, R any](
 
 	out := updatingOf(outputOf[identified[R]](o)).withOld(new(oldRows[R]))
 	from = newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
+	stored := o.stores(reflect.TypeFor[K]()).side(storedLeft, "left", reflect.TypeFor[A]())
+	stored.results = from
+	if wireB != nil {
+		stored.side(storedRight, "right", reflect.TypeFor[B]())
+	}
+	if x.after == 0 && j.between == nil && j.where == nil {
+		stored.rewrittenBy(func(r reshaping) plan.RewriteRow { return join.RewriteChunks(len(keys.Columns()), r.sides()) })
+	}
 	if o.retractor != nil || j.outer != [2]bool{} || j.semi && x.after > 0 {
 		out.producers = []*producer{from}
 		o.p.report.updating(name, "the joined rows")

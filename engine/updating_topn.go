@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/topn"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -116,10 +118,11 @@ func selectRows[K comparable, T, R any](
 	key, step := g.codec.Columns(), ranks.text(order.text())
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(g.u.producers, slices.Concat(key, rows))
-	topn.Install(o.e, o.rowsSchema(key, rows), topn.Operator{
+	op := topn.Operator{
 		N: ranks.N, Offset: ranks.Offset, Ties: topn.Ties(ranks.Ties), Descending: order.descending, AppendOnly: o.retractor == nil,
 		Gap: int64(ranks.gap),
-	})
+	}
+	topn.Install(o.e, o.rowsSchema(key, rows), op)
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	identifies := key
@@ -137,6 +140,13 @@ func selectRows[K comparable, T, R any](
 	})
 
 	out, from := outputOf[identified[R]](o), newProducer(o.e, o.index, identifies)
+	stored := o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).sortedBy("", order.goTypes)
+	stored.results = from
+	if op.CanRewrite() {
+		stored.rewrittenBy(func(r reshaping) plan.RewriteRow {
+			return op.Rewrite(afterValues(len(order.types), r.values(storedValue)))
+		})
+	}
 	decode := func(r topn.Ranked) (R, error) {
 		fields, err := skipValues(r.Row, len(order.types))
 		if err != nil {

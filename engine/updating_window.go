@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -52,6 +53,7 @@ func AggregateWindows[K comparable, T any](
 		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name)
 	}
 	o.needsCopy("it has windows")
+	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
 	o.add(fmt.Sprintf("aggregate %s by %s in windows %s", aggregateNames(columns), columnNames(s.exchange.Rows().Schema.Key), w.windows.Shape))
 	if o.e != s.exchange {
 		p.exchanges = append(p.exchanges, s.exchange)

@@ -28,6 +28,8 @@ type Decisions struct {
 	FromInput       bool              // rebuild and backfill from what the sources still hold
 	Drop            []string          // states that the pipeline no longer writes, to be removed with their rows
 
+	// Convert has the functions of the declared migration.
+	Convert []plan.Conversion
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
 	// before them as they are. It can also name a sink that appends: see replanAppendingSinks.
 	Fill []string
@@ -39,7 +41,8 @@ type Decisions struct {
 
 // Any reports whether a user has decided anything.
 func (d Decisions) Any() bool {
-	return d.Accept || d.RebuildAll || len(d.Rename)+len(d.Sources)+len(d.Rebuild)+len(d.Backfill)+len(d.Drop) > 0
+	named := len(d.Rename) + len(d.Sources) + len(d.Rebuild) + len(d.Backfill) + len(d.Drop) + len(d.Convert)
+	return d.Accept || d.RebuildAll || named > 0
 }
 
 // The actions of steps.
@@ -51,6 +54,7 @@ const (
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
 	ActionReindex      = "reindex"
+	ActionReshape      = "reshape"
 	ActionAlter        = "alter" // see Alteration
 	ActionCopy         = "copy"  // see plan.Copy
 	ActionCheck        = "check" // a failure state is empty
@@ -97,6 +101,10 @@ type Resolution struct {
 	// Alterations lists the tables that get other columns without their recorded input.
 	Alterations []Alteration
 
+	// Reshaped has the Go types whose stored values are rewritten, by state and then by plan.StoredType.Name.
+	Reshaped map[string]map[string]plan.Reshaping
+	// Types are the Go types that the store has afterwards.
+	Types plan.GoTypes
 	// Roles has the identities of the stored states and of the new pipeline's.
 	Roles plan.Roles
 
@@ -120,6 +128,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	if err := r.renames(); err != nil {
 		return nil, err
 	}
+	r.renameTypes()
 	r.alterTables()
 	stale := r.emptyReplicas()
 	r.out.Differences = slices.Concat(Compare(r.was, r.is), stale, r.renamedWithOtherRows())
@@ -129,6 +138,9 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.followTotals()
 	r.followSharedTables()
 	if err := r.check(); err != nil {
+		return nil, err
+	}
+	if err := r.reshape(); err != nil {
 		return nil, err
 	}
 	for i := range r.out.Differences {
@@ -426,11 +438,12 @@ func (r *resolver) settle(d *Difference) {
 		r.step(Step{Action: ActionBegin, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Aspect == "removed":
 		r.step(Step{Action: ActionKeep, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
+	case r.isConverted(d), d.Type != nil && remade: // the state has a step of its own
 	case d.Need == Nothing:
 		r.step(Step{Action: ActionApply, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case remade: // the steps that fill the states are added separately
-	case d.Kind == Sink && r.d.Accept:
-		r.step(Step{Action: ActionAccept, Kind: Sink, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
+	case r.d.Accept && (d.Kind == Sink || d.Type != nil && d.Need == Accept):
+		r.step(Step{Action: ActionAccept, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: d.Means, Difference: d})
 	case d.Need == Accept && r.d.Accept:
 		r.step(Step{Action: ActionAccept, Kind: d.Kind, Subject: d.Name, Name: d.Name, Means: "the stored rows stay as they are", Difference: d})
 	default:

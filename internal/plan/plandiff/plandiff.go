@@ -22,11 +22,12 @@ const (
 	Accept              // kept states mean something else from now on
 	Rebuild             // the stored rows cannot be read under the new declaration
 	Rename              // a removed part and a new one appear to be the same
+	Convert             // the stored values of a Go type need a function of the user
 )
 
 // String is the need in a word.
 func (n Need) String() string {
-	return [...]string{"nothing", "accept", "rebuild", "rename"}[n]
+	return [...]string{"nothing", "accept", "rebuild", "rename", "convert"}[n]
 }
 
 // The kinds of parts.
@@ -51,6 +52,8 @@ type Difference struct {
 	Like string
 	// Order is set for a state whose aggregates have been reordered. It holds the previous position of each.
 	Order []int
+	// Type is set if a Go type that the state stores has been edited.
+	Type *TypeEdit
 	// Sink names the sink in SQL whose rows the state holds. Messages name that instead.
 	Sink string
 	// KeepsRetractions says that the state can still compute the retractions of its rows if the difference is accepted.
@@ -151,6 +154,8 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 		switch {
 		case w.Policy || i.Policy:
 			d.Means = "it counts from now on"
+		case kind == Source && c.reordersDecoded(was.Name, w, i):
+			d.Means = "only the order of the fields differs"
 		case kind == Source && sameList(w, i):
 			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
 		case strings.HasPrefix(name, typeSetting) && c.keepsKeylessTable(was.Name):
@@ -209,6 +214,7 @@ func (c *comparison) fed(kind, name string) []string {
 func (c *comparison) states() {
 	for _, name := range namesOf(c.was.States, c.is.States, func(s plan.StateDefinition) string { return s.Schema.Name }) {
 		w, i := c.was.State(name), c.is.State(name)
+		c.types(name)
 		switch {
 		case c.was.Roles.Is(name, plan.RoleFailures), c.is.Roles.Is(name, plan.RoleFailures):
 			// A failure state is added and removed with the setting on_bad_record, and otherwise follows its owner.
@@ -228,7 +234,7 @@ func (c *comparison) states() {
 		case i == nil:
 			c.add(Difference{Kind: State, Name: name, Aspect: "removed", Was: schemaText(&w.Schema), States: []string{name}, Means: "its rows are kept, and nothing changes them any more"})
 		default:
-			c.schema(w, i)
+			c.schema(c.withoutEditedColumns(w, i))
 			c.retraction(name)
 			c.paths(w, i)
 			c.versions(w, i)
@@ -336,13 +342,16 @@ func Fit(was, is *state.Schema) (order []int, ok bool) {
 	}
 	for _, c := range is.Values {
 		i := slices.Index(was.Values, c)
-		if i < 0 {
+		if i < 0 || isCustom(c) {
 			return nil, false
 		}
 		order = append(order, i)
 	}
 	return order, true
 }
+
+// isCustom reports whether a column is a field of a user's accumulator. All of those share one cell.
+func isCustom(c state.Column) bool { return c.Agg == "combine" || c.Agg == "fold" || c.Agg == "reduce" }
 
 // comparableSchemas returns a and b without their value columns if both are opaque and at least one does not list those
 // columns. Otherwise it returns them unchanged.

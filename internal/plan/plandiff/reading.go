@@ -53,7 +53,7 @@ func mismatchOf(d *Difference, was, is *plan.StateDefinition, migrates bool) Mis
 		return NotComputed
 	case was == nil:
 		return OneSided
-	case d.Need == Nothing:
+	case d.Need == Nothing && (d.Type == nil || !d.Type.isUnreadable()):
 		return Matches
 	case is.NeedsAllInput && (d.Kind == State || strings.HasPrefix(d.Aspect, typeSetting)):
 		return NotComputed // the types of SQL come from the reader's file

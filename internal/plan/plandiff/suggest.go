@@ -28,6 +28,16 @@ func Suggest(was, is plan.Definition, stored []state.Schema, given Decisions) De
 	}
 }
 
+// SuggestKeeping adds to the given decisions those that keep the stored values of edited Go types. Its other arguments
+// are those of Resolve.
+func SuggestKeeping(was, is plan.Definition, stored []state.Schema, given Decisions) Decisions {
+	for d := given.clone(); ; {
+		if r, err := Resolve(was, is, stored, d); err != nil || !addKeeping(&d, r) {
+			return d
+		}
+	}
+}
+
 // Complete adds to the given decisions what settles the open differences that settles selects: it fills their states. If
 // renames is set, it first renames those that look renamed. Its other arguments are those of Resolve.
 func Complete(was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool) Decisions {

@@ -97,6 +97,7 @@ func version(cfg *Config) string {
 		migration = p.Migration.Name
 	}
 	code, _, _ := strings.Cut(cfg.Build, " ") // workers may differ in their architecture
+	code += p.Types().Exchanged               // a build need not have a name of its own
 	return fmt.Sprintf("%016x", xxhash.Sum64String(fmt.Sprintln(
 		p.Sum(), txstate.CurrentSemantics, p.Ledger.Changes, outside, p.SlotSinks(), migration, code, cfg.Revision,
 		p.Revision.Number)))

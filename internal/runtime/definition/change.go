@@ -271,5 +271,8 @@ func storedDecisions(m *plan.Migration) string {
 	for _, flag := range flagsOf(m) {
 		b.WriteString(" " + flag.String())
 	}
+	for _, name := range convertedStates(m) {
+		b.WriteString(" convert " + name)
+	}
 	return b.String()
 }

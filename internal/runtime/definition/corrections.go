@@ -47,7 +47,10 @@ func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 	if p, err = partitionColumnsOn(ctx, db, p, log); err != nil {
 		return nil, err
 	}
-	return recordKeysOn(ctx, db, p)
+	if p, err = recordKeysOn(ctx, db, p); err != nil {
+		return nil, err
+	}
+	return ShapesOn(ctx, db, p)
 }
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its

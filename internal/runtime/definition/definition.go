@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -65,6 +67,10 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		return false
 	}
 	d := Of(p)
+	if !plandiff.KeepsTypes(&was, &d) {
+		return false
+	}
+	d.Types = was.Types
 	d.Logical = was.Logical
 	d.Producers = was.Producers
 	d.Migrations = was.Migrations
@@ -159,6 +165,7 @@ type Adoption struct {
 type Reader interface {
 	Snapshot() (*pebblestate.Snapshot, error)
 	Plan(ctx context.Context) (pebblestate.Plan, bool, error)
+	PlanWith(ctx context.Context, sum uint64) (pebblestate.Plan, bool, error)
 	Store() txstate.Store
 	Ledger() (first, last batch.Txid)
 }
@@ -201,6 +208,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	}
 	recorded := c.Is
 	recorded.Roles = c.RolesAfter(everyState)
+	recorded.Types = c.adoptedTypes()
 	now := PlanFor(a.Sum, recorded)
 	if known && have.Sum == now.Sum && string(have.Definition) == string(now.Definition) {
 		return schemas, nil
@@ -211,6 +219,10 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	r, err := c.resolveAlone(ctx, db, a.Plan)
 	if err != nil {
 		return nil, err
+	}
+	if len(r.Reshaped) > 0 { // a run has migrated the store by now, but another user of the executor has not
+		return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			errors.New("a Go type has been edited, and its stored values have not been rewritten yet"), remedy.Migrate())
 	}
 	for _, s := range c.Wording().Steps(r.Steps) {
 		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", describeStep(&s), "means", s.Means, "from_txid", uint64(txid)+1)

@@ -18,7 +18,8 @@ const maxListed = 128
 // must stay that of the released type.
 type unpacked struct {
 	plan.Definition
-	Roles plan.Roles `json:"roles,omitempty"`
+	Roles plan.Roles   `json:"roles,omitempty"`
+	Types plan.GoTypes `json:"types,omitzero"`
 	// Keepings has plan.KeepingOf for the queries that have one, by their names.
 	Keepings map[string]plan.Keeping `json:"outlived,omitempty"`
 }
@@ -47,7 +48,7 @@ func marshal(d plan.Definition) ([]byte, error) {
 		longestFirst = append(longestFirst, i)
 	}
 	slices.SortStableFunc(longestFirst, func(a, b int) int { return len(d.States[b].Joins) - len(d.States[a].Joins) })
-	whole := unpacked{Definition: d, Roles: d.Roles, Keepings: map[string]plan.Keeping{}}
+	whole := unpacked{Definition: d, Roles: d.Roles, Types: d.Types, Keepings: map[string]plan.Keeping{}}
 	for _, q := range outlivedIn(&d) {
 		whole.Keepings[q.Name] = plan.KeepingOf(q)
 	}
@@ -102,6 +103,7 @@ func unmarshal(stored []byte) (plan.Definition, error) {
 	}
 	d := p.Definition
 	d.Roles = p.Roles
+	d.Types = p.Types
 	for i, q := range d.Queries {
 		plan.SetKeeping(&d.Queries[i], p.Keepings[q.Name])
 	}

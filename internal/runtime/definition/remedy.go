@@ -32,6 +32,9 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 	if !ok {
 		return phrase.Plain("undo the change, or make it in smaller steps, each with its own migration")
 	}
+	if advice := c.remedyByKeeping(given, d); advice != nil {
+		return advice
+	}
 	if advice := c.remedyByAltering(given, d); advice != nil {
 		return advice
 	}
@@ -83,10 +86,14 @@ func (c *Change) advise(d plandiff.Decisions, needsInput bool) phrase.Phrase {
 		if c.Plan.Declared != nil {
 			when = "a reload or the next start"
 		}
-		rest += "; to have " + when + " do that, declare `" + spell(&m) + "`"
+		declare := "declare `" + spell(&m) + "`"
 		if old := c.Plan.Migration; old != nil && old.Name != m.Name {
-			rest += " in place of the migration " + old.Name + ", which has been applied"
+			declare += " in place of the migration " + old.Name + ", which has been applied"
 		}
+		if len(m.Convert) > 0 { // no flag can pass a function
+			return phrase.Plain(declare + rest + "; Old is a copy of the type as it was")
+		}
+		rest += "; to have " + when + " do that, " + declare
 	}
 	return phrase.Of("%s%s", remedy.Migrate(flagsOf(&m)...), rest)
 }
@@ -104,7 +111,7 @@ func inputNeeded(d plandiff.Decisions, needsInput bool) string {
 
 // migrationOf returns the declaration of the decisions, under a name that the store has not applied.
 func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
-	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop}
+	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop, Convert: d.Convert}
 	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
 	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.IsSQL() { // a view has that name
 		m.Rebuild[i] = relname.Public + "." + plan.EveryState

@@ -32,7 +32,7 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 	if err != nil || encoded == nil {
 		return Version{Plan: own}, err
 	}
-	if own != nil && own.Following.Retype == nil && own.Sum() == sum {
+	if own != nil && own.Following.Retype == nil && own.Sum() == sum && hasTypesOf(encoded, own) {
 		return Version{Plan: own}, nil
 	}
 	was, err := Decode(encoded)
@@ -93,7 +93,7 @@ func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
 
 // mismatches compares p with the stored definition.
 func (db *pinned) mismatches(ctx context.Context, p *plan.Plan) map[string]plandiff.Mismatch {
-	if p.Sum() == db.plan.Sum {
+	if p.Sum() == db.plan.Sum && hasTypesOf(db.plan.Definition, p) {
 		return nil
 	}
 	migrates := false

@@ -118,7 +118,7 @@ func (p *copyPlanner) disturbs(c plan.Copy) bool {
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {
 		before[p.r.OldName(name)] = true
-		if !p.stays(name) {
+		if !p.stays(name) || p.r.Converts(name) {
 			return true
 		}
 	}

@@ -56,10 +56,13 @@ func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bo
 }
 
 // healsAtStart implements AtStart for a pipeline that requests no migration. A migration is still needed if the store
-// has outlived plans to replace.
+// has outlived plans to replace, or Go values to rewrite.
 func healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
 	if err := definition.Check(ctx, db, p); err != nil {
 		return false, err
+	}
+	if reshapes, err := definition.Reshapes(ctx, db, p); reshapes || err != nil {
+		return reshapes, err
 	}
 	healing, err := definition.HealingOf(ctx, db, p)
 	return healing == definition.HealNow, err

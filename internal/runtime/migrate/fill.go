@@ -128,7 +128,10 @@ func (f *filling) addComputation(ctx context.Context) error {
 
 // addRewrites adds the steps for the states that keep their rows in another layout.
 func (f *filling) addRewrites(ctx context.Context) error {
-	var all []rewrite
+	all, err := f.reshapes(ctx)
+	if err != nil {
+		return err
+	}
 	for _, r := range f.edits.Reorder {
 		all = append(all, rewrite{r.Schema, func(_, cells []byte) ([]byte, error) { return agg.Reorder(nil, cells, r.Order) }})
 	}

@@ -82,7 +82,8 @@ type Options struct {
 	// views and sinks that are new or changed, and deletes the removed states whose loss costs nothing.
 	Automatic bool
 
-	reloading bool // the migration has a ledger entry even if a start would need none
+	convert   []plan.Conversion // those of the declared migration
+	reloading bool              // the migration has a ledger entry even if a start would need none
 	// healing is Reload.Healing.
 	healing *Healing
 	// skipped lists the operators that have exceeded a limit in earlier attempts at the fill.
@@ -91,7 +92,7 @@ type Options struct {
 
 // Decides reports whether the options hold a user's decision.
 func (o Options) Decides() bool {
-	return o.Accept || o.RebuildAll || len(o.Rename)+len(o.Rebuild)+len(o.Backfill)+len(o.Drop) > 0
+	return o.Accept || o.RebuildAll || len(o.Rename)+len(o.Rebuild)+len(o.Backfill)+len(o.Drop)+len(o.convert) > 0
 }
 
 // With returns the options with the decisions of m added.
@@ -105,6 +106,7 @@ func (o Options) With(m *plan.Migration) Options {
 	o.Rename = slices.Concat(o.Rename, m.Rename)
 	o.Backfill = union(o.Backfill, m.Backfill)
 	o.Drop = union(o.Drop, m.Drop)
+	o.convert = m.Convert
 	return o
 }
 
@@ -306,6 +308,7 @@ func (m *migration) edits(r *resolution) Edits {
 	is.IncompleteViews = r.incomplete
 	is.Roles = r.change.RolesAfter(r.stays).With(r.RenamedRoles())
 	is.SinkHistories = r.histories
+	is.Types = r.Types
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
 	e := Edits{

@@ -89,6 +89,8 @@ func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
 		return nil
 	case c.Plan.InGo && !slices.Equal(was.Schema.Values, is.Schema.Values): // only its own type can read a stored row
 		return nil
+	case !plandiff.CanDecode(&c.Was, &c.Is, is.Schema.Name):
+		return nil
 	case r.decisions.FromInput && plandiff.HasStream(&c.Is, is): // the destination may have the only copy of some rows
 		return nil
 	}

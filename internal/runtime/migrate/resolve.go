@@ -163,6 +163,10 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 
 // resolveFor resolves the change to pl, without first choosing between old and corrected behaviours as resolve does.
 func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	pl, err := definition.ShapesOn(ctx, db, pl)
+	if err != nil {
+		return nil, err
+	}
 	c, err := definition.ChangeOf(ctx, db, pl)
 	if err != nil {
 		return nil, err
@@ -276,7 +280,7 @@ func (r *resolution) filledFrom(name string) string {
 func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
 	d := plandiff.Decisions{
 		Accept: o.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: o.Rebuild,
-		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput,
+		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput, Convert: o.convert,
 	}
 	for _, r := range o.Rename {
 		isState := slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == r.Old }) &&

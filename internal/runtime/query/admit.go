@@ -77,12 +77,24 @@ func (a *Answers) fits(snap *pebblestate.Snapshot, own *state.Schema) bool {
 	if !isPlanned && a.gate.own.Definition().State(own.Name) != nil { // any stored rows are left from a removed view
 		return false
 	}
+	if a.mismatches[own.Name] >= plandiff.AsStored && !plandiff.CanDecode(a.stored, a.Definition(), own.Name) {
+		return false
+	}
 	stored, exists := snap.Schema(own.Name)
 	if !exists {
 		return true
 	}
 	order, ok := plandiff.Fit(&stored, own)
 	return ok && order == nil
+}
+
+// GoTypes returns the types that a state has in the reader's pipeline or, if that lacks the state, in the store.
+func (a *Answers) GoTypes(name string) plan.StoredTypes {
+	types := a.plan.Types().States[name]
+	if types == nil && a.stored != nil {
+		return a.stored.Types.States[name]
+	}
+	return types
 }
 
 // Failure returns the error of a view that has a failing row, or nil. It has batch.CodeViewFailed, and wraps a

@@ -119,6 +119,9 @@ func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB)
 		migrates, _ = definition.Differs(ctx, db, p)
 	}
 	if !migrates {
+		migrates, _ = definition.Reshapes(ctx, db, p)
+	}
+	if !migrates {
 		healing, _ := definition.HealingOf(ctx, db, p)
 		migrates = healing == definition.HealNow
 	}

@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/op/gotype"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Conversion is an element of [Migration.Convert]. [Convert] returns one.
+type Conversion struct {
+	state    string
+	from, to reflect.Type
+	// call takes a pointer to the old value, and returns a pointer to the new one.
+	call func(old any) (any, error)
+}
+
+// Convert keeps the rows of a state after any edit of a type that it stores, without reading the input again. The
+// migration replaces each stored value with the result of f:
+//
+//	engine.Convert("accounts", func(old accountV1) (Account, error) { return Account{Cents: old.Euros * 100}, nil })
+//
+// New is a type that the state has now: that of its rows, of an accumulator, or of the values that wait in it. Old is a
+// copy of that type as it was, under any name. Keys and the rows that an operator retracts cannot be converted.
+//
+// The converted values are not emitted, so the states and sinks downstream keep their rows. f must depend only on its
+// argument. If it fails or panics, the migration stops and leaves the store unchanged.
+func Convert[Old, New any](state string, f func(Old) (New, error)) Conversion {
+	call := func(old any) (any, error) {
+		converted, err := f(*old.(*Old))
+		return &converted, err
+	}
+	return Conversion{state: state, from: reflect.TypeFor[Old](), to: reflect.TypeFor[New](), call: call}
+}
+
+// planConversions finds the stored types to which each function of the migration can apply.
+func (p *Pipeline) planConversions() (errs []error) {
+	for i, c := range p.types.conversions {
+		from, err := c.arguments(p.storedIn(c.state))
+		if err != nil {
+			err = fmt.Errorf("migration %s: Convert of state %s: %w", p.migration.Name, c.state, err)
+			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
+			continue
+		}
+		p.migration.Convert[i] = plan.Conversion{State: c.state, GoName: c.to.String(), From: from}
+	}
+	return errs
+}
+
+// arguments returns plan.Conversion.From for a state, which may be nil.
+func (c Conversion) arguments(s *storedState) (map[string]*shape.Shape, error) {
+	if s == nil {
+		return nil, fmt.Errorf("the pipeline stores no Go values under the name %q", c.state)
+	}
+	from := map[string]*shape.Shape{}
+	var others []string
+	var obstacle string
+	for _, t := range s.types {
+		switch {
+		case t.codec == nil:
+		case t.codec.Go != c.to:
+			others = append(others, t.GoName)
+		case t.Fixed != "":
+			obstacle = t.Fixed
+		default:
+			old, err := gotype.Of(c.from, t.codec.Encoding)
+			if err != nil {
+				return nil, err
+			}
+			from[t.Name] = old.Shape
+		}
+	}
+	switch {
+	case len(from) > 0:
+		return from, nil
+	case obstacle != "":
+		return nil, fmt.Errorf("%s; use Rebuild instead", obstacle)
+	}
+	return nil, fmt.Errorf("the function returns %s, but the state has %s", c.to, strings.Join(slices.Compact(others), ", "))
+}
+
+// reshape implements plan.Reshaper.
+func (p *Pipeline) reshape(name string, types map[string]plan.Reshaping) map[string]plan.RewriteRow {
+	s := p.storedIn(name)
+	rewriters := map[string]plan.RewriteRow{}
+	for role, rewrite := range s.rewrite(reshaping{s, types, p.types.conversions}) { // order: the result is a map
+		rewriters[role.Of(name)] = rewrite
+	}
+	return rewriters
+}
+
+// reshaping is what a migration does to the types of one state.
+type reshaping struct {
+	state       *storedState
+	types       map[string]plan.Reshaping
+	conversions []Conversion
+}
+
+// origins returns the previous position of each field of the named type, or -1.
+func (r reshaping) origins(name string) []int {
+	is := r.state.named(name).Shape
+	if how, changes := r.types[name]; changes {
+		return shape.Origins(how.Stored, is)
+	}
+	return shape.Origins(is, is)
+}
+
+// values returns the function that rewrites the values of the named type. It keeps them if the type does not change.
+func (r reshaping) values(name string) plan.RewriteValue {
+	how, changes := r.types[name]
+	if !changes {
+		return func(stored []byte) ([]byte, error) { return stored, nil }
+	}
+	to := r.state.named(name).codec
+	from := to
+	convert := func(v any) (any, error) { return v, nil }
+	if how.Conversion >= 0 {
+		c := r.conversions[how.Conversion]
+		from, _ = gotype.Of(c.from, to.Encoding) // planConversions has checked it
+		convert = c.call
+	}
+	return func(stored []byte) (rewritten []byte, err error) {
+		defer func() {
+			if v := recover(); v != nil {
+				err = conversionError(to, panicError(v))
+			}
+		}()
+		if len(stored) == 0 { // only the value's key is stored
+			return stored, nil
+		}
+		v, err := from.Decode(how.Stored, stored)
+		if err != nil {
+			return nil, err
+		}
+		if v, err = convert(v); err == nil {
+			rewritten, err = to.Encode(v)
+		}
+		return rewritten, conversionError(to, err)
+	}
+}
+
+func conversionError(to *gotype.Type, err error) error {
+	if err == nil {
+		return nil
+	}
+	return batch.NewError(batch.Permanent, batch.CodeUserError, "migrate",
+		fmt.Errorf("converting a stored value to %s: %w", to.Go, err), "fix the function; the store is unchanged")
+}
+
+// spellConversions returns the Go source of Migration.Convert, for use in messages.
+func spellConversions(all []plan.Conversion) string {
+	var calls []string
+	for _, c := range all {
+		calls = append(calls, fmt.Sprintf("engine.Convert(%q, func(old Old) (%s, error) { ... })", c.State, c.GoName))
+	}
+	return "[]engine.Conversion{" + strings.Join(calls, ", ") + "}"
+}

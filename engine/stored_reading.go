@@ -1,0 +1,73 @@
+package engine
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/op/gotype"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// checkReader returns an error if a reader's types would get the values of other fields, or silently miss a renamed one.
+// A reader may leave out nested fields. Decoding reports the other misfits.
+func checkReader(stored plan.StoredTypes, schema *state.Schema, key, row reflect.Type) error {
+	if have, err := gotype.Of(key, gotype.Row); err == nil && stored.Named(storedKey) != nil {
+		if err := checkShape(key, stored.Named(storedKey).Shape, have.Shape); err != nil {
+			return err
+		}
+	}
+	have, err := gotype.Of(row, gotype.Row)
+	if err != nil { // it has accumulators, which agg.Decoder compares with the columns
+		return nil //nolint:nilerr // see above
+	}
+	if whole := stored.Named(storedValue); whole != nil && schema.Kind == "rows" {
+		return checkShape(row, whole.Shape, have.Shape)
+	}
+	if len(schema.Values) == 1 {
+		have.Shape.Fields[0].Name = schema.Values[0].Name
+	}
+	// The columns of an aggregate are read by name.
+	want := &shape.Shape{Kind: shape.Struct, Fields: slices.Clone(have.Shape.Fields)}
+	for i := range want.Fields {
+		if s := columnShape(stored, &want.Fields[i]); s != nil {
+			want.Fields[i].Shape = *s
+		}
+	}
+	return checkShape(row, want, have.Shape)
+}
+
+// columnShape returns the stored shape of the column of an aggregate that a field reads, or nil if it has none.
+func columnShape(stored plan.StoredTypes, f *shape.Field) *shape.Shape {
+	if whole := stored.Named(storedValue); whole != nil {
+		if i := slices.IndexFunc(whole.Shape.Fields, func(o shape.Field) bool { return o.Name == f.Name }); i >= 0 {
+			return &whole.Shape.Fields[i].Shape
+		}
+	}
+	argument := stored.Named(storedAggregate(f.Name))
+	if argument == nil || argument.Shape.Kind != shape.JSON || f.Kind != shape.JSON {
+		return nil
+	}
+	if each := argument.Shape.Elem; f.Elem.Kind == shape.Slice && each.Kind != shape.Slice { // the result is a list
+		return &shape.Shape{Kind: shape.JSON, Elem: &shape.Shape{Kind: shape.Slice, Elem: each}}
+	}
+	return argument.Shape
+}
+
+func checkShape(t reflect.Type, stored, have *shape.Shape) error {
+	if edit := shape.Compare(stored, have); edit.Has(shape.Misreads) {
+		return fmt.Errorf("type %s differs from the stored one: %s", t, edit)
+	}
+	return nil
+}
+
+// keyTypeOf returns K without any [Windowed] or [Spanned] around it.
+func keyTypeOf[K comparable]() reflect.Type {
+	if _, windowed := any(new(K)).(windowedKey); windowed {
+		key, _ := reflect.TypeFor[K]().FieldByName("Key")
+		return key.Type
+	}
+	return reflect.TypeFor[K]()
+}

@@ -1,0 +1,96 @@
+package definition
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// ShapesOn returns p with the hash under which a store knows its Go types. Plan text does not describe those, so its
+// hash stands for the shapes with which the store first ran that text. Any other shapes get a hash of their own, which
+// keeps their batches apart in the ledger.
+func ShapesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
+	if p.Types().Digest == "" {
+		return p, nil
+	}
+	plain, typed := *p, *p
+	plain.HashesTypes = false
+	typed.HashesTypes = true
+	_, hashesTypes, err := db.PlanWith(ctx, typed.Sum()) // the store may have trimmed the plain hash since
+	if err != nil {
+		return nil, err
+	}
+	first, known, err := db.PlanWith(ctx, plain.Sum())
+	switch hashesTypes = hashesTypes || known && !hasTypesOf(first.Definition, p); {
+	case err != nil || hashesTypes == p.HashesTypes:
+		return p, err
+	case hashesTypes:
+		return &typed, nil
+	}
+	return &plain, nil
+}
+
+// hasTypesOf reports whether a stored definition has the shapes of p. One without shapes adopts them.
+func hasTypesOf(encoded []byte, p *plan.Plan) bool {
+	if p.Types().Digest == "" {
+		return true
+	}
+	was, err := decodeShared(encoded)
+	return err == nil && (was.Types.Digest == "" || was.Types.Digest == p.Types().Digest)
+}
+
+// Reshapes reports whether a start of p first has to rewrite stored values, for an edit that needs no decision.
+func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
+	if _, last := db.Ledger(); last == 0 || p.Types().Digest == "" {
+		return false, nil
+	}
+	c, err := ChangeOf(ctx, db, p)
+	if err != nil || plandiff.KeepsTypes(&c.Was, &c.Is) {
+		return false, err
+	}
+	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
+	return err == nil && len(r.Reshaped) > 0, err
+}
+
+// adoptedTypes returns the Go types that a store has after a start without a migration.
+func (c *Change) adoptedTypes() plan.GoTypes {
+	if len(c.Was.Types.States) == 0 || !c.HasCommitted {
+		return c.Is.Types
+	}
+	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
+	if err != nil { // the start is refused
+		return c.Is.Types
+	}
+	return r.Types
+}
+
+// remedyByKeeping returns the remedy for an edit of Go types whose stored values can be kept, or nil for any other
+// change. rebuilding are the decisions that would compute them again.
+func (c *Change) remedyByKeeping(given, rebuilding plandiff.Decisions) phrase.Phrase {
+	if len(c.Was.Types.States) == 0 {
+		return nil
+	}
+	keeping := plandiff.SuggestKeeping(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
+	if keeping.Accept == given.Accept && len(keeping.Convert) == len(given.Convert) {
+		return nil
+	}
+	d, needsInput, ok := c.suggest(keeping)
+	if !ok {
+		return nil
+	}
+	return phrase.Of("undo the change, or %s; to compute the rows from the input instead, %s",
+		c.advise(d, needsInput), remedy.Migrate(flagsOf(new(c.migrationOf(rebuilding)))...))
+}
+
+// convertedStates returns, sorted, the states for which a migration has functions.
+func convertedStates(m *plan.Migration) (states []string) {
+	for _, c := range m.Convert {
+		states = append(states, c.State)
+	}
+	slices.Sort(states)
+	return states
+}
