@@ -198,6 +198,26 @@ func TestRecordTooLarge(t *testing.T) {
 	p.holds("a")
 }
 
+func TestAFailingPartitionerNamesItsRecord(t *testing.T) {
+	p := newTopic(t, testenv.Kafka(t), 1)
+	keyed := value("b")
+	keyed.Key = []byte("k")
+	for cause, partitioner := range map[string]func([]byte, int) int{
+		"panicked: unlucky": func([]byte, int) int { panic("unlucky") },
+		"partition 1 of 1":  func(_ []byte, n int) int { return n },
+	} {
+		p.cfg.Partitioner = partitioner
+		err := p.claimed(1).Prepare(t.Context(), output(4, 1, value("a"), keyed))
+		e, ok := errors.AsType[*batch.Error](err)
+		if !ok || e.Kind != batch.Permanent || e.Offset != 5 || !strings.Contains(err.Error(), cause) {
+			t.Fatalf("got %v, want %q at offset 5", err, cause)
+		}
+	}
+	p.cfg.Partitioner = nil
+	p.deliver(p.claimed(1), output(4, 1, value("a"), keyed))
+	p.holds("a", "b")
+}
+
 // TestTransactionTimeout: a time limit above the brokers'.
 func TestTransactionTimeout(t *testing.T) {
 	k := testenv.Kafka(t)

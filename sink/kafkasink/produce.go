@@ -39,6 +39,9 @@ parts:
 					sent[topicPartition{rec.Topic, rec.Partition}] = rec.Offset + 1
 					return
 				}
+				if cause, ok := s.unplaced.LoadAndDelete(rec); ok {
+					err = cause.(error)
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				if failed == nil {

@@ -29,6 +29,8 @@ type Sink struct {
 	watch        *lossWatch
 	stopWatching func()
 
+	unplaced sync.Map // the error of each *kgo.Record on which Config.Partitioner has failed
+
 	mu       sync.Mutex
 	client   *kgo.Client   // created by a claim; nil before the first claim and after a failure
 	progress sink.Progress // as the group holds it; valid if there is a client
@@ -412,7 +414,27 @@ func (s *Sink) partitioner() kgo.Partitioner {
 			if r.Key == nil {
 				return int(uint64(s.txid) % uint64(n))
 			}
-			return of.Partition(r, n)
+			return s.partitionOf(of, r, n)
 		}
 	})
+}
+
+// partitionOf calls the user's partitioner, possibly in a goroutine of the client. If that fails, it notes the cause
+// and returns -1, for which the client fails the record.
+func (s *Sink) partitionOf(of kgo.TopicPartitioner, r *kgo.Record, n int) (partition int) {
+	defer func() {
+		var cause error
+		switch v := recover(); {
+		case v != nil:
+			cause = fmt.Errorf("the partitioner panicked: %v", v)
+		case partition < 0 || partition >= n:
+			cause = fmt.Errorf("the partitioner chose partition %d of %d", partition, n)
+		default:
+			return
+		}
+		s.unplaced.Store(r, batch.NewError(batch.Permanent, batch.CodeUserError, "sending to topic "+r.Topic, cause,
+			"fix the function and start again"))
+		partition = -1
+	}()
+	return of.Partition(r, n)
 }
