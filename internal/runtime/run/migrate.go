@@ -63,7 +63,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 			return err
 		}
 		if own == s.cfg.Plan { // otherwise the changes come from the database's views
-			if err := s.warnOfUnorderedChange(ctx, db); err != nil {
+			if err := t.warnOfUnorderedChange(ctx, db); err != nil {
 				return err
 			}
 		}

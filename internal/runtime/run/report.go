@@ -28,7 +28,7 @@ func (s *Supervisor) Status() Status {
 		Ledger: s.trimmer.status.Load(),
 	}
 	st.Rejected, st.Warnings = s.notices.Report()
-	st.Warnings = slices.Concat(st.Warnings, s.importWarnings(), downtime.Warnings(st.Pipeline))
+	st.Warnings = slices.Concat(st.Warnings, t.warnings, s.importWarnings(), downtime.Warnings(st.Pipeline))
 	st.FailedViews = s.failedViews.get()
 	st.Slow = s.slowReports()
 	if open := s.open.Load(); open != nil {

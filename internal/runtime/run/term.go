@@ -63,6 +63,7 @@ type termState struct {
 	settle    func() error              // see allowSettling; nil unless the runner of a master is running
 	profile   *exec.Profile             // the executor's final profile, set when the store closes
 	ends      map[batch.Partition]int64 // the offsets at which a bounded run stops; nil until they are known
+	warnings  []string                  // see warnOfUnorderedChange
 	fatal     failure                   // passed to abandon
 	decided   bool                      // the outcome is fixed, and abandon has no effect any more
 }
