@@ -43,6 +43,14 @@ type Edit struct {
 	Kept *Shape
 }
 
+// Rewritten returns the shape to record if the stored values are rewritten. That deletes the values of removed fields,
+// except in Protobuf messages.
+func (e *Edit) Rewritten() *Shape {
+	s := e.Kept.clone()
+	s.forgetRemoved()
+	return s
+}
+
 // Has reports whether the edit has any of the effects.
 func (e *Edit) Has(effects Effect) bool { return e.Effects&effects != 0 }
 
@@ -139,6 +147,8 @@ func (c *comparison) compareParts(was, is *Node, at place) {
 	switch is.Kind {
 	case Struct, Object:
 		c.compareFields(was, is, at)
+	case Protobuf:
+		c.compareProtobuf(was.Shape, is.Shape, at)
 	case JSON:
 		at.inJSON = true
 		c.compare(was.Element(), is.Element(), at)

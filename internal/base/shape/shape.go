@@ -53,6 +53,8 @@ type Shape struct {
 	Fields []Field `json:"fields,omitempty"`
 	// Removed names the former fields of an Object, of which stored rows may still have values.
 	Removed []string `json:"removed,omitempty"`
+	// Messages has the message of a Protobuf, followed by those that it contains.
+	Messages []Message `json:"messages,omitempty"`
 }
 
 // Field is a field of a Struct or an Object.
@@ -108,6 +110,18 @@ func (s *Shape) clone() *Shape {
 		c.Fields[i].Shape = *c.Fields[i].clone()
 	}
 	return &c
+}
+
+// forgetRemoved clears Removed in s and in all its parts.
+func (s *Shape) forgetRemoved() {
+	if s == nil {
+		return
+	}
+	s.Removed = nil
+	s.Elem.forgetRemoved()
+	for i := range s.Fields {
+		s.Fields[i].forgetRemoved()
+	}
 }
 
 // Node is a shape together with those that enclose it. Its kind is never Recursive.

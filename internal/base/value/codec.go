@@ -209,7 +209,7 @@ func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
 	if !jsonToo || !encodable(t, map[reflect.Type]bool{}) {
 		return field{}, false
 	}
-	return field{kind: kindJSON, typ: t, message: isMessage(t)}, true
+	return field{kind: kindJSON, typ: t, message: isMessage(t) && isExtended(t)}, true
 }
 
 // encodable reports whether a value of type t survives a round trip through a JSON column.

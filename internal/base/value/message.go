@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
-// A generated Protobuf message is stored as one value of kind Bytes. See package protobytes.
+// A generated Protobuf message is stored as one value of kind Bytes. See package protostore.
 
 // isMessage reports whether t is a generated Protobuf message, or a pointer to one.
 func isMessage(t reflect.Type) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/protobytes"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/protostore"
 )
 
 // Encoding is one of the ways in which package value stores a Go type.
@@ -65,12 +66,16 @@ func (t *Type) describeWire() error {
 	return nil
 }
 
-func (t *Type) describeRow() error {
-	codecOf := value.AnyRowOf
-	if t.Encoding == Cell {
-		codecOf = value.AnyCellOf
+// rowCodec returns the codec of a Row or a Cell.
+func rowCodec(t reflect.Type, e Encoding) (*value.AnyRow, error) {
+	if e == Cell {
+		return value.AnyCellOf(t)
 	}
-	codec, err := codecOf(t.Go)
+	return value.AnyRowOf(t)
+}
+
+func (t *Type) describeRow() error {
+	codec, err := rowCodec(t.Go, t.Encoding)
 	if err != nil {
 		return err
 	}
@@ -92,7 +97,7 @@ func (t *Type) describeRow() error {
 func columnShape(c value.RowField) *shape.Shape {
 	switch scalar := scalarShape(c.Type); {
 	case c.Message:
-		return messageShape(c.Type)
+		return protostore.ShapeOf(c.Type)
 	case scalar == nil:
 		return &shape.Shape{Kind: shape.JSON, Elem: jsonShape(c.Type, nil)}
 	case c.Nullable:
@@ -101,9 +106,6 @@ func columnShape(c value.RowField) *shape.Shape {
 		return scalar
 	}
 }
-
-// messageShape returns the shape of a Protobuf message, or of a pointer to one.
-func messageShape(reflect.Type) *shape.Shape { return &shape.Shape{Kind: shape.Protobuf} }
 
 var unsizedKinds = map[mem.Kind]shape.Kind{
 	mem.Bool: shape.Bool, mem.String: shape.String, mem.ByteSlice: shape.Bytes, mem.Time: shape.Time,
@@ -178,7 +180,7 @@ func (t *Type) wireShape(of reflect.Type, outer enclosing) *shape.Shape {
 func wireLeaf(t reflect.Type) *shape.Shape {
 	switch codec, err := value.AnyWireOf(t); {
 	case err == nil && codec.IsMessage():
-		return messageShape(t)
+		return protostore.ShapeOf(t)
 	case err == nil && !codec.Marshals():
 		return scalarShape(t)
 	case has[encoding.BinaryMarshaler](t) && has[encoding.BinaryUnmarshaler](t):
@@ -236,10 +238,10 @@ func jsonShape(t reflect.Type, outer enclosing) *shape.Shape {
 func jsonLeaf(t reflect.Type) *shape.Shape {
 	switch k := mem.KindOf(t); {
 	case k == mem.Time || k == mem.Decimal:
+	case protobytes.IsMessage(t):
+		return protostore.ShapeOf(t)
 	case has[json.Marshaler](t) || has[encoding.TextMarshaler](t) || t.Kind() == reflect.Interface:
 		return opaqueJSON()
-	case protobytes.IsMessage(t):
-		return messageShape(t)
 	case k == mem.ByteArray: // it is a list of numbers
 		return nil
 	}

@@ -182,6 +182,7 @@ func (r *resolver) reshapeState(name string) {
 		isSettled := need == Nothing || need == Accept && r.d.Accept
 		if conversion >= 0 || isSettled && e.Has(shape.NeedsRewrite) {
 			reshaped[e.Is.Name] = plan.Reshaping{Stored: e.Was.Shape, Conversion: conversion}
+			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Rewritten()
 		} else {
 			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Kept
 		}
