@@ -54,6 +54,7 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	s.exchange = e
+	p.noteCells("state "+name, cellTypes(a))
 	p.storesCells(e, reflect.TypeFor[K](), cellTypes(a))
 	p.report.aggregate(name, g.s.trail, windows, a.Columns())
 	if windows.ByEventTime() {
@@ -452,6 +453,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out
 	}
+	p.noteCells("batch aggregate "+name, cellTypes(a))
 	p.sendsCells(cellTypes(a))
 	e := plan.NewExchange(name, a.Merge)
 	own := customOf("aggregate "+name, a)

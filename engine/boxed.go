@@ -63,6 +63,7 @@ func (m *mover) begin(kind string) (err error) {
 	m.out, m.exchange, m.index = m.in.p.addRowsExchange(m.step, kind, "")
 	after(&m.out, m.in.flow)
 	m.in.p.sends(m.typ)
+	m.in.p.noteSent(m.exchange, m.typ)
 	m.wire, err = value.AnyWireOf(m.typ)
 	return err
 }

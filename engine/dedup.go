@@ -89,6 +89,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.defineStates()
 	o.stores(reflect.TypeFor[K]())
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)
+	o.p.noteSent(o.e, reflect.TypeFor[T]())
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var sent int64

@@ -27,6 +27,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
+	s.p.noteCells(out.n.step, cellTypes(a))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)

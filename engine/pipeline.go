@@ -333,6 +333,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 			pl.Correct(cdc.Correction)
 		}
 	}
+	p.noteStored()
 	p.tags.apply(pl)
 	p.planDead(pl)
 	slices.SortFunc(p.sinks, func(a, b *sinkDef) int { return strings.Compare(a.plan.Name, b.plan.Name) })

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -380,6 +381,7 @@ func sendRows[T any](
 	s Stream[T], e *plan.Exchange, index, side, parts int,
 	encode func(dst []byte, v *T) ([]byte, error), place func(b *builder) placer[T],
 ) {
+	s.p.noteSent(e, reflect.TypeFor[T]())
 	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
 		var cur T

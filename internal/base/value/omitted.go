@@ -22,7 +22,7 @@ func (l *layout) Omissions() []Omission {
 	a := audit{seen: map[reflect.Type]bool{}}
 	for _, f := range l.fields {
 		if f.kind == kindJSON {
-			a.json(f.typ, pathOf(l.typ.String(), l.typ, f.index))
+			a.json(f.typ, pathOf(l.typ.String(), l.typ, f.index), false)
 		}
 	}
 	return a.found
@@ -83,14 +83,30 @@ func (a *audit) wire(t reflect.Type, path string) {
 	}
 }
 
-func (a *audit) json(t reflect.Type, path string) {
-	if !a.marshaler(t, path, marshalJSONText, marshalText) && a.enter(t, path, a.json) {
-		a.members(t, path, nil, JSONFields(t))
+// json checks a part of a JSON column. encoding/json calls a method with a pointer receiver only if the part is
+// addressable.
+func (a *audit) json(t reflect.Type, path string, addressable bool) {
+	_, hasJSON := marshalJSONText(t)
+	_, hasText := marshalText(t)
+	if (addressable || hasJSON || hasText) && a.marshaler(t, path, marshalJSONText, marshalText) {
+		return
+	}
+	kind := t.Kind()
+	addressable = kind == reflect.Pointer || kind == reflect.Slice || kind != reflect.Map && addressable
+	if !a.enter(t, path, func(elem reflect.Type, path string) { a.json(elem, path, addressable) }) {
+		return
+	}
+	first := len(a.found)
+	a.members(t, path, nil, JSONFields(t), addressable || isExtended(t))
+	if jsontag.Custom(t) { // such a type cannot have a storeTag
+		for i := first; i < len(a.found); i++ {
+			a.found[i].Remedy = fmt.Sprintf("write it in a method MarshalJSON of %s with a value receiver", t)
+		}
 	}
 }
 
 // members checks the fields of a struct in JSON. t is that struct, or one that it embeds at the given index.
-func (a *audit) members(t reflect.Type, path string, index []int, stored []jsontag.Field) {
+func (a *audit) members(t reflect.Type, path string, index []int, stored []jsontag.Field, addressable bool) {
 	for sf := range t.Fields() {
 		at := slices.Concat(index, sf.Index)
 		path := path + "." + sf.Name
@@ -104,10 +120,10 @@ func (a *audit) members(t reflect.Type, path string, index []int, stored []jsont
 		const maxEmbedding = 8 // a struct can embed a pointer to itself
 		switch {
 		case i >= 0:
-			a.json(sf.Type, path)
+			a.json(sf.Type, path, addressable)
 		case !hidden && asStored(sf).Anonymous && of.Kind() == reflect.Struct && of != t && len(at) < maxEmbedding:
 			if sf.Tag.Get("trident") != "-" {
-				a.members(of, path, at, stored)
+				a.members(of, path, at, stored, addressable || of != sf.Type)
 			}
 		case !sf.IsExported() && hidden:
 			a.add(sf, path, "it is unexported", "export it and give it a "+storeTag+" tag")

@@ -127,3 +127,25 @@ func TestStoreTagKeepsTheOtherFields(t *testing.T) {
 		t.Error("invalid UTF-8 is stored")
 	}
 }
+
+type byPointer struct {
+	PIN int `json:"-"`
+}
+
+func (p *byPointer) MarshalJSON() ([]byte, error) { return json.Marshal(p.PIN) }
+
+func TestOmissionsWhereJSONSkipsAMarshaler(t *testing.T) {
+	type cards struct {
+		Called  []byPointer
+		Skipped byPointer
+	}
+	row, err := value.RowOf[cards]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := string(row.Append(nil, cards{[]byPointer{{1}}, byPointer{2}}))
+	got := pathsOf(row.Omissions())
+	if stored != "\x0b\x03[1]\x0b\x02{}" || !slices.Equal(got, []string{"value_test.cards.Skipped.PIN"}) {
+		t.Errorf("stored %q, omitted %q", stored, got)
+	}
+}
