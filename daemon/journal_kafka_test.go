@@ -72,11 +72,9 @@ func TestAnEmptyReplicaStartsFirstAfterAJournalIsAdded(t *testing.T) {
 		empty.run(0)
 		empty.holds("counts", "a,2", "b,1")
 	})
-	t.Run("if it has begun the journal, the remedy keeps the data", func(t *testing.T) {
+	t.Run("if it has begun the journal, the directory with the data replaces it", func(t *testing.T) {
 		j, b := addJournal(t)
 		j.replica().run(0, "--fresh")
-		j.haltsWith(batch.CodeStoreForeign).says("keep this directory", "remove the journal")
-		b.drop(kafkajournal.Name("words"))
 		j.run(0)
 		j.replica().holds("counts", "a,1", "b,1")
 	})
