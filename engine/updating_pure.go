@@ -13,9 +13,9 @@ import (
 // An operator still stores its input after [ProcessRows], [LookupRows], [Dedup], [OverRows] or windows, and if it has a
 // TTL or windows itself. So do [Changes], [Upserts] and [UpsertTo], and an operator whose store already has that copy.
 //
-// The engine cannot see that a function has changed. After such a change, rebuild the operators downstream of it with
-// the command migrate --rebuild: otherwise they retract rows that they never received, which stops the run or gives
-// wrong results.
+// The engine cannot see that a function has changed. After such a change, give its step a new [Updating.Version], and
+// rebuild the operators downstream of it. Otherwise they retract rows that they never received, which stops the run or
+// gives wrong results.
 func PureFunctions(p *Pipeline) { p.pure = true }
 
 // oldRows is the counterpart of a node for retracted rows. With PureFunctions, an operator need not keep a copy of its
