@@ -164,12 +164,17 @@ const (
 	// transactionBackoff is the pause before a retry while the brokers finish the previous transaction. Under a backlog,
 	// that happens for nearly every batch.
 	transactionBackoff = 2 * time.Millisecond
+	// metadataMinAge is the least time between two lookups of the leaders. A batch may wait that long when one has moved.
+	metadataMinAge = time.Second
 )
 
 // connect creates the producer and fetches the prefix of each value.
 func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	// The batch is in memory anyway, so the client buffers much of it and sends full record batches.
-	defaults := []kgo.Opt{kgo.MaxBufferedRecords(maxBuffered), kgo.ConcurrentTransactionsBackoff(transactionBackoff)}
+	defaults := []kgo.Opt{
+		kgo.MaxBufferedRecords(maxBuffered), kgo.ConcurrentTransactionsBackoff(transactionBackoff),
+		kgo.MetadataMinAge(metadataMinAge),
+	}
 	client, err := kafkaconn.NewClient(s.cfg.Pipeline, slices.Concat(defaults, s.cfg.Client, opts, []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(codecs[s.cfg.Compression]),
