@@ -109,7 +109,11 @@ func (v *view) one(p txstate.SavedPosition, at part, h held, there bool) (*findi
 			remedy: "make sure that the pipeline doesn't run from another data directory too; commits to the group resume once the store has passed it, " +
 				"or when its offsets are deleted (kafka-consumer-groups --delete)",
 		}, false
-	case known && (h.next != last.next || h.stamp.Txid < last.txid):
+	case known && h.stamp.Txid < last.txid:
+		f := v.replaced(at, h, p, "the brokers have lost acknowledged commits, or another process of this pipeline")
+		f.remedy = "check the brokers for an unclean leader election of __consumer_offsets, and " + f.remedy
+		return f, true
+	case known && h.next != last.next:
 		return v.replaced(at, h, p, "another process of this pipeline"), true
 	case h.stamp.Txid == p.Txid && h.next == p.Next:
 		return nil, v.now.Sub(last.at) >= v.refresh

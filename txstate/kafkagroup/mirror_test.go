@@ -396,9 +396,9 @@ func TestRepairs(t *testing.T) {
 		{"a tool moves it back", func(w *world) { w.put("", 1, 9, 9) }, batch.CodeGroupForeign, "somebody else has committed 1 for lines-0 to the group; 9 is written in its place"},
 		{"a tool moves it on", func(w *world) { w.put("", 9, 9, 1000) }, batch.CodeGroupForeign, "somebody else has committed 1000 for lines-2"},
 		{"a tool leaves it", func(w *world) { w.put("", 9, 9, 9) }, "", ""},
-		{"an older process of ours", func(w *world) {
+		{"an earlier commit of ours returns", func(w *world) {
 			w.put(stamp{Pipeline: pipeline, Source: source, Txid: 1, Epoch: 1}.encode(), 5, 9, 9)
-		}, batch.CodeGroupForeign, "another process of this pipeline has committed 5 for lines-0"},
+		}, batch.CodeGroupForeign, "lost acknowledged commits, or another process of this pipeline has committed 5 for lines-0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
