@@ -15,8 +15,15 @@ import (
 // Target.Pipeline must be the definition that recorded them. Abandon fails if a sink has committed one of them. An
 // at-least-once sink may receive their records twice.
 func Abandon(ctx context.Context, t Target) (batches int, err error) {
+	return AbandonWithout(ctx, t)
+}
+
+// AbandonWithout is like [Abandon], but does not contact the named sinks and external states. Use it if a destination is
+// lost, or holds a batch whose input is gone. They keep what they have of the batch, and a run refuses one that has it:
+// give such a sink another name, and list such a state in Options.Refill.
+func AbandonWithout(ctx context.Context, t Target, names ...string) (batches int, err error) {
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
-		u, err := datadir.Abandon(ctx, target, func(datadir.Uncommitted) error { return nil })
+		u, err := datadir.Abandon(ctx, target, names, func(datadir.Uncommitted) error { return nil })
 		if err == nil {
 			batches = u.Batches
 		}

@@ -46,6 +46,9 @@ func (c *Targets) openTables(ctx context.Context) (highest batch.Epoch, err erro
 		}
 	}
 	for _, o := range c.cfg.Plan.ExternalStates {
+		if slices.Contains(c.cfg.Without, o.Schema.Name) {
+			continue
+		}
 		t, err := openTable(o, c.cfg.Logger)
 		if err != nil {
 			return 0, err

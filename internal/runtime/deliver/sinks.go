@@ -61,6 +61,10 @@ func (t *target) found(p sink.Progress) {
 func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 	var highest batch.Epoch
 	for _, s := range c.cfg.Plan.Sinks {
+		if slices.Contains(c.cfg.Without, s.Name) {
+			c.sinks = append(c.sinks, leftOut(s.Name))
+			continue
+		}
 		out, err := s.Open(plan.Env{Logger: c.cfg.Logger.With("sink", s.Name), Divided: s.BySlots && c.cfg.Plan.Cluster != nil})
 		if err != nil {
 			return 0, sinkError(s.Name, err)
@@ -335,7 +339,9 @@ func (t *target) blame(err error) error {
 }
 
 // sinkError adds the name of a sink to an error.
-func sinkError(name string, err error) error { return withOp("sink "+name, err) }
+func sinkError(name string, err error) error { return withOp(sinkOp(name), err) }
+
+func sinkOp(name string) string { return "sink " + name }
 
 func withOp(op string, err error) error {
 	e, ok := errors.AsType[*batch.Error](err)
@@ -390,7 +396,7 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 	for _, t := range c.sinks {
 		if t.holds(txid) && !t.repeats() {
 			return phrase.AdviseAlso(e, phrase.Of("sink %s already holds the batch, so the pipeline cannot change until it "+
-				"has committed", t.name))
+				"has committed; if it never can, %s", t.name, abandonWithout([]string{t.name})))
 		}
 	}
 	return phrase.AdviseAlso(e, phrase.Of("the batch is recorded and is retried unchanged, so before you change the "+

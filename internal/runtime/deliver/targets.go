@@ -27,6 +27,8 @@ type Options struct {
 	// Abandons says that the run only abandons recorded batches and delivers nothing. It then tolerates a sink that has
 	// lost its last batches.
 	Abandons bool
+	// Without names the sinks and external states that such a run does not contact.
+	Without []string
 	// Gathered, if set, is a copy of a stopped cluster's store with the rows of its slots. Targets are filled from it.
 	Gathered *pebblestate.DB
 	// Refill names the external states whose tables are overwritten with the local state at the start.
@@ -61,7 +63,7 @@ type Targets struct {
 	cfg     Config
 	epoch   batch.Epoch
 	sinks   []*target // indexed like Plan.Sinks
-	outside []*table  // indexed like Plan.ExternalStates
+	outside []*table  // indexed like Plan.ExternalStates, unless Options.Without leaves one out
 	rekeys  bool
 	first   []string // see PutFirst
 	failed  string   // see Failed
@@ -93,6 +95,9 @@ func (s gatheredStore) Placement() pebblestate.Placement { return s.placement }
 func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
 	if !c.cfg.Deliver {
 		return 0, nil
+	}
+	if err := c.checkWithout(); err != nil {
+		return 0, err
 	}
 	ofSinks, err := c.openSinks(ctx)
 	if err != nil {

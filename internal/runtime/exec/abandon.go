@@ -13,15 +13,16 @@ import (
 )
 
 // Abandon discards the batches that the store of a stopped pipeline has recorded but not committed. It fails if a sink
-// holds one of them.
-func Abandon(ctx context.Context, p *plan.Plan, db *pebblestate.DB, now func() time.Time) error {
+// holds one of them. It does not contact the sinks and external states that without names.
+func Abandon(ctx context.Context, p *plan.Plan, db *pebblestate.DB, now func() time.Time, without ...string) error {
 	p, err := definition.PlanOn(ctx, db, p, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
 	x := New(Config{
 		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now,
-		Delivery: Delivery{Deliver: true, Abandons: true},
+		Delivery: Delivery{Deliver: true, Abandons: true, Without: without},
 	})
-	return errors.Join(x.Abandon(ctx), x.Close(ctx))
+	err = x.committer.targets.AdviseWithout(x.Abandon(ctx))
+	return errors.Join(err, x.Close(ctx))
 }

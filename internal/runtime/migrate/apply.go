@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -220,8 +222,9 @@ func checkSettled(snap *txstate.Snapshot) error {
 	if n == 0 {
 		return nil
 	}
-	e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", errors.New("its ranges are recorded, and it hasn't committed yet"),
-		"run the pipeline as it was until it has, then migrate")
+	e := phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", errors.New("its ranges are recorded, and it hasn't committed yet"),
+		phrase.Of("run the pipeline as it was until it has, then migrate; if the batch can never commit, "+
+			"%s with the previous version", cmdline.Abandon.Run()))
 	e.Txid = snap.Recorded[n-1].Txid
 	return e
 }
