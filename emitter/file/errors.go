@@ -74,6 +74,7 @@ func misconfigured(err error, advice phrase.Phrase) error {
 }
 
 func unreplayable(err error, advice phrase.Phrase) *batch.Error {
+	advice = phrase.Of("%s; or, if the batch has not committed, drop it %s", advice, cmdline.Abandon.By())
 	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read", err, advice)
 }
 
@@ -126,7 +127,8 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 			err = fmt.Errorf("corrupt after record %d: %w", record-1, err)
 		}
 		return permanent(batch.CodeFileDamaged, err,
-			"replace the file with an intact copy and start again; reading resumes after the committed records")
+			"replace the file with an intact copy and start again; reading resumes after the committed records; "+
+				"to continue without the rest of the file, move it away, and remove it from the source's paths if they name it")
 	}
 	if _, ok := errors.AsType[*irregular](err); ok {
 		return permanent(batch.CodeConfiguration, err, "name files, a directory that holds only data, or a pattern such as dir/*.csv")
@@ -135,7 +137,7 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 	case errors.Is(err, fs.ErrNotExist):
 		advice := "put the file back, or remove it from the source's paths"
 		if near, ok := nearest(l.path); ok {
-			advice = fmt.Sprintf("did you mean %s?", near)
+			advice = fmt.Sprintf("did you mean %s? If not, %s", near, advice)
 		}
 		return permanent(batch.CodeFileMissing, fmt.Errorf("%s does not exist", l.path), advice)
 	case errors.Is(err, fs.ErrPermission):

@@ -140,7 +140,7 @@ func (e *Emitter) topicMissing(topic, near string) *batch.Error {
 		text = fmt.Errorf("%w: did you mean %s?", text, near)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeTopicMissing, "open", text,
-		"create the topic, or correct its name; topics are never created by reading them").
+		"create the topic, correct its name, or remove it from the source's topics; topics are never created by reading them").
 		At(batch.Partition{Source: e.id, Topic: topic}, batch.NoOffset)
 }
 
@@ -156,6 +156,9 @@ func unreplayable(r batch.Range, at int64, format string, args ...any) *batch.Er
 }
 
 func badBatch(p batch.Partition, offset int64, err error) *batch.Error {
-	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err,
-		"the broker holds a record batch that can't be read: check the topic with Kafka's own tools").At(p, offset)
+	skip := cmdline.ResetOffsets.With(cmdline.To.Placeholder("OFFSET"),
+		cmdline.Source.Set(p.Source), cmdline.Topic.Set(p.Topic), cmdline.Partition.Set(p.Number))
+	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err,
+		phrase.Of("the broker holds a record batch that can't be read: find the offset after it with kafka-dump-log, "+
+			"and skip all unprocessed records before that offset %s", skip.By())).At(p, offset)
 }

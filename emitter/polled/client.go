@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 const (
@@ -84,8 +87,8 @@ func (c client) reread(ctx context.Context, r batch.Range, yield func(*batch.Chu
 	}
 	if lost := listed.check(r); lost != nil {
 		cause := fmt.Errorf("the offsets [%d,%d) cannot be read again: %w", r.Start, r.End, lost.Err)
-		return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "read", cause, "restore the log's records").
-			At(r.Partition, r.Start)
+		advice := phrase.Of("restore the log's records; or, if the batch has not committed, drop it %s", cmdline.Abandon.By())
+		return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, "read", cause, advice).At(r.Partition, r.Start)
 	}
 	page := int64(firstPage)
 	for at := r.Start; at < r.End; {
@@ -104,21 +107,23 @@ func (c client) reread(ctx context.Context, r batch.Range, yield func(*batch.Chu
 
 // check returns the reason why the log does not hold a range, or nil. The range may be empty.
 func (l listing) check(r batch.Range) *batch.Error {
-	lost := func(code batch.Code, format string, args ...any) *batch.Error {
-		const remedy = "restore the log, or choose where to continue with tridentd offsets reset"
-		return batch.NewError(batch.Permanent, code, "read", fmt.Errorf(format, args...), remedy).At(r.Partition, r.Start)
+	lost := func(code batch.Code, advice phrase.Phrase, format string, args ...any) *batch.Error {
+		return phrase.NewError(batch.Permanent, code, "read", fmt.Errorf(format, args...), advice).At(r.Partition, r.Start)
 	}
 	switch p, exists := l[r.Partition]; {
 	case !exists:
-		err := lost(batch.CodeTopicMissing, "the log no longer lists the partition")
-		err.Remedy = "list it again, with Start equal to End if its records are gone"
-		return err
+		advice := phrase.Plain("list it again, with Start equal to End if its records are gone")
+		return lost(batch.CodeTopicMissing, advice, "the log no longer lists the partition")
 	case r.Identity != "" && r.Identity != p.Identity:
-		return lost(batch.CodeTopicChanged, "the partition was recreated: its identity was %q, and is %q", r.Identity, p.Identity)
+		advice := phrase.Of("restore the log, or keep the results and read the new partition from its start %s",
+			remedy.Reset(r.Partition, p.Start).By())
+		return lost(batch.CodeTopicChanged, advice,
+			"the partition was recreated: its identity was %q, and is %q", r.Identity, p.Identity)
 	case p.End < r.End:
-		return lost(batch.CodeLogTruncated, "the partition had reached offset %d, and now ends at %d", r.End, p.End)
+		return lost(batch.CodeLogTruncated, remedy.Truncated(r.Partition, min(p.End, r.Start), false),
+			"the partition had reached offset %d, and now ends at %d", r.End, p.End)
 	case p.Start > r.Start:
-		return lost(batch.CodeOutOfRange, "the partition now starts at offset %d", p.Start)
+		return lost(batch.CodeOutOfRange, remedy.SkipLost, "the partition now starts at offset %d", p.Start)
 	}
 	return nil
 }
