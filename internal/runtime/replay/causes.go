@@ -33,11 +33,8 @@ func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
 	switch {
 	case d.Kept && r.isCustom(d.Keys[0].State):
 		all = append(all, r.undigested(d.Keys[0].State))
-	case len(all) > 0:
-	case d.Kept:
+	case len(all) == 0:
 		all = append(all, "a function of the pipeline "+changedOrImpure+", or "+byHand)
-	default:
-		all = append(all, "a function of the pipeline "+changedOrImpure, "less likely, "+byHand)
 	}
 	return all
 }
