@@ -73,7 +73,7 @@ func TestAnEmptyReplicaStartsFirstAfterAJournalIsAdded(t *testing.T) {
 		empty.holds("counts", "a,2", "b,1")
 	})
 	t.Run("if it has begun the journal, the directory with the data replaces it", func(t *testing.T) {
-		j, b := addJournal(t)
+		j, _ := addJournal(t)
 		j.replica().run(0, "--fresh")
 		j.run(0)
 		j.replica().holds("counts", "a,1", "b,1")
