@@ -77,7 +77,8 @@ type Targets struct {
 
 // New returns targets that are not open yet.
 func New(cfg Config) *Targets {
-	if own := cfg.Store; cfg.Gathered != nil {
+	if cfg.Gathered != nil {
+		own := cfg.Store
 		cfg.Store = func() Store { return gatheredStore{cfg.Gathered, own().Placement()} }
 	}
 	return &Targets{cfg: cfg}
