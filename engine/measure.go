@@ -21,7 +21,7 @@ type Measure[T any] struct {
 	function  aggfunc.Call
 	arguments []func(dst []byte, row T) ([]byte, error)
 	where     func(T) bool   // nil for all rows
-	kept      reflect.Type   // of the first argument; nil if there is none
+	kept      reflect.Type   // of the first argument; nil if the schema describes it
 	sortedBy  []reflect.Type // see Order.goTypes
 	err       error
 }
@@ -104,6 +104,8 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	m.function.Args++
 	if m.function.Args == 1 {
 		m.function.Type = cell.Columns()[0].Type
+	}
+	if m.function.Args == 1 && m.function.Type == "any" {
 		m.kept = reflect.TypeFor[V]()
 	}
 	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })

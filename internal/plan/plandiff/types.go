@@ -67,7 +67,9 @@ func (e *TypeEdit) need() (_ Need, means string) {
 // types reports the edits of the Go types in a state.
 func (c *comparison) types(name string) {
 	for _, e := range typeEdits(&c.was, &c.is, name) {
-		if len(e.Changes) == 0 {
+		// The comparison of the schemas reports aggregates that do not fit.
+		replacesAggregates := e.Is.GoName == "" && e.Is.Fixed == "" && e.Has(shape.NeedsFunction)
+		if len(e.Changes) == 0 || replacesAggregates {
 			continue
 		}
 		d := Difference{Kind: State, Name: name, States: []string{name}, Type: e}

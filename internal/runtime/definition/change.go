@@ -45,7 +45,7 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 		return c, err
 	}
 	if !p.IsSQL() {
-		return c, nil
+		return c, c.restoreRecordedTypes(ctx, db)
 	}
 	head, err := db.Store().Load(ctx)
 	if err != nil {

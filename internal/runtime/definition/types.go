@@ -56,6 +56,30 @@ func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 	return err == nil && len(r.Reshaped) > 0, err
 }
 
+// restoreRecordedTypes lets the version that has recorded a batch return to finish it. Another version may have stored
+// its own types since, but the rows are still those of the recording one.
+func (c *Change) restoreRecordedTypes(ctx context.Context, db Reader) error {
+	if c.Is.Types.Digest == "" || c.Is.Types.Digest == c.Was.Types.Digest {
+		return nil
+	}
+	head, err := db.Store().Load(ctx)
+	if err != nil || len(head.Recorded) == 0 {
+		return err
+	}
+	recording, known, err := db.PlanWith(ctx, head.Recorded[0].Plan)
+	if err != nil || !known {
+		return err
+	}
+	was, err := Decode(recording.Definition)
+	if err != nil {
+		return undecodable(recording.Sum, err)
+	}
+	if was.Types.Digest == c.Is.Types.Digest {
+		c.Was.Types = was.Types
+	}
+	return nil
+}
+
 // adoptedTypes returns the Go types that a store has after a start without a migration.
 func (c *Change) adoptedTypes() plan.GoTypes {
 	if len(c.Was.Types.States) == 0 || !c.HasCommitted {

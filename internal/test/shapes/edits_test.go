@@ -3,6 +3,7 @@ package shapes
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -10,9 +11,13 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -138,7 +143,8 @@ func (s *service) interrupt(declare program) {
 func TestRecordedBatchIsFinishedByItsOwnTypes(t *testing.T) {
 	for name, versions := range map[string][2]program{
 		"rewritten": {totals[original]("totals"), totals[reordered]("totals")},
-		"nested":    {withoutBonus, withBonus},
+		"added":     {withoutBonus, withBonus},
+		"removed":   {withBonus, withoutBonus},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -159,6 +165,48 @@ func TestRecordedBatchIsFinishedByItsOwnTypes(t *testing.T) {
 			got, want := s.output(), undisturbed.output()
 			expectLines(t, got[len(got)-1:], want[len(want)-1:])
 		})
+	}
+}
+
+func TestRecordedBatchSurvivesAnEditThatKeepsItsBytes(t *testing.T) {
+	t.Parallel()
+	narrow := nested(func(w *struct{ N int16 }) { w.N++ })
+	s := newService(t, 4)
+	s.run(narrow)
+	s.interrupt(narrow)
+	s.run(withoutBonus)
+	lines := s.output()
+	expectLines(t, lines[len(lines)-1:], []string{"{12}"})
+	s.verify(withoutBonus)
+}
+
+type externalTable struct{ rows *sinktest.MemoryTable }
+
+func (externalTable) Describe(state.Schema) (string, error) { return "memory", nil }
+func (externalTable) Expires() bool                         { return false }
+
+func (t externalTable) Open(string, state.Schema, emitter.Env) (sink.Table, error) {
+	return t.rows.Open()
+}
+
+func TestExternalStateGetsTheRewrittenRows(t *testing.T) {
+	t.Parallel()
+	content := func(versions ...func(*service, ...engine.PipelineOption) *engine.Pipeline) map[string]string {
+		s := newService(t, 4)
+		var table sinktest.MemoryTable
+		for _, version := range versions {
+			s.produce()
+			p := version(s)
+			engine.WriteThrough(p, "latest", externalTable{&table})
+			if err := s.try(p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return table.Content()
+	}
+	got := content(decoded[original], decoded[reordered])
+	if want := content(decoded[reordered], decoded[reordered]); len(want) != 8 || !maps.Equal(got, want) {
+		t.Errorf("the table has %q, want %q", got, want)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/op/longlist"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -234,8 +235,15 @@ func TestEditsWithoutInput(t *testing.T) {
 	t.Run("reordered", func(t *testing.T) { testRewrite[reordered](t, 40, "") })
 	t.Run("grown", func(t *testing.T) { testRewrite[grown](t, 40, "Accept: true", "field tip is added") })
 	t.Run("reworked", func(t *testing.T) {
-		testRewrite[reworked](t, largeRound, "engine.Convert(", "field wallet.Balance is removed")
+		testRewrite[reworked](t, 40, "engine.Convert(", "field wallet.Balance is removed")
 	})
+}
+
+func TestEditOfLargeStates(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("only in a full run")
+	}
+	testRewrite[reworked](t, largeRound, "engine.Convert(")
 }
 
 // largeRound is enough for all the layouts that expectLayouts lists.
@@ -319,10 +327,9 @@ func testRebuild[T version[T]](t *testing.T) {
 	s = newService(t, round)
 	s.run(retracting[original])
 	s.deleteInput()
-	message = s.refusal(retracting[T])
-	failure := fmt.Sprint(s.try(s.pipeline(retracting[T], advised[T](t, message))))
-	expectText(t, failure, "FromInput")
+	message = s.refusal(retracting[T], advised[T](t, s.refusal(retracting[T])))
+	expectText(t, message, "FromInput: true")
 	before := len(s.output())
-	s.finish(retracting[T], advised[T](t, message+failure))
+	s.finish(retracting[T], advised[T](t, message))
 	expectStates(t, retractingStates, "", s.output()[before:])
 }

@@ -2,6 +2,7 @@
 package shapes
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -175,6 +176,15 @@ func (s source) Open(string, emitter.Framing, emitter.Env) (emitter.Emitter, err
 	return s.records.Open(), nil
 }
 
+func (s source) Survey(
+	context.Context, string, emitter.Framing, emitter.Env, emitter.SurveyQuery,
+) (all []emitter.Survey, _ error) {
+	for _, at := range s.records.Open().Status() {
+		all = append(all, emitter.Survey{Partition: at.Partition, Start: at.Start, Begin: at.Start, End: at.End, LogEnd: at.End})
+	}
+	return all, nil
+}
+
 type target struct{ memory *sinktest.Memory }
 
 func (target) Describe() string                                      { return "memory" }
@@ -262,7 +272,7 @@ func advised[T version[T]](t *testing.T, message string) engine.PipelineOption {
 	}
 	m := engine.Migration{Name: "edit"}
 	m.Accept = strings.Contains(code, "Accept: true")
-	m.FromInput = strings.Contains(code, "FromInput")
+	m.FromInput = strings.Contains(code, "FromInput: true")
 	if list := regexp.MustCompile(`Rebuild: \[\]string\{"(.*?)"\}`).FindStringSubmatch(code); list != nil {
 		m.Rebuild = strings.Split(list[1], `", "`)
 	}
