@@ -105,7 +105,8 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	if m.function.Args == 1 {
 		m.function.Type = cell.Columns()[0].Type
 	}
-	if m.function.Args == 1 && m.function.Type == "any" {
+	mayHaveFields := m.function.Type == "any" || m.function.Type == "bytes" // a Protobuf message is stored as bytes
+	if m.function.Args == 1 && mayHaveFields {
 		m.kept = reflect.TypeFor[V]()
 	}
 	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })
