@@ -18,10 +18,13 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // NewClient is like kgo.NewClient. pipeline is the pipeline whose status reports failed brokers, or empty if the caller
@@ -83,6 +86,7 @@ type client struct {
 	monitor   *monitor
 	kafka     atomic.Pointer[kgo.Client] // a consumer may connect before this is set
 	reloading atomic.Bool
+	failedAt  atomic.Pointer[time.Time] // when a dial last failed
 }
 
 var errExcluded = errors.New("the broker does not answer, and the cluster no longer lists it")
@@ -92,9 +96,26 @@ func (c *client) connect(ctx context.Context, network, addr string) (net.Conn, e
 	b := c.monitor.broker(addr)
 	if b.excluded.Load() {
 		c.reloadBrokers() // its list is evidently stale
+		c.backOff(ctx)
 		return nil, dialError(network, addr, errExcluded)
 	}
-	return b.connect(ctx, c.dial, network)
+	conn, err := b.connect(ctx, c.dial, network)
+	if err != nil {
+		c.backOff(ctx)
+	}
+	return conn, err
+}
+
+// redialBackoff is the least time between two failed dials of a client.
+const redialBackoff = 200 * time.Millisecond
+
+// backOff delays the failure of a dial that closely follows another. franz-go repeats AddPartitionsToTxn without a
+// pause while the coordinator refuses connections, which would occupy a core and flood the log.
+func (c *client) backOff(ctx context.Context) {
+	if last := c.failedAt.Load(); last != nil {
+		_ = delay.Sleep(ctx, redialBackoff-time.Since(*last)) // the dial has failed either way
+	}
+	c.failedAt.Store(new(time.Now()))
 }
 
 // reloadBrokers makes the client reload its list of brokers in the background. It then looks up again each coordinator

@@ -168,6 +168,24 @@ func TestASilentMemberKeepsItsConnections(t *testing.T) {
 	})
 }
 
+func TestFailedDialsAreSpacedOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		client := c.client()
+		must(t, heartbeat(t.Context(), client))
+		c.kill()
+		began := time.Now()
+		for range 12 { // the first may fail on the old connection, and the first dial is not delayed
+			if _, err := brokersRequest().RequestWith(t.Context(), client.Broker(int(c.victim))); err == nil {
+				t.Fatal("the killed broker has answered")
+			}
+		}
+		if took := time.Since(began); took < 10*redialBackoff {
+			t.Errorf("the requests have failed within %s", took)
+		}
+	})
+}
+
 func TestALongPollIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newCluster(t).client(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Minute))
