@@ -29,7 +29,7 @@ const (
 	probeAfter = 3 * time.Second
 	// refuseFor is for how long new connections fail at once after a failed probe. database/sql hides the error of a
 	// pooled connection and opens another, which would delay the report by another timeout.
-	refuseFor = 100 * time.Millisecond
+	refuseFor = pollWait + time.Second
 )
 
 // liveness opens connections, and closes those whose server has stopped answering.

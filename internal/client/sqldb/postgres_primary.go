@@ -84,11 +84,11 @@ func (t *primaryTracker) direct(ctx context.Context, cfg *pgconn.Config) {
 	}
 }
 
-// refresh polls the hosts and waits briefly for their answers, unless there are connections, for which watch polls.
+// refresh polls the hosts and waits briefly for their answers, unless watch is running and knows the primary.
 func (t *primaryTracker) refresh(ctx context.Context) {
 	var polls []<-chan struct{}
 	t.mu.Lock()
-	if !t.hasConnections() {
+	if !t.hasConnections() || !slices.ContainsFunc(t.hosts, t.isCurrent) {
 		polls = t.startPolls()
 	}
 	t.mu.Unlock()
@@ -156,12 +156,16 @@ func (t *primaryTracker) poll(h *host) {
 		h.primary = &p
 		t.observe(p)
 	}
-	isCurrent := func(h *host) bool { return h.primary != nil && t.checkCurrent(*h.primary) == nil }
-	if i := slices.IndexFunc(t.hosts, isCurrent); i >= 0 {
+	if i := slices.IndexFunc(t.hosts, t.isCurrent); i >= 0 {
 		t.preferred = t.hosts[i].name
 	}
 	close(h.polled)
 	h.polled = nil
+}
+
+// isCurrent reports whether a host's last poll has found a primary that no other has replaced. The caller holds t.mu.
+func (t *primaryTracker) isCurrent(h *host) bool {
+	return h.primary != nil && t.checkCurrent(*h.primary) == nil
 }
 
 // query connects to one host. It fails if that is not a primary.
