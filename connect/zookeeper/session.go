@@ -29,6 +29,7 @@ func (k *Keeper) acquire(s *settings, env emitter.Env) (conn *zkconn.Conn, relea
 		if k.shared.conn, err = zkconn.New(cfg); err != nil {
 			return nil, nil, err
 		}
+		k.shared.stopWarnings = warnOfDownServers(k.shared.conn, s)
 	}
 	k.shared.users++
 	conn = k.shared.conn
@@ -38,6 +39,7 @@ func (k *Keeper) acquire(s *settings, env emitter.Env) (conn *zkconn.Conn, relea
 		last := k.shared.users == 0
 		if last {
 			k.shared.conn = nil
+			k.shared.stopWarnings()
 		}
 		k.shared.mu.Unlock()
 		if last {

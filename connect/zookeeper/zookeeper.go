@@ -264,7 +264,8 @@ func configError(field, remedy, format string, args ...any) error {
 
 // shared is the session that the record and the lock of one run use together.
 type shared struct {
-	mu    sync.Mutex
-	conn  *zkconn.Conn
-	users int
+	mu           sync.Mutex
+	conn         *zkconn.Conn
+	users        int
+	stopWarnings func() // see warnOfDownServers
 }
