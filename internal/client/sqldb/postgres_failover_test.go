@@ -102,6 +102,8 @@ func TestConnectionsLeaveAFormerPrimary(t *testing.T) {
 	defer held.Close()
 	wantServer(t, held, former)
 	promoted.Exec(t, "SELECT pg_promote()")
+	m, _ := monitors.Load(monitorKey{url: both + "/postgres", hosts: former.Addr(t) + "," + promoted.Addr(t)})
+	m.(*monitor).tracker.watch() // without waiting for its timer
 	_, err = held.ExecContext(t.Context(), "SELECT pg_sleep(120)")
 	wantError(t, err, former.Addr(t)+" is a former primary")
 	wantServer(t, db, promoted)
