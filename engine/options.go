@@ -57,7 +57,8 @@ type Options struct {
 	// half of the memory of the cgroup or the machine.
 	MemoryLimit int64
 	// Standby makes the run wait while another process holds the pipeline's lock or data directory, and wait again
-	// after it loses the lock. Without Standby both are errors. The pipeline must have a lock. With a journal, a
+	// after it loses the lock. Without Standby both are errors, except that a ZooKeeper lock that has only timed out is
+	// taken again if no other process has taken it. With Standby, the pipeline must have a lock. With a journal, a
 	// waiting run keeps its store up to date and serves reads. While it waits, it calls neither AfterOpen nor
 	// BeforeClose, and may close the store to reload it, so keep its snapshots only briefly.
 	Standby bool
@@ -73,8 +74,8 @@ type Options struct {
 	// Revision that was the latest more recently. The machines' clocks must agree to within the time between two
 	// deployments. Default: none, and Revision orders nothing.
 	LatestRevision string
-	// AfterOpen, if not nil, is called when the store has been opened: at the start or, with Standby, each time the run
-	// becomes the leader.
+	// AfterOpen, if not nil, is called when the store has been opened: at the start, or with Standby when the run
+	// becomes the leader, and again whenever the run regains a lost lock.
 	AfterOpen func()
 	// BeforeClose, if not nil, is called before the store is closed, when the run ends or loses its lock. Close all
 	// snapshots then: closing the store waits up to ten seconds for them, and then fails.

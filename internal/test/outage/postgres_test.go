@@ -22,7 +22,7 @@ func init() {
 	table["postgres/paused/resumed-at-once"] = postgresResumedAtOnce
 	table["postgres/paused/during-a-copy"] = postgresPausedDuringACopy
 	table["postgres/paused/commits-lost"] = postgresLosesCommits
-	// Older servers cannot synchronize slots. scripts/test --only versions requires this cell to pass.
+	// Older servers cannot synchronize slots. scripts/test --only versions runs this cell.
 	if version, _ := strconv.ParseFloat(os.Getenv("PG_VERSION"), 64); version >= 17 {
 		table["postgres/paused/synchronized-slot"] = func(t *testing.T) {
 			postgresPaused(t, newPostgresPair(t).synchronizeSlots(), "") // without follow_schema, a gap stops the run
