@@ -78,6 +78,9 @@ func TestOnlyAPausedServerLosesItsConnections(t *testing.T) {
 
 // The former primary keeps running, as one does that was frozen during the failover.
 func TestConnectionsLeaveAFormerPrimary(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("it runs two servers, and is part of scripts/test --full")
+	}
 	t.Parallel()
 	former := testenv.OwnPostgres(t)
 	promoted := testenv.OwnPostgres(t)
