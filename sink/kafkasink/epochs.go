@@ -14,13 +14,19 @@ import (
 // latestOffset is the timestamp with which ListOffsets asks for the end of a log.
 const latestOffset = -1
 
-// leaderEpochs asks the leaders of partitions for their epochs. The client's metadata would not do: with an epoch that
-// is too old, intact records look lost. The result lacks the partitions that have failed, and those of brokers without
+// logHead is the present state of a partition.
+type logHead struct {
+	epoch int32 // of its leader
+	end   int64 // its high watermark
+}
+
+// logHeads asks the leaders of partitions for their state. The client's metadata would not do: with an epoch that is
+// too old, intact records look lost. The result lacks the partitions that have failed, and those of brokers without
 // leader epochs.
-func leaderEpochs(ctx context.Context, client *kgo.Client, partitions []topicPartition) (map[topicPartition]int32, error) {
-	epochs := map[topicPartition]int32{}
+func logHeads(ctx context.Context, client *kgo.Client, partitions []topicPartition) (map[topicPartition]logHead, error) {
+	heads := map[topicPartition]logHead{}
 	if len(partitions) == 0 {
-		return epochs, nil
+		return heads, nil
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	for name, numbers := range byTopic(partitions) {
@@ -36,17 +42,17 @@ func leaderEpochs(ctx context.Context, client *kgo.Client, partitions []topicPar
 	}
 	resp, err := req.RequestWith(ctx, client)
 	if resp == nil {
-		return epochs, err
+		return heads, err
 	}
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 			if p.ErrorCode == 0 && p.LeaderEpoch >= 0 {
-				epochs[topicPartition{topic.Topic, p.Partition}] = p.LeaderEpoch
+				heads[topicPartition{topic.Topic, p.Partition}] = logHead{epoch: p.LeaderEpoch, end: p.Offset}
 			}
 		}
 	}
-	return epochs, err
+	return heads, err
 }
 
 // epochEnds returns the offset at which the leader epoch of each tail ends in the present log. The result lacks the

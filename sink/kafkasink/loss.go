@@ -140,37 +140,49 @@ func (w *lossWatch) checkAll(ctx context.Context) {
 	w.mu.Unlock()
 	listing, cancel := context.WithTimeout(ctx, lossCheckTimeout)
 	defer cancel()
-	epochs, unlisted := leaderEpochs(listing, client, partitions)
+	heads, unlisted := logHeads(listing, client, partitions)
 	validating, cancel := context.WithTimeout(ctx, lossCheckTimeout)
 	defer cancel()
-	if err := errors.Join(unlisted, w.validate(validating, client, epochs)); err != nil {
+	if err := errors.Join(unlisted, w.validate(validating, client, heads)); err != nil {
 		w.cfg.Logger.Debug("some partitions were not checked for lost records", "error", err)
 	}
 }
 
+// errBatchLost is the cause of a transient failure. The batch has not committed, so it can still be sent again.
+var errBatchLost = errors.New("the brokers have lost records that they had just acknowledged")
+
 // advance returns the tails of a batch that has just been produced. It first validates the tails that they will replace,
 // because no later check could.
 func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.Txid, sent produced) (tails, error) {
-	epochs, err := leaderEpochs(ctx, client, slices.Collect(maps.Keys(sent)))
+	heads, err := logHeads(ctx, client, slices.Collect(maps.Keys(sent)))
 	if err == nil {
-		err = w.validate(ctx, client, epochs)
+		err = w.validate(ctx, client, heads)
 	}
 	if err = cmp.Or(w.Loss(), err); err != nil {
 		return nil, err
 	}
 	newer := tails{}
-	for p, epoch := range epochs {
-		newer[p] = tail{End: sent[p], Epoch: epoch, Txid: txid}
+	for p, head := range heads {
+		// After an election since the records were written, the tail would get the new epoch and never be doubted.
+		previous := w.of(p)
+		sameLeader := previous.End > 0 && previous.Epoch == head.epoch
+		if !sameLeader && head.end < sent[p] {
+			cause := fmt.Errorf("%w: topic %s partition %d ends at offset %d, and the sink had written up to %d",
+				errBatchLost, p.topic, p.number, head.end, sent[p])
+			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch", cause,
+				"the batch is sent again; check whether the topic allows unclean leader elections")
+		}
+		newer[p] = tail{End: sent[p], Epoch: head.epoch, Txid: txid}
 	}
 	return newer, nil
 }
 
 // validate checks the tails in the partitions whose leader epochs have risen since. Loss has the result. The error
 // is that of a partition which could not be checked.
-func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, epochs map[topicPartition]int32) error {
+func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, heads map[topicPartition]logHead) error {
 	doubted := tails{}
-	for p, epoch := range epochs {
-		if t := w.of(p); t.End > 0 && epoch > t.Epoch {
+	for p, head := range heads {
+		if t := w.of(p); t.End > 0 && head.epoch > t.Epoch {
 			doubted[p] = t
 		}
 	}

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -141,4 +142,44 @@ func TestLossWithoutTransactions(t *testing.T) {
 	e.must(e.send(s, 1, "out"))
 	e.electUncleanly()
 	e.lost(e.send(s, 3, "out"), "topic out partition 1")
+}
+
+// loseNextBatch lets a new leader with an empty log answer the next request for the end of partition 1.
+func (e *electing) loseNextBatch() {
+	e.cluster.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{
+			Topic: "out", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Partition: 1, LeaderEpoch: 1}},
+		}}
+		return resp, nil, true
+	})
+}
+
+func TestBatchThatIsLostBeforeItCommitsIsSentAgain(t *testing.T) {
+	for name, open := range map[string]func(Config) (sink.Sink, error){
+		"with transactions":    func(cfg Config) (sink.Sink, error) { return New(cfg) },
+		"without transactions": func(cfg Config) (sink.Sink, error) { return NewPlain(cfg) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newElecting(t)
+			e.epoch = 1
+			s, err := open(e.cfg)
+			e.must(err)
+			defer s.Close(t.Context())
+			_, err = s.Claim(t.Context(), e.epoch)
+			e.must(err)
+
+			e.loseNextBatch()
+			err = e.send(s, 1, "out")
+			if !errors.Is(err, errBatchLost) || batch.KindOf(err) != batch.Transient {
+				t.Fatalf("got %v, want a transient loss", err)
+			}
+			progress, err := s.Claim(t.Context(), e.epoch)
+			e.must(err)
+			if progress.Txid != 0 {
+				t.Fatal("the lost batch counts as delivered")
+			}
+			e.must(e.send(s, 1, "out"))
+		})
+	}
 }

@@ -2,6 +2,7 @@ package kafkasink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
@@ -72,7 +73,12 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	// If the brokers do not answer, the previous tails stay. Failing would duplicate the batch.
 	checking, stop := context.WithTimeout(ctx, lossCheckTimeout)
 	defer stop()
-	if newer, err := s.watch.advance(checking, s.client, out.Txid, sent); err == nil {
+	newer, err := s.watch.advance(checking, s.client, out.Txid, sent)
+	if errors.Is(err, errBatchLost) {
+		s.drop()
+		return err
+	}
+	if err == nil {
 		s.watch.committed(newer)
 	}
 	return s.watch.Loss()
