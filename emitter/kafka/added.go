@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +19,7 @@ import (
 //  3. The fetcher applies the fetch.
 //  4. Plan returns no range until the new partitions have been admitted.
 
-// hasGrown reports whether a fetch shows records that no earlier one has shown. Reading a backlog shows none.
+// hasGrown reports whether a fetch shows records that no earlier one has shown.
 func hasGrown(wants []want, answers map[partitionKey]*kmsg.FetchResponseTopicPartition) bool {
 	return slices.ContainsFunc(wants, func(w want) bool {
 		rp := answers[partitionKey{w.p.id.Topic, w.p.id.Number}]
@@ -26,6 +27,25 @@ func hasGrown(wants []want, answers map[partitionKey]*kmsg.FetchResponseTopicPar
 		defer w.p.mu.Unlock()
 		return rp != nil && rp.ErrorCode == 0 && rp.HighWatermark > w.p.hw
 	})
+}
+
+// pausePerPartition limits the listings of a fetcher that has caught up to 20,000 partitions a second.
+const pausePerPartition = 50 * time.Microsecond
+
+// listingPause returns how long to wait after a fetch that has called findAdded. Under steady input, a fetcher would
+// otherwise list all partitions for every few records. A backlog is read without pauses.
+func (f *fetcher) listingPause(s survey) time.Duration {
+	behind := slices.ContainsFunc(s.wants, func(w want) bool {
+		w.p.mu.Lock()
+		defer w.p.mu.Unlock()
+		return w.p.buf.next < w.p.lso
+	})
+	if behind || !s.all {
+		return 0
+	}
+	f.e.mu.RLock()
+	defer f.e.mu.RUnlock()
+	return min(time.Duration(len(f.e.partitions))*pausePerPartition, maxWait)
 }
 
 // findAdded offers the partitions that the fetcher's broker knows of and the emitter does not. It leaves all other

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 )
 
@@ -47,5 +48,29 @@ func TestAddedPartitionJoinsBeforeLaterRecordsArePlanned(t *testing.T) {
 			s.planTo(busy, 0, 1, emitter.Limit{})
 			s.planTo(added, 0, 1, emitter.Limit{})
 		})
+	}
+}
+
+func TestListingsAreSpacedOutUnlessThereIsABacklog(t *testing.T) {
+	for name, c := range map[string]struct {
+		partitions int32
+		unread     int64
+		full       bool
+		want       time.Duration
+	}{
+		"few partitions":    {partitions: 20, want: time.Millisecond},
+		"many partitions":   {partitions: 1000, want: 50 * time.Millisecond},
+		"the longest pause": {partitions: 20_000, want: maxWait},
+		"a backlog":         {partitions: 1000, unread: 1},
+		"a buffer is full":  {partitions: 1000, full: true},
+	} {
+		p := &partition{lso: c.unread}
+		f := fetcher{e: &Emitter{partitions: map[batch.Partition]*partition{}}}
+		for number := range c.partitions {
+			f.e.partitions[batch.Partition{Number: number}] = p
+		}
+		if got := f.listingPause(survey{wants: []want{{p: p}}, all: !c.full}); got != c.want {
+			t.Errorf("%s: the pause is %s, want %s", name, got, c.want)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
@@ -250,9 +251,10 @@ func (f *fetcher) fetch(s survey) {
 	var answers map[partitionKey]*kmsg.FetchResponseTopicPartition
 	if err == nil {
 		answers = answersIn(resp, names)
-		if e.eventTime && hasGrown(s.wants, answers) {
-			err = f.findAdded()
-		}
+	}
+	lists := e.eventTime && hasGrown(s.wants, answers)
+	if lists {
+		err = f.findAdded()
 	}
 	markAsked(s.wants, time.Time{})
 	switch {
@@ -288,6 +290,9 @@ func (f *fetcher) fetch(s survey) {
 		e.signal()
 	} else {
 		f.wait = min(2*f.wait, maxWait)
+	}
+	if lists {
+		_ = delay.Sleep(e.ctx, f.listingPause(s)) // the caller checks the context
 	}
 }
 
