@@ -53,7 +53,10 @@ type endpoint struct {
 	stop    context.CancelFunc // ends watch
 }
 
+// newLiveness returns a liveness whose probes wait for timeout, but at least for connectTimeout. Users set a short one
+// to reach the next host sooner, and a brief stall must not end their long statements.
 func newLiveness(connect pgconn.DialFunc, timeout time.Duration) *liveness {
+	timeout = max(timeout, connectTimeout)
 	return &liveness{
 		connect: connect, timeout: timeout, endpoints: map[string]*endpoint{}, failedAt: map[string]time.Time{},
 	}

@@ -137,3 +137,29 @@ func TestIdleConnectionsCauseNoProbes(t *testing.T) {
 		}
 	})
 }
+
+func TestAProbeOutlastsAShortConnectTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		err := newLiveness(testenv.DialSilent, time.Second).probe(t.Context(), &endpoint{})
+		if took := time.Since(began); !isNoAnswer(err) || took != connectTimeout {
+			t.Errorf("got %v after %s, want a timeout after %s", err, took, connectTimeout)
+		}
+	})
+}
+
+func TestConnectionsWaitOnlyOnceForAPollThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker := newPrimaryTracker([]string{pipedAddress}, func() (*pgconn.Config, error) {
+			<-t.Context().Done()
+			return nil, t.Context().Err()
+		})
+		began := time.Now()
+		for range 3 {
+			tracker.refresh(t.Context())
+		}
+		if took := time.Since(began); took != pollWait {
+			t.Errorf("three connections have waited for %s, want %s", took, pollWait)
+		}
+	})
+}

@@ -22,7 +22,7 @@ import (
 const (
 	// pollEvery is the interval at which the hosts are polled while there are connections.
 	pollEvery = 10 * time.Second
-	// pollWait is how long the first connection waits for the answers of all hosts.
+	// pollWait is for how long after the start of a poll new connections wait for its answer.
 	pollWait = 2 * time.Second
 )
 
@@ -35,9 +35,9 @@ type primary struct {
 
 // host is one host of a URL.
 type host struct {
-	name    string        // host:port
-	primary *primary      // nil unless its last poll has found a primary
-	polled  chan struct{} // is closed when the current poll ends; nil between polls
+	name    string          // host:port
+	primary *primary        // nil unless its last poll has found a primary
+	polled  <-chan struct{} // is closed when the current poll ends or has taken pollWait; nil between polls
 }
 
 // primaryTracker follows the primary among the hosts of a URL.
@@ -92,8 +92,6 @@ func (t *primaryTracker) refresh(ctx context.Context) {
 		polls = t.startPolls()
 	}
 	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, pollWait)
-	defer cancel()
 	for _, polled := range polls {
 		select {
 		case <-polled:
@@ -139,8 +137,12 @@ func (t *primaryTracker) hasConnections() bool {
 func (t *primaryTracker) startPolls() (polls []<-chan struct{}) {
 	for _, h := range t.hosts {
 		if h.polled == nil {
-			h.polled = make(chan struct{})
-			go t.poll(h)
+			awaited, done := context.WithTimeout(context.Background(), pollWait)
+			h.polled = awaited.Done()
+			go func() {
+				defer done()
+				t.poll(h)
+			}()
 		}
 		polls = append(polls, h.polled)
 	}
@@ -159,7 +161,6 @@ func (t *primaryTracker) poll(h *host) {
 	if i := slices.IndexFunc(t.hosts, t.isCurrent); i >= 0 {
 		t.preferred = t.hosts[i].name
 	}
-	close(h.polled)
 	h.polled = nil
 }
 
@@ -209,7 +210,8 @@ func (t *primaryTracker) checkCurrent(p primary) error {
 	if p.timeline >= newest.timeline {
 		return nil
 	}
-	return fmt.Errorf("the server at %s is a former primary: it is on timeline %d, and %s was promoted to timeline %d",
+	return fmt.Errorf("the server at %s is a former primary: it is on timeline %d, and %s was promoted to timeline %d "+
+		"(if that was a mistake, stop the promoted server and restart this process)",
 		p.address, p.timeline, newest.address, newest.timeline)
 }
 
