@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -18,7 +19,7 @@ func (t *term) warnOfUnorderedChange(ctx context.Context, db *pebblestate.DB) er
 		return nil
 	}
 	stored, err := definition.RevisionOf(ctx, db)
-	if err != nil || p.Revision.Compare(stored) > 0 || p.Revision.WantedAt > stored.WantedAt {
+	if err != nil || isKnownNewer(p.Revision, stored) {
 		return err
 	}
 	changed, err := migrate.ChangedAtStart(ctx, p, db)
@@ -32,4 +33,11 @@ func (t *term) warnOfUnorderedChange(ctx context.Context, db *pebblestate.DB) er
 	s.log.Warn(text, "remedy", remedy)
 	t.update(func(st *termState) { st.warnings = []string{text + " (" + remedy + ")"} })
 	return nil
+}
+
+// isKnownNewer reports whether own is known to be a later version than stored. A later start under the same name does
+// not show that: the two may differ in something that the name does not cover, such as an environment variable.
+func isKnownNewer(own, stored plan.Revision) bool {
+	firstNamed := stored.Name == "" && own.WantedAt > 0
+	return own.Compare(stored) > 0 || firstNamed
 }
