@@ -96,6 +96,29 @@ func epochEnds(ctx context.Context, client *kgo.Client, of tails) (map[topicPart
 	return ends, err
 }
 
+// deletedTopics returns the topics of partitions that are known not to exist.
+func deletedTopics(ctx context.Context, client *kgo.Client, partitions []topicPartition) map[string]bool {
+	if len(partitions) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = false
+	for name := range byTopic(partitions) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(name)})
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil || len(resp.Brokers) == 0 { // a broker that is starting knows neither brokers nor topics
+		return nil
+	}
+	deleted := map[string]bool{}
+	for _, topic := range resp.Topics {
+		if topic.Topic != nil && topic.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			deleted[*topic.Topic] = true
+		}
+	}
+	return deleted
+}
+
 func byTopic(partitions []topicPartition) map[string][]int32 {
 	numbers := map[string][]int32{}
 	for _, p := range partitions {

@@ -45,8 +45,10 @@ func (p topicPartition) compare(o topicPartition) int {
 type tail struct {
 	End int64 `json:"end"` // the offset after the last record
 	// Epoch is the partition's leader epoch just after that record was written.
-	Epoch int32      `json:"leader_epoch"`
-	Txid  batch.Txid `json:"txid"`
+	Epoch int32 `json:"leader_epoch"`
+	// Txid is that of the record's batch, but above the Config.AcceptLossUpTo with which it was written. That setting
+	// thus never covers later output, although txids begin again when the pipeline starts over.
+	Txid batch.Txid `json:"txid"`
 }
 
 type tails map[topicPartition]tail
@@ -146,10 +148,31 @@ func (w *lossWatch) checkAll(ctx context.Context) {
 	if err := errors.Join(unlisted, w.validate(validating, client, heads)); err != nil {
 		w.cfg.Logger.Debug("some partitions were not checked for lost records", "error", err)
 	}
+	unanswered := slices.DeleteFunc(partitions, func(p topicPartition) bool {
+		_, answered := heads[p]
+		return answered
+	})
+	w.forgetDeleted(validating, client, unanswered)
+}
+
+// forgetDeleted drops the tails of those partitions whose topics have been deleted. A sink that routes its records to
+// ever new topics would otherwise watch them all forever.
+func (w *lossWatch) forgetDeleted(ctx context.Context, client *kgo.Client, partitions []topicPartition) {
+	deleted := deletedTopics(ctx, client, partitions)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.tails, func(p topicPartition, _ tail) bool { return deleted[p.topic] })
 }
 
 // errBatchLost is the cause of a transient failure. The batch has not committed, so it can still be sent again.
 var errBatchLost = errors.New("the brokers have lost records that they had just acknowledged")
+
+func batchLost(p topicPartition, end, written int64) error {
+	cause := fmt.Errorf("%w: topic %s partition %d went back from offset %d to %d",
+		errBatchLost, p.topic, p.number, written, end)
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch", cause,
+		"the batch is sent again; check whether the topic allows unclean leader elections")
+}
 
 // advance returns the tails of a batch that has just been produced. It first validates the tails that they will replace,
 // because no later check could.
@@ -167,12 +190,9 @@ func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.
 		previous := w.of(p)
 		sameLeader := previous.End > 0 && previous.Epoch == head.epoch
 		if !sameLeader && head.end < sent[p] {
-			cause := fmt.Errorf("%w: topic %s partition %d ends at offset %d, and the sink had written up to %d",
-				errBatchLost, p.topic, p.number, head.end, sent[p])
-			return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch", cause,
-				"the batch is sent again; check whether the topic allows unclean leader elections")
+			return nil, batchLost(p, head.end, sent[p])
 		}
-		newer[p] = tail{End: sent[p], Epoch: head.epoch, Txid: txid}
+		newer[p] = tail{End: sent[p], Epoch: head.epoch, Txid: max(txid, w.cfg.AcceptLossUpTo+1)}
 	}
 	return newer, nil
 }

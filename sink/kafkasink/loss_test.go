@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -181,5 +183,79 @@ func TestBatchThatIsLostBeforeItCommitsIsSentAgain(t *testing.T) {
 			}
 			e.must(e.send(s, 1, "out"))
 		})
+	}
+}
+
+func TestOffsetsThatGoBackWithinABatchAreALoss(t *testing.T) {
+	sent := produced{}
+	for _, offset := range []int64{5, 6, -1, 9} {
+		if err := sent.add(&kgo.Record{Offset: offset}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := sent.add(&kgo.Record{Offset: 9}); !errors.Is(err, errBatchLost) {
+		t.Errorf("got %v, want a loss", err)
+	}
+}
+
+func TestPlainSinkRepeatsABatchAfterAPossibleLoss(t *testing.T) {
+	for key, answer := range map[kmsg.Key]func(kmsg.Request) kmsg.Response{
+		kmsg.Produce: func(req kmsg.Request) kmsg.Response {
+			gap := kmsg.NewProduceResponseTopicPartition()
+			gap.Partition = 1
+			gap.ErrorCode = kerr.OutOfOrderSequenceNumber.Code
+			resp := req.ResponseKind().(*kmsg.ProduceResponse)
+			resp.Topics = []kmsg.ProduceResponseTopic{{
+				Topic: "out", TopicID: req.(*kmsg.ProduceRequest).Topics[0].TopicID,
+				Partitions: []kmsg.ProduceResponseTopicPartition{gap},
+			}}
+			return resp
+		},
+		kmsg.ListOffsets: func(req kmsg.Request) kmsg.Response {
+			denied := kmsg.ListOffsetsResponseTopicPartition{Partition: 1, ErrorCode: kerr.TopicAuthorizationFailed.Code}
+			resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+			resp.Topics = []kmsg.ListOffsetsResponseTopic{{
+				Topic: "out", Partitions: []kmsg.ListOffsetsResponseTopicPartition{denied},
+			}}
+			return resp
+		},
+	} {
+		t.Run(key.Name(), func(t *testing.T) {
+			e := newElecting(t)
+			s, err := NewPlain(e.cfg)
+			e.must(err)
+			defer s.Close(t.Context())
+			e.must(e.send(s, 1, "out"))
+			e.cluster.ControlKey(int16(key), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				return answer(req), nil, true
+			})
+			if err := e.send(s, 3, "out"); err == nil || batch.KindOf(err) != batch.Transient {
+				t.Fatalf("got %v, want a transient failure", err)
+			}
+			e.must(e.send(s, 3, "out"))
+		})
+	}
+}
+
+func TestAcceptedLossDoesNotCoverOutputAfterStartingOver(t *testing.T) {
+	e := newElecting(t)
+	e.cfg.AcceptLossUpTo = 100
+	e.must(e.send(e.claimed(), 1, "out"))
+	e.electUncleanly()
+	e.lost(e.claimed().watch.Loss(), "up to txid 101")
+	e.cfg.AcceptLossUpTo = 101
+	e.must(e.claimed().watch.Loss())
+}
+
+func TestDeletedTopicIsNotWatchedForLoss(t *testing.T) {
+	e := newElecting(t)
+	s := e.claimed()
+	e.must(e.send(s, 1, "routed"))
+	e.must(e.send(s, 2, "out"))
+	_, err := kadm.NewClient(s.client).DeleteTopic(t.Context(), "routed")
+	e.must(err)
+	s.watch.checkAll(t.Context())
+	if left := s.watch.all(); len(left) != 1 || left[topicPartition{"out", 0}].End != 3 {
+		t.Errorf("the tails are %v", left)
 	}
 }

@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // plain sends batches without transactions, by an idempotent producer.
-type plain struct{ s *Sink }
+type plain struct {
+	s        *Sink
+	verified bool // the brokers have answered a check for lost records
+}
 
 // NewPlain returns an at-least-once sink for clusters that lack or forbid transactions. Consumers see a batch twice if
 // the process dies before the store commits it, and some records twice if brokers fail during sending. It does not
@@ -20,7 +25,7 @@ func NewPlain(cfg Config) (*sink.Repeating, error) {
 		return nil, err
 	}
 	cfg.Plain = true
-	return sink.AtLeastOnce(&plain{newSink(cfg)}), nil
+	return sink.AtLeastOnce(&plain{s: newSink(cfg)}), nil
 }
 
 // Refusals implements sink.ScreeningSender. Without a transaction no record can be sent on trial, so only the topics'
@@ -38,7 +43,8 @@ func (p *plain) connect(ctx context.Context) error {
 	if p.s.client != nil {
 		return nil
 	}
-	if err := p.s.connect(ctx); err != nil {
+	// By default, the client would continue after a gap in its sequence numbers.
+	if err := p.s.connect(ctx, kgo.StopProducerOnDataLossDetected()); err != nil {
 		p.s.drop()
 		return p.s.failure("sending the batch", err)
 	}
@@ -70,17 +76,26 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	}
 	s.connected.Store(true)
 	s.sent.Store(true)
-	// If the brokers do not answer, the previous tails stay. Failing would duplicate the batch.
-	checking, stop := context.WithTimeout(ctx, lossCheckTimeout)
-	defer stop()
-	newer, err := s.watch.advance(checking, s.client, out.Txid, sent)
-	if errors.Is(err, errBatchLost) {
+	return p.verify(ctx, out.Txid, sent)
+}
+
+// verify fails unless the brokers still have a batch, which is then sent again. Brokers that have never answered the
+// check may not allow it. Their batches pass, because each retry would duplicate them.
+func (p *plain) verify(ctx context.Context, txid batch.Txid, sent produced) error {
+	s := p.s
+	timeout := lossCheckTimeout
+	if p.verified {
+		timeout = s.cfg.Timeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	newer, err := s.watch.advance(ctx, s.client, txid, sent)
+	if err != nil && (p.verified || errors.Is(err, errBatchLost)) {
 		s.drop()
-		return err
+		return s.failure("checking the output", err)
 	}
-	if err == nil {
-		s.watch.committed(newer)
-	}
+	p.verified = p.verified || len(newer) > 0
+	s.watch.committed(newer)
 	return s.watch.Loss()
 }
 

@@ -18,6 +18,19 @@ import (
 // produced has the offset after the last record that each partition has acknowledged.
 type produced map[topicPartition]int64
 
+// add notes an acknowledged record. It fails if the record has taken the offset of an earlier one.
+func (sent produced) add(rec *kgo.Record) error {
+	p := topicPartition{rec.Topic, rec.Partition}
+	if rec.Offset < 0 { // the broker has not said
+		return nil
+	}
+	if end := sent[p]; rec.Offset < end {
+		return batchLost(p, rec.Offset, end)
+	}
+	sent[p] = rec.Offset + 1
+	return nil
+}
+
 // produce sends the records of a batch and returns when the brokers have them all. ctx ends after the transaction
 // timeout; the client's own limit would count from the records' timestamps. It fills sent, which may be read only
 // after a success.
@@ -36,7 +49,9 @@ parts:
 			slab := make([]kgo.Record, len(records))
 			done := func(rec *kgo.Record, err error) {
 				if err == nil { // the client calls this serially, and in order for each partition
-					sent[topicPartition{rec.Topic, rec.Partition}] = rec.Offset + 1
+					err = sent.add(rec)
+				}
+				if err == nil {
 					return
 				}
 				if cause, ok := s.unplaced.LoadAndDelete(rec); ok {
