@@ -14,13 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+const kafkaSlots = "tridentd.cluster.slots-3"
+
 func init() {
 	table["kafka/lost-writes/source"] = func(t *testing.T) {
 		newKafkaCell(t).loseWrites(map[string]string{"single": "events", "journal": "events", "cluster": "events"})
 	}
 	table["kafka/lost-writes/own-topics"] = func(t *testing.T) {
 		newKafkaCell(t).loseWrites(map[string]string{
-			"single": "single-dead", "journal": "tridentd.journal.journal", "cluster": "tridentd.cluster.slots-3",
+			"single": "single-dead", "journal": "tridentd.journal.journal", "cluster": kafkaSlots,
 		})
 	}
 }
@@ -112,7 +114,10 @@ func (p *kafkaPipeline) lossReport(topic string) (string, error) {
 			continue
 		}
 		for line := range strings.Lines(candidate.output()) {
-			if !candidate.cmd.ProcessState.Success() && strings.Contains(line, topic) && strings.Contains(line, "truncated") {
+			truncated := strings.Contains(line, topic) && strings.Contains(line, "truncated")
+			// A worker that claims a slot after the election finds the loss by comparing the slot with the ledger.
+			behindLedger := topic == kafkaSlots && strings.Contains(line, "the slots' topic was deleted or has lost writes")
+			if !candidate.cmd.ProcessState.Success() && (truncated || behindLedger) {
 				return line, nil
 			}
 		}
