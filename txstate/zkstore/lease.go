@@ -10,8 +10,6 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -273,14 +271,14 @@ func (e lapseError) Unwrap() error { return e.error }
 // Lapsed makes the supervisor request the lock again.
 func (lapseError) Lapsed() bool { return true }
 
-// lose marks the lock as lost, and returns the lease's error. Only the first cause is kept.
+// lose marks the lock as lost, and returns the lease's error. Only the first cause is kept. The error has no
+// remedy, because the holder may request the lock again.
 func (e *Lease) lose(cause error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err == nil {
-		b := phrase.NewError(batch.Permanent, batch.CodeLockLost, "lock", fmt.Errorf("%s is lost: %w", e.lock.name, cause),
-			phrase.Of("run the pipeline again, which repeats what was not committed; with %s it waits for the lock instead "+
-				"of exiting", cmdline.Standby))
+		cause = fmt.Errorf("%s is lost: %w", e.lock.name, cause)
+		b := batch.NewError(batch.Permanent, batch.CodeLockLost, "lock", cause, "")
 		b.Pipeline = e.lock.cfg.Pipeline
 		e.err = b
 		close(e.lost)

@@ -46,6 +46,7 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 	}
 	s.health.update(func(c *condition) { c.lock = lock })
 	defer func() {
+		err = adviseRestart(err)
 		s.health.setClosing(err)
 		err = errors.Join(err, s.closeUnusedStore())
 		s.release(ctx, lock.Close)
@@ -91,6 +92,23 @@ func (s *Supervisor) underLock(ctx context.Context) (err error) {
 		s.paused.Store(false) // a standby refuses the command resume, so the pause must end here
 		s.health.stepDown(Standby)
 	}
+}
+
+// adviseRestart adds a remedy to the loss of a lock that ends the run, unless the lock has given one.
+func adviseRestart(err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok || e.Code != batch.CodeLockLost || e.Remedy != "" {
+		return err
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // closing the store may have failed too
+		var all []error
+		for _, part := range joined.Unwrap() {
+			all = append(all, adviseRestart(part))
+		}
+		return errors.Join(all...)
+	}
+	return phrase.Advise(e, phrase.Of("run the pipeline again, which repeats what was not committed; with %s it waits "+
+		"for the lock instead of exiting", cmdline.Standby))
 }
 
 func (s *Supervisor) newLock() (txstate.Lock, error) {

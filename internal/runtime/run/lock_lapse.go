@@ -49,7 +49,7 @@ func (s *Supervisor) continueAfterLapses(ctx context.Context, lock txstate.Lock,
 // awaitLockAgain reports a lapsed lease as a transient failure.
 func (s *Supervisor) awaitLockAgain(loss error) {
 	if e, ok := errors.AsType[*batch.Error](loss); ok {
-		loss = e.Err // its remedy is for a process that exits
+		loss = e.Err
 	}
 	err := batch.NewError(batch.Transient, batch.CodeLockLost, "lock", loss, "if this persists, check the lock's servers")
 	s.observers.Failed(err)
