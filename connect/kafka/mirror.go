@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -12,6 +13,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/txstate/kafkagroup"
 )
+
+// mirrorRetryMax is the largest backoff of a mirror. Together with a request that times out, it stays below the 30
+// seconds in which the group's offsets must advance after an outage.
+const mirrorRetryMax = 10 * time.Second
 
 // DefaultGroup returns the consumer group of a pipeline's sources that do not set one.
 func DefaultGroup(pipeline string) string { return kafkagroup.DefaultGroup(pipeline) }
@@ -32,7 +37,8 @@ func NewMirror(cfg kafka.Config, pipeline, id string, env emitter.Env) (txstate.
 		reads = pattern.MatchString
 	}
 	m, err := kafkagroup.New(kafkagroup.Config{
-		Group: groupOf(cfg, pipeline), Pipeline: pipeline, Source: id, Reads: reads, Client: opts, Logger: env.Logger, Timeout: min(cfg.Timeout, kafkagroup.DefaultTimeout),
+		Group: groupOf(cfg, pipeline), Pipeline: pipeline, Source: id, Reads: reads, Client: opts, Logger: env.Logger,
+		Timeout: min(cfg.Timeout, kafkagroup.DefaultTimeout), RetryMax: mirrorRetryMax,
 	})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,15 @@ const (
 	maxAdoptionRetry = 5 * time.Minute
 )
 
+// nextAdoptionPause returns the pause after an attempt that has failed with err.
+func nextAdoptionPause(previous time.Duration, err error) time.Duration {
+	limit := maxAdoptionRetry
+	if isOutage(err) {
+		limit = outageRetryMax
+	}
+	return min(max(2*previous, minAdoptionRetry), limit)
+}
+
 // adoptions holds the requests of a term's receivers.
 type adoptions struct {
 	due chan struct{}
@@ -90,7 +99,7 @@ func (a *adoptions) takeDue(p *plan.Plan) (due []*adoptionRequest) {
 func (a *adoptions) failed(r *adoptionRequest, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r.pause = min(max(2*r.pause, minAdoptionRetry), maxAdoptionRetry)
+	r.pause = nextAdoptionPause(r.pause, err)
 	r.retryAt = time.Now().Add(r.pause)
 	if batch.KindOf(err) == batch.Permanent {
 		r.refusal = err

@@ -151,8 +151,8 @@ func (f *viewFollower) apply(ctx context.Context, p *plan.Plan, have, found *pla
 	case errors.Is(err, errChangedAgain), errors.Is(err, errInterrupted):
 		return errChangedAgain
 	}
+	f.pause = nextAdoptionPause(f.pause, err)
 	err = p.Speller().Error(err)
-	f.pause = min(max(2*f.pause, minAdoptionRetry), maxAdoptionRetry)
 	f.retryAt = time.Now().Add(f.pause)
 	s.log.Warn("the database's views cannot be imported", "error", err, "retry_in", f.pause)
 	for _, sinks := range suspectedSinks(PlanOf(s), found) {

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -40,7 +39,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 			s.log.Info("this worker is the master")
 		}
 	})
-	ok, err = t.retrier.do(ctx, "preparing the store", coordinator.DefaultRetryMax, func(ctx context.Context) error {
+	ok, err = t.retrier.do(ctx, "preparing the store", outageRetryMax, func(ctx context.Context) error {
 		db, err := s.store.writable(ctx)
 		if err != nil {
 			return err

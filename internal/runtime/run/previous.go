@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -160,7 +159,7 @@ func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan str
 		}
 	}
 	var result Reloaded
-	ok, err := s.retrier(t.abandoned).do(ctx, automaticMigration, coordinator.DefaultRetryMax, func(ctx context.Context) (err error) {
+	ok, err := s.retrier(t.abandoned).do(ctx, automaticMigration, outageRetryMax, func(ctx context.Context) (err error) {
 		result, err = r.outlastRivals(ctx, s, over)
 		if err != nil && ctx.Err() != nil {
 			return ctx.Err() // whatever has interrupted it reports that

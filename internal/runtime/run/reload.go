@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -343,7 +342,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 
 // writableStore returns the database, and reopens it if a write has failed. ok is false if the term must end instead.
 func (t *term) writableStore(ctx context.Context) (db *pebblestate.DB, ok bool, err error) {
-	ok, err = t.retrier.do(ctx, "reopening the store", coordinator.DefaultRetryMax, func(ctx context.Context) (err error) {
+	ok, err = t.retrier.do(ctx, "reopening the store", outageRetryMax, func(ctx context.Context) (err error) {
 		db, err = t.s.store.writable(ctx)
 		return err
 	})

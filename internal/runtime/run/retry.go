@@ -10,7 +10,27 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/plan"
 )
+
+// outageRetryMax is the largest backoff while a server is unavailable. However long that lasts, work must resume within
+// 30 seconds of its end. That time also has to cover the jitter, and an attempt that still waits for the failed server.
+const outageRetryMax = 10 * time.Second
+
+// batchRetry returns the coordinator's policy for a pipeline's settings. With a limit on attempts, the backoff decides
+// how long an outage the pipeline survives, so the coordinator's larger default applies.
+func batchRetry(r plan.Retry) coordinator.Retry {
+	if r.Max == 0 && r.Attempts == 0 {
+		r.Max = max(outageRetryMax, r.Min)
+	}
+	return coordinator.Retry{Min: r.Min, Max: r.Max, Attempts: uint32(r.Attempts), For: r.For}
+}
+
+// isOutage reports whether err is known to come from a server that is unavailable or does not answer.
+func isOutage(err error) bool {
+	e, ok := errors.AsType[*batch.Error](err)
+	return ok && e.Kind == batch.Transient && (e.Code == batch.CodeUnavailable || e.Code == batch.CodeTimeout)
+}
 
 // errDrained is the cause with which retrier.interruptible cancels a context.
 var errDrained = errors.New("the run was told to stop")

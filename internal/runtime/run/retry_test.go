@@ -5,8 +5,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A term that stops with a permanent failure cancels the steps that are still running. They have not failed.
@@ -24,5 +28,32 @@ func TestCancelledStepIsNotReportedAsAFailure(t *testing.T) {
 	}
 	if retrying := r.health.get().retrying.err; retrying != nil || log.Len() > 0 {
 		t.Errorf("status shows %v, and the log has %q", retrying, log.String())
+	}
+}
+
+func TestBackoffOfBatchesRespectsTheSettings(t *testing.T) {
+	const coordinatorsDefault = 0
+	for settings, want := range map[plan.Retry]time.Duration{
+		{}:                 10 * time.Second,
+		{For: time.Hour}:   10 * time.Second,
+		{Min: time.Minute}: time.Minute,
+		{Max: time.Hour}:   time.Hour,
+		{Attempts: 20}:     coordinatorsDefault,
+	} {
+		if got := batchRetry(settings).Max; got != want {
+			t.Errorf("with %+v the maximum is %s, want %s", settings, got, want)
+		}
+	}
+}
+
+func TestBackoffOfAdoptionsStaysShortInAnOutage(t *testing.T) {
+	cause := errors.New("it failed")
+	down := batch.NewError(batch.Transient, batch.CodeUnavailable, "connect", cause, "")
+	refused := batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload", cause, "")
+	pauses := map[error]time.Duration{down: 10 * time.Second, refused: 2 * time.Minute, cause: 2 * time.Minute}
+	for err, want := range pauses {
+		if got := nextAdoptionPause(time.Minute, err); got != want {
+			t.Errorf("after %q the pause is %s, want %s", err, got, want)
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/sink"
@@ -40,7 +39,7 @@ func (t *term) settle(leased context.Context, x *exec.Executor, caughtUp bool) e
 	}()
 	r := t.retrier
 	r.draining = giveUp.c
-	ok, err := r.do(leased, "waiting for the slots to deliver their output", coordinator.DefaultRetryMax, func(ctx context.Context) error {
+	ok, err := r.do(leased, "waiting for the slots to deliver their output", outageRetryMax, func(ctx context.Context) error {
 		return exec.Settle(ctx, x, false, t.master.AwaitDelivery)
 	})
 	switch {

@@ -225,7 +225,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Hooks.OnChecked, cfg.Hooks.OnPutOff = func(batch.Txid) { m.checked.Inc() }, m.putOff.Inc
 	}
 	guarded := false
-	ok, err := t.retrier.do(ctx, "opening the sources", coordinator.DefaultRetryMax, func(ctx context.Context) error {
+	ok, err := t.retrier.do(ctx, "opening the sources", outageRetryMax, func(ctx context.Context) error {
 		db, err := s.store.writable(ctx)
 		if err != nil {
 			return err
@@ -401,7 +401,7 @@ func (t *term) forwardDrain(r *runner.Runner, stopped <-chan struct{}) {
 
 // findEnds queries the sources for the offsets at which a bounded run stops.
 func (t *term) findEnds(ctx context.Context, x *exec.Executor) error {
-	_, err := t.retrier.do(ctx, "fetching the sources' end offsets", coordinator.DefaultRetryMax,
+	_, err := t.retrier.do(ctx, "fetching the sources' end offsets", outageRetryMax,
 		func(ctx context.Context) error {
 			ends, err := x.Ends(ctx)
 			if err == nil {
@@ -528,7 +528,7 @@ func coordination(p *plan.Plan) coordinator.Config {
 	l := p.Batch
 	return coordinator.Config{
 		MaxPending: l.MaxPending, Interval: l.Interval, Timeout: l.Timeout,
-		Retry:   coordinator.Retry{Min: l.Retry.Min, Max: l.Retry.Max, Attempts: uint32(l.Retry.Attempts), For: l.Retry.For},
+		Retry:   batchRetry(l.Retry),
 		Seed:    xxhash.Sum64String(p.Name),
 		Outside: len(p.Sinks)+len(p.ExternalStates) > 0,
 	}

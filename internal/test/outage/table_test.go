@@ -17,6 +17,9 @@ var cellCount = flag.Int("cells", 0, "run only this many cells, chosen by the co
 // starts its own servers, and should take about a minute.
 var table = map[string]func(*testing.T){}
 
+// longCells marks the cells that take several minutes. They run only when all cells do.
+var longCells = map[string]bool{}
+
 func TestOutage(t *testing.T) {
 	if !testenv.Full() {
 		t.Skipf("each cell starts several servers; set %s=1", testenv.FullVar)
@@ -26,6 +29,7 @@ func TestOutage(t *testing.T) {
 		t.Fatal("the table has no cell")
 	}
 	if *cellCount > 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return longCells[name] })
 		names = rotate(names, testenv.Seeds(t, 1)[0], *cellCount)
 	}
 	for _, name := range names {
