@@ -57,10 +57,11 @@ type tails map[topicPartition]tail
 type lossWatch struct {
 	cfg *Config
 
-	mu     sync.Mutex  // guards the fields below; never held during I/O
-	client *kgo.Client // the sink's latest client, which may be closed; nil before the first
-	tails  tails
-	loss   error
+	mu       sync.Mutex  // guards the fields below; never held during I/O
+	client   *kgo.Client // the sink's latest client, which may be closed; nil before the first
+	tails    tails
+	losses   []string   // of the first check that has found any
+	lastLost batch.Txid // the highest tail.Txid among them
 }
 
 func newLossWatch(cfg *Config) *lossWatch { return &lossWatch{cfg: cfg, tails: tails{}} }
@@ -69,10 +70,17 @@ func newLossWatch(cfg *Config) *lossWatch { return &lossWatch{cfg: cfg, tails: t
 func (s abilities) Loss() error { return s.watch.Loss() }
 
 // Loss returns the first loss that has been found and is not accepted, or nil.
-func (w *lossWatch) Loss() error {
+func (w *lossWatch) Loss() error { return w.lossBefore(1) }
+
+// lossBefore is like Loss, but its remedy covers all batches before next. In a cluster, the sinks of other slots may
+// have lost later output than this one, and they share the setting.
+func (w *lossWatch) lossBefore(next batch.Txid) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.loss
+	if w.losses == nil {
+		return nil
+	}
+	return w.cfg.lossError(w.losses, max(w.lastLost, next-1))
 }
 
 func (w *lossWatch) use(client *kgo.Client) {
@@ -109,7 +117,7 @@ func (w *lossWatch) forget() {
 	for p := range w.tails {
 		w.tails[p] = tail{}
 	}
-	w.loss = nil
+	w.losses = nil
 }
 
 // start checks all tails regularly, until stop is called.
@@ -181,7 +189,7 @@ func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.
 	if err == nil {
 		err = w.validate(ctx, client, heads)
 	}
-	if err = cmp.Or(w.Loss(), err); err != nil {
+	if err = cmp.Or(w.lossBefore(txid), err); err != nil {
 		return nil, err
 	}
 	newer := tails{}
@@ -227,17 +235,18 @@ func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, heads map[
 		t.End = ends[p]
 		w.tails[p] = t
 	}
-	if len(losses) > 0 && w.loss == nil {
-		w.loss = w.cfg.lossError(losses, last)
-		w.cfg.Logger.Error("the brokers have lost output of the sink", "error", w.loss)
+	if len(losses) > 0 && w.losses == nil {
+		w.losses = losses
+		w.lastLost = last
+		w.cfg.Logger.Error("the brokers have lost output of the sink", "error", w.cfg.lossError(losses, last))
 	}
 	return err
 }
 
-// lossError returns the error for truncated partitions. last is the last batch that has lost records.
+// lossError returns the error for truncated partitions. No batch after last has lost records.
 func (c *Config) lossError(losses []string, last batch.Txid) error {
 	if more := len(losses) - shownLosses; more > 0 {
-		losses = append(losses[:shownLosses], fmt.Sprintf("and %d more", more))
+		losses = append(slices.Clone(losses[:shownLosses]), fmt.Sprintf("and %d more", more))
 	}
 	txid := fmt.Sprint(uint64(last))
 	setting := phrase.Option("accept_loss_up_to", txid).InGo("kafka.Target.AcceptLossUpTo(" + txid + ")")

@@ -106,7 +106,8 @@ func TestLossIsReportedUntilItIsAccepted(t *testing.T) {
 	e.must(e.send(s, 2, "out"))
 	e.must(e.send(s, 3, "out"))
 	e.electUncleanly()
-	e.lost(e.send(s, 5, "out"), "partition 1 was truncated at offset 1, and the sink had written up to 3")
+	e.lost(e.send(s, 5, "out"), "partition 1 was truncated at offset 1, and the sink had written up to 3", "up to txid 4")
+	e.lost(e.send(e.claimed(), 9, "out"), "up to txid 8") // other slots may have lost output of those batches
 	e.lost(e.claimed().watch.Loss(), "up to txid 3", "partition 0", "partition 1")
 	e.cfg.AcceptLossUpTo = 2
 	e.lost(e.claimed().watch.Loss(), "partition 1")

@@ -242,7 +242,7 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	if s.client == nil {
 		return nil, s.failure("prepare", errUnclaimed)
 	}
-	if err := s.watch.Loss(); err != nil {
+	if err := s.watch.lossBefore(out.Txid); err != nil {
 		return nil, err
 	}
 	refused, err := s.screen(ctx, out, max(limit, 1))
