@@ -16,8 +16,9 @@ const latestOffset = -1
 
 // logHead is the present state of a partition.
 type logHead struct {
-	epoch int32 // of its leader
-	end   int64 // its high watermark
+	leader int32
+	epoch  int32 // of its leader
+	end    int64 // its high watermark
 }
 
 // logHeads asks the leaders of partitions for their state. The client's metadata would not do: with an epoch that is
@@ -40,15 +41,19 @@ func logHeads(ctx context.Context, client *kgo.Client, partitions []topicPartiti
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	resp, err := req.RequestWith(ctx, client)
-	if resp == nil {
-		return heads, err
-	}
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			if p.ErrorCode == 0 && p.LeaderEpoch >= 0 {
-				heads[topicPartition{topic.Topic, p.Partition}] = logHead{epoch: p.LeaderEpoch, end: p.Offset}
+	var err error
+	for _, shard := range client.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			err = cmp.Or(err, shard.Err)
+			continue
+		}
+		for _, topic := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range topic.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				if p.ErrorCode == 0 && p.LeaderEpoch >= 0 {
+					head := logHead{leader: shard.Meta.NodeID, epoch: p.LeaderEpoch, end: p.Offset}
+					heads[topicPartition{topic.Topic, p.Partition}] = head
+				}
 			}
 		}
 	}

@@ -173,11 +173,10 @@ func (w *lossWatch) forgetDeleted(ctx context.Context, client *kgo.Client, parti
 }
 
 // errBatchLost is the cause of a transient failure. The batch has not committed, so it can still be sent again.
-var errBatchLost = errors.New("the brokers have lost records that they had just acknowledged")
+var errBatchLost = errors.New("the brokers may have lost records that they had just acknowledged")
 
-func batchLost(p topicPartition, end, written int64) error {
-	cause := fmt.Errorf("%w: topic %s partition %d went back from offset %d to %d",
-		errBatchLost, p.topic, p.number, written, end)
+func batchLost(p topicPartition, evidence string) error {
+	cause := fmt.Errorf("%w: topic %s partition %d %s", errBatchLost, p.topic, p.number, evidence)
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch", cause,
 		"the batch is sent again; check whether the topic allows unclean leader elections")
 }
@@ -197,10 +196,14 @@ func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.
 		// After an election since the records were written, the tail would get the new epoch and never be doubted.
 		previous := w.of(p)
 		sameLeader := previous.End > 0 && previous.Epoch == head.epoch
-		if !sameLeader && head.end < sent[p] {
-			return nil, batchLost(p, head.end, sent[p])
+		if !sameLeader && head.end < sent[p].end {
+			return nil, batchLost(p, fmt.Sprintf("went back from offset %d to %d", sent[p].end, head.end))
 		}
-		newer[p] = tail{End: sent[p], Epoch: head.epoch, Txid: max(txid, w.cfg.AcceptLossUpTo+1)}
+		// The end of a new leader's log proves nothing, because other producers may have written to those offsets.
+		if !sameLeader && sent[p].replacedBy(head) {
+			return nil, batchLost(p, "has changed its leader during the batch")
+		}
+		newer[p] = tail{End: sent[p].end, Epoch: head.epoch, Txid: max(txid, w.cfg.AcceptLossUpTo+1)}
 	}
 	return newer, nil
 }

@@ -187,14 +187,38 @@ func TestBatchThatIsLostBeforeItCommitsIsSentAgain(t *testing.T) {
 	}
 }
 
+func TestBatchIsSentAgainIfItsLeaderChanges(t *testing.T) {
+	e := newElecting(t)
+	s := e.claimed()
+	e.must(e.send(s, 1, "out"))
+	other, _, err := e.cluster.AddNode(-1, 0)
+	e.must(err)
+	e.must(e.cluster.MoveTopicPartition("out", 1, other))
+	s = e.claimed()
+
+	sent := produced{}
+	out := &sink.Output{Txid: 3, Time: time.Now(), Count: 1}
+	out.Parts = []sink.Part{{Records: []sink.Record{{Timestamp: sink.NoTimestamp}}}}
+	e.must(s.client.BeginTransaction())
+	e.must(s.produce(t.Context(), out, sent))
+	_, err = s.watch.advance(t.Context(), s.client, 3, sent)
+	e.must(err) // an election between two batches is harmless
+
+	e.must(e.cluster.MoveTopicPartition("out", 1, 0))
+	if _, err := s.watch.advance(t.Context(), s.client, 3, sent); !errors.Is(err, errBatchLost) {
+		t.Errorf("got %v, want the batch to be sent again", err)
+	}
+}
+
 func TestOffsetsThatGoBackWithinABatchAreALoss(t *testing.T) {
+	client := newElecting(t).claimed().client
 	sent := produced{}
 	for _, offset := range []int64{5, 6, -1, 9} {
-		if err := sent.add(&kgo.Record{Offset: offset}); err != nil {
+		if err := sent.add(client, &kgo.Record{Offset: offset}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := sent.add(&kgo.Record{Offset: 9}); !errors.Is(err, errBatchLost) {
+	if err := sent.add(client, &kgo.Record{Offset: 9}); !errors.Is(err, errBatchLost) {
 		t.Errorf("got %v, want a loss", err)
 	}
 }

@@ -15,19 +15,36 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// produced has the offset after the last record that each partition has acknowledged.
-type produced map[topicPartition]int64
+// produced has what each partition has acknowledged of one batch.
+type produced map[topicPartition]*acknowledged
+
+type acknowledged struct {
+	end    int64 // the offset after the last record
+	leader int32 // the broker that took the first record
+	epoch  int32 // its leader epoch as the client knew it, which may be too low
+}
+
+// replacedBy reports whether another broker has become the leader since the first record.
+func (a *acknowledged) replacedBy(head logHead) bool {
+	return head.leader != a.leader && head.epoch > a.epoch
+}
 
 // add notes an acknowledged record. It fails if the record has taken the offset of an earlier one.
-func (sent produced) add(rec *kgo.Record) error {
+func (sent produced) add(client *kgo.Client, rec *kgo.Record) error {
 	p := topicPartition{rec.Topic, rec.Partition}
 	if rec.Offset < 0 { // the broker has not said
 		return nil
 	}
-	if end := sent[p]; rec.Offset < end {
-		return batchLost(p, rec.Offset, end)
+	a := sent[p]
+	if a == nil {
+		a = new(acknowledged)
+		a.leader, a.epoch, _ = client.PartitionLeader(rec.Topic, rec.Partition) // an unknown leader counts as replaced
+		sent[p] = a
 	}
-	sent[p] = rec.Offset + 1
+	if rec.Offset < a.end {
+		return batchLost(p, fmt.Sprintf("went back from offset %d to %d", a.end, rec.Offset))
+	}
+	a.end = rec.Offset + 1
 	return nil
 }
 
@@ -38,6 +55,7 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output, sent produced) err
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.txid = out.Txid
+	client := s.client // a callback may outlive the sink's use of it
 	var mu sync.Mutex
 	var failed error // the error of the first record that failed
 	var headed arena
@@ -49,7 +67,7 @@ parts:
 			slab := make([]kgo.Record, len(records))
 			done := func(rec *kgo.Record, err error) {
 				if err == nil { // the client calls this serially, and in order for each partition
-					err = sent.add(rec)
+					err = sent.add(client, rec)
 				}
 				if err == nil {
 					return
