@@ -114,10 +114,13 @@ func (t truncation) report(p batch.Partition) *batch.Error {
 	} else {
 		now = append(now, fmt.Sprintf("the truncation point is at offset %d or earlier", t.cut))
 	}
-	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "read",
-		fmt.Errorf("the log of topic %s partition %d was truncated: had %d (leader epoch %s), %s (leader epoch %s)",
+	truncated := &remedy.Truncation{
+		Err: fmt.Errorf("the log of topic %s partition %d was truncated: had %d (leader epoch %s), %s (leader epoch %s)",
 			p.Topic, p.Number, t.next, epochText(t.epoch), strings.Join(now, ", "), epochText(t.nowEpoch)),
-		remedy.Truncated(p, max(t.cut, t.start), t.exact || t.cut <= t.start)).At(p, t.next)
+		Offset: max(t.cut, t.start),
+		Exact:  t.exact || t.cut <= t.start,
+	}
+	return truncated.At(p, t.next)
 }
 
 func epochText(e int32) string {

@@ -120,8 +120,11 @@ func (l listing) check(r batch.Range) *batch.Error {
 		return lost(batch.CodeTopicChanged, advice,
 			"the partition was recreated: its identity was %q, and is %q", r.Identity, p.Identity)
 	case p.End < r.End:
-		return lost(batch.CodeLogTruncated, remedy.Truncated(r.Partition, min(p.End, r.Start), false),
-			"the partition had reached offset %d, and now ends at %d", r.End, p.End)
+		truncated := &remedy.Truncation{
+			Err:    fmt.Errorf("the partition had reached offset %d, and now ends at %d", r.End, p.End),
+			Offset: min(p.End, r.Start),
+		}
+		return truncated.At(r.Partition, r.Start)
 	case p.Start > r.Start:
 		return lost(batch.CodeOutOfRange, remedy.SkipLost, "the partition now starts at offset %d", p.Start)
 	}

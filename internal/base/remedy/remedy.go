@@ -95,3 +95,19 @@ func Truncated(p batch.Partition, offset int64, exact bool) phrase.Phrase {
 	}
 	return phrase.Of("%s; to drop their results, %s", keep, StartOver)
 }
+
+// Truncation wraps the cause of an error whose remedy is Truncated. An emitter does not know which records have
+// committed, so the runtime may have to advise a lower offset.
+type Truncation struct {
+	Err    error
+	Offset int64
+	Exact  bool
+}
+
+func (t *Truncation) Error() string { return t.Err.Error() }
+func (t *Truncation) Unwrap() error { return t.Err }
+
+// At returns the error of a read of p at offset next.
+func (t *Truncation) At(p batch.Partition, next int64) *batch.Error {
+	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "read", t, Truncated(p, t.Offset, t.Exact)).At(p, next)
+}

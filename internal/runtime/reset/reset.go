@@ -54,8 +54,7 @@ func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, 
 	}
 	if n := len(snap.Recorded); n > 0 {
 		e := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "reset", errors.New("its ranges are recorded, and it hasn't committed yet"),
-			phrase.Of("run the pipeline until it has, or drop it %s; then reset; if an error has advised this reset, "+
-				"first start the pipeline again, because its offset can be wrong without the batch", cmdline.Abandon.By()))
+			phrase.Of("run the pipeline until it has, or drop it %s; then reset", cmdline.Abandon.By()))
 		e.Txid = snap.Recorded[n-1].Txid
 		return txstate.Entry{}, e
 	}

@@ -109,7 +109,8 @@ func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err erro
 		go t.handOver(leased)
 	}
 	defer func() { err = t.closeStore(ctx, t.outcome(err)) }()
-	return t.prepareAndRun(ctx, leased)
+	err = t.prepareAndRun(ctx, leased)
+	return s.store.limitAdvisedReset(ctx, err)
 }
 
 // when calls f once c is closed, unless over is closed first.

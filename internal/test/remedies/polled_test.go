@@ -71,6 +71,19 @@ func TestRemedyForLogTruncatedInAPolledLog(t *testing.T) {
 	p.continuesWith("a,2 b,1")
 }
 
+func TestRemedyForLogTruncatedSkipsNoUncommittedRecord(t *testing.T) {
+	t.Parallel()
+	p, log := countingLetters(t)
+	log.Store(&letters{identity: "first", text: "aabb"})
+	p.leaveRecorded("one")
+	p.deliverExcept()
+	log.Store(&letters{identity: "first", text: "aab"})
+	truncated := p.run().fails(batch.CodeLogTruncated)
+	truncated.follow("offsets reset").follow("abandon").succeeds()
+	truncated.follow("offsets reset").succeeds()
+	p.continuesWith("a,2 b,1")
+}
+
 func TestRemedyForUnreplayableBatchOfAPolledLog(t *testing.T) {
 	t.Parallel()
 	p, log := countingLetters(t)

@@ -1,0 +1,33 @@
+package run
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+)
+
+// limitAdvisedReset corrects the remedy for a truncated source if it advises an offset beyond the committed position.
+// That reset would skip the records that were read but never committed. It returns other errors unchanged.
+func (s *Store) limitAdvisedReset(ctx context.Context, err error) error {
+	failure, ok := errors.AsType[*batch.Error](err)
+	if !ok || failure.Code != batch.CodeLogTruncated {
+		return err
+	}
+	truncation, ok := errors.AsType[*remedy.Truncation](err)
+	if !ok {
+		return err
+	}
+	committed, readErr := s.Positions(context.WithoutCancel(ctx))
+	if readErr != nil {
+		return phrase.Advise(failure, phrase.Plain("start the pipeline again to learn the offset at which it can continue"))
+	}
+	for _, p := range committed.Positions {
+		if p.Partition == failure.Partition && p.Next < truncation.Offset {
+			return phrase.Advise(failure, remedy.Truncated(p.Partition, p.Next, truncation.Exact))
+		}
+	}
+	return err
+}
