@@ -112,7 +112,11 @@ func (k *keyScan) run(ctx context.Context, cfg *Config) error {
 }
 
 func (k *keyScan) take(r *kgo.Record) {
+	key := sinkport.LogKey{Topic: r.Topic, Key: string(r.Key)}
 	if r.ProducerID != k.producer {
+		if k.keys[key] && !r.Attrs.IsControl() {
+			k.keys[key] = false
+		}
 		return
 	}
 	if r.Attrs.IsControl() {
@@ -123,5 +127,5 @@ func (k *keyScan) take(r *kgo.Record) {
 		k.inTransaction = true
 		k.keys = map[sinkport.LogKey]bool{}
 	}
-	k.keys[sinkport.LogKey{Topic: r.Topic, Key: string(r.Key)}] = true
+	k.keys[key] = true
 }
