@@ -11,7 +11,11 @@ import (
 
 // KeepOptions configures [KeepOutput].
 type KeepOptions struct {
+	// Delete allows deleting the rows that a sink's table or hash has and the pipeline does not. Set it if only the
+	// pipeline writes there. Without Delete or NoDelete, such rows fail the call, and the error lists their keys.
+	Delete bool
 	// NoDelete deletes no rows from sinks that upsert. Set it if other programs write to their tables too.
+	// It overrides Delete.
 	NoDelete bool
 }
 
@@ -34,15 +38,15 @@ type KeptOutput struct {
 // KeepOutput lets a stopped pipeline continue after [batch.CodeSinkDiffers], when a sink has published a batch whose
 // output cannot be computed again. The next run commits the batch with its new result.
 //
-// Sinks that append keep what they have. External states and sinks that upsert are filled again, which deletes all rows
-// of their tables that the pipeline does not have. Target.Pipeline must be the definition that recorded the batch. If
-// the call is interrupted, repeat it.
+// Sinks that append keep what they have. External states and sinks that upsert are filled again. Target.Pipeline must
+// be the definition that recorded the batch. If the call is interrupted, repeat it.
 func KeepOutput(ctx context.Context, t Target, o KeepOptions) (kept KeptOutput, err error) {
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		k, err := datadir.KeepOutput(ctx, target, exec.KeepOptions{
+			Delete:   o.Delete,
 			NoDelete: o.NoDelete,
 			Logger:   t.Logger,
-			Approve:  func(deliver.Keeping) error { return nil },
+			Approve:  func(_ deliver.Keeping, extra []*deliver.ExtraRows) error { return deliver.RefuseDeleting(extra) },
 		})
 		if err == nil {
 			kept = KeptOutput(k)

@@ -1,7 +1,9 @@
 package sqlsink
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -40,17 +42,30 @@ func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
 // Refill implements sink.Table in one transaction. It updates existing rows, so that other columns keep their values.
 // The sink needs a key.
 func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
-	return s.refillAfter(ctx, r, func(*transaction) error { return nil })
+	return s.refillWith(ctx, r, refillHooks{})
 }
 
-// refillAfter is Refill with a step that runs first, in the same transaction.
-func (s *Sink) refillAfter(ctx context.Context, r sink.Refill, first func(*transaction) error) error {
+// refillHooks are optional steps in the transaction of a refill.
+type refillHooks struct {
+	// first runs before any row is written.
+	first func(*transaction) error
+	// inspect makes the refill a dry run. It gets the FROM and WHERE clauses of the rows that would be deleted.
+	inspect func(tx *transaction, gone string) error
+}
+
+// errDryRun rolls back the transaction of a dry run.
+var errDryRun = errors.New("the refill was a dry run")
+
+func (s *Sink) refillWith(ctx context.Context, r sink.Refill, hooks refillHooks) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.claimed || s.out != nil {
 		return s.failure("refill", errUnclaimed)
 	}
-	err := s.in(ctx, func(tx *transaction) error { return s.refill(ctx, tx, r, first) })
+	err := s.in(ctx, func(tx *transaction) error { return s.refill(ctx, tx, r, hooks) })
+	if errors.Is(err, errDryRun) {
+		return nil
+	}
 	if err != nil {
 		s.drop()
 		return s.failure("refill", err)
@@ -59,15 +74,17 @@ func (s *Sink) refillAfter(ctx context.Context, r sink.Refill, first func(*trans
 	return nil
 }
 
-func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, first func(*transaction) error) error {
+func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, hooks refillHooks) error {
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 		return err
 	}
 	if err := s.allowLongStatements(ctx, tx); err != nil {
 		return err
 	}
-	if err := first(tx); err != nil {
-		return err
+	if hooks.first != nil {
+		if err := hooks.first(tx); err != nil {
+			return err
+		}
 	}
 	exec := func(statement string, args ...any) error {
 		_, err := tx.ExecContext(ctx, statement, args...)
@@ -102,6 +119,9 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, first
 		return err
 	}
 	gone := sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg, s.shape.columns) + ")"
+	if hooks.inspect != nil {
+		return cmp.Or(hooks.inspect(tx, gone), exec(drop), errDryRun)
+	}
 	var args []any
 	if r.Keep != sink.NoTimestamp {
 		gone += " AND t." + sqldb.QuoteColumn(windowStart) + " >= " + s.dialect.Instant(1)

@@ -2,21 +2,65 @@ package sqlsink
 
 import (
 	"context"
+	"database/sql"
 	"iter"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 )
 
-var _ sinkport.Replacer = abilities{}
+var (
+	_ sinkport.Replacer   = abilities{}
+	_ sinkport.Overwriter = abilities{}
+)
+
+// OverwritesLastBatch implements sinkport.Overwriter.
+func (abilities) OverwritesLastBatch() {}
 
 // Replace implements sinkport.Replacer.
 func (s abilities) Replace(ctx context.Context, r sink.Refill) error {
+	return s.replaceRows(ctx, r, refillHooks{})
+}
+
+// ExtraKeys implements sinkport.Replacer.
+func (s abilities) ExtraKeys(ctx context.Context, r sink.Refill, found func(key string)) error {
+	inspect := func(tx *transaction, gone string) error { return s.selectKeys(ctx, tx, gone, found) }
+	return s.replaceRows(ctx, r, refillHooks{inspect: inspect})
+}
+
+func (s *Sink) replaceRows(ctx context.Context, r sink.Refill, hooks refillHooks) error {
 	rows := r.Rows
 	r.Rows = s.withKeys(rows)
-	return s.refillAfter(ctx, r, func(tx *transaction) error {
-		return s.followLabels(ctx, tx, outputOf(rows))
-	})
+	hooks.first = func(tx *transaction) error { return s.followLabels(ctx, tx, outputOf(rows)) }
+	return s.refillWith(ctx, r, hooks)
+}
+
+// selectKeys passes the keys of some rows of the table to found, in order. from has the FROM and WHERE clauses.
+func (s *Sink) selectKeys(ctx context.Context, tx *transaction, from string, found func(key string)) error {
+	columns := list(s.cfg.Key, sqldb.QuoteColumn)
+	rows, err := tx.QueryContext(ctx, "SELECT "+columns+" FROM "+from+" ORDER BY "+columns)
+	if err != nil {
+		return err
+	}
+	defer rows.Close() //nolint:errcheck // rows.Err reports a failure
+	values := make([]sql.NullString, len(s.cfg.Key))
+	var into []any
+	for i := range values {
+		into = append(into, &values[i])
+	}
+	for rows.Next() {
+		if err := rows.Scan(into...); err != nil {
+			return err
+		}
+		var texts []string
+		for _, v := range values {
+			texts = append(texts, v.String)
+		}
+		found(strings.Join(texts, ", "))
+	}
+	return rows.Err()
 }
 
 // withKeys gives each row the key that a refill needs, in the form in which it is written to the table.

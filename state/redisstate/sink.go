@@ -108,6 +108,16 @@ type abilities struct {
 
 // Replace implements sinkport.Replacer.
 func (r abilities) Replace(ctx context.Context, refill sink.Refill) error {
+	return r.t.Refill(ctx, withKeys(refill))
+}
+
+// ExtraKeys implements sinkport.Replacer.
+func (r abilities) ExtraKeys(ctx context.Context, refill sink.Refill, found func(key string)) error {
+	return r.t.failure("comparing the rows", r.t.extraFields(ctx, withKeys(refill), found))
+}
+
+// withKeys gives each row the key that a refill needs.
+func withKeys(refill sink.Refill) sink.Refill {
 	rows := refill.Rows
 	refill.Rows = func(yield func(*sink.Record, error) bool) {
 		for row, err := range rows {
@@ -119,7 +129,7 @@ func (r abilities) Replace(ctx context.Context, refill sink.Refill) error {
 			}
 		}
 	}
-	return r.t.Refill(ctx, refill)
+	return refill
 }
 
 // Rekey implements sinkport.Rekeyer.

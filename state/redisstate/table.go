@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -100,6 +101,7 @@ const (
 
 // table is a state's rows in Redis.
 type table struct {
+	sinkport.Port
 	db      *redisdb.DB
 	key     string // the key of the hash that holds the rows
 	prefix  string // the prefix of the progress key and the staging keys
@@ -132,8 +134,14 @@ func newTable(db *redisdb.DB, key string, s state.Schema, form Form, timeout tim
 	}
 	t := &table{db: db, key: key, prefix: prefix, schema: s, form: form, timeout: timeout, keys: newReader(s.Key), values: newReader(s.Values)}
 	t.counted = t.progress()
+	t.Port = sinkport.New(t, overwriter{})
 	return t
 }
+
+type overwriter struct{}
+
+// OverwritesLastBatch implements sinkport.Overwriter.
+func (overwriter) OverwritesLastBatch() {}
 
 func (t *table) failure(op string, err error) error {
 	if err == nil {
@@ -362,6 +370,10 @@ func (t *table) stamp(ctx context.Context, txid batch.Txid, fields, values []str
 		}
 		was, _ = replies[0].([]redisdb.Reply)
 	}
+	previous := 1 // where the value before this batch is in a stored [txid, value, previous value]
+	if txid == t.held.Txid {
+		previous = 2
+	}
 	for i, v := range values {
 		if v == "" {
 			continue
@@ -369,8 +381,8 @@ func (t *table) stamp(ctx context.Context, txid batch.Txid, fields, values []str
 		var before json.RawMessage
 		if i < len(was) {
 			var held []json.RawMessage
-			if json.Unmarshal([]byte(text(was[i])), &held) == nil && len(held) > 1 {
-				before = held[1]
+			if json.Unmarshal([]byte(text(was[i])), &held) == nil && len(held) > previous {
+				before = held[previous]
 			}
 		}
 		values[i] = t.valueOf(txid, v, before)
@@ -478,6 +490,41 @@ func (t *table) Refill(ctx context.Context, r sink.Refill) error {
 
 func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	hash := t.stagingKey("rows")
+	n, err := t.stageRows(ctx, hash, r)
+	if err != nil {
+		return err
+	}
+	return t.evaluate(ctx, refillScript, hash, r.Progress, n)
+}
+
+// extraFields passes the fields that a refill would delete to found.
+func (t *table) extraFields(ctx context.Context, r sink.Refill, found func(field string)) error {
+	hash := t.stagingKey("rows")
+	if _, err := t.stageRows(ctx, hash, r); err != nil {
+		return err
+	}
+	err := t.scan(ctx, func(rows []redisdb.Reply) error {
+		var lookups []redisdb.Command
+		for i := 0; i < len(rows); i += 2 {
+			lookups = append(lookups, redisdb.Command{"HEXISTS", hash, text(rows[i])})
+		}
+		staged, err := t.do(ctx, lookups...)
+		for i, exists := range staged {
+			if exists == int64(0) {
+				found(text(rows[2*i]))
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	_, err = t.do(ctx, redisdb.Command{"UNLINK", hash})
+	return err
+}
+
+// stageRows writes the rows of a refill to a staging hash, and returns their number.
+func (t *table) stageRows(ctx context.Context, hash string, r sink.Refill) (int, error) {
 	p := pipe{t: t, key: hash, commands: []redisdb.Command{{"DEL", hash}}}
 	set := redisdb.Command{"HSET", hash}
 	n := 0 // counted by the client, so that refillScript can detect lost rows
@@ -494,7 +541,7 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 	old := map[string]bool{} // the staged fields whose windows began before r.Keep
 	for rec, err := range r.Rows {
 		if err != nil {
-			return err
+			return 0, err
 		}
 		field, value, err := t.fieldOf(rec)
 		if err != nil && r.Refused != nil {
@@ -502,13 +549,13 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 			continue
 		}
 		if err != nil {
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value")
+			return 0, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value")
 		}
 		if r.Keep != sink.NoTimestamp && t.beganBefore(field, r.Keep) {
 			old[field] = true
 		}
 		if err := put(field, t.valueOf(r.Progress.Txid, value, nil)); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if r.Keep != sink.NoTimestamp {
@@ -519,22 +566,33 @@ func (t *table) refill(ctx context.Context, r sink.Refill) error {
 			old[field] = true
 			return put(field, value)
 		}); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if len(set) > 2 {
 		if err := p.add(ctx, set); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	if err := p.flush(ctx); err != nil {
-		return err
-	}
-	return t.evaluate(ctx, refillScript, hash, r.Progress, n)
+	return n, p.flush(ctx)
 }
 
 // oldRows calls yield for each row whose window began before the given time. HSCAN may return a row more than once.
 func (t *table) oldRows(ctx context.Context, before int64, yield func(field, value string) error) error {
+	return t.scan(ctx, func(rows []redisdb.Reply) error {
+		for i := 0; i+1 < len(rows); i += 2 {
+			if field := text(rows[i]); t.beganBefore(field, before) {
+				if err := yield(field, text(rows[i+1])); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// scan calls yield for each page of the hash, with alternating fields and values.
+func (t *table) scan(ctx context.Context, yield func(rows []redisdb.Reply) error) error {
 	for cursor := "0"; ; {
 		replies, err := t.do(ctx, redisdb.Command{"HSCAN", t.key, cursor, "COUNT", strconv.Itoa(chunk)})
 		if err != nil {
@@ -544,12 +602,9 @@ func (t *table) oldRows(ctx context.Context, before int64, yield func(field, val
 		if len(page) != 2 {
 			return errors.New("unexpected reply format for HSCAN")
 		}
-		rows, _ := page[1].([]redisdb.Reply)
-		for i := 0; i+1 < len(rows); i += 2 {
-			if field := text(rows[i]); t.beganBefore(field, before) {
-				if err := yield(field, text(rows[i+1])); err != nil {
-					return err
-				}
+		if rows, _ := page[1].([]redisdb.Reply); len(rows) > 0 {
+			if err := yield(rows); err != nil {
+				return err
 			}
 		}
 		cursor = text(page[0])

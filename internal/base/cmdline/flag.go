@@ -33,6 +33,7 @@ var (
 
 	From = Flag{name: "--from", field: "VerifyOptions.From"}
 
+	Delete   = Flag{name: "--delete", field: "KeepOptions.Delete"}
 	NoDelete = Flag{name: "--no-delete", field: "KeepOptions.NoDelete"}
 
 	Name       = Flag{name: "--name", field: "SavepointOptions.Name"}

@@ -98,12 +98,21 @@ type Readable interface {
 type Replacer interface {
 	// Replace is sink.Table.Refill for records as the sink gets them in a batch. It is atomic.
 	Replace(ctx context.Context, r sink.Refill) error
+	// ExtraKeys passes the key of each row that Replace would delete to found, as text for the user. It changes no rows.
+	ExtraKeys(ctx context.Context, r sink.Refill, found func(key string)) error
+}
+
+// Overwriter is a sink.Table that accepts its last batch again, with other values for the same keys.
+type Overwriter interface {
+	// OverwritesLastBatch only marks the ability.
+	OverwritesLastBatch()
 }
 
 // Log is a sink that appends keyed records, and can read them back.
 type Log interface {
 	// LastKeys returns the keys that the last output of a claimed sink has written to its default topic or to one of
 	// topics. It may add keys of earlier outputs. If it returns none, the destination no longer shows that output.
+	// A key maps to false if another writer has written it since.
 	LastKeys(ctx context.Context, topics []string) (map[LogKey]bool, error)
 	// KeyOf returns the key under which a record is written.
 	KeyOf(r *sink.Record) LogKey

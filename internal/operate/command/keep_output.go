@@ -30,8 +30,14 @@ func keepOutputCommand(a *app) *cobra.Command {
 			}
 			var declined error
 			o.Logger = hclog.New(&hclog.LoggerOptions{Name: "tridentd", Level: hclog.Warn, Output: a.err})
-			o.Approve = func(k deliver.Keeping) error {
+			o.Approve = func(k deliver.Keeping, extra []*deliver.ExtraRows) error {
+				if yes && len(extra) > 0 {
+					return deliver.RefuseDeleting(extra)
+				}
 				printKeeping(a.out, k)
+				for _, rows := range extra {
+					fmt.Fprintf(a.out, "%s\n  if some come from elsewhere, use --no-delete instead\n", rows)
+				}
 				declined = a.confirm(yes, "Continue?")
 				return declined
 			}
@@ -50,7 +56,9 @@ func keepOutputCommand(a *app) *cobra.Command {
 	}
 	dataFlag(cmd, &data)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete all rows that the pipeline does not have from sinks that upsert")
 	cmd.Flags().BoolVar(&o.NoDelete, "no-delete", false, "delete no rows from sinks that upsert, as when other programs write there too")
+	cmd.MarkFlagsMutuallyExclusive("delete", "no-delete")
 	return cmd
 }
 
@@ -64,17 +72,17 @@ func printKeeping(w io.Writer, k deliver.Keeping) {
 	list("sink", k.Kept, "keeps the output that it has, and does not get the new one")
 	list("sink", k.Resent, "may have received the batch, and gets the new output too")
 	list("sink", k.Refilled, "is filled again, which deletes rows that the pipeline does not have")
-	list("sink", k.Rewritten, "gets all its rows again, but keeps any key that only the lost attempt wrote")
+	list("sink", k.Rewritten, "gets all its rows again, but keeps any key that only the lost attempt wrote:\n"+
+		"    before you start the pipeline, delete the keys that the batch has added there\n"+
+		"    (in Redis, also lower the field rows of the progress hash by their number)")
 	list("state", k.States, "is filled again")
-	switch {
-	case len(k.Kept)+len(k.Resent)+len(k.Rewritten) == 0:
-		fmt.Fprintln(w, "no output of the batch stays, so there is nothing to reconcile")
-	case len(k.Ranges) == 0:
+	// Even output that is taken back may have been read.
+	if len(k.Ranges) == 0 {
 		fmt.Fprintln(w, "reconcile the output of the batch's windows and timers; it has read no records")
-	default:
-		fmt.Fprintln(w, "reconcile the output for these records:")
-		for _, r := range k.Ranges {
-			fmt.Fprintf(w, "  %s, offsets %d to %d\n", r.Partition, r.Start, r.End-1)
-		}
+		return
+	}
+	fmt.Fprintln(w, "reconcile the output for these records:")
+	for _, r := range k.Ranges {
+		fmt.Fprintf(w, "  %s, offsets %d to %d\n", r.Partition, r.Start, r.End-1)
 	}
 }

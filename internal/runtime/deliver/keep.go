@@ -24,10 +24,7 @@ type Keeping struct {
 
 // PlanKeeping decides what Keep does about a recorded batch. With noDelete, it removes no rows from sinks.
 func (c *Targets) PlanKeeping(record *txstate.Entry, noDelete bool) Keeping {
-	k := Keeping{Txid: record.Txid}
-	for _, r := range record.Ranges {
-		k.Ranges = append(k.Ranges, r.Range)
-	}
+	k := Keeping{Txid: record.Txid, Ranges: inputOf(record)}
 	ties := c.Ties()
 	for _, t := range c.sinks {
 		_, hadOutput := digestOf(record, t.name)
@@ -62,8 +59,8 @@ func (t *target) findsExtraRows() bool {
 	return replaces || isLog
 }
 
-// Keep takes all targets but k.Kept back to the last commit, and returns the digests of the output that stays. Each
-// target changes atomically, so Keep can be interrupted, and then planned and called again.
+// Keep takes all targets but k.Kept back to the last commit, and returns the digests of the output that stays. A
+// target holds the batch until it is back, so Keep can be interrupted, and then planned and called again.
 func (c *Targets) Keep(ctx context.Context, head compute.Head, record *txstate.Entry, k Keeping) ([]txstate.SinkDigest, error) {
 	if err := c.refillSinks(ctx, head, record.Time, k); err != nil {
 		return nil, err

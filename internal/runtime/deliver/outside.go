@@ -34,7 +34,7 @@ type table struct {
 	of   *plan.ExternalState
 	// validated is the progress at which the table was last found or left. It has been validated against the ledger.
 	validated sink.Progress
-	// attempt is that of the last batch that this run has offered to the table.
+	// attempt is that of the last batch that this run has offered to the table while it did not hold that batch.
 	attempt batch.Attempt
 }
 
@@ -394,6 +394,10 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 			c.cfg.Logger.Info("the state's table holds the batch already", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
 			t.validated = p
 			continue
+		case next.is(p) && t.overwrites():
+			// The earlier attempt had the same input, so it has changed the same keys.
+			c.cfg.Logger.Info("the state's table holds the batch, and gets its rows again",
+				"state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
 		case p.Txid == res.Job.Txid:
 			// The table has an earlier attempt of the batch, which never committed and may have computed other rows.
 			c.cfg.Logger.Warn("the state's table holds an uncommitted attempt of the batch and is rolled back to the previous batch", "state", t.of.Schema.Name, "txid", uint64(res.Job.Txid))
@@ -405,7 +409,9 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 				return nil, err
 			}
 		}
-		t.attempt = res.Job.Attempt
+		if !t.holds(res.Job.Txid) { // otherwise the progress cannot show whether this attempt has arrived
+			t.attempt = res.Job.Attempt
+		}
 		changes := *res.Changes[i] // a copy, so that a retried commit starts from the same changes
 		changes.Epoch, changes.Chain = c.epoch, chain
 		out, err := c.withDrops(ctx, res, t.of, &changes)

@@ -40,10 +40,17 @@ func (c *Targets) refillSinks(ctx context.Context, head compute.Head, at time.Ti
 			return t.blame(err)
 		}
 		d := delivery{target: t, out: out}
-		if !deletes {
+		switch {
+		case deletes:
+			if err := c.refillSink(ctx, d); err != nil {
+				return adviseNoDelete(t.blame(err))
+			}
+		case out.Stream != nil && !sink.Streams(t.Sink):
+			if err := c.rewriteInPieces(ctx, d, k.Txid); err != nil {
+				return t.blame(err)
+			}
+		default:
 			rewritten = append(rewritten, d)
-		} else if err := c.refillSink(ctx, d); err != nil {
-			return adviseNoDelete(t.blame(err))
 		}
 	}
 	return c.rewrite(ctx, rewritten...)
@@ -82,24 +89,27 @@ func (c *Targets) refillSink(ctx context.Context, d delivery) (err error) {
 	return c.rewrite(ctx, d)
 }
 
-func (c *Targets) replace(ctx context.Context, table sinkport.Replacer, d delivery) error {
-	r := sink.Refill{
-		Progress: sink.Progress{Txid: d.out.Txid, Epoch: d.out.Epoch, Chain: d.out.Chain},
-		Keep:     sink.NoTimestamp,
-	}
+// refillOf returns the refill that gives a sink the rows and the progress of out.
+func (c *Targets) refillOf(name string, out *sink.Output) sink.Refill {
+	r := sink.Refill{Progress: sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}, Keep: sink.NoTimestamp}
 	r.Rows = func(yield func(*sink.Record, error) bool) {
-		for _, record := range d.out.All() {
+		for _, record := range out.All() {
 			if record.Value != nil && !yield(record, nil) {
 				return
 			}
 		}
-		if err := d.out.Err(); err != nil {
+		if err := out.Err(); err != nil {
 			yield(nil, err)
 		}
 	}
 	if tolerant(c.cfg.Plan) {
-		r.Refused = func(_ []byte, cause string) { c.warnOfRefusal(d.name, cause) }
+		r.Refused = func(_ []byte, cause string) { c.warnOfRefusal(name, cause) }
 	}
+	return r
+}
+
+func (c *Targets) replace(ctx context.Context, table sinkport.Replacer, d delivery) error {
+	r := c.refillOf(d.name, d.out)
 	if err := table.Replace(ctx, r); err != nil {
 		return err
 	}
@@ -128,6 +138,7 @@ func withTombstones(ctx context.Context, log sinkport.Log, rows *sink.Output) (*
 	for _, r := range rows.All() {
 		delete(extra, log.KeyOf(r))
 	}
+	maps.DeleteFunc(extra, func(_ sinkport.LogKey, isOurs bool) bool { return !isOurs })
 	byKey := func(a, b sinkport.LogKey) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key))
 	}
@@ -157,15 +168,34 @@ func (c *Targets) rewrite(ctx context.Context, deliveries ...delivery) error {
 	return nil
 }
 
+// rewriteInPieces is rewrite for a large delivery to a sink that takes no stream. Until the last piece, the sink holds
+// the batch lost with a chain that no retry computes, so that no run continues after an interruption.
+func (c *Targets) rewriteInPieces(ctx context.Context, d delivery, lost batch.Txid) error {
+	left := d.out.Count
+	for part := range d.out.Pieces() {
+		if len(part.Records) == 0 {
+			continue
+		}
+		piece := *d.out
+		piece.Stream = nil
+		piece.Parts = []sink.Part{part}
+		piece.Count = int64(len(part.Records))
+		left -= piece.Count
+		if left > 0 {
+			piece.Txid = lost
+			piece.Chain = d.progress.Chain + 1
+		}
+		if err := c.rewrite(ctx, delivery{target: d.target, out: &piece}); err != nil {
+			return err
+		}
+	}
+	return d.out.Err()
+}
+
 // prepareAccepted prepares a transaction. If the pipeline skips bad records, it leaves out the rows that are refused,
 // because the store also has those that the destination has refused before.
 func (c *Targets) prepareAccepted(ctx context.Context, tx *transaction) error {
 	for {
-		for i := range tx.deliveries {
-			if err := tx.deliveries[i].inMemory(nil); err != nil {
-				return err
-			}
-		}
 		screened, err := tx.screen(ctx, math.MaxInt32)
 		for _, d := range tx.deliveries {
 			err = cmp.Or(d.out.Err(), err)

@@ -3,10 +3,13 @@ package deliver
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -56,7 +59,9 @@ func (t *target) checkPublished(txid batch.Txid, out *sink.Output) error {
 	return t.differs("holds", txid, t.progress.Chain, out)
 }
 
-// checkResent fails if an at-least-once sink would not get the output that it may have received already.
+// checkResent warns if an at-least-once sink would not get the output that it may have received already. Its guarantee
+// allows that, and a timestamp in the output is enough to cause it. It fails only if the sink upserts and now gets
+// fewer records, because some key would then keep a row that no later batch corrects.
 func (c *Targets) checkResent(t *target, record *txstate.Entry, out *sink.Output) error {
 	sent, ok := digestOf(record, t.name)
 	if !ok {
@@ -67,7 +72,37 @@ func (c *Targets) checkResent(t *target, record *txstate.Entry, out *sink.Output
 	if out != nil && (out.Chain == sent.Chain || mayBeRebased && out.Count == sent.Records) {
 		return nil
 	}
-	return t.differs("may have received", record.Txid, sent.Chain, out)
+	upserts := c.cfg.Plan.SinkTraits[t.name].Rows != ""
+	if upserts && (out == nil || out.Count < sent.Records) {
+		return t.differs("may have received", record.Txid, sent.Chain, out)
+	}
+	statuslog.Warn(c.cfg.Logger, statuslog.Warning{
+		Subject: fmt.Sprintf("sink %s, txid %d", t.name, record.Txid),
+		Text:    "the batch's retry has other output than an earlier attempt, which the sink may have received too",
+		Remedy:  phrase.Of("if the difference matters, reconcile the output for %s", describeInput(record)),
+	})
+	return nil
+}
+
+// inputOf returns the ranges from which a batch has read records.
+func inputOf(e *txstate.Entry) (all []batch.Range) {
+	for _, r := range e.Ranges {
+		if r.Start < r.End {
+			all = append(all, r.Range)
+		}
+	}
+	return all
+}
+
+func describeInput(e *txstate.Entry) string {
+	var all []string
+	for _, r := range inputOf(e) {
+		all = append(all, fmt.Sprintf("%s, offsets %d to %d", r.Partition, r.Start, r.End-1))
+	}
+	if len(all) == 0 {
+		return "the batch's windows and timers"
+	}
+	return strings.Join(all, "; ")
 }
 
 func (t *target) differs(verb string, txid batch.Txid, chain uint64, out *sink.Output) error {
@@ -95,4 +130,10 @@ func digestOf(e *txstate.Entry, sink string) (_ txstate.SinkDigest, ok bool) {
 func (t *table) mayHaveOtherRows(attempt batch.Attempt) bool {
 	byUser := func(c state.Column) bool { return slices.Contains([]string{"fold", "reduce", "combine"}, c.Agg) }
 	return t.attempt != attempt && slices.ContainsFunc(t.of.Schema.Values, byUser)
+}
+
+// overwrites reports whether a table can get its last batch again, instead of being refilled.
+func (t *table) overwrites() bool {
+	_, ok := sinkport.As[sinkport.Overwriter](t.Sink)
+	return ok
 }

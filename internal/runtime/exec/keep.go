@@ -18,10 +18,11 @@ import (
 
 // KeepOptions are the settings of KeepOutput.
 type KeepOptions struct {
-	// NoDelete leaves the rows that a sink which upserts has and the store does not.
-	NoDelete bool
+	// Delete and NoDelete decide about the rows that a sink which upserts has and the store does not. If neither is
+	// set, Approve gets those rows, and they are deleted if it agrees.
+	Delete, NoDelete bool
 	// Approve is called before any output changes. KeepOutput returns its error.
-	Approve func(deliver.Keeping) error
+	Approve func(deliver.Keeping, []*deliver.ExtraRows) error
 	// Gathered is deliver.Options.Gathered.
 	Gathered *pebblestate.DB
 	Logger   hclog.Logger
@@ -55,7 +56,13 @@ func (x *Executor) keepOutput(ctx context.Context, o KeepOptions) (deliver.Keepi
 	}
 	record := snap.Recorded[0].Clone() // batches are delivered one at a time, so no target has a later one
 	k := x.committer.targets.PlanKeeping(&record, o.NoDelete)
-	if err := o.Approve(k); err != nil {
+	var extra []*deliver.ExtraRows
+	if !o.Delete {
+		if extra, err = x.committer.targets.FindExtraRows(ctx, k); err != nil {
+			return k, err
+		}
+	}
+	if err := o.Approve(k, extra); err != nil {
 		return k, err
 	}
 	head, _ := x.line.state()

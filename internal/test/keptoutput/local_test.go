@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -68,6 +70,7 @@ type local struct {
 	answers map[string]string
 	build   func() *engine.Pipeline
 	db      *sql.DB
+	log     bytes.Buffer         // of all runs
 	last    sinktest.MemoryTable // the target that commits last
 }
 
@@ -116,7 +119,8 @@ func (l *local) target() admin.Target {
 }
 
 func (l *local) run() error {
-	return engine.Run(l.t.Context(), l.build(), engine.Options{DataDir: l.path("data"), UntilCaughtUp: true})
+	log := hclog.New(&hclog.LoggerOptions{Output: &l.log})
+	return engine.Run(l.t.Context(), l.build(), engine.Options{DataDir: l.path("data"), UntilCaughtUp: true, Logger: log})
 }
 
 func (l *local) command(exit int, args ...string) string {
@@ -212,7 +216,7 @@ func TestRemedyForSinkDiffersInARetry(t *testing.T) {
 			l := newLocal(t, both)
 			l.diverge(c.committed, "a ghost", c.now)
 			says(t, l.command(1, "abandon"), "keep-output")
-			kept := l.followRemedy(admin.KeepOptions{})
+			kept := l.followRemedy(admin.KeepOptions{Delete: true})
 			equal(t, "kept", kept.Kept, "log")
 			equal(t, "refilled", kept.Refilled, "totals")
 			l.add("3", "c")
@@ -231,20 +235,48 @@ func TestRemedyForSinkDiffersInARetry(t *testing.T) {
 func TestNothingChangesWithoutConfirmation(t *testing.T) {
 	l := newLocal(t, both)
 	l.diverge("a", "ghost", "b")
-	says(t, l.command(2, "keep-output"), "sink log keeps", "sink totals is filled again", "--yes")
+	says(t, l.command(2, "keep-output"), "sink log keeps", "sink totals is filled again", `keys: "ghost"`, "--yes")
 	selects(t, l.db, "SELECT k || n FROM totals", "a1 ghost1")
 	says(t, fmt.Sprint(l.run()), "with different output")
 	l.answers["2"] = "ghost"
 	says(t, l.finish(), "byte for byte")
 }
 
+// refusesToDelete expects that KeepOutput needs a decision about the rows with some keys.
+func (l *local) refusesToDelete(keys ...string) {
+	l.t.Helper()
+	_, err := admin.KeepOutput(l.t.Context(), l.target(), admin.KeepOptions{})
+	says(l.t, fmt.Sprint(err), append(keys, "KeepOptions.Delete", "KeepOptions.NoDelete")...)
+}
+
+func TestRowsOfAnotherProgramStay(t *testing.T) {
+	l := newLocal(t, upserting)
+	l.diverge("a", "a ghost", "b")
+	l.exec("INSERT INTO totals VALUES ('other', 9)")
+	l.refusesToDelete(`keys: "ghost", "other"`)
+	says(t, l.command(1, "keep-output", "--yes"), `"other"`, "--delete", "--no-delete")
+	selects(t, l.db, "SELECT k || n FROM totals", "a2 ghost1 other9")
+
+	says(t, l.command(0, "keep-output", "--yes", "--no-delete"), "delete the keys that the batch has added")
+	l.finish()
+	selects(t, l.db, "SELECT k || n FROM totals", "a1 b1 ghost1 other9")
+}
+
+func TestRefillThatDeletesNothingNeedsNoDecision(t *testing.T) {
+	l := newLocal(t, upserting)
+	l.diverge("a", "a", "b")
+	says(t, l.command(0, "keep-output", "--yes"), "offsets 1 to 1")
+	l.finish()
+	selects(t, l.db, "SELECT k || n FROM totals", "a1 b1")
+}
+
 func TestBatchDiffersAgain(t *testing.T) {
 	l := newLocal(t, both)
 	l.diverge("a", "ghost", "b")
-	l.followRemedy(admin.KeepOptions{})
+	l.followRemedy(admin.KeepOptions{Delete: true})
 	l.crash()
 	l.answers["2"] = "c"
-	l.followRemedy(admin.KeepOptions{})
+	l.followRemedy(admin.KeepOptions{Delete: true})
 	l.finish()
 	selects(t, l.db, "SELECT k FROM log", "a ghost")
 	selects(t, l.db, "SELECT k || n FROM totals", "a1 c1")
@@ -261,7 +293,7 @@ func TestBatchOfAnotherBuild(t *testing.T) {
 	check(t, errors.Join(db.Store().Record(t.Context(), snap.Recorded[0]), db.Close()))
 
 	says(t, fmt.Sprint(l.run()), "was recorded by build", "call admin.KeepOutput")
-	l.command(0, "keep-output", "--yes")
+	l.command(0, "keep-output", "--yes", "--delete")
 	l.finish()
 	selects(t, l.db, "SELECT k FROM log", "a ghost")
 	selects(t, l.db, "SELECT k || n FROM totals", "a1 b1")
@@ -272,7 +304,7 @@ func TestRefusedRows(t *testing.T) {
 		l := newLocal(t, both, engine.OnBadRecord(engine.Skip))
 		l.exec("CREATE TABLE totals (k TEXT NOT NULL PRIMARY KEY CHECK (k NOT LIKE 'bad%'), n INTEGER)")
 		l.diverge("a bad", "a bad2 ghost", "bad2 bad3 b")
-		l.followRemedy(admin.KeepOptions{NoDelete: noDelete})
+		l.followRemedy(admin.KeepOptions{Delete: !noDelete, NoDelete: noDelete})
 		l.finish()
 		selects(t, l.db, "SELECT k || n FROM totals", want)
 	}
@@ -284,13 +316,16 @@ func TestSharedTableLosesNoRows(t *testing.T) {
 		engine.UpsertTo(counted(engine.Map(s, strings.ToUpper), "upper"), "others", l.table("totals").Key("k"))
 	})
 	l.diverge("a", "a", "b")
-	equal(t, "rewritten", l.followRemedy(admin.KeepOptions{}).Rewritten, "others totals")
+	equal(t, "rewritten", l.followRemedy(admin.KeepOptions{Delete: true}).Rewritten, "others totals")
 	l.finish()
 	selects(t, l.db, "SELECT k || n FROM totals", "A1 B1 a1 b1")
 }
 
 // sender is an at-least-once target.
-type sender struct{ sent []string }
+type sender struct {
+	sent    []string
+	largest int64 // the most records in one call
+}
 
 func (*sender) Describe() string            { return "sender" }
 func (*sender) AtLeastOnce() bool           { return true }
@@ -306,22 +341,83 @@ func (s *sender) Open(string, string, emitter.Env) (sink.Sink, error) {
 }
 
 func (s *sender) Send(_ context.Context, out *sink.Output) error {
+	s.largest = max(s.largest, out.Count)
 	for _, r := range out.All() {
 		s.sent = append(s.sent, string(r.Value))
 	}
 	return out.Err()
 }
 
-func TestAtLeastOnceSink(t *testing.T) {
+func TestAtLeastOnceSinkKeepsRunning(t *testing.T) {
 	for now, want := range map[string]string{"": "a ghost", "b": "a b ghost", "ghost": "a ghost ghost"} {
 		var service sender
 		l := newLocal(t, func(_ *local, s engine.Stream[string]) { engine.To(s, "service", &service) })
 		l.diverge("a", "ghost", now)
-		if now != "ghost" {
-			equal(t, "resent", l.followRemedy(admin.KeepOptions{}).Resent, "service")
-		}
 		l.finish()
 		equal(t, "sent", service.sent, want)
+		if warned := strings.Contains(l.log.String(), "offsets 1 to 1"); warned != (now != "ghost") {
+			t.Errorf("after the answer %q, warned is %t:\n%s", now, warned, &l.log)
+		}
+	}
+}
+
+// rowSender is an at-least-once target that upserts.
+type rowSender struct{ sender }
+
+func (*rowSender) Encode(v row, r *sink.Record) error {
+	r.Key = []byte(v.K)
+	r.Value = fmt.Append(nil, v.K, v.N)
+	return nil
+}
+
+func (*rowSender) DeleteEncoder() (func(row, *sink.Record) error, error) {
+	return func(v row, r *sink.Record) error {
+		r.Key = []byte(v.K)
+		return nil
+	}, nil
+}
+
+func TestAtLeastOnceUpsertsStopOnlyIfARowStaysWrong(t *testing.T) {
+	for now, want := range map[string]string{"a a": "a1 a2 a3", "": "a1 a2 a1"} {
+		var service rowSender
+		l := newLocal(t, func(_ *local, s engine.Stream[string]) {
+			engine.UpsertTo(counted(s, "counts"), "service", &service)
+		})
+		l.diverge("a", "a", now)
+		if now == "" {
+			equal(t, "rewritten", l.followRemedy(admin.KeepOptions{}).Rewritten, "service")
+		}
+		l.finish()
+		if got := strings.Join(service.sent, " "); got != want {
+			t.Errorf("sent %q, want %q", got, want)
+		}
+	}
+}
+
+// manyKeys returns keys whose rows are too large to be written again in one piece.
+func manyKeys() (keys []string) {
+	for i := range 5000 {
+		keys = append(keys, fmt.Sprintf("%02000d", i))
+	}
+	return keys
+}
+
+func TestLargeSinkIsRewrittenInPieces(t *testing.T) {
+	var service rowSender
+	l := newLocal(t, func(_ *local, s engine.Stream[string]) {
+		engine.UpsertTo(counted(s, "counts"), "service", &service)
+	})
+	keys := manyKeys()
+	l.diverge(strings.Join(keys, " "), keys[0], "")
+	service = rowSender{}
+	l.followRemedy(admin.KeepOptions{})
+	check(t, l.run())
+	slices.Sort(service.sent)
+	if !slices.EqualFunc(service.sent, keys, func(sent, key string) bool { return sent == key+"1" }) {
+		t.Errorf("the %d records are not the %d committed rows", len(service.sent), len(keys))
+	}
+	if service.largest > 500 {
+		t.Errorf("%d records were sent at once", service.largest)
 	}
 }
 
@@ -343,9 +439,10 @@ func TestExternalStateFollowsAnImpureFold(t *testing.T) {
 		table := sqlstate.SQLite(l.path("out.db")).Table("sums").CreateTable()
 		engine.Aggregate(engine.GroupBy(s, itself, "k"), "sums", fold, table)
 	})
-	l.diverge("a", "a", "a")
-	selects(t, l.db, "SELECT k || n FROM sums", "a2")
+	l.diverge("a b", "a", "a")
+	selects(t, l.db, "SELECT k || n FROM sums", "a2 b1")
+	l.exec("INSERT INTO sums (k, n) VALUES ('other', 9)") // a refill would delete it
 	rate = 5
 	check(t, l.run())
-	selects(t, l.db, "SELECT k || n FROM sums", "a6")
+	selects(t, l.db, "SELECT k || n FROM sums", "a6 b1 other9")
 }

@@ -27,11 +27,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/admin"
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/sink/sqlsink"
+	"github.com/tridentd/tridentd/state/redisstate"
+	"github.com/tridentd/tridentd/state/sqlstate"
 )
 
 // site runs the processes of a service, and is the HTTP server that they ask.
@@ -195,7 +201,7 @@ func (s *site) remedyOf(p *process) []string {
 	s.t.Helper()
 	out := s.exits(p, 4)
 	says(s.t, out, "sink_differs", "sink approved", "keep-output")
-	return append(strings.Fields(advice.FindStringSubmatch(out)[1]), "--yes")
+	return append(strings.Fields(advice.FindStringSubmatch(out)[1]), "--yes", "--delete")
 }
 
 // read returns the committed records of a topic, and the last one of each key that has no tombstone.
@@ -297,12 +303,103 @@ func TestRefillOfTypedKeys(t *testing.T) {
 				1.5 AS rate, n FROM counts;
 		CREATE TABLE topic WITH (connector = 'kafka', brokers = '%s', topic = '%s', key = 'k') AS SELECT * FROM counts;`,
 		s.Postgres, s.Brokers[0], s.Totals))
-	equal(t, "refilled", l.followRemedy(admin.KeepOptions{}).Refilled, "topic totals typed")
-	selects(t, s.db, "SELECT concat(k, n, '/', serial) FROM typed", "a1/1")
+	var serial string // writes that are rolled back use up numbers too
+	check(t, s.db.QueryRowContext(s.ctx, "SELECT serial FROM typed WHERE k = 'a'").Scan(&serial))
+	l.refusesToDelete(`sink typed would lose the rows with these keys: "ghost, `)
+	equal(t, "refilled", l.followRemedy(admin.KeepOptions{Delete: true}).Refilled, "topic totals typed")
+	selects(t, s.db, "SELECT concat(k, n, '/', serial) FROM typed", "a1/"+serial)
 	l.finish()
 	selects(t, s.db, "SELECT concat(k, n, '/', extract(hour FROM at)) FROM typed", "a1/9 b1/9")
 	_, compacted := s.read(s.Totals)
 	equal(t, "the topic", compacted, "a1 b1")
+}
+
+func TestRowsOfAHashAndATableNeedADecision(t *testing.T) {
+	s := newSite(t, service{})
+	l := newLocal(t, func(_ *local, keys engine.Stream[string]) {
+		totals := counted(keys, "counts")
+		engine.UpsertTo(totals, "hash", redisstate.Rows[row](redisstate.Redis(s.Redis).Key(s.Name), "k"))
+		engine.UpsertTo(totals, "table", sqlsink.Postgres[row](s.Postgres, "totals", "k", "n").Key("k").CreateTable())
+	})
+	l.diverge("a", "a", "b")
+	l.followRemedy(admin.KeepOptions{}) // there is no row to delete
+
+	l.answers["2"] = "a ghost"
+	l.crash()
+	l.answers["2"] = "b"
+	l.refusesToDelete(`sink hash would lose the rows with these keys: "ghost"; sink table`)
+	equal(t, "the hash", s.hash(), "a2 ghost1")
+	selects(t, s.db, "SELECT k || n FROM totals", "a2 ghost1")
+
+	l.followRemedy(admin.KeepOptions{Delete: true})
+	l.finish()
+	equal(t, "the hash", s.hash(), "a1 b1")
+	selects(t, s.db, "SELECT k || n FROM totals", "a1 b1")
+}
+
+func TestLargeHashIsRewrittenInPieces(t *testing.T) {
+	s := newSite(t, service{})
+	l := newLocal(t, func(_ *local, keys engine.Stream[string]) {
+		engine.UpsertTo(counted(keys, "counts"), "hash", redisstate.Rows[row](redisstate.Redis(s.Redis).Key(s.Name), "k"))
+	})
+	keys := manyKeys()
+	l.diverge(strings.Join(keys, " "), keys[0]+" ghost", "b")
+	l.followRemedy(admin.KeepOptions{NoDelete: true})
+
+	db, err := redisdb.Open(s.Redis, "")
+	check(t, err)
+	defer db.Close()
+	_, err = db.Do(s.ctx, redisdb.Command{"HDEL", s.Name, "ghost"}, // as docs/reference/sinks.md says
+		redisdb.Command{"HINCRBY", "{" + s.Name + "}:tridentd:progress", "rows", "-1"})
+	check(t, err)
+	check(t, l.run())
+	rows := slices.Sorted(slices.Values(s.hash()))
+	if !slices.EqualFunc(rows, append(keys, "b"), func(entry, key string) bool { return entry == key+"1" }) {
+		t.Errorf("the %d entries are not the committed rows", len(rows))
+	}
+}
+
+func TestNoTombstoneForAKeyOfAnotherProducer(t *testing.T) {
+	s := newSite(t, service{})
+	l := newLocal(t, func(_ *local, keys engine.Stream[string]) {
+		topic := kafka.JSON(kafka.New(s.Brokers...), s.Totals, func(r row) string { return r.K })
+		engine.UpsertTo(counted(keys, "counts"), "topic", topic)
+	})
+	l.diverge("a", "ghost taken", "b")
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers...))
+	check(t, err)
+	defer client.Close()
+	taken := &kgo.Record{Topic: s.Totals, Key: []byte("taken"), Value: []byte(`{"k":"taken","n":9}`)}
+	check(t, client.ProduceSync(s.ctx, taken).FirstErr())
+
+	l.followRemedy(admin.KeepOptions{})
+	l.finish()
+	_, compacted := s.read(s.Totals)
+	equal(t, "the topic", compacted, "a1 b1 taken9")
+}
+
+// A refill would write the row b again, and with it change its txid or its xmin.
+func TestRetryOfAFoldWritesOnlyItsRows(t *testing.T) {
+	s := newSite(t, service{})
+	rate := int64(1)
+	l := newLocal(t, func(_ *local, keys engine.Stream[string]) {
+		fold := agg.Fold("n", func() int64 { return 0 }, func(n int64, _ string) int64 { return n + rate })
+		groups := engine.GroupBy(keys, itself, "k")
+		engine.Aggregate(groups, "hash", fold, redisstate.Redis(s.Redis).Key(s.Name).Values(redisstate.Opaque))
+		engine.Aggregate(groups, "sums", fold, sqlstate.Postgres(s.Postgres).Table("sums").CreateTable())
+	})
+	l.add("0", "b")
+	check(t, l.run())
+	l.diverge("a", "a", "a")
+	const version = "SELECT xmin::text FROM sums WHERE k = 'b'"
+	var before string
+	check(t, s.db.QueryRowContext(s.ctx, version).Scan(&before))
+
+	rate = 5
+	check(t, l.run())
+	equal(t, "the hash", s.hash(), "a[3,6,1] b[1,1,null]")
+	selects(t, s.db, "SELECT k || n FROM sums", "a6 b1")
+	selects(t, s.db, version, before)
 }
 
 func skipUnlessFull(t *testing.T) {

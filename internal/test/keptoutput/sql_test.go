@@ -46,7 +46,7 @@ func divergedSQL(t *testing.T, more string) *local {
 
 func TestFunctionInSQL(t *testing.T) {
 	l := divergedSQL(t, "")
-	equal(t, "refilled", l.followRemedy(admin.KeepOptions{}).Refilled, "totals")
+	equal(t, "refilled", l.followRemedy(admin.KeepOptions{Delete: true}).Refilled, "totals")
 	says(t, l.finish(), "sinks have kept the output")
 	selects(t, l.db, "SELECT k FROM log", "a ghost")
 	selects(t, l.db, "SELECT k || n FROM totals", "a1 b1")
