@@ -132,7 +132,7 @@ type Batching struct {
 	Interval   time.Duration // minimum time between batch starts; default 0: data starts a batch at once
 	Timeout    time.Duration // of one attempt; default none
 	RetryMin   time.Duration // first backoff after a transient failure; default 100 ms
-	RetryMax   time.Duration // largest backoff; default 30 s
+	RetryMax   time.Duration // largest backoff; default 10 s, or 30 s with Attempts
 	Attempts   int           // per batch before the pipeline stops; default: no limit
 	RetryFor   time.Duration // per batch since its first failure; default: no limit
 }

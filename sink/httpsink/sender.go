@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// longestWait caps the delay that a Retry-After header can request. It equals the engine's own maximum backoff.
+	// longestWait caps the delay that a Retry-After header can request.
 	longestWait = 30 * time.Second
 	// shownBytes is how much of a response an error shows.
 	shownBytes = 512

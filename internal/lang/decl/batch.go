@@ -40,7 +40,7 @@ func batchField() *setting.Field {
 						Name: "min", Kind: setting.Duration, Default: "100ms",
 						Doc: "The initial backoff, doubled after each attempt.",
 					},
-					{Name: "max", Kind: setting.Duration, Default: "30s", Doc: "The maximum backoff."},
+					{Name: "max", Kind: setting.Duration, Default: "10s, or 30s with `attempts`", Doc: "The maximum backoff."},
 					{
 						Name: "attempts", Kind: setting.Int, Min: 1, Default: "unlimited",
 						Doc: "Attempts per batch before the pipeline stops.",
