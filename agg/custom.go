@@ -150,7 +150,7 @@ type combineTable[T, A any] struct {
 	slots []combined[A]
 	saved combined[A]
 
-	logs        []undoLog[T] // by slot; empty unless A is mutable and Save is called
+	logs        []undoLog[A] // by slot; empty unless A is mutable and Save is called
 	savedValues int          // the length of the saved slot's log
 }
 
@@ -172,15 +172,15 @@ func (t *combineTable[T, A]) New() int {
 }
 
 func (t *combineTable[T, A]) Add(slot int, v T) error {
-	t.add(&t.slots[slot], v)
+	a := t.c.lift(v)
 	if slot < len(t.logs) {
-		t.logs[slot].values = append(t.logs[slot].values, v)
+		t.log(slot, a)
 	}
+	t.add(&t.slots[slot], a)
 	return nil
 }
 
-func (t *combineTable[T, A]) add(s *combined[A], v T) {
-	a := t.c.lift(v)
+func (t *combineTable[T, A]) add(s *combined[A], a A) {
 	if s.has {
 		a = t.c.combine(s.a, a)
 	}

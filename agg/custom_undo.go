@@ -8,18 +8,34 @@ import (
 
 // undoLog lets a combineTable compute a slot again, after a function has changed the slot's maps or slices and then
 // panicked. A copy before each call would make the cost of a value grow with the accumulator. The log therefore holds
-// an occasional checkpoint, and the values that have been added since.
-type undoLog[T any] struct {
-	checkpoint []byte // the encoded accumulator; nil if values begins with the slot's first
-	values     []T
-	due        int // the length of values at which the next checkpoint is taken
+// an occasional checkpoint, followed by the values that have been added since.
+type undoLog[A any] struct {
+	values []loggedValue[A]
+	// room is the number of bytes until the next checkpoint. It grows with the accumulator, so that the cost for each
+	// value is constant.
+	room int
 }
 
-// The number of values between two checkpoints grows with their size, so that the cost for each value is constant.
-const (
-	minLoggedValues     = 32
-	bytesPerLoggedValue = 4
-)
+// loggedValue is a copy of an argument of combine, which may change the original or keep it in its result.
+type loggedValue[A any] struct {
+	encoded []byte
+	// original replaces encoded if the value cannot be encoded. Only the final accumulator has to be storable.
+	original *A
+}
+
+const minLogBytes = 64
+
+// log appends a lifted value to the log of a slot.
+func (t *combineTable[T, A]) log(slot int, a A) {
+	log := &t.logs[slot]
+	encoded, err := t.c.row.Encode(nil, a)
+	if err != nil {
+		log.values = append(log.values, loggedValue[A]{original: new(a)})
+		return
+	}
+	log.values = append(log.values, loggedValue[A]{encoded: encoded})
+	log.room -= len(encoded)
+}
 
 // Save prepares Restore. Add assigns to a slot only when it succeeds, so a plain accumulator needs nothing.
 func (t *combineTable[T, A]) Save(slot int) {
@@ -29,25 +45,24 @@ func (t *combineTable[T, A]) Save(slot int) {
 		return
 	}
 	for len(t.logs) <= slot {
-		t.logs = append(t.logs, undoLog[T]{})
+		t.logs = append(t.logs, undoLog[A]{})
 	}
 	log := &t.logs[slot]
-	if s.has && len(log.values) >= log.due {
+	if s.has && log.room <= 0 {
 		t.takeCheckpoint(log, s.a)
 	}
 	t.savedValues = len(log.values)
 }
 
-func (t *combineTable[T, A]) takeCheckpoint(log *undoLog[T], a A) {
-	encoded, err := t.c.row.Encode([]byte{}, a)
-	if err != nil { // only the final accumulator has to be storable
-		log.due = 2 * len(log.values)
+func (t *combineTable[T, A]) takeCheckpoint(log *undoLog[A], a A) {
+	encoded, err := t.c.row.Encode(nil, a)
+	if err != nil {
+		log.room = minLogBytes * len(log.values)
 		return
 	}
 	clear(log.values)
-	log.values = log.values[:0]
-	log.checkpoint = encoded
-	log.due = minLoggedValues + len(encoded)/bytesPerLoggedValue
+	log.values = append(log.values[:0], loggedValue[A]{encoded: encoded})
+	log.room = minLogBytes + len(encoded)
 }
 
 func (t *combineTable[T, A]) Restore(slot int) {
@@ -57,19 +72,26 @@ func (t *combineTable[T, A]) Restore(slot int) {
 		return
 	}
 	log := &t.logs[slot]
-	*s = combined[A]{}
-	if log.checkpoint != nil {
-		a, err := t.c.row.Decode(log.checkpoint)
-		if err != nil {
-			panic(damaged([]string{t.c.name}, 0, err))
-		}
-		*s = combined[A]{a: a, has: true}
+	if len(log.values) == t.savedValues { // combine has not been called
+		return
 	}
+	*s = combined[A]{}
 	log.values = log.values[:t.savedValues]
 	for _, v := range log.values {
-		t.add(s, v)
+		t.add(s, t.decodeLogged(v))
 	}
-	log.due = 0 // so that the next failure does not add these values again
+	log.room = 0 // so that the next failure does not add these values again
+}
+
+func (t *combineTable[T, A]) decodeLogged(v loggedValue[A]) A {
+	if v.original != nil {
+		return *v.original
+	}
+	a, err := t.c.row.Decode(v.encoded)
+	if err != nil {
+		panic(damaged([]string{t.c.name}, 0, err))
+	}
+	return a
 }
 
 // isMutable reports whether a function that receives a copy of a value of type t can change the original.

@@ -1,0 +1,44 @@
+package agg
+
+import "testing"
+
+// The function adds into its second argument, so each value changes once it has been added.
+func TestCombineRestoresValuesThatChangeLater(t *testing.T) {
+	const failsInLift, failsInCombine = -1, -2
+	lift := func(v []int64) []int64 {
+		if v[0] == failsInLift {
+			panic("lift")
+		}
+		return v
+	}
+	sum := Combine("sum", lift, func(a, b []int64) []int64 {
+		if b[0] == failsInCombine {
+			a[0] = 0
+			panic("combine")
+		}
+		b[0] += a[0]
+		return b
+	})
+	for _, poison := range []int64{failsInLift, failsInCombine} {
+		for _, good := range []int64{1, 5, 1000} {
+			table := sum.NewTable()
+			slot := table.New()
+			add := func(n int64) {
+				table.Save(slot)
+				if guard("sum", func() { _ = table.Add(slot, []int64{n}) }) != nil {
+					table.Restore(slot)
+				}
+			}
+			for range 3 {
+				for range good {
+					add(1)
+				}
+				add(poison)
+			}
+			got, err := Scalar[[]int64](table.Append(nil, slot))
+			if err != nil || got[0] != 3*good {
+				t.Errorf("poison %d: the sum is %v, want %d; error %v", poison, got, 3*good, err)
+			}
+		}
+	}
+}
