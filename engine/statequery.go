@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -100,6 +101,10 @@ func RowsOf[K comparable, V any](p *Pipeline, name string) Table[K, V] {
 			p.errorf("RowsOf %s: it has %s %s, not %s", name, c.what, typedColumns(c.have), typedColumns(c.ask))
 			return t
 		}
+	}
+	if err := checkReader(p.storedIn(name).planned(), &q.Schema, reflect.TypeFor[K](), reflect.TypeFor[V]()); err != nil {
+		p.errorf("RowsOf %s: %w", name, err)
+		return t
 	}
 	if _, placed := p.placed[q]; !placed {
 		p.placed[q] = len(p.exchanges)

@@ -97,6 +97,14 @@ func (s *storedState) named(name string) *storedType {
 	return s.types[slices.IndexFunc(s.types, func(t *storedType) bool { return t.Name == name })]
 }
 
+// planned returns the types as a plan has them.
+func (s *storedState) planned() (all plan.StoredTypes) {
+	for _, t := range s.types {
+		all = append(all, t.StoredType)
+	}
+	return all
+}
+
 // storedIn returns the registration of a state, or nil.
 func (p *Pipeline) storedIn(name string) *storedState {
 	if i := slices.IndexFunc(p.types.states, func(s *storedState) bool { return *s.name == name }); i >= 0 {

@@ -119,8 +119,8 @@ func (c *comparison) compare(was, is *Node, at place) {
 	case is.Kind == Boxed && was.Kind != Nullable:
 		retyped(Widens | NeedsRewrite | NeedsAccept)
 		c.compare(was, is.Element(), at)
-	case is.Kind == Opaque && at.inJSON: // its author keeps the stored values readable
-		retyped(Reencodes)
+	case is.Kind == Opaque && at.inJSON: // only the rewrite can show that its unmarshaler reads the stored values
+		retyped(Reencodes | NeedsRewrite)
 	default:
 		retyped(scalarEffects(was.Shape, is.Shape, at.inJSON))
 	}

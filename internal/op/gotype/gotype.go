@@ -240,12 +240,19 @@ func jsonLeaf(t reflect.Type) *shape.Shape {
 	case k == mem.Time || k == mem.Decimal:
 	case protobytes.IsMessage(t):
 		return protostore.ShapeOf(t)
-	case has[json.Marshaler](t) || has[encoding.TextMarshaler](t) || t.Kind() == reflect.Interface:
+	case hasOwnJSON(t) || t.Kind() == reflect.Interface:
 		return opaqueJSON()
 	case k == mem.ByteArray: // it is a list of numbers
 		return nil
 	}
 	return scalarShape(t)
+}
+
+// hasOwnJSON reports whether t both writes and reads its JSON. Without an unmarshaler, its fields decide what is read.
+func hasOwnJSON(t reflect.Type) bool {
+	writes := has[json.Marshaler](t) || has[encoding.TextMarshaler](t)
+	reads := has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t)
+	return writes && reads
 }
 
 func jsonObject(t reflect.Type, outer enclosing) *shape.Shape {

@@ -124,7 +124,7 @@ func TestEdits(t *testing.T) {
 		"pointer to slice": {in[*[]ab]{&[]ab{{1, 2}}}, in[*[]ba]{&[]ba{{2, 1}}}, rewrite, nothing, nothing},
 		"no pointer":       {in[*int]{}, in[int]{}, function, function, function},
 		"slice":            {in[[1]int]{[1]int{4}}, in[[]int]{[]int{4}}, nothing, nothing, nothing},
-		"gains marshaler":  {in[string]{address.String()}, in[netip.Addr]{address}, function, function, nothing},
+		"gains marshaler":  {in[string]{address.String()}, in[netip.Addr]{address}, function, function, rewrite},
 		"loses marshaler":  {in[netip.Addr]{}, in[string]{}, function, function, function},
 	} {
 		t.Run(name, func(t *testing.T) {

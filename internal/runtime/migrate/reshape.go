@@ -75,7 +75,7 @@ func (r *reshaper) value(ctx context.Context, key, val []byte) ([]byte, error) {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok {
 		e = batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", err,
-			"the store is unchanged: undo the edit of the type, or rebuild the state")
+			"the store is unchanged: undo the edit of the type, convert its values with engine.Convert, or rebuild the state")
 	}
 	if !state.IsIndexKey(key) {
 		e.Err = fmt.Errorf("key %s: %w", value.KeyText(key), e.Err)

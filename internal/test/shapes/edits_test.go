@@ -88,16 +88,18 @@ func TestEditOfRenamedAndReturningStates(t *testing.T) {
 	expectText(t, s.refusal(totals[reworked]("sums")), "field wallet.Balance is removed")
 }
 
+type account[W any] struct{ Wallet W }
+
 // nested keeps a struct within a JSON column, and updates it for each record.
 func nested[W any](update func(*W)) program {
-	type account struct{ Wallet W }
+	fold := agg.Fold("a", func() (a account[W]) { return a }, func(a account[W], _ payment) account[W] {
+		update(&a.Wallet)
+		return a
+	})
 	return func(_ *service, in engine.Stream[payment]) []engine.Stream[string] {
-		rows := engine.AggregateAll(in, "accounts", agg.Fold("a", func() (a account) { return a }, func(a account, _ payment) account {
-			update(&a.Wallet)
-			return a
-		}))
-		text := func(r engine.Result[bool, account]) string { return fmt.Sprint(r.Value.Wallet) }
-		return []engine.Stream[string]{engine.Map(engine.Updates[account](rows), text)}
+		rows := engine.AggregateAll(in, "accounts", fold)
+		text := func(r engine.Result[bool, account[W]]) string { return fmt.Sprint(r.Value.Wallet) }
+		return []engine.Stream[string]{engine.Map(engine.Updates[account[W]](rows), text)}
 	}
 }
 
@@ -334,4 +336,13 @@ func TestEditOfDecodedTypeAndItsReaders(t *testing.T) {
 	expectText(t, fmt.Sprint(err), "field wallet.Mills is removed")
 	_, err = engine.NewReader[int64, reordered](h, "latest")
 	expectText(t, fmt.Sprint(err), "field cents now follows fee")
+}
+
+func TestRowsOfRefusesSwappedFields(t *testing.T) {
+	t.Parallel()
+	p := engine.New("payments")
+	in := engine.From(p, "in", source{}, codec.JSON[payment]())
+	engine.PartitionPersist(in, "own", func(*engine.Batch, []payment, *engine.KV[int64, reordered]) error { return nil })
+	engine.RowsOf[int64, original](p, "own")
+	expectText(t, fmt.Sprint(p.Validate()), "RowsOf own", "field fee now follows cents")
 }
