@@ -152,6 +152,7 @@ type combineTable[T, A any] struct {
 
 	logs        []undoLog[A] // by slot; empty unless A is mutable and Save is called
 	savedValues int          // the length of the saved slot's log
+	loggedBytes int          // of the values in all logs
 }
 
 type combined[A any] struct {
@@ -164,6 +165,7 @@ func (t *combineTable[T, A]) Reset() {
 	t.slots = t.slots[:0]
 	clear(t.logs)
 	t.logs = t.logs[:0]
+	t.loggedBytes = 0
 }
 
 func (t *combineTable[T, A]) New() int {

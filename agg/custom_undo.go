@@ -23,17 +23,38 @@ type loggedValue[A any] struct {
 	original *A
 }
 
-const minLogBytes = 64
+const (
+	minLogBytes = 64
+	// These estimate the memory apart from the encodings.
+	bytesPerLog, bytesPerLoggedValue = 32, 48
+)
+
+// UndoBytes implements aggport.Undoing.
+func (t *combineTable[T, A]) UndoBytes() int { return len(t.logs)*bytesPerLog + t.loggedBytes }
+
+func (t *combineTable[T, A]) appendLogged(log *undoLog[A], v loggedValue[A]) {
+	log.values = append(log.values, v)
+	t.loggedBytes += bytesPerLoggedValue + cap(v.encoded)
+}
+
+// truncateLog keeps the first n values of a log.
+func (t *combineTable[T, A]) truncateLog(log *undoLog[A], n int) {
+	for _, v := range log.values[n:] {
+		t.loggedBytes -= bytesPerLoggedValue + cap(v.encoded)
+	}
+	clear(log.values[n:])
+	log.values = log.values[:n]
+}
 
 // log appends a lifted value to the log of a slot.
 func (t *combineTable[T, A]) log(slot int, a A) {
 	log := &t.logs[slot]
 	encoded, err := t.c.row.Encode(nil, a)
 	if err != nil {
-		log.values = append(log.values, loggedValue[A]{original: new(a)})
+		t.appendLogged(log, loggedValue[A]{original: new(a)})
 		return
 	}
-	log.values = append(log.values, loggedValue[A]{encoded: encoded})
+	t.appendLogged(log, loggedValue[A]{encoded: encoded})
 	log.room -= len(encoded)
 }
 
@@ -60,8 +81,8 @@ func (t *combineTable[T, A]) takeCheckpoint(log *undoLog[A], a A) {
 		log.room = minLogBytes * len(log.values)
 		return
 	}
-	clear(log.values)
-	log.values = append(log.values[:0], loggedValue[A]{encoded: encoded})
+	t.truncateLog(log, 0)
+	t.appendLogged(log, loggedValue[A]{encoded: encoded})
 	log.room = minLogBytes + len(encoded)
 }
 
@@ -76,7 +97,7 @@ func (t *combineTable[T, A]) Restore(slot int) {
 		return
 	}
 	*s = combined[A]{}
-	log.values = log.values[:t.savedValues]
+	t.truncateLog(log, t.savedValues)
 	for _, v := range log.values {
 		t.add(s, t.decodeLogged(v))
 	}

@@ -1,6 +1,10 @@
 package agg
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/base/aggport"
+)
 
 // The function adds into its second argument, so each value changes once it has been added.
 func TestCombineRestoresValuesThatChangeLater(t *testing.T) {
@@ -40,5 +44,21 @@ func TestCombineRestoresValuesThatChangeLater(t *testing.T) {
 				t.Errorf("poison %d: the sum is %v, want %d; error %v", poison, got, 3*good, err)
 			}
 		}
+	}
+}
+
+func TestUndoLogIsBoundedAndReported(t *testing.T) {
+	const size = 1000
+	table := Combine("last", func(v []byte) []byte { return v }, func(_, b []byte) []byte { return b }).NewTable()
+	undoBytes := table.(aggport.Undoing).UndoBytes
+	slot := table.New()
+	for i := range 100 {
+		table.Save(slot)
+		if err := table.Add(slot, make([]byte, size)); err != nil || undoBytes() < size || undoBytes() > 5*size {
+			t.Fatalf("value %d: the log has %d bytes; error %v", i, undoBytes(), err)
+		}
+	}
+	if table.Reset(); undoBytes() != 0 {
+		t.Errorf("an empty table has %d bytes", undoBytes())
 	}
 }

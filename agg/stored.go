@@ -44,6 +44,23 @@ func (t *table[T, A]) StoredTypes() aggport.Types {
 	return typesOf(all)
 }
 
+func init() { aggport.KeptBy = keptBy }
+
+func keptBy(t reflect.Type) []aggport.Value {
+	if acc, ok := reflect.TypeAssert[accumulator](reflect.New(t)); ok {
+		if k, ok := acc.(keeper); ok {
+			return []aggport.Value{k.kept()}
+		}
+		return []aggport.Value{{}}
+	}
+	var values []aggport.Value
+	cells, _ := accumulatorsOf(t) // any other type has none
+	for _, c := range cells {
+		values = append(values, keptBy(t.FieldByIndex(c.index).Type)...)
+	}
+	return values
+}
+
 // typesOf describes accumulators that have no values yet.
 func typesOf(all []accumulator) aggport.Types {
 	values := make([]aggport.Value, len(all))

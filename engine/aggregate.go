@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -205,6 +206,9 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 	size := len(c.keys) + len(c.ends)*(perGroup+c.groupBytes) + c.added*c.valueBytes
 	if c.locator != nil {
 		size += c.locator.origins.Bytes()
+	}
+	if table, ok := c.table.(aggport.Undoing); ok {
+		size += table.UndoBytes()
 	}
 	if !c.canFlushEarly {
 		if err := c.account.Pin(size, &c.content); err != nil {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -108,6 +109,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		p.errorf("%s: %w", step, err)
 		return out
 	}
+	s.readAs(reflect.TypeFor[R]())
 	st.Emit |= kind
 	if kind != plan.EmitCloses {
 		st.NeedWholeRows()

@@ -62,6 +62,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		s.p.errorf("query of state %s: %w", st.name, err)
 		return derive[R](s)
 	}
+	st.readAs(reflect.TypeFor[V]())
 	if st.p == s.p {
 		st.exchange.Rows().NeedWholeRows()
 	}

@@ -71,3 +71,57 @@ func keyTypeOf[K comparable]() reflect.Type {
 	}
 	return reflect.TypeFor[K]()
 }
+
+// readAs registers a type in which a step reads the rows of an aggregate.
+func (s *stateRows) readAs(reader reflect.Type) {
+	stored := s.p.storedIn(s.name)
+	if stored == nil {
+		return
+	}
+	var columns []string
+	for _, c := range s.exchange.Rows().Schema.Values {
+		columns = append(columns, c.Name)
+	}
+	for i, read := range gotype.ReadColumns(reader, columns) {
+		for _, t := range stored.types {
+			for _, path := range t.unmatched(columns[i], read) {
+				s.noteUnmatched(t, plan.UnmatchedField{Reader: reader.String(), Path: path})
+			}
+		}
+	}
+}
+
+// noteUnmatched only warns, because a reader may have fields of its own. A start refuses one that used to be stored.
+func (s *stateRows) noteUnmatched(t *storedType, f plan.UnmatchedField) {
+	if slices.Contains(t.Unmatched, f) {
+		return
+	}
+	t.Unmatched = append(t.Unmatched, f)
+	s.p.warnings = append(s.p.warnings, plan.Warning{
+		Subject: "state " + s.name,
+		Text:    fmt.Sprintf("type %s reads the field %s, which the state does not have", f.Reader, f.Path),
+		Remedy:  `give it the name of a stored field, or tag it json:"-"`,
+	})
+}
+
+// unmatched returns the paths of the fields that the reader of a column has in place of some of t. read may be nil.
+func (t *storedType) unmatched(column string, read *shape.Shape) []string {
+	stored := t.Shape
+	switch i := slices.Index(t.Columns, column); {
+	case read == nil:
+		return nil
+	case t.Name == storedValue && i >= 0:
+		stored = &shape.Shape{Kind: shape.Struct, Fields: stored.Fields[i : i+1]}
+		read = &shape.Shape{Kind: shape.Struct, Fields: []shape.Field{{Name: column, Shape: *read}}}
+	case t.Aggregate != column:
+		return nil
+	case isList(read) && !isList(stored): // the result is a list of the arguments
+		read = &shape.Shape{Kind: shape.JSON, Elem: read.Elem.Elem}
+	}
+	if edit := shape.Compare(stored, read); len(edit.Removed) > 0 {
+		return edit.Added
+	}
+	return nil
+}
+
+func isList(s *shape.Shape) bool { return s.Kind == shape.JSON && s.Elem.Kind == shape.Slice }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -88,6 +89,7 @@ func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
 		s.p.errorf("FromState %s: %w", s.name, err)
 		return failed
 	}
+	s.readAs(reflect.TypeFor[R]())
 	return follow(&s.stateRows, func(row stateRow) (r Result[K, R], err error) {
 		r.Window = row.span
 		if r.Key, err = s.key.Decode(row.key); err != nil {

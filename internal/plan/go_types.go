@@ -47,7 +47,12 @@ type StoredType struct {
 	Fixed string `json:"-"`
 	// Compared says that equal values must keep equal bytes. It requires Fixed.
 	Compared bool `json:"-"`
+	// Unmatched lists the fields that other types in the pipeline try to read from it, in place of some of its own.
+	Unmatched []UnmatchedField `json:"-"`
 }
+
+// UnmatchedField is a nested field that the type of a reader has, and the stored type lacks.
+type UnmatchedField struct{ Reader, Path string }
 
 // Conversion describes a user's function that converts the values of one type in one state.
 type Conversion struct {

@@ -23,6 +23,13 @@ type Value struct {
 	Hashed bool         // the cell has only hashes of the values
 }
 
+// KeptBy returns the arguments of an accumulator or of a struct of accumulators, and nil for any other type. Package
+// agg sets it.
+var KeptBy func(reflect.Type) []Value
+
+// Undoing is implemented by a table that needs memory to undo a failed call.
+type Undoing interface{ UndoBytes() int }
+
 // Edit says how cells are rewritten. Each function returns the new encoding of a value.
 type Edit struct {
 	Result, Input func([]byte) ([]byte, error)

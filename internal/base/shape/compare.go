@@ -39,6 +39,8 @@ type Edit struct {
 	Effects Effect
 	// Changes describes each change with the path of its field. It is empty if the shapes are the same.
 	Changes []string
+	// Added and Removed have the paths of fields, including those of Protobuf messages.
+	Added, Removed []string
 	// Kept is the shape to record if the stored values are not rewritten: the new one, with the removed names.
 	Kept *Shape
 }
@@ -68,6 +70,8 @@ func Compare(was, is *Shape) *Edit {
 	c.compare(Root(was), Root(c.Kept), place{})
 	if c.Has(Adds) && c.Has(Removes) { // a field may have been renamed, or moved to another struct
 		c.Effects |= NeedsFunction
+	} else if len(c.Added) > 0 && len(c.Removed) > 0 { // the same, to or from a Protobuf message
+		c.Effects |= NeedsAccept
 	}
 	return &c.Edit
 }
@@ -178,7 +182,7 @@ func (c *comparison) compareFields(was, is *Node, at place) {
 		if slices.Contains(origins, -1) {
 			effects |= Misreads
 		}
-		c.note(effects, "%s is removed", at.within("."+f.Name))
+		c.noteRemoved(effects, at.within("."+f.Name))
 	}
 	last := -1 // the highest origin so far
 	for i, origin := range origins {
@@ -197,7 +201,13 @@ func (c *comparison) compareFields(was, is *Node, at place) {
 	}
 }
 
+func (c *comparison) noteRemoved(effects Effect, field place) {
+	c.Removed = append(c.Removed, field.path)
+	c.note(effects, "%s is removed", field)
+}
+
 func (c *comparison) noteAdded(was *Shape, name string, field place) {
+	c.Added = append(c.Added, field.path)
 	sameName := func(other string) bool { return strings.EqualFold(other, name) }
 	switch {
 	case !field.inJSON:

@@ -62,16 +62,12 @@ func (c *messageComparison) message(from, to int, at place) {
 	c.visited[[2]int{from, to}] = true
 	was := c.was[from-1]
 	is := slices.DeleteFunc(slices.Clone(c.is[to-1]), func(f MessageField) bool { return f.Removed })
-	adds := slices.ContainsFunc(is, func(f MessageField) bool { return was.numbered(f.Number) == nil })
 	for _, f := range was {
-		switch field := at.within("." + f.Name); {
-		case is.numbered(f.Number) != nil:
+		if is.numbered(f.Number) != nil {
 			continue
-		case f.Removed:
-		case adds: // it may have been renamed and renumbered
-			c.note(Reencodes|NeedsAccept, "%s is removed", field)
-		default:
-			c.note(Reencodes, "%s is removed", field)
+		}
+		if !f.Removed {
+			c.noteRemoved(Reencodes, at.within("."+f.Name))
 		}
 		if c.is[to-1].numbered(f.Number) == nil {
 			removed := MessageField{Number: f.Number, Name: f.Name, Type: f.Type, Removed: true}
@@ -93,6 +89,7 @@ func (c *messageComparison) field(was, is Message, f *MessageField, at place) {
 		c.note(breaks, "%s had the number %d and has %d", at, was[named].Number, f.Number)
 		return
 	case old == nil:
+		c.Added = append(c.Added, at.path)
 		c.note(Reencodes, "%s is added", at)
 		return
 	case old.Removed:

@@ -24,6 +24,10 @@ func TestEditsOfASchema(t *testing.T) {
 		{"int32 a = 1; oneof o { int32 b = 2; int32 c = 3; }", "c is added", 0},
 		{"int32 a = 1; int32 c = 2;", "c takes the place of b", shape.NeedsAccept},
 		{"int32 a = 1; int32 c = 3;", "b is removed", shape.NeedsAccept},
+		{
+			"int32 a = 1; O o = 3; message O {} | O o = 3; message O { int32 a = 1; }",
+			"o.a is added", shape.NeedsAccept,
+		},
 		{"int32 a = 2; int32 b = 1;", "a had the number 1 and has 2", shape.NeedsFunction},
 		{"sint32 a = 1; int32 b = 2;", "a was int32 and is sint32", shape.NeedsFunction},
 		{"repeated int32 a = 1; int32 b = 2;", "is repeated int32", shape.NeedsFunction},

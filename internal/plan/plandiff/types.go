@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -155,6 +156,9 @@ func (r *resolver) reshape() error {
 	r.out.Types.States = maps.Clone(r.was.Types.States)
 	for _, s := range r.is.States {
 		name := s.Schema.Name
+		if err := r.checkReaders(name); err != nil {
+			return err
+		}
 		delete(r.out.Types.States, name)
 		if types := r.is.Types.States[name]; types != nil {
 			r.out.Types.States[name] = slices.Clone(types)
@@ -169,6 +173,20 @@ func (r *resolver) reshape() error {
 		errs = append(errs, r.checkConversion(i))
 	}
 	return errors.Join(errs...)
+}
+
+// checkReaders refuses an edit that renames a field of a state, but not in a type that reads the state.
+func (r *resolver) checkReaders(name string) error {
+	for _, e := range typeEdits(&r.was, &r.is, name) {
+		for _, f := range e.Is.Unmatched {
+			if slices.ContainsFunc(e.Removed, func(path string) bool { return strings.EqualFold(path, f.Path) }) {
+				err := fmt.Errorf("state %s: in its %s, field %s is removed, but type %s still reads it",
+					name, e.Is.Name, f.Path, f.Reader)
+				return batch.NewError(batch.Permanent, batch.CodePlanChanged, "", err, "make the same edit in that type")
+			}
+		}
+	}
+	return nil
 }
 
 func (r *resolver) reshapeState(name string) {
