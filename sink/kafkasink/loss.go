@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // An unclean leader election can remove records that the brokers have acknowledged. The sink's progress is in another
@@ -260,5 +260,6 @@ func (c *Config) lossError(losses []string, last batch.Txid) error {
 	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "checking the output",
 		fmt.Errorf("the brokers have lost acknowledged output of batches up to txid %d, as in an unclean leader election: %s",
 			last, strings.Join(losses, "; ")),
-		phrase.Of("to continue without the lost records, %s; to write all output again, %s", accept, remedy.StartOver))
+		phrase.Of("to continue without the lost records, %s; to write all output again, %s, "+
+			"or give the pipeline a new name if it runs as a cluster", accept, cmdline.StartOver))
 }
