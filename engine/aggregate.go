@@ -506,7 +506,8 @@ func (t *stageTask[K, R]) Row(key, delta []byte) error {
 	var v Total[K, R]
 	var err error
 	if t.custom != nil {
-		if t.cells = t.custom.of(&t.rc, key, delta); t.cells == nil {
+		t.cells = t.custom.of(&t.rc, key, delta)
+		if t.cells == nil {
 			return t.rc.err
 		}
 	} else if t.cells, err = t.total(t.cells[:0], nil, delta); err != nil {

@@ -54,8 +54,11 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 			var err error
 			if total == nil {
 				cells, err = a.Update(cells[:0], nil, delta)
-			} else if cells = total.of(rc, nil, delta); cells == nil {
-				return
+			} else {
+				cells = total.of(rc, nil, delta)
+				if cells == nil {
+					return
+				}
 			}
 			if err == nil {
 				err = dec(cells, &r)

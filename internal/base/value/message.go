@@ -19,7 +19,8 @@ func isMessage(t reflect.Type) bool {
 
 // appendMessage appends an addressable message, or the message that a pointer refers to. A nil pointer is null.
 func appendMessage(dst []byte, v reflect.Value) ([]byte, error) {
-	if v = reflect.Indirect(v); !v.IsValid() {
+	v = reflect.Indirect(v)
+	if !v.IsValid() {
 		return append(dst, binNull), nil
 	}
 	b, err := protobytes.Marshal(v.Addr().Interface())

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -257,8 +258,8 @@ func (r *resolver) checkConversion(i int) error {
 		reasons = []string{"the store has not recorded such a type for it; after an upgrade of tridentd, " +
 			"run the program once with the previous types"}
 	}
-	return fmt.Errorf("the function that returns %s cannot convert state %s: %s",
-		c.GoName, c.State, strings.Join(reasons, "; "))
+	return phrase.Errorf("the function that returns %s cannot convert %s: %s",
+		c.GoName, phrase.State(c.State), strings.Join(reasons, "; "))
 }
 
 // isConverted reports whether a user's function settles a difference.

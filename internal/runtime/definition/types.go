@@ -25,7 +25,8 @@ func ShapesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) 
 		return nil, err
 	}
 	first, known, err := db.PlanWith(ctx, plain.Sum())
-	switch hashesTypes = hashesTypes || known && !hasTypesOf(first.Definition, p); {
+	hashesTypes = hashesTypes || known && !hasTypesOf(first.Definition, p)
+	switch {
 	case err != nil || hashesTypes == p.HashesTypes:
 		return p, err
 	case hashesTypes:

@@ -37,7 +37,8 @@ func (s *Supervisor) continueAfterLapses(ctx context.Context, lock txstate.Lock,
 			return err
 		}
 		lease = next
-		if ok, err = s.awaitStore(ctx, lease); ok {
+		ok, err = s.awaitStore(ctx, lease)
+		if ok {
 			err = s.runTerm(ctx, lease)
 		}
 		s.health.setClosing(err)

@@ -49,7 +49,8 @@ var (
 		return a
 	})
 	overdraft = agg.Fold("v", open, func(a account, e event) account {
-		if a = book(a, e); a.Balance < 0 {
+		a = book(a, e)
+		if a.Balance < 0 {
 			panic("overdrawn")
 		}
 		return a
@@ -123,7 +124,8 @@ func TestASkippedValueLeavesNoTrace(t *testing.T) {
 			t.Run(name+"/"+function, func(t *testing.T) {
 				for _, seed := range testenv.Seeds(t, 1) {
 					leavesNoTrace(t, randomEvents(seed), a != overdraft, func(s stream) {
-						if st := operator(s, a); a == fold { // the others test a state without a next stage
+						st := operator(s, a)
+						if a == fold { // the others test a state without a next stage
 							keep(engine.Updates[account](st))
 							keepAs(engine.Changes(engine.FromState[account](st), "c"), "changes")
 						}
