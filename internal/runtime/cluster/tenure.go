@@ -347,12 +347,14 @@ func (t *tenure) encodeFailure(failure error) []byte {
 // dataLost is the error for a ledger and a slot's journal that do not match.
 func dataLost(cause error) error {
 	topic := "the slots' topic"
+	repair := "; but first see docs/guide/outages.md, because the workers' data directories may repair the topic"
 	if errors.Is(cause, protocol.ErrLedgerBehind) {
 		topic = "the journal's topic"
+		repair = ""
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "cluster",
 		fmt.Errorf("%w; %s was deleted or has lost writes", cause, topic),
 		phrase.Of("stop all workers and %s, with %s if the ledger is intact; without a savepoint, delete the pipeline's "+
-			"internal topics and data directories, and start over with %s",
-			cmdline.RestoreSavepoint.With(cmdline.Replace).Run(), cmdline.ToTxid, cmdline.Fresh))
+			"internal topics and data directories, and start over with %s%s",
+			cmdline.RestoreSavepoint.With(cmdline.Replace).Run(), cmdline.ToTxid, cmdline.Fresh, repair))
 }

@@ -39,6 +39,8 @@ type restore struct {
 	files   *spill.Pool // nil until a batch has several parts
 	partial *assembly   // the batch whose parts are being read, or nil
 
+	repairs bool // the user has chosen the database to replace the journal's content
+
 	done, total int64
 }
 
@@ -52,12 +54,18 @@ func (r *restore) run(ctx context.Context, v txstate.JournalView) (err error) {
 		r.warn("a slot's local database is damaged, and is rebuilt", err)
 	case err != nil:
 		return err
+	case r.aheadOf(head) && r.hasSeedFile():
+		r.repairs = true
+		return nil
 	case head.Empty():
 		r.at = position{}
 		return nil
 	case r.at.generation != 0 && r.at.mark.Journal == head.End.Journal && r.at.mark.Offset >= head.Image:
 		r.total = head.End.Offset - r.at.mark.Offset
 		if err = r.replay(ctx, v); batch.CodeOf(err) != batch.CodeStoreDamaged {
+			return err
+		}
+		if err := r.checkReplaceable(v, err); err != nil {
 			return err
 		}
 		r.warn("a slot's journal does not continue its local database, which is rebuilt", err)

@@ -110,8 +110,10 @@ func discard(replaced []protocol.Prepared[prepared]) {
 }
 
 // Open brings the local database up to the last txid that the journal knows to be committed. It rebuilds a database
-// that is missing, corrupt, or not continued by the journal. If the journal is empty, the rows are left alone until
-// Seed.
+// that is missing, corrupt or outdated. If the journal is empty, the rows are left alone until Seed.
+//
+// If the journal has lost batches that the database holds, Open keeps the database and fails. With a SEED file in the
+// database's directory, it repairs the journal instead.
 func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 	if err := cfg.Journal.Fence(ctx); err != nil {
 		return nil, Restored{}, err
@@ -128,13 +130,19 @@ func Open(ctx context.Context, cfg Config) (*Share, Restored, error) {
 		s.imageBytes = head.ImageBytes
 		return r.run(ctx, v)
 	})
+	s.db.Store(r.db)
+	if err == nil && r.repairs {
+		err = s.repairJournal(ctx, r.at)
+	}
+	if err == nil {
+		err = r.removeSeedFile()
+	}
 	if err == nil {
 		err = s.history.add(r.db, r.at.generation, time.Now())
 	}
 	if err != nil {
 		return nil, Restored{}, errors.Join(err, r.close())
 	}
-	s.db.Store(r.db)
 	s.applied = r.at
 	s.pending = r.pending
 	s.files = r.files
