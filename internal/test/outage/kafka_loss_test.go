@@ -51,6 +51,11 @@ func (k *kafkaCell) loseWrites(topics map[string]string) {
 			}
 			return err
 		})
+		for _, process := range p.processes {
+			if strings.Contains(process.output(), "local database, which is rebuilt") {
+				k.t.Errorf("%s has replaced a local database with what is left of its journal", p.name)
+			}
+		}
 	}
 	k.server.Kill(k.t)
 }
@@ -114,8 +119,10 @@ func (p *kafkaPipeline) lossReport(topic string) (string, error) {
 			continue
 		}
 		for line := range strings.Lines(candidate.output()) {
-			truncated := strings.Contains(line, topic) && strings.Contains(line, "truncated")
-			// A worker that claims a slot after the election finds the loss by comparing the slot with the ledger.
+			// If new input has already replaced the lost records, a batch that reads them again finds other ones.
+			truncated := strings.Contains(line, topic) &&
+				(strings.Contains(line, "truncated") || strings.Contains(line, "cannot be re-read"))
+			// A worker without a newer copy of a slot finds the loss by comparing the slot with the ledger.
 			behindLedger := topic == kafkaSlots && strings.Contains(line, "the slots' topic was deleted or has lost writes")
 			if !candidate.cmd.ProcessState.Success() && (truncated || behindLedger) {
 				return line, nil

@@ -52,8 +52,11 @@ type kafkaCell struct {
 }
 
 func newKafkaCell(t *testing.T) *kafkaCell {
-	// With these settings, the coordinators of each kind are spread evenly over the brokers.
 	server := testenv.OwnKafka(t, testenv.Brokers(kafkaBrokers),
+		// A coordinator that has sent a commit marker to a paused broker waits this long, 30 s by default. Meanwhile no
+		// client can use that transactional ID, which a probe with another ID does not notice.
+		testenv.Set("request.timeout.ms", "10000"),
+		// With these settings, the coordinators of each kind are spread evenly over the brokers.
 		testenv.Set("offsets.topic.num.partitions", fmt.Sprint(kafkaBrokers)),
 		testenv.Set("transaction.state.log.num.partitions", fmt.Sprint(kafkaBrokers)))
 	k := &kafkaCell{t: t, server: server, working: server.Brokers()}
@@ -85,11 +88,12 @@ func (k *kafkaCell) outage(node int, fail, repair func(testing.TB, ...int)) {
 	}
 	k.t.Log("the leader and the master have crashed too")
 	expiry := time.Now().Add(kafkajournal.DefaultLease)
+	commits := k.newClientsCommit()
 	requireRecovery(k.t, func(ctx context.Context) error {
 		if time.Now().Before(expiry) {
 			return errors.New("no client can take the lock before the lease has expired")
 		}
-		return k.newClientCommits(ctx)
+		return commits(ctx)
 	}, k.uses())
 	repair(k.t, node)
 	k.awaitReturn()
@@ -125,14 +129,20 @@ func (k *kafkaCell) avoid(node int) {
 }
 
 func (k *kafkaCell) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	refusal := &net.OpError{Op: "dial", Net: network, Err: errors.New("the test avoids this broker")}
 	if addr == k.avoided.Load() {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: errors.New("the test avoids this broker")}
+		return nil, refusal
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-	if err == nil {
-		k.conns.Store(conn, addr)
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	k.conns.Store(conn, addr)
+	if addr == k.avoided.Load() { // avoid was called during the dial, and may have missed this connection
+		conn.Close()
+		return nil, refusal
+	}
+	return conn, nil
 }
 
 // awaitReturn waits until the avoided broker has its roles again.
@@ -144,7 +154,7 @@ func (k *kafkaCell) awaitReturn() {
 func (k *kafkaCell) requireRecovery(event string) {
 	k.t.Helper()
 	k.t.Log(event)
-	requireRecovery(k.t, k.newClientCommits, k.uses())
+	requireRecovery(k.t, k.newClientsCommit(), k.uses())
 }
 
 // uses returns checks that succeed once input has been processed that is not written yet.
@@ -194,8 +204,38 @@ func (k *kafkaCell) withClient(ctx context.Context, f func(*kgo.Client) error, o
 	return f(client)
 }
 
+// newClientsCommit returns a check that a new client has committed through each transaction coordinator. The pipelines
+// need all of them, and one that has just moved is ready later than the others.
+func (k *kafkaCell) newClientsCommit() check {
+	failures := slices.Repeat([]error{errors.New("not tried yet")}, kafkaBrokers)
+	return func(ctx context.Context) error {
+		prefix := testenv.Unique("probe")
+		var probes sync.WaitGroup
+		for i, failure := range failures {
+			if failure != nil {
+				probes.Go(func() { failures[i] = k.newClientCommits(ctx, kafkaTransactionalID(prefix, i)) })
+			}
+		}
+		probes.Wait()
+		return errors.Join(failures...)
+	}
+}
+
+// kafkaTransactionalID returns an ID that Kafka assigns to a given partition of __transaction_state.
+func kafkaTransactionalID(prefix string, partition int) string {
+	for id := prefix; ; id += "x" {
+		var hash int32 // Java's String.hashCode
+		for _, c := range id {
+			hash = 31*hash + c
+		}
+		if hash >= 0 && int(hash)%kafkaBrokers == partition {
+			return id
+		}
+	}
+}
+
 // newClientCommits checks that a new client can commit a transaction with a record in each partition.
-func (k *kafkaCell) newClientCommits(ctx context.Context) error {
+func (k *kafkaCell) newClientCommits(ctx context.Context, id string) error {
 	return k.withClient(ctx, func(client *kgo.Client) error {
 		if err := client.BeginTransaction(); err != nil {
 			return err
@@ -208,7 +248,7 @@ func (k *kafkaCell) newClientCommits(ctx context.Context) error {
 			return err
 		}
 		return client.EndTransaction(ctx, kgo.TryCommit)
-	}, kgo.TransactionalID(testenv.Unique("probe")))
+	}, kgo.TransactionalID(id))
 }
 
 // rebalanced checks that all replicas are in sync and that the preferred ones lead. It requests that election, which
