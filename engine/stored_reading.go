@@ -20,8 +20,8 @@ func checkReader(stored plan.StoredTypes, schema *state.Schema, key, row reflect
 		}
 	}
 	have, err := gotype.Of(row, gotype.Row)
-	if err != nil { // it has accumulators, which agg.Decoder compares with the columns
-		return nil //nolint:nilerr // see above
+	if err != nil {
+		return checkAccumulators(stored, schema, row)
 	}
 	if whole := stored.Named(storedValue); whole != nil && schema.Kind == "rows" {
 		return checkShape(row, whole.Shape, have.Shape)
@@ -37,6 +37,27 @@ func checkReader(stored plan.StoredTypes, schema *state.Schema, key, row reflect
 		}
 	}
 	return checkShape(row, want, have.Shape)
+}
+
+// checkAccumulators checks the values that a reader's accumulators keep. agg.Decoder checks the accumulators themselves.
+func checkAccumulators(stored plan.StoredTypes, schema *state.Schema, row reflect.Type) error {
+	columns := valueNames(schema)
+	for i, read := range gotype.ReadColumns(row, columns) {
+		for _, t := range stored {
+			if paths := unmatchedFields(&t, columns[i], read); len(paths) > 0 {
+				return fmt.Errorf("type %s reads the field %s, which the state does not have", row, paths[0])
+			}
+		}
+	}
+	return nil
+}
+
+func valueNames(schema *state.Schema) []string {
+	names := make([]string, len(schema.Values))
+	for i, c := range schema.Values {
+		names[i] = c.Name
+	}
+	return names
 }
 
 // columnShape returns the stored shape of the column of an aggregate that a field reads, or nil if it has none.
@@ -78,13 +99,10 @@ func (s *stateRows) readAs(reader reflect.Type) {
 	if stored == nil {
 		return
 	}
-	var columns []string
-	for _, c := range s.exchange.Rows().Schema.Values {
-		columns = append(columns, c.Name)
-	}
+	columns := valueNames(&s.exchange.Rows().Schema)
 	for i, read := range gotype.ReadColumns(reader, columns) {
 		for _, t := range stored.types {
-			for _, path := range t.unmatched(columns[i], read) {
+			for _, path := range unmatchedFields(&t.StoredType, columns[i], read) {
 				s.noteUnmatched(t, plan.UnmatchedField{Reader: reader.String(), Path: path})
 			}
 		}
@@ -104,8 +122,8 @@ func (s *stateRows) noteUnmatched(t *storedType, f plan.UnmatchedField) {
 	})
 }
 
-// unmatched returns the paths of the fields that the reader of a column has in place of some of t. read may be nil.
-func (t *storedType) unmatched(column string, read *shape.Shape) []string {
+// unmatchedFields returns the paths of the fields that a column's reader has in place of some of t. read may be nil.
+func unmatchedFields(t *plan.StoredType, column string, read *shape.Shape) []string {
 	stored := t.Shape
 	switch i := slices.Index(t.Columns, column); {
 	case read == nil:

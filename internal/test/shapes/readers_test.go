@@ -1,6 +1,7 @@
 package shapes
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/tridentd/tridentd/agg"
@@ -48,6 +49,25 @@ func TestRenameMustReachTheReadingSteps(t *testing.T) {
 			expectText(t, s.refusal(readBy[after](read), rebuild), "Balance is removed, but type", "make the same edit")
 		})
 	}
+}
+
+func TestReaderOfAccumulatorsMustHaveTheStoredNames(t *testing.T) {
+	t.Parallel()
+	type (
+		stored  struct{ Cents, Unread int }
+		part    struct{ Cents int }
+		renamed struct{ Balance, Unread int }
+	)
+	s := newService(t, 4)
+	build := readBy[stored](func(in engine.Stream[payment], _, _ *engine.State[bool]) engine.Stream[string] {
+		return anyText(in)
+	})
+	h := start(t, s.pipeline(build), engine.Options{DataDir: s.dir})
+	if _, err := engine.NewReader[bool, struct{ All agg.Collect[part] }](h, "listed"); err != nil {
+		t.Error(err)
+	}
+	_, err := engine.NewReader[bool, struct{ All agg.Collect[renamed] }](h, "listed")
+	expectText(t, fmt.Sprint(err), "Balance, which the state does not have")
 }
 
 func anyText[T any](s engine.Stream[T]) engine.Stream[string] {
