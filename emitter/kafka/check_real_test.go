@@ -50,7 +50,8 @@ func TestRealCheckBrokerDown(t *testing.T) {
 	k, c := ownCluster(t, testenv.Brokers(3))
 	admin := kadm.NewClient(c.cl)
 	for topic, replicas := range map[string]int16{"safe": 3, "solo": 1} {
-		if _, err := admin.CreateTopic(c.ctx(), 3, replicas, map[string]*string{"min.insync.replicas": new("1")}, topic); err != nil {
+		inSync := map[string]string{"safe": "2", "solo": "1"}[topic]
+		if _, err := admin.CreateTopic(c.ctx(), 3, replicas, map[string]*string{"min.insync.replicas": &inSync}, topic); err != nil {
 			t.Fatal(err)
 		}
 	}

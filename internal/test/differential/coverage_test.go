@@ -25,6 +25,7 @@ var elsewhere = map[string]string{
 	"Remove":           "", // package yaml has TestLatestInGoRemovesRows
 	"engine.Capture":   "", // package yaml compares it with a simulated database
 	"engine.Replicate": "", // package daemon has TestPostgresInGo
+	"Version":          "", // package deployments starts pipelines with new versions
 }
 
 // streamTypes are the types that make a function an operator, or a setting of one, if it takes or returns them.

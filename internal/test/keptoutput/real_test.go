@@ -363,7 +363,7 @@ func TestNoTombstoneForAKeyOfAnotherProducer(t *testing.T) {
 	s := newSite(t, service{})
 	l := newLocal(t, func(_ *local, keys engine.Stream[string]) {
 		topic := kafka.JSON(kafka.New(s.Brokers...), s.Totals, func(r row) string { return r.K })
-		engine.UpsertTo(counted(keys, "counts"), "topic", topic)
+		engine.UpsertTo(counted(keys, "counts"), "shared", topic) // the name must differ between tests that share the broker
 	})
 	l.diverge("a", "ghost taken", "b")
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers...))
