@@ -1,0 +1,87 @@
+package storesink
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// codec converts values to records and back, because the engine digests, spills and transfers output as records. The
+// ledger has digests of these bytes, so they must not change.
+type codec[T any] struct {
+	wire *value.Wire[T] // not used for strings and records
+	err  error          // why T cannot be encoded
+}
+
+func codecOf[T any]() codec[T] {
+	wire, err := value.WireOf[T]()
+	if err != nil {
+		cause := fmt.Errorf("the store cannot receive values of type %s: %w", reflect.TypeFor[T](), err)
+		return codec[T]{err: batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", cause, "")}
+	}
+	return codec[T]{wire: wire}
+}
+
+func (c codec[T]) encode(v T, r *sink.Record) (err error) {
+	if c.err != nil {
+		return c.err
+	}
+	switch from := any(&v).(type) {
+	case *sink.Record:
+		*r = *from
+	case *string:
+		r.Value = []byte(*from)
+	default:
+		r.Value, err = c.wire.Append(nil, &v)
+	}
+	return err
+}
+
+// decode reads a record into a zero value.
+func (c codec[T]) decode(r sink.Record, v *T) error {
+	switch into := any(v).(type) {
+	case *sink.Record:
+		*into = r
+	case *string:
+		if r.Value == nil {
+			return errors.New("it is null, or deletes a row")
+		}
+		*into = string(r.Value)
+	default:
+		_, err := c.wire.DecodeInto(r.Value, v)
+		return err
+	}
+	return nil
+}
+
+// values iterates over the values of an output. It ends after an error.
+func (c codec[T]) values(out *sink.Output) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var v, zero T
+		for partition, r := range out.All() {
+			record := *r
+			if record.Timestamp == sink.NoTimestamp {
+				record.Timestamp = out.Time.UnixMilli()
+			}
+			v = zero
+			if err := c.decode(record, &v); err != nil {
+				cause := fmt.Errorf("the record is not a valid %s: %w", reflect.TypeFor[T](), err)
+				const advice = "in a pipeline file, use a store of sink.Record; in Go, correct the type's marshalers"
+				failure := batch.NewError(batch.Permanent, batch.CodeBadRecord, "prepare", cause, advice)
+				yield(zero, failure.At(partition, r.Offset))
+				return
+			}
+			if !yield(v, nil) {
+				return
+			}
+		}
+		if err := out.Err(); err != nil {
+			yield(zero, err)
+		}
+	}
+}
