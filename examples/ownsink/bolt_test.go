@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,20 +20,13 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/sink/storesink/storetest"
 )
 
 // held is a file as the conformance suite takes it.
 type held struct{ *File }
 
-func (h held) Open() (sink.Sink, error) { return h.To().Open("p", "out", emitter.Env{}) }
-
-func (h held) Records(context.Context) (recs []sink.Record, err error) {
-	all, err := h.Entries()
-	for _, e := range all {
-		recs = append(recs, sink.Record{Value: []byte(e)})
-	}
-	return recs, err
-}
+func (h held) Values(context.Context) ([]string, error) { return h.Entries() }
 
 // rows is a file as the suite of tables takes it.
 type rows struct{ *File }
@@ -66,7 +60,7 @@ func newFile(t *testing.T) *File {
 }
 
 func TestConformance(t *testing.T) {
-	sinktest.Run(t, func(t *testing.T) sinktest.Target { return held{newFile(t)} }, sinktest.ValuesOnly())
+	storetest.Run(t, func(t *testing.T) storetest.Store[string] { return held{newFile(t)} }, strconv.Itoa)
 }
 
 func TestConformanceOfTables(t *testing.T) {
@@ -86,7 +80,7 @@ func TestErrorsAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, kind := range map[string]batch.Kind{busy: batch.Transient, text: batch.Permanent} {
-		k, err := held{&File{Path: path}}.Open()
+		k, err := (&File{Path: path}).To().Open("p", "out", emitter.Env{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 // Command ownsink writes to a destination that tridentd has no connector for: a file of bbolt, an embedded key-value
-// store. It implements a custom sink (bolt.go) and a custom external state store (table.go), and tests both with the
-// conformance suites (bolt_test.go). It has all of tridentd's commands; run it in this directory:
+// store. With package storesink, it makes a sink of two methods (bolt.go) and an external state store of four
+// (table.go). bolt_test.go runs the conformance suites. It has all of tridentd's commands; run it in this directory:
 //
 //	go run . run --until caught-up
 //	go run . entries

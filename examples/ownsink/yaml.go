@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/storesink"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -20,14 +21,14 @@ func init() {
 		Name: "bolt", Doc: "Appends each row to a bbolt file, as JSON.", Settings: settings,
 		New: func(c connector.Config) (connector.Sink, error) {
 			path, err := pathOf(c)
-			return declaredLines{path: path}, err
+			return declaredLines{Target: new(File).To(), path: path}, err
 		},
 	})
 	connector.States.Register(connector.Entry[connector.State]{
 		Name: "bolt", Doc: "Keeps a copy of the state's rows in a bbolt file.", Settings: settings,
 		New: func(c connector.Config) (connector.State, error) {
 			path, err := pathOf(c)
-			return declaredStates{path: path}, err
+			return declaredStates{State: new(File).States(), path: path}, err
 		},
 	})
 }
@@ -51,9 +52,9 @@ func fileAt(dir, path string) *File {
 	return f.(*File)
 }
 
-// declaredLines is Lines with a path that Open resolves against the directory of the pipeline file.
+// declaredLines is File.To with a path that Open resolves against the directory of the pipeline file.
 type declaredLines struct {
-	Lines
+	storesink.Target[string]
 	path string
 }
 
@@ -61,9 +62,9 @@ func (d declaredLines) Open(pipeline, name string, env emitter.Env) (sink.Sink, 
 	return fileAt(env.Dir, d.path).To().Open(pipeline, name, env)
 }
 
-// declaredStates is the same for States.
+// declaredStates is the same for File.States.
 type declaredStates struct {
-	States
+	storesink.State
 	path string
 }
 
