@@ -1,13 +1,17 @@
 package storesink
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
 	"reflect"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -15,16 +19,36 @@ import (
 // ledger has digests of these bytes, so they must not change.
 type codec[T any] struct {
 	wire *value.Wire[T] // not used for strings and records
-	err  error          // why T cannot be encoded
+	// shape is a digest of T's fields, or "" for strings and records. Fields are encoded by position, so a program with
+	// another shape would swap them. In the plan text, it keeps such programs from sharing a batch.
+	shape string
+	err   error // why T cannot be encoded
 }
 
 func codecOf[T any]() codec[T] {
-	wire, err := value.WireOf[T]()
+	switch any(new(T)).(type) {
+	case *sink.Record, *string:
+		return codec[T]{}
+	}
+	c, err := wireCodecOf[T]()
 	if err != nil {
 		cause := fmt.Errorf("the store cannot receive values of type %s: %w", reflect.TypeFor[T](), err)
 		return codec[T]{err: batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", cause, "")}
 	}
-	return codec[T]{wire: wire}
+	return c
+}
+
+func wireCodecOf[T any]() (codec[T], error) {
+	wire, err := value.WireOf[T]()
+	if err != nil {
+		return codec[T]{}, err
+	}
+	described, err := gotype.Of(reflect.TypeFor[T](), gotype.Wire)
+	if err != nil {
+		return codec[T]{}, err
+	}
+	shape, err := json.Marshal(described.Shape)
+	return codec[T]{wire: wire, shape: fmt.Sprintf("%016x", xxhash.Sum64(shape))}, err
 }
 
 func (c codec[T]) encode(v T, r *sink.Record) (err error) {

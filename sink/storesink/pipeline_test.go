@@ -75,14 +75,6 @@ func (j *job) command(args ...string) {
 	}
 }
 
-// afterClaim replaces the write of the next run's first batch.
-func (j *job) afterClaim(write func(storesink.Batch[result]) error) {
-	j.store.once(func(b storesink.Batch[result]) error {
-		j.store.once(write)
-		return j.store.apply(b)
-	})
-}
-
 func TestPipelineWithCrashesAndLostMessages(t *testing.T) {
 	j := newJob(t)
 	want := j.extend(60)
@@ -122,7 +114,7 @@ func TestSecondLeaderFencesTheFirst(t *testing.T) {
 	check(t, os.CopyFS(second.data, os.DirFS(first.data)))
 
 	want := first.extend(8)
-	first.afterClaim(func(b storesink.Batch[result]) error {
+	first.store.afterClaim(func(b storesink.Batch[result]) error {
 		if err := second.run(); err != nil {
 			t.Error(err)
 		}
@@ -149,7 +141,7 @@ func TestStartingOver(t *testing.T) {
 func TestKeepOutput(t *testing.T) {
 	j := newJob(t)
 	delivered := j.extend(2)
-	j.afterClaim(func(b storesink.Batch[result]) error { return errors.Join(j.store.apply(b), errCrash) })
+	j.store.afterClaim(func(b storesink.Batch[result]) error { return errors.Join(j.store.apply(b), errCrash) })
 	stopsWith(t, j.run(), batch.CodeInternal, "crash")
 
 	j.fee = 5
@@ -160,6 +152,19 @@ func TestKeepOutput(t *testing.T) {
 	check(t, j.run())
 	holds(t, j.store, slices.Concat(delivered, later)...)
 	j.command("replay", "--verify")
+}
+
+func TestRefusedBatchCanBeAbandoned(t *testing.T) {
+	j := newJob(t)
+	j.extend(4)
+	j.store.afterClaim(func(storesink.Batch[result]) error {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New("the fee is too low"), "")
+	})
+	stopsWith(t, j.run(), batch.CodeBadRecord, "Abandon")
+	j.command("abandon")
+	j.fee = 5
+	check(t, j.run())
+	holds(t, j.store, j.extend(4)...)
 }
 
 func TestUpdatingStream(t *testing.T) {
@@ -203,7 +208,7 @@ func TestBatchLargerThanTheMemoryLimit(t *testing.T) {
 
 	var received int64
 	var peak uint64
-	j.afterClaim(func(b storesink.Batch[result]) error {
+	j.store.afterClaim(func(b storesink.Batch[result]) error {
 		for v, err := range b.Values {
 			if err != nil || v != (result{id, received}) {
 				t.Errorf("value %d has the number %d: %v", received, v.Cents, err)

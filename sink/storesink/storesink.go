@@ -56,7 +56,7 @@ type Target[T any] struct {
 }
 
 // New returns a target that writes to a store, and never closes it. description names the store in one line, without
-// addresses or secrets. A different description counts as a changed pipeline.
+// addresses or secrets. A different description, or an edit of the fields of T, counts as a changed pipeline.
 //
 // The store receives a copy of each value, with times in UTC, and without the fields tagged trident:"-". T must
 // not contain interfaces, functions, channels or unexported fields, except in types that marshal themselves.
@@ -68,7 +68,12 @@ func New[T any](description string, store Store[T]) Target[T] {
 }
 
 // Describe implements engine.Target.
-func (t Target[T]) Describe() string { return t.description }
+func (t Target[T]) Describe() string {
+	if t.codec.shape == "" {
+		return t.description
+	}
+	return t.description + ", values of shape " + t.codec.shape
+}
 
 // Encode implements engine.Target.
 func (t Target[T]) Encode(v T, r *sink.Record) error { return t.codec.encode(v, r) }

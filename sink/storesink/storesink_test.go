@@ -72,6 +72,14 @@ func (m *memory[T]) once(write func(storesink.Batch[T]) error) {
 	}
 }
 
+// afterClaim replaces the write of the next run's first batch.
+func (m *memory[T]) afterClaim(write func(storesink.Batch[T]) error) {
+	m.once(func(b storesink.Batch[T]) error {
+		m.once(write)
+		return m.apply(b)
+	})
+}
+
 func (m *memory[T]) Open() (sink.Sink, error) {
 	return storesink.New("memory", m).Open("p", "out", emitter.Env{})
 }
@@ -215,6 +223,10 @@ func TestStoredFormats(t *testing.T) {
 	record := output(t, result{"a", 3}).Parts[0].Records[0]
 	if got, want := fmt.Sprintf("% x", record.Value), "0a 02 07 01 61 03 06"; got != want {
 		t.Errorf("the digested bytes are %s, want %s", got, want)
+	}
+	described := storesink.New("memory", new(memory[result])).Describe()
+	if want := "memory, values of shape f995ff5b641a1134"; described != want {
+		t.Errorf("the plan text has %q, want %q", described, want)
 	}
 }
 

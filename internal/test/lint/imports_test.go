@@ -99,12 +99,13 @@ var tools = []string{"bench", "examples", "internal/test", "scripts"}
 // light lists public packages with all the libraries that they may bring into a program, besides the common ones.
 var light = map[string][]string{
 	"agg": nil, "batch": nil, "bucket": nil, "codec": nil, "connector": nil, "decimal": nil, "doctor": nil,
-	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "sink/storesink": nil, "state": nil,
-	"txstate": nil, "window": nil,
+	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "state": nil, "txstate": nil, "window": nil,
 
 	"emitter/file": {compress, "github.com/fsnotify", "github.com/pierrec/lz4"},
 	"engine":       {pebble, compress, prometheus, protobuf},
 	"cli":          {pebble, compress, prometheus, protobuf, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
+
+	"sink/storesink": {protobuf}, // for the shapes of messages
 }
 
 // impure are the packages of the standard library that a pure state machine has no use for.
