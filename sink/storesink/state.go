@@ -10,6 +10,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
+// replaceTimeout is long because deleting all rows of a table may be a single request.
+const replaceTimeout = 10 * time.Minute
+
 // Table is a [Store] that holds a copy of a state's rows under each name. A record's Key is a JSON object of the key
 // columns. Its Value is a JSON object of all columns, and replaces the row with that key. A nil Value deletes the row.
 type Table interface {
@@ -18,39 +21,42 @@ type Table interface {
 	Empty(ctx context.Context, name string) (bool, error)
 	// Replace is like Write, but in the same atomic step it first deletes each row under b.Name for whose key keep
 	// returns false. keep returns true only for old windows, so a table for states without windows can ignore it.
+	// In place of the 30 seconds of Write, it is given 10 minutes.
 	Replace(ctx context.Context, b Batch[sink.Record], keep func(key []byte) bool) error
 }
 
 // State copies states to a [Table]. It is an engine.Outside and a connector.State.
 type State struct {
-	description string
-	table       Table
+	target       Target[sink.Record]
+	table        Table
+	replaceLimit *stallLimit
 }
 
 // NewState returns an external state store that writes to a table, and never closes it. description is as for [New].
 func NewState(description string, table Table) State {
-	return State{description: description, table: table}
+	return State{target: New(description, table), table: table, replaceLimit: &stallLimit{least: replaceTimeout}}
 }
 
 // Describe implements engine.Outside.
-func (s State) Describe(state.Schema) (string, error) { return s.description, nil }
+func (s State) Describe(state.Schema) (string, error) { return s.target.Describe(), nil }
 
 // Expires implements engine.Outside. The table keeps the rows of windows whose retention has ended.
 func (State) Expires() bool { return false }
 
 // Open implements engine.Outside.
 func (s State) Open(pipeline string, schema state.Schema, _ emitter.Env) (sink.Table, error) {
-	w, err := New(s.description, s.table).open(pipeline + ".state." + schema.Name)
+	w, err := s.target.open(pipeline + ".state." + schema.Name)
 	if err != nil {
 		return nil, err
 	}
-	return &tableWriter{writer: w, table: s.table}, nil
+	return &tableWriter{writer: w, table: s.table, replaceLimit: s.replaceLimit}, nil
 }
 
 // tableWriter is the sink.Table of one run.
 type tableWriter struct {
 	*writer[sink.Record]
-	table Table
+	table        Table
+	replaceLimit *stallLimit
 }
 
 // Streamer implements sink.Streamer.
@@ -59,7 +65,7 @@ func (w *tableWriter) Streamer() sink.Streamer { return w }
 // Empty implements sink.Table.
 func (w *tableWriter) Empty(ctx context.Context) (_ bool, err error) {
 	defer catchPanic(&err)
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return w.table.Empty(ctx, w.name)
 }
@@ -78,9 +84,10 @@ func (w *tableWriter) Refill(ctx context.Context, r sink.Refill) error {
 		}
 	}
 	keep := func(key []byte) bool { return r.Keep != sink.NoTimestamp && startsBefore(key, time.Unix(0, r.Keep)) }
-	return w.advance(ctx, r.Progress, rows, func(ctx context.Context, b Batch[sink.Record]) error {
+	var replace writeFunc[sink.Record] = func(ctx context.Context, b Batch[sink.Record]) error {
 		return w.table.Replace(ctx, b, keep)
-	})
+	}
+	return w.advance(ctx, r.Progress, rows, replace.within(w.replaceLimit))
 }
 
 // startsBefore reports whether a key belongs to a window that starts before a time.

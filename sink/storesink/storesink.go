@@ -33,8 +33,10 @@ type Store[T any] interface {
 	// it changes nothing and returns an ordinary error. The comparison and all changes must be one atomic step, which is
 	// durable when Write returns nil.
 	//
-	// Write may return an error although it has taken effect, or still will, as after a lost connection. The sink sets no
-	// deadline, because a batch can have any size, so give the store's client a timeout for each request.
+	// Write may return an error although it has taken effect, or still will, as after a lost connection.
+	//
+	// ctx is canceled if Write goes 30 seconds without reading a value or returning. A retry of those values gets twice
+	// as long.
 	Write(ctx context.Context, b Batch[T]) error
 }
 
@@ -53,6 +55,7 @@ type Target[T any] struct {
 	description string
 	store       Store[T]
 	codec       codec[T]
+	writeLimit  *stallLimit
 }
 
 // New returns a target that writes to a store, and never closes it. description names the store in one line, without
@@ -64,7 +67,8 @@ type Target[T any] struct {
 // For a sink in a pipeline file, T must be string, which receives each row as a JSON object, or [sink.Record], which
 // also receives keys and deletions. A record's bytes are read-only, and valid until Write returns.
 func New[T any](description string, store Store[T]) Target[T] {
-	return Target[T]{description: description, store: store, codec: codecOf[T]()}
+	limit := &stallLimit{least: callTimeout}
+	return Target[T]{description: description, store: store, codec: codecOf[T](), writeLimit: limit}
 }
 
 // Describe implements engine.Target.

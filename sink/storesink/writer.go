@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	readTimeout = 30 * time.Second
+	callTimeout = 30 * time.Second
 	// claimAttempts limits how often a claim is repeated without backoff while a former leader is still writing.
 	claimAttempts = 100
 )
@@ -62,7 +62,7 @@ func (w *writer[T]) tryClaim(ctx context.Context, epoch batch.Epoch) (sink.Progr
 	}
 	p := found.progress()
 	p.Epoch = epoch
-	claim, err := w.swap(ctx, found, p, noValues, w.store.Write)
+	claim, err := w.swap(ctx, found, p, noValues, w.writeProgress)
 	if err != nil {
 		return sink.Progress{}, err
 	}
@@ -108,7 +108,8 @@ func (w *writer[T]) Commit(ctx context.Context) error {
 	if out == nil {
 		return errUnprepared
 	}
-	return w.advance(ctx, sink.Progress{Txid: out.Txid, Chain: out.Chain}, w.codec.values(out), w.store.Write)
+	write := writeFunc[T](w.store.Write).within(w.writeLimit)
+	return w.advance(ctx, sink.Progress{Txid: out.Txid, Chain: out.Chain}, w.codec.values(out), write)
 }
 
 // Abort implements sink.Sink.
@@ -119,7 +120,7 @@ func (w *writer[T]) Abort(context.Context) error {
 
 // Forget implements sink.Sink.
 func (w *writer[T]) Forget(ctx context.Context) error {
-	return w.advance(ctx, sink.Progress{}, noValues, w.store.Write)
+	return w.advance(ctx, sink.Progress{}, noValues, w.writeProgress)
 }
 
 // Close implements sink.Sink.
@@ -175,9 +176,15 @@ func (w *writer[T]) swap(
 	return stored{}, errConflict
 }
 
+// writeProgress writes a batch without values. Its limit is fixed, and does not affect that of other writes.
+func (w *writer[T]) writeProgress(ctx context.Context, b Batch[T]) error {
+	write := writeFunc[T](w.store.Write).within(&stallLimit{least: callTimeout})
+	return write(ctx, b)
+}
+
 func (w *writer[T]) read(ctx context.Context) (_ stored, err error) {
 	defer catchPanic(&err)
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	text, err := w.store.Progress(ctx, w.name)
 	if err != nil {
