@@ -28,7 +28,7 @@ func (f *File) Progress(_ context.Context, name string) (progress string, err er
 	return progress, err
 }
 
-// Write implements storesink.Store.
+// Write implements storesink.Store. bbolt keeps a transaction in memory, outside the pipeline's memory limit.
 func (f *File) Write(_ context.Context, b storesink.Batch[string]) error {
 	return update(f, b, entriesBucket, func(entries *bbolt.Bucket) error {
 		for entry, err := range b.Values {
@@ -40,7 +40,7 @@ func (f *File) Write(_ context.Context, b storesink.Batch[string]) error {
 				return err
 			}
 			if err := entries.Put(binary.BigEndian.AppendUint64(nil, n), []byte(entry)); err != nil {
-				return err
+				return failure("write", err)
 			}
 		}
 		return nil

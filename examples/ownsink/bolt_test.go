@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/sink/storesink"
 	"github.com/tridentd/tridentd/sink/storesink/storetest"
 )
 
@@ -91,6 +92,38 @@ func TestErrorsAreNamed(t *testing.T) {
 		if !ok || e.Kind != kind || e.Remedy == "" {
 			t.Errorf("%s: %v", path, err)
 		}
+	}
+}
+
+func TestOversizedKeyIsNotRetried(t *testing.T) {
+	values := func(yield func(sink.Record, error) bool) {
+		yield(sink.Record{Key: make([]byte, bbolt.MaxKeySize+1), Value: []byte("{}")}, nil)
+	}
+	err := table{newFile(t)}.Write(t.Context(), storesink.Batch[sink.Record]{Name: "t", Progress: "1", Values: values})
+	if batch.KindOf(err) != batch.Permanent || batch.CodeOf(err) != batch.CodeBadRecord {
+		t.Errorf("got %v, want a permanent error for a bad record", err)
+	}
+}
+
+// In release b338e9e1, this example implemented sink.Sink, and stored the progress itself.
+func TestReleasedProgressIsContinued(t *testing.T) {
+	f := newFile(t)
+	released := storesink.Batch[string]{
+		Name: "stock.entries", Progress: `{"txid":3,"epoch":1,"chain":77}`, Values: func(func(string, error) bool) {},
+	}
+	if err := f.Write(t.Context(), released); err != nil {
+		t.Fatal(err)
+	}
+	k, err := f.To().Open("stock", "entries", emitter.Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := k.Claim(t.Context(), 2)
+	if want := (sink.Progress{Txid: 3, Epoch: 2, Chain: 77}); err != nil || got != want {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	if got := f.To().Describe(); got != "bbolt entries" {
+		t.Errorf("the plan text has changed to %q", got)
 	}
 }
 

@@ -44,6 +44,8 @@ func failure(op string, err error) error {
 		return batch.NewError(batch.Transient, batch.CodeUnauthorized, op, err, "let this user read and write the file")
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch):
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, op, err, "specify a bbolt file, or a path that does not exist yet")
+	case errors.Is(err, bolterrors.ErrKeyTooLarge), errors.Is(err, bolterrors.ErrValueTooLarge):
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, op, err, "shorten it in the pipeline")
 	}
 	return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "")
 }

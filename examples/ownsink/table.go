@@ -58,7 +58,7 @@ func putRows(bucket *bbolt.Bucket, b storesink.Batch[sink.Record]) error {
 			err = bucket.Put(row.Key, row.Value)
 		}
 		if err != nil {
-			return err
+			return failure("write", err)
 		}
 	}
 	return nil
