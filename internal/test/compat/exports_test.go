@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,9 @@ import (
 
 // exportsFile lists the exports that are new since the last release, and meant for users.
 const exportsFile = "exports.txt"
+
+// typeArguments matches those of the generic type in a name that apidiff reports.
+var typeArguments = regexp.MustCompile(`\[.*\]`)
 
 // exportProblems compares the exports that a stub has gained with a list in the format of exportsFile.
 func exportProblems(t *testing.T, before, after []byte, list string) (problems []string) {
@@ -23,6 +27,9 @@ func exportProblems(t *testing.T, before, after []byte, list string) (problems [
 		}
 	}
 	changes := compareStubs(t, before, after)
+	for i, change := range changes {
+		changes[i] = typeArguments.ReplaceAllString(change, "")
+	}
 	slices.Sort(changes)
 	for _, change := range slices.Compact(changes) { // a method of a generic type is reported for each instantiation
 		name, added := strings.CutSuffix(strings.TrimPrefix(change, "- "), ": added")
