@@ -57,6 +57,7 @@ linters:
           list-mode: lax
           files:
             - "!**/emitter/kafka/**"
+            - "!**/internal/client/kafkaconn/**"
             - "!**/connect/kafka/**"
             - "!**/connect/schema/**"
             - "!**/txstate/kafkagroup/**"

@@ -45,6 +45,7 @@ func TestRemediesNameFieldsThatExist(t *testing.T) {
 		admin.SavepointOptions{},
 		admin.RestoreOptions{},
 		admin.ResetOptions{},
+		admin.KeepOptions{},
 		admin.HandlerOptions{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)

@@ -58,7 +58,8 @@ func TestUndoLogIsBoundedAndReported(t *testing.T) {
 			t.Fatalf("value %d: the log has %d bytes; error %v", i, undoBytes(), err)
 		}
 	}
-	if table.Reset(); undoBytes() != 0 {
+	table.Reset()
+	if undoBytes() != 0 {
 		t.Errorf("an empty table has %d bytes", undoBytes())
 	}
 }

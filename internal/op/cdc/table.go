@@ -3,6 +3,7 @@ package cdc
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -123,8 +124,8 @@ func (o *table) publish(key, old []byte, x *entry) error {
 // relay emits the steps of a key as deltas for the table after a mirror: see plan.Table and asof.History.
 func (o *table) relay(steps []step) error {
 	if !o.History { // only the last version that is not rejected counts
-		for i := len(steps) - 1; i >= 0; i-- {
-			if rejected, err := o.relayStep(steps[i]); err != nil || !rejected {
+		for _, s := range slices.Backward(steps) {
+			if rejected, err := o.relayStep(s); err != nil || !rejected {
 				return err
 			}
 		}

@@ -181,8 +181,8 @@ func (r *resolver) checkReaders(name string) error {
 	for _, e := range typeEdits(&r.was, &r.is, name) {
 		for _, f := range e.Is.Unmatched {
 			if slices.ContainsFunc(e.Removed, func(path string) bool { return strings.EqualFold(path, f.Path) }) {
-				err := fmt.Errorf("state %s: in its %s, field %s is removed, but type %s still reads it",
-					name, e.Is.Name, f.Path, f.Reader)
+				err := phrase.Errorf("%s: in its %s, field %s is removed, but type %s still reads it",
+					phrase.State(name), e.Is.Name, f.Path, f.Reader)
 				return batch.NewError(batch.Permanent, batch.CodePlanChanged, "", err, "make the same edit in that type")
 			}
 		}

@@ -6,14 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"log"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -169,7 +168,7 @@ func (z *zooKeeperCell) newClient(node int) check {
 
 // get reads a znode in a new session with one node.
 func (z *zooKeeperCell) get(ctx context.Context, node int, path string) ([]byte, error) {
-	c, _, err := zk.Connect(z.Servers()[node-1:node], 10*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
+	c, _, err := zk.Connect(z.Servers()[node-1:node], 10*time.Second, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 	if err != nil {
 		return nil, err
 	}
