@@ -34,7 +34,9 @@ func BenchmarkAggregates(b *testing.B) {
 		for _, keys := range []int64{100, 50_000} {
 			b.Run(fmt.Sprint(c.name, "/", keys), func(b *testing.B) {
 				p := engine.New("bench", engine.OnBadRecord(engine.Skip), engine.WithBatching(engine.Batching{MaxRecords: 50_000}))
-				record := func(_ *batch.Rand, _ int32, n int64, r *batch.Record) { r.Value = strconv.AppendInt(r.Value, n%keys, 10) }
+				record := func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
+					r.Value = strconv.AppendInt(r.Value, n%keys, 10)
+				}
 				s := engine.From(p, "in", gen.New(gen.Config{Count: int64(b.N), Partitions: 2, Make: record}), codec.String())
 				if c.shuffled {
 					s = s.Shuffle(2)
