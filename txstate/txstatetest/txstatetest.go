@@ -184,7 +184,12 @@ func drawSuspension(t *rapid.T) txstate.Suspension {
 }
 
 func drawSink(t *rapid.T) txstate.SinkDigest {
-	return txstate.SinkDigest{Sink: rapid.String().Draw(t, "sink"), Records: rapid.Int64().Draw(t, "records"), Chain: rapid.Uint64().Draw(t, "given")}
+	return txstate.SinkDigest{
+		Sink:    rapid.String().Draw(t, "sink"),
+		Records: rapid.Int64().Draw(t, "records"),
+		Chain:   rapid.Uint64().Draw(t, "given"),
+		Kept:    rapid.Bool().Draw(t, "kept"),
+	}
 }
 
 func load(t *testing.T, s Store) txstate.Snapshot {
