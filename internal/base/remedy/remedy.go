@@ -97,7 +97,7 @@ func Truncated(p batch.Partition, offset int64, exact bool) phrase.Phrase {
 }
 
 // Truncation wraps the cause of an error whose remedy is Truncated. An emitter does not know which records have
-// committed, so the runtime may have to advise a lower offset.
+// committed, so the runtime may have to replace that remedy.
 type Truncation struct {
 	Err    error
 	Offset int64

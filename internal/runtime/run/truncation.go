@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
@@ -20,13 +21,14 @@ func (s *Store) limitAdvisedReset(ctx context.Context, err error) error {
 	if !ok {
 		return err
 	}
+	restart := phrase.Plain("start the pipeline again, which checks the partition at its committed offset")
 	committed, readErr := s.Positions(context.WithoutCancel(ctx))
 	if readErr != nil {
-		return phrase.Advise(failure, phrase.Plain("start the pipeline again to learn the offset at which it can continue"))
+		return phrase.Advise(failure, restart)
 	}
 	for _, p := range committed.Positions {
 		if p.Partition == failure.Partition && p.Next < truncation.Offset {
-			return phrase.Advise(failure, remedy.Truncated(p.Partition, p.Next, truncation.Exact))
+			return phrase.Advise(failure, phrase.Of("drop any uncommitted batch %s; then %s", cmdline.Abandon.By(), restart))
 		}
 	}
 	return err

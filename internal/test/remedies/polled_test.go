@@ -78,9 +78,7 @@ func TestRemedyForLogTruncatedSkipsNoUncommittedRecord(t *testing.T) {
 	p.leaveRecorded("one")
 	p.deliverExcept()
 	log.Store(&letters{identity: "first", text: "aab"})
-	truncated := p.run().fails(batch.CodeLogTruncated)
-	truncated.follow("offsets reset").follow("abandon").succeeds()
-	truncated.follow("offsets reset").succeeds()
+	p.run().fails(batch.CodeLogTruncated).follow("abandon").succeeds()
 	p.continuesWith("a,2 b,1")
 }
 
