@@ -43,13 +43,17 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if p.needsFirstBatch() {
 		return true, nil
 	}
-	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due {
+	if p.drainBounds == nil {
+		p.drainBounds = newDrainBounds(p.plan, b.Time)
+	}
+	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time)); err != nil || due {
 		return due, err
 	}
 	open, err := p.program.OpenStates(ctx, p.db(), head)
 	if err != nil {
 		return false, err
 	}
+	open = p.drainBounds.next(open, head.Times)
 	for i, src := range p.plan.Sources {
 		to := head.Times.Marks[i]
 		for _, o := range open {

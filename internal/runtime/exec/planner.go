@@ -66,6 +66,8 @@ type planner struct {
 	// keep the run from finishing.
 	reachedAt   *watermark.Times
 	reachedWhen time.Time // the time of day at that moment
+
+	drainBounds *drainBounds // only chooseDrain uses it
 }
 
 // cursor is the planned position of a partition.
