@@ -23,7 +23,7 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	case s == nil:
 		t.needsLatest("History")
 		return t
-	case s.isReplicated("History"):
+	case s.refuses("History"):
 		return t
 	case s.history > 0 || s.hasTTL():
 		t.p.errorf("History: table %s already has a history or a TTL", t.name)

@@ -52,7 +52,7 @@ func (p *Pipeline) checkPersist(name string) {
 	if p.cluster.Slots > 0 {
 		p.refuse(batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 			fmt.Errorf("state %s: PartitionPersist cannot run on a cluster", name),
-			"keep the state with Aggregate or Latest, or run without a cluster"))
+			"keep the state with Aggregate, Latest or UpdateByKey, or run without a cluster"))
 	}
 }
 

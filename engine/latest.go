@@ -42,7 +42,7 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 	case s == nil:
 		t.needsLatest("Remove")
 		return t
-	case s.isReplicated("Remove"):
+	case s.refuses("Remove"):
 		return t
 	case s.remove != nil:
 		t.p.errorf("Remove: table %s already has a condition", t.name)

@@ -24,7 +24,7 @@ type Outside interface {
 
 // WriteThrough copies the rows of a state to an external store. Each batch's changes are written there atomically and
 // exactly once, before the batch commits locally. The pipeline and its queries still read the local rows. The state
-// must be one of Aggregate, Latest or PartitionPersist.
+// must be one of Aggregate, Latest, UpdateByKey or PartitionPersist.
 //
 // As with [To], the pipeline then records each batch first and commits batches one by one.
 func WriteThrough(p *Pipeline, name string, to Outside) {

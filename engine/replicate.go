@@ -159,10 +159,15 @@ func replicaColumns(from replicatedSource, columns []state.Column) (all []replic
 	return all
 }
 
-// isReplicated reports whether the table comes from Replicate. If so, it records the error that method is not allowed.
-func (s *stateRows) isReplicated(method string) bool {
+// refuses reports whether a database or an updater alone decides the table's rows. If so, it records the error that
+// method is not allowed.
+func (s *stateRows) refuses(method string) bool {
 	if s.replicated {
 		s.p.errorf("%s: table %s is a copy of the database's; filter its rows downstream", method, s.name)
 	}
-	return s.replicated
+	if s.updated {
+		s.p.errorf("%s: table %s belongs to UpdateByKey; delete its rows with Keyed.Delete, "+
+			"or keep its results with Latest", method, s.name)
+	}
+	return s.replicated || s.updated
 }

@@ -37,6 +37,7 @@ type stateRows struct {
 	neverCloses bool
 	captured    *captured // nil unless it is a table of Capture
 	replicated  bool      // it is a table of Replicate
+	updated     bool      // it is a table of UpdateByKey
 }
 
 // Span is a window. A time window is [Start, End), in UTC. A count window holds the values [First, Limit) of its key,

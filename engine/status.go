@@ -73,7 +73,7 @@ type Rejections = notice.Rejections
 // state uses batch time.
 //
 //	State     string
-//	Kind      string           window, session, or unmatched row (of a join)
+//	Kind      string           window, session, timer, or unmatched row (of a join)
 //	Count     int64
 //	Until     time.Time        the time at which the last one closes
 //	ByBatch   bool             that is batch time, and the next three fields are zero

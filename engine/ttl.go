@@ -57,7 +57,7 @@ func (t Table[K, V]) expire(ttl time.Duration, clock plan.Clock) {
 	switch s := t.rows; {
 	case s == nil:
 		t.needsLatest("TTL")
-	case s.isReplicated("TTL"):
+	case s.refuses("TTL"):
 	case s.history > 0:
 		t.p.errorf("TTL: table %s has a history, which excludes a TTL", t.name)
 	default:

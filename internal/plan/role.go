@@ -41,13 +41,15 @@ const (
 	RoleLog       // the progress of each partition
 	RoleMoves     // key changes of which only one event has arrived
 	RoleMirror    // the database's rows, if the table has a history or removes some
+
+	RoleTimers // the timers of an updater
 )
 
 // suffixes holds what follows the owner's name in the name of each companion. Stores have these names.
 var suffixes = map[Role]string{
 	RoleOpen: ".open", RoleTTL: ".ttl", RoleGroups: ".groups", RoleHistory: ".history", RoleIndex: ".index",
 	RoleInputs: ".inputs", RoleCopies: ".copies", RoleSeen: ".seen", RoleFailures: ".failing.rows", RoleLoad: ".load",
-	RolePositions: ".positions", RoleLog: ".log", RoleMoves: ".moves", RoleMirror: ".mirror",
+	RolePositions: ".positions", RoleLog: ".log", RoleMoves: ".moves", RoleMirror: ".mirror", RoleTimers: ".timers",
 }
 
 // CompanionRoles lists the roles that a companion can have.

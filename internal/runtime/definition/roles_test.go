@@ -40,6 +40,7 @@ func TestTheStoredNumbersOfRoles(t *testing.T) {
 		32: {
 			plan.RoleOpen, plan.RoleTTL, plan.RoleGroups, plan.RoleHistory, plan.RoleIndex, plan.RoleInputs, plan.RoleCopies,
 			plan.RoleSeen, plan.RoleFailures, plan.RoleLoad, plan.RolePositions, plan.RoleLog, plan.RoleMoves, plan.RoleMirror,
+			plan.RoleTimers,
 		},
 	} {
 		for i, role := range roles {

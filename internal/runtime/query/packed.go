@@ -15,7 +15,7 @@ import (
 
 // packing lists the roles of the states that may store many keys in one row, or one key in many
 // (internal/op/README.md).
-var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex}
+var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex, plan.RoleTimers}
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {

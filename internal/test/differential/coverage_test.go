@@ -21,7 +21,7 @@ var elsewhere = map[string]string{
 	"engine.Retention": "TestWindowsAreDroppedAfterTheirRetention",
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
 	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery",
-	"Ask": "TestAsk", "AskSnapshot": "TestQuery",
+	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"Remove":           "", // package yaml has TestLatestInGoRemovesRows
 	"engine.Capture":   "", // package yaml compares it with a simulated database
 	"engine.Replicate": "", // package daemon has TestPostgresInGo

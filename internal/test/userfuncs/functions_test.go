@@ -50,6 +50,11 @@ var onRecords = []use{
 	{"Dedup", func(s stream) { keep(engine.Dedup(s, "x", badKey)) }},
 	{"DedupLast", func(s stream) { keepRows(engine.DedupLast(s, "x", badKey)) }},
 	{"Latest", func(s stream) { engine.Latest(s, "x", badKey) }},
+	{"UpdateByKey", func(s stream) { keepUpdated(engine.UpdateByKey(byKey(s), "x", badUpdate)) }},
+	{"UpdateByKey key", func(s stream) { keepUpdated(engine.UpdateByKey(engine.GroupBy(s, badKey), "x", update)) }},
+	{"UpdateByKey after a shuffle", func(s stream) {
+		keepUpdated(engine.UpdateByKey(byKey(s.Global()), "x", badUpdate))
+	}},
 	{"Table.Remove", func(s stream) { engine.Latest(s, "x", keyOf).Remove(badFalse) }},
 	{"Capture", func(s stream) { engine.Capture(changeEvents(s), "x", badKey, "key") }},
 	{"Lookup key", func(s stream) { keep(engine.Lookup(s, table(s), badKey, first[*event])) }},
@@ -150,6 +155,8 @@ var onRecords = []use{
 
 // onKeys lists the functions whose input is stored, or comes from several records.
 var onKeys = []use{
+	{"OnTimer", timers(engine.OnTimer(badTimer))},
+	{"OnTimerByBatch", timers(engine.OnTimerByBatch(badTimer))},
 	{"Table.Remove captured", func(s stream) {
 		engine.Capture(changeEvents(s), "x", keyOf, "key").Remove(badFalse)
 	}},
@@ -258,4 +265,32 @@ func measure(m engine.Measure[event]) func(stream) {
 
 func aggregate(a agg.Aggregation[event]) func(stream) {
 	return func(s stream) { engine.Aggregate(byKey(s), "x", a) }
+}
+
+type keyed = engine.Keyed[string, int64, event]
+
+func keepUpdated(_ engine.Table[string, int64], results stream) { keep(results) }
+
+func update(k *keyed, e event) error {
+	sum, _ := k.Value()
+	k.Set(sum + e.N)
+	k.Emit(e)
+	return nil
+}
+
+func badUpdate(k *keyed, e event) error {
+	defer check(e)
+	return update(k, e)
+}
+
+func badTimer(k *keyed, at time.Time) error { return badUpdate(k, event{N: int64(at.Sub(start))}) }
+
+// timers sets a timer for each event, N nanoseconds after the start.
+func timers(handler engine.TimerHandler[string, int64, event]) func(stream) {
+	return func(s stream) {
+		keepUpdated(engine.UpdateByKey(byKey(s), "x", func(k *keyed, e event) error {
+			k.SetTimer(start.Add(time.Duration(e.N)))
+			return nil
+		}, handler))
+	}
 }

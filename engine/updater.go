@@ -1,0 +1,236 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/updater"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// UpdateByKey calls onRecord for each record of g. Through [Keyed], the function can change the value of the record's
+// key, emit results, and set timers if you pass [OnTimer] or [OnTimerByBatch]. It is Trident's StateUpdater for one
+// key, or Flink's KeyedProcessFunction. Different keys are processed concurrently, on all cores and all workers of a
+// cluster.
+//
+// It returns the table of the values and the stream of the results. The table is a state called name, which is stored
+// as by [Latest]. It can be queried, and used with [Lookup], [FromTable] and [WriteThrough]. The timers are in the
+// state NAME.timers. T and R must have only exported fields.
+//
+// In each batch, a key first gets its records, ordered by source id, topic, partition and offset. That includes late
+// ones. Its due timers then fire in order of time. A record can therefore arrive before a timer with an earlier time,
+// so compare their times if the results must not depend on batch boundaries.
+//
+// The functions must depend only on their arguments. A call that returns an error or panics has no effect, and its
+// record or timer follows the bad-record policy, unless the error is [Transient]. [Stream.OnBadRecord] and
+// [Stream.Version] on the results apply to both functions.
+func UpdateByKey[K comparable, V, T, R any](
+	g Grouped[K, T], name string, onRecord func(k *Keyed[K, V, R], record T) error, onTimer ...TimerHandler[K, V, R],
+) (Table[K, V], Stream[R]) {
+	o := newOperator(name, inputOf(g.s))
+	p := o.p
+	table := Table[K, V]{p: p, name: name}
+	results := outputOf[R](o)
+	functions, err := newUpdaterFunctions(g, onRecord, onTimer)
+	if err != nil {
+		p.errorf("UpdateByKey %s: %w", name, err)
+	}
+	if err != nil || g.codec == nil { // GroupBy has recorded an invalid key
+		return table, results
+	}
+	handler := functions.keyed.handler
+	schema := state.Schema{Name: name, Kind: "rows", Key: g.codec.Columns(), Values: functions.keyed.values.Columns()}
+	timers := updater.Install(o.e, schema, handler.clock, func() updater.Functions { return new(*functions) })
+	if handler.clock == plan.ClockEvent {
+		p.timed[timers] = o.sources
+	}
+	step := "update by key" + handler.text
+	o.add(step)
+	p.define(g.s.trail, name, step)
+	p.define(g.s.trail, timers.Schema.Name, step)
+	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), schema.Values)
+	p.noteSent(o.e, reflect.TypeFor[T]())
+	p.noteSent(o.e, reflect.TypeFor[R]())
+	p.report.appendOnly(name)
+	p.report.dependsOnBatches(&name, arrivalOrder)
+	if handler.f != nil {
+		p.report.dependsOnBatches(&name, "a key's due timers fire after all its records in a batch")
+	}
+	sendToUpdater(g, o, functions.records)
+
+	results.timed = o.timed && (handler.f == nil || handler.clock == plan.ClockEvent)
+	results.trail.state = name
+	table.moving = o.e.Rows()
+	table.rows = &stateRows{
+		p: p, name: name, exchange: o.e, sources: o.sources, trail: g.s.trail, rows: &node[stateRow]{}, updated: true,
+	}
+	stage := &updaterStage[R]{results: results, wire: functions.keyed.results, rows: table.rows.rows}
+	o.e.Next = func() plan.StageTask { return stage.newTask(o.e) }
+	return table, results
+}
+
+// TimerHandler gives an [UpdateByKey] timers. [OnTimer] and [OnTimerByBatch] return one.
+type TimerHandler[K comparable, V, R any] struct {
+	f     func(*Keyed[K, V, R], time.Time) error
+	clock plan.Clock
+	text  string // ends the description of the step
+}
+
+// OnTimer handles timers in event time: f is called with a timer's time, in UTC, once the watermark has reached it. The
+// updater's input must have event times. A result has the event time of the record or the timer that emitted it.
+//
+// Options.Drain fires the timers that are set. Those that f then sets beyond the raised watermark stay set.
+func OnTimer[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) error) TimerHandler[K, V, R] {
+	return TimerHandler[K, V, R]{f, plan.ClockEvent, ", timers in event time"}
+}
+
+// OnTimerByBatch is like [OnTimer] for processing time: a timer fires in the first batch whose timestamp has reached
+// it, and starts that batch if there is no input. The updater's results have no event times. A bounded run does not
+// wait for these timers.
+func OnTimerByBatch[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) error) TimerHandler[K, V, R] {
+	return TimerHandler[K, V, R]{f, plan.ClockBatch, ", timers in batch time"}
+}
+
+// updaterFunctions implements updater.Functions. Each goroutine has a copy.
+type updaterFunctions[K comparable, V, T, R any] struct {
+	keyed    Keyed[K, V, R]
+	records  *value.Wire[T]
+	onRecord func(*Keyed[K, V, R], T) error
+}
+
+// newUpdaterFunctions checks the arguments of UpdateByKey.
+func newUpdaterFunctions[K comparable, V, T, R any](
+	g Grouped[K, T], onRecord func(*Keyed[K, V, R], T) error, onTimer []TimerHandler[K, V, R],
+) (*updaterFunctions[K, V, T, R], error) {
+	handler := TimerHandler[K, V, R]{clock: plan.ClockBatch}
+	if len(onTimer) > 0 {
+		handler = onTimer[0]
+	}
+	switch {
+	case g.windows != nil:
+		return nil, errors.New("its input has windows; group it with GroupBy")
+	case len(onTimer) > 1:
+		return nil, fmt.Errorf("%d timer handlers are given; pass one at most", len(onTimer))
+	case onRecord == nil || len(onTimer) > 0 && handler.f == nil:
+		return nil, errors.New("a function is nil")
+	case handler.clock == plan.ClockEvent && !g.s.timed:
+		return nil, errors.New("its input has no event time; call EventTime on each source, or use OnTimerByBatch")
+	}
+	values, errValues := value.RowOf[V]()
+	records, errRecords := value.WireOf[T]()
+	results, errResults := value.WireOf[R]()
+	if err := cmp.Or(errValues, errRecords, errResults); err != nil {
+		return nil, err
+	}
+	keyed := Keyed[K, V, R]{keys: g.codec, values: values, results: results, handler: handler}
+	return &updaterFunctions[K, V, T, R]{keyed: keyed, records: records, onRecord: onRecord}, nil
+}
+
+// Record implements updater.Functions.
+func (u *updaterFunctions[K, V, T, R]) Record(call *updater.Call, encoded []byte) (err error) {
+	u.keyed.call = call
+	panicked := catch(func() {
+		var record T
+		if record, err = decodeWire(u.records, encoded); err == nil {
+			err = u.onRecord(&u.keyed, record)
+		}
+	})
+	return cmp.Or(panicked, err)
+}
+
+// Timer implements updater.Functions.
+func (u *updaterFunctions[K, V, T, R]) Timer(call *updater.Call, at int64) (err error) {
+	onTimer := u.keyed.handler.f
+	if onTimer == nil { // a migration has accepted the removal of the handler
+		return nil
+	}
+	u.keyed.call = call
+	panicked := catch(func() { err = onTimer(&u.keyed, time.Unix(0, at).UTC()) })
+	return cmp.Or(panicked, err)
+}
+
+// sendToUpdater sends each value as a delta of its own, so that those of one key need not fit in memory.
+func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *value.Wire[T]) {
+	attachExchange(g.s, o.index, func(b *builder) push[T] {
+		var key, encoded, row, delta []byte
+		var current T // the encoder takes a pointer, which would otherwise move each value to the heap
+		return func(rc *rec, v T) {
+			current = v
+			ok := rc.try(b, o.name, func() (err error) {
+				if key, err = g.codec.Encode(key[:0], g.key(current)); err == nil {
+					encoded, err = wire.Append(encoded[:0], &current)
+				}
+				return err
+			})
+			if !ok {
+				return
+			}
+			var from *plan.Origin
+			switch {
+			case rc.r != nil:
+				from = &plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
+			case rc.from != nil && rc.from.record:
+				from = &plan.Origin{Partition: rc.from.part, Offset: rc.from.offset}
+			}
+			row = updater.AppendRecord(row[:0], updater.Stamp{Time: rc.time, MayBeLate: rc.canBeLate()}, encoded, from)
+			delta = plan.Change{Row: row}.Append(delta[:0])
+			if err := rc.tc.Out[o.index].Add(key, delta); err != nil {
+				rc.fail(tooLarge(o.name, err))
+			}
+		}
+	})
+}
+
+// updaterStage is the stage after an updater. It feeds both the results and the streams that follow the table.
+type updaterStage[R any] struct {
+	results Stream[R]
+	wire    *value.Wire[R]
+	rows    *node[stateRow]
+}
+
+func (s *updaterStage[R]) newTask(e *plan.Exchange) plan.StageTask {
+	return &operatorTask[updater.Output]{
+		rowsTask: rowsTask[updater.Output]{chains: chains[updater.Output]{n: s}, stage: e},
+		row: func(t *operatorTask[updater.Output], _, b []byte) error {
+			out, err := updater.ReadOutput(b)
+			if err != nil {
+				return err
+			}
+			if !out.IsResult || !s.results.timed {
+				out.Stamp = updater.Stamp{Time: txstate.NoTime}
+			}
+			t.send(out, out.Stamp.Time, out.Stamp.MayBeLate)
+			return nil
+		},
+	}
+}
+
+// build implements chainStart.
+func (s *updaterStage[R]) build(b *builder) push[updater.Output] {
+	step := s.results.n.step
+	pushResult := s.results.n.build(b)
+	pushRow := s.rows.build(b)
+	return func(rc *rec, out updater.Output) {
+		if !out.IsResult {
+			pushRow(rc, stateRow{key: rc.key, cells: out.Value, kind: keyedwindow.Update})
+			return
+		}
+		rc.wire = out.Value
+		var result R
+		decoded := rc.try(b, step, func() (err error) {
+			result, err = decodeWire(s.wire, out.Value)
+			return err
+		})
+		if decoded {
+			pushResult(rc, result)
+		}
+		rc.wire = nil
+	}
+}

@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/updater"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// Keyed gives a function of [UpdateByKey] its key of type K, that key's value of type V and its timers, and takes
+// results of type R. It is valid until the function returns, and is not safe for concurrent use.
+//
+// Its changes take effect when the function returns nil. If a method gets an argument that cannot be stored, the call
+// fails as if the function had returned that error.
+type Keyed[K comparable, V, R any] struct {
+	keys    *value.Codec[K]
+	values  *value.Row[V]
+	results *value.Wire[R]
+	handler TimerHandler[K, V, R]
+
+	call *updater.Call
+	buf  []byte
+}
+
+// Key returns the key.
+func (k *Keyed[K, V, R]) Key() K {
+	key, err := k.keys.Decode(k.call.Context.Key)
+	k.call.Abort(err)
+	return key
+}
+
+// Value returns a deep copy of the key's value, or the zero value and false if it has none. To keep a change, even one
+// within a map, pass the copy to [Keyed.Set]. Both take time in proportion to the value's size.
+func (k *Keyed[K, V, R]) Value() (v V, ok bool) {
+	row := k.call.Value()
+	if len(row) == 0 {
+		return v, false
+	}
+	v, err := k.values.Decode(row)
+	k.call.Abort(err)
+	return v, true
+}
+
+// Set makes a copy of v the key's value.
+func (k *Keyed[K, V, R]) Set(v V) {
+	var err error
+	if k.buf, err = k.values.Encode(k.buf[:0], v); err != nil {
+		k.call.Fail(fmt.Errorf("storing the value: %w", err))
+		return
+	}
+	k.call.Set(k.buf)
+}
+
+// Delete removes the key's value. Its timers stay set.
+func (k *Keyed[K, V, R]) Delete() { k.call.Set(nil) }
+
+// Emit adds a copy of result to the updater's stream. The results of one key keep their order.
+func (k *Keyed[K, V, R]) Emit(result R) {
+	var err error
+	if k.buf, err = k.results.Append(k.buf[:0], &result); err != nil {
+		k.call.Fail(fmt.Errorf("emitting a result: %w", err))
+		return
+	}
+	k.call.Emit(k.buf)
+}
+
+// SetTimer sets a timer for the key, unless it has one for that time. A key can have any number of timers, with or
+// without a value. One that is already due fires in this batch, after the key's records.
+//
+// A timer can set only timers after its own time; any other makes its call fail. A key catches up by at most 100,000
+// such timers in one batch, and continues when the clock advances or a record arrives.
+func (k *Keyed[K, V, R]) SetTimer(at time.Time) {
+	switch nanos, err := value.Nanos(at); {
+	case k.handler.f == nil:
+		k.call.Fail(errors.New("setting a timer: the updater has no handler; pass it OnTimer or OnTimerByBatch"))
+	case err != nil:
+		k.call.Fail(fmt.Errorf("setting a timer: %w", err))
+	default:
+		k.call.SetTimer(nanos)
+	}
+}
+
+// CancelTimer removes the key's timer for a time, if it has one.
+func (k *Keyed[K, V, R]) CancelTimer(at time.Time) {
+	if nanos, err := value.Nanos(at); err == nil { // otherwise no timer can have that time
+		k.call.CancelTimer(nanos)
+	}
+}
+
+// BatchTime returns the batch timestamp, like [Batch.Time]. It is the clock of [OnTimerByBatch].
+func (k *Keyed[K, V, R]) BatchTime() time.Time { return k.call.Context.Batch.Time }
+
+// Watermark returns the clock of [OnTimer]: the watermark that the previous batch left. A record with an earlier event
+// time is late. It is the zero time until there is a watermark, and in an updater without OnTimer.
+func (k *Keyed[K, V, R]) Watermark() time.Time {
+	now := k.call.Context.Now
+	if k.handler.clock != plan.ClockEvent || now == txstate.NoTime {
+		return time.Time{}
+	}
+	return time.Unix(0, now).UTC()
+}

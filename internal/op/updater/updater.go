@@ -1,0 +1,187 @@
+// Package updater runs a user's functions for the records and the timers of each key: see engine.UpdateByKey.
+//
+// A function works on a [Call], which collects its effects in encoded form. The operator applies them only if the
+// function succeeds, so there is nothing to undo.
+//
+// # Stored layout
+//
+// The values are the rows of an ordinary table. A second state, which has plan.RoleTimers, has a value for each key
+// with timers: varint time at which the operator wakes, uvarint number of timers, varint time of the last one, and an
+// opstate.Map. Its keys are the times (opstate.AppendTime), and each value is one byte: 1 if the timer's results can be
+// late, and otherwise 0. The rows of the map's tail are in the same state.
+package updater
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/custom"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Functions calls the user's functions for one goroutine. An error is a failure of such a function, including its
+// panic, and follows the bad-record policy.
+type Functions interface {
+	// Record handles a record, which is in the encoding of value.Wire.
+	Record(call *Call, record []byte) error
+	// Timer handles the timer that was set for a time.
+	Timer(call *Call, at int64) error
+}
+
+// Install makes e the exchange of an updater whose values have the given schema. Its deltas are plan.Change values with
+// the rows of [AppendRecord], and its next stage must read rows with [ReadOutput]. It returns the state of the timers;
+// for event time, the caller sets its TimeSources.
+func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions func() Functions) *plan.State {
+	table := plan.Table(values.Name, values).OwnState()
+	own := &plan.State{
+		Schema: state.Schema{Name: plan.RoleTimers.Of(values.Name), Kind: "opaque", Key: values.Key}, Clock: clock,
+	}
+	e.Kind = &plan.Process{
+		State: own, Output: table, Changes: plan.AsArrived,
+		NewOperator: func() plan.Operator { return &operator{table: table, functions: functions()} },
+	}
+	return own
+}
+
+// maxCatchUp limits how many timers of a key fire in a batch, beyond the number that it had after its records. A timer
+// that sets itself again in tiny steps would otherwise hold the batch up indefinitely. Results depend on this number.
+const maxCatchUp = 100_000
+
+type operator struct {
+	table     *plan.State
+	functions Functions
+
+	call   Call
+	timers timers
+	value  []byte // the key's value after its last successful call; empty if it has none
+	buf    []byte
+}
+
+// Key implements plan.Operator.
+func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, _ error) {
+	stored, _, err := c.Output.Get(key)
+	if err != nil {
+		return nil, false, err
+	}
+	o.value = append(o.value[:0], stored...)
+	if err := o.timers.open(c.Index, old); err != nil {
+		return nil, false, err
+	}
+	for change := range c.Changes.All() {
+		if err := o.process(c, change.Row); err != nil {
+			return nil, false, err
+		}
+	}
+	for range o.timers.count + maxCatchUp {
+		due, ok := o.timers.pop(c.Now)
+		if !ok {
+			break
+		}
+		if err := o.fire(c, due); err != nil {
+			return nil, false, err
+		}
+	}
+	if !bytes.Equal(o.value, stored) {
+		if err := o.write(c); err != nil {
+			return nil, false, err
+		}
+	}
+	o.buf = o.timers.save(o.buf[:0], c.Now)
+	return o.buf, len(o.buf) > 0, nil
+}
+
+// process calls the function for a record.
+func (o *operator) process(c *plan.KeyContext, row []byte) error {
+	r, err := readRecord(row)
+	if err != nil {
+		return err
+	}
+	o.call.begin(c, o.value)
+	o.call.Fail(o.functions.Record(&o.call, r.value))
+	switch {
+	case o.call.fatal != nil:
+		return o.call.fatal
+	case o.call.failure != nil:
+		return custom.Reject(c, r.rejected(o.table.Schema.Name), o.call.failure)
+	}
+	return o.apply(c, r.Stamp)
+}
+
+// fire calls the function for a timer. The timer has been removed already, so one that fails is rejected only once.
+func (o *operator) fire(c *plan.KeyContext, timer Stamp) error {
+	c.Meter.Examine(1)
+	o.call.begin(c, o.value)
+	o.call.firing = timer.Time
+	o.call.Fail(o.functions.Timer(&o.call, timer.Time))
+	switch {
+	case o.call.fatal != nil:
+		return o.call.fatal
+	case o.call.failure != nil:
+		at := plan.TimeText(timer.Time)
+		row := plan.Rejected{Step: o.table.Schema.Name, Value: fmt.Appendf(nil, `{"timer":%q}`, at)}
+		return custom.Reject(c, row, fmt.Errorf("timer at %s: %w", at, o.call.failure))
+	}
+	return o.apply(c, timer)
+}
+
+// apply carries out the effects of a successful call for the record or the timer with the given stamp.
+func (o *operator) apply(c *plan.KeyContext, cause Stamp) error {
+	o.value = append(o.value[:0], o.call.value...)
+	for _, edit := range o.call.edits {
+		c.Meter.Tick()
+		if edit.cancels {
+			o.timers.cancel(edit.at)
+			continue
+		}
+		// The windows downstream are still open for a timer in the future, and for one that follows a punctual cause.
+		punctual := edit.at > c.Now || !cause.MayBeLate && edit.at >= cause.Time
+		o.timers.set(Stamp{Time: edit.at, MayBeLate: !punctual})
+	}
+	for results := enc.NewReader(o.call.results); len(results.Rest()) > 0; {
+		o.buf = Output{IsResult: true, Stamp: cause, Value: results.Bytes()}.append(o.buf[:0])
+		if err := c.Emit(o.buf); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write stores the key's new value, and sends it to the operators that follow the table.
+func (o *operator) write(c *plan.KeyContext) error {
+	if err := c.RetractRow(c.Key); err != nil {
+		return err
+	}
+	if len(o.value) == 0 {
+		c.Output.Delete(c.Key)
+	} else {
+		c.Output.Put(c.Key, o.value)
+	}
+	if o.table.Emit == 0 {
+		return nil
+	}
+	o.buf = Output{Value: o.value}.append(o.buf[:0])
+	return c.Emit(o.buf)
+}
+
+// Wake implements plan.Operator.
+func (*operator) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
+
+// WaitsWith implements plan.Waiting.
+func (*operator) WaitsWith() string { return "timer" }
+
+// Waits implements plan.Waiting.
+func (*operator) Waits(val []byte) (count, until int64, err error) {
+	r := enc.NewReader(val)
+	s := readSummary(r)
+	return s.count, max(s.last, s.wake), r.Err()
+}
+
+// Recurring implements plan.Recurring.
+func (*operator) Recurring() {}
+
+// DescribeRetention implements plan.RetentionDescriber.
+func (*operator) DescribeRetention() (waiting, output string) {
+	return "each timer until it fires or is cancelled", "each value until the updater deletes it"
+}
