@@ -135,6 +135,9 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 	switch err := cmp.Or(errKeys, errRows, errWire); {
 	case err != nil:
 		o.p.errorf("%s %s: %w", function, name, err)
+	case table.updated:
+		o.p.errorf("%s %s: table %s keeps no earlier versions; send the updater's results to Latest, "+
+			"and call History on that table", function, name, t.name)
 	case table.history == 0:
 		o.p.errorf("%s %s: table %s keeps no earlier versions; call History on it first", function, name, t.name)
 	default:

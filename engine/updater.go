@@ -86,7 +86,8 @@ type TimerHandler[K comparable, V, R any] struct {
 // OnTimer handles timers in event time: f is called with a timer's time, in UTC, once the watermark has reached it. The
 // updater's input must have event times. A result has the event time of the record or the timer that emitted it.
 //
-// Options.Drain fires the timers that are set. Those that f then sets beyond the raised watermark stay set.
+// Options.Drain raises the watermark to the last timer, however far ahead that is. Timers that f then sets beyond that
+// watermark stay set, as do those of a key that reaches the limit in [Keyed.SetTimer].
 func OnTimer[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) error) TimerHandler[K, V, R] {
 	return TimerHandler[K, V, R]{f, plan.ClockEvent, ", timers in event time"}
 }

@@ -71,8 +71,8 @@ func (k *Keyed[K, V, R]) Emit(result R) {
 // SetTimer sets a timer for the key, unless it has one for that time. A key can have any number of timers, with or
 // without a value. One that is already due fires in this batch, after the key's records.
 //
-// A timer can set only timers after its own time; any other makes its call fail. A key catches up by at most 100,000
-// such timers in one batch, and continues when the clock advances or a record arrives.
+// A timer can set only timers after its own time; any other makes its call fail. In one batch, a key fires at most
+// 100,000 timers more than it had after its records. The rest fire when the clock advances or the key gets a record.
 func (k *Keyed[K, V, R]) SetTimer(at time.Time) {
 	switch nanos, err := value.Nanos(at); {
 	case k.handler.f == nil:

@@ -47,8 +47,8 @@ func updatingOf[T any](s Stream[identified[T]], from ...*producer) Updating[T] {
 	return Updating[T]{s: s, producers: from}
 }
 
-// FromTable returns the current rows of a table that [Latest] or [LatestEntries] keeps. A row is retracted when it is
-// replaced, is removed or expires.
+// FromTable returns the current rows of a table that [Latest], [LatestEntries] or [UpdateByKey] keeps. A row is
+// retracted when it is replaced, is removed or expires.
 func FromTable[K comparable, V any](t Table[K, V]) Updating[V] {
 	return fromTable(t, func(_ K, v V) V { return v })
 }

@@ -181,6 +181,9 @@ func (*operator) Waits(val []byte) (count, until int64, err error) {
 // Recurring implements plan.Recurring.
 func (*operator) Recurring() {}
 
+// Grows implements plan.Growing.
+func (*operator) Grows(bool) string { return "grows unless its functions delete values" }
+
 // DescribeRetention implements plan.RetentionDescriber.
 func (*operator) DescribeRetention() (waiting, output string) {
 	return "each timer until it fires or is cancelled", "each value until the updater deletes it"

@@ -45,6 +45,9 @@ func TestInvalidDeclarations(t *testing.T) {
 		"can't be kept": func(_ *engine.Pipeline, g group) {
 			engine.UpdateByKey(g, "x", func(*engine.Keyed[string, chan int, int], command) error { return nil })
 		},
+		"send the updater's results to Latest": func(p *engine.Pipeline, g group) {
+			engine.LookupAsOf(commands(p), table(g), "then", keyOf, func(c command, _ *account) command { return c })
+		},
 		"TTL: table x belongs":     func(_ *engine.Pipeline, g group) { table(g).TTLByBatch(time.Hour) },
 		"History: table x belongs": func(_ *engine.Pipeline, g group) { table(g).History(time.Hour) },
 		"Remove: table x belongs":  func(_ *engine.Pipeline, g group) { table(g).Remove(func(account) bool { return true }) },
@@ -59,6 +62,13 @@ func TestValidateNamesTheDependenceOnBatches(t *testing.T) {
 	report := must(released.Unwrap(accounts(engine.OnTimer(obeyTimer)).Plan())).Report
 	if text := fmt.Sprint(report.BatchDependent); !strings.Contains(text, "timers fire after all its records") {
 		t.Errorf("the report has only %s", text)
+	}
+}
+
+func TestValidateListsTheTableAsUnbounded(t *testing.T) {
+	explained := must(released.Unwrap(accounts(engine.OnTimer(obeyTimer)).Plan())).Explain(1)
+	if text := fmt.Sprint(explained.Unbounded); !strings.Contains(text, "state accounts grows unless") {
+		t.Errorf("the unbounded states are only %s", text)
 	}
 }
 

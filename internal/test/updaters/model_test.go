@@ -1,4 +1,3 @@
-// Package updaters tests engine.UpdateByKey.
 package updaters
 
 import (

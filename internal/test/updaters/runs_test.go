@@ -207,7 +207,8 @@ func holding[V any](p *engine.Pipeline, name, version string, v V, out *sinktest
 		k.CancelTimer(last.Add(time.Second))
 		return nil
 	}, engine.OnTimer(func(k *keyed, at time.Time) error {
-		if stored, _ := k.Value(); at.Equal(last) {
+		if at.Equal(last) {
+			stored, _ := k.Value()
 			k.Emit(stored)
 			if k.Key() == 0 {
 				k.Delete()

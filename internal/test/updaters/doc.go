@@ -1,0 +1,2 @@
+// Package updaters tests engine.UpdateByKey. It has only tests.
+package updaters
