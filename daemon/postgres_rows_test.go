@@ -21,8 +21,8 @@ import (
 
 // This file checks that the rows of PostgreSQL's tables arrive, in each language.
 
-// sendEarly makes the server send even small transactions before their commit.
-const sendEarly = `DO $$ BEGIN
+// spillSoon makes the server write even small transactions to its disk while it decodes them.
+const spillSoon = `DO $$ BEGIN
 	EXECUTE format('ALTER DATABASE %I SET logical_decoding_work_mem = %L', current_database(), '64kB');
 END $$`
 
@@ -67,7 +67,7 @@ func TestPostgresRandomTransactions(t *testing.T) {
 		CREATE TABLE visits0 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 		CREATE TABLE visits1 PARTITION OF visits FOR VALUES WITH (MODULUS 2, REMAINDER 1);
 		CREATE TABLE unvisited (id int PRIMARY KEY, a text)`)
-	r.sql(sendEarly)
+	r.sql(spillSoon)
 	const unvisited = "SELECT id, md5(a) AS a FROM docs WHERE id NOT IN (SELECT id FROM visits)"
 	r.declare("SET batch.max_records = 25; CREATE TABLE unvisited WITH (connector = 'postgres', table = 'unvisited', key = 'id') AS "+unvisited+";",
 		tables,

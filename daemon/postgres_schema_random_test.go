@@ -240,7 +240,7 @@ func changeSchemaAtRandom(t *testing.T, seed uint64) {
 	} else {
 		m.following = &following{replicated: newReplicated(t, createApp+createEvents)}
 	}
-	m.sql(sendEarly)
+	m.sql(spillSoon)
 	settings := checkSoon
 	if *schemaFor > 0 {
 		settings = "SET connections.postgres.check_every = '1s'; SET ledger.retention.age = '2m';"

@@ -34,7 +34,7 @@ type piece struct {
 }
 
 func newTableCopy(t receiver.Table, r *relation, point pgoutput.LSN) *tableCopy {
-	c := &tableCopy{Table: t, was: r, known: &tracked{Point: point, Seen: r.lasting(), SeenSince: point, Lost: r.Unusable}}
+	c := &tableCopy{Table: t, was: r, known: &tracked{Point: point, Seen: r.lasting(), Lost: r.Unusable}}
 	others := &piece{condition: "true"}
 	for _, leaf := range r.leaves() {
 		if i := slices.IndexFunc(c.pieces, func(p *piece) bool { return p.bound == leaf.Bound }); i >= 0 {
@@ -124,7 +124,7 @@ func (t *tableCopy) unreadable(ctx context.Context, c *conn, is *relation) (move
 
 // leaveOut removes the pieces of the parts that unreadable has returned.
 func (t *tableCopy) leaveOut(m movement) {
-	t.known.redefine(m.seen.lasting())
+	t.known.Seen = m.seen.lasting()
 	t.pieces = slices.DeleteFunc(t.pieces, func(p *piece) bool {
 		return slices.ContainsFunc(m.parts, func(missed part) bool { return missed.Bound == p.bound })
 	})

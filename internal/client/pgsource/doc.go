@@ -13,8 +13,7 @@
 //     in the pieces of copy_pieces.go, and gives way to DDL.
 //   - stream.go decodes the slot's changes, which routes.go and labels.go compare with the definitions. Next to it,
 //     feedback.go confirms what is durable, watch.go repeats the review, and sync.go serves Sync with stamp.go.
-//     reconnect.go ends a stream that has started before a table's copy. early.go receives large transactions while they
-//     are still running, and uncommitted.go keeps them until their commit.
+//     reconnect.go ends a stream that has started before a table's copy.
 //
 // schema_changes.go describes what differs under follow_schema, and ranges.go the resync of a partition.
 //

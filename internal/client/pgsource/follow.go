@@ -52,7 +52,7 @@ func (s *session) follow(parent context.Context) error {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if errors.Is(err, errReconnect) || errors.Is(err, errOtherProtocol) {
+	if errors.Is(err, errReconnect) {
 		s.releaseSlot(ctx)
 	}
 	if !errors.Is(err, errStalled) {
@@ -70,13 +70,9 @@ func (s *session) follow(parent context.Context) error {
 // startReplication starts the stream at our position.
 func (s *session) startReplication(ctx context.Context) error {
 	const op = "start replication"
-	protocol, err := s.chooseProtocol(ctx)
-	if err != nil {
-		return err
-	}
 	s.stream.Frontend().SendQuery(&pgproto3.Query{String: fmt.Sprintf(
-		"START_REPLICATION SLOT %s LOGICAL %s (%s, publication_names %s, messages 'true')",
-		sqldb.QuoteColumn(s.state.Slot), s.position(), protocol, sqldb.Literal(sqldb.QuoteColumn(s.publicationName())))})
+		"START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s, messages 'true')",
+		sqldb.QuoteColumn(s.state.Slot), s.position(), sqldb.Literal(sqldb.QuoteColumn(s.publicationName())))})
 	if err := s.stream.Frontend().Flush(); err != nil {
 		return failure(op, err)
 	}

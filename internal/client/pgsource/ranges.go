@@ -147,7 +147,7 @@ func (s *session) noteMovedPartitions(ctx context.Context, t receiver.Table, kno
 	if err != nil || m.parts == nil || !s.missPartitions(t, known, now, m.cause, m.parts...) {
 		return false, err
 	}
-	known.redefine(m.seen)
+	known.Seen = m.seen
 	return true, nil
 }
 

@@ -68,16 +68,11 @@ func (s *session) releaseSlot(ctx context.Context) {
 	}
 }
 
-// releaseOf parses the setting server_version.
-func releaseOf(version string) (major, minor int) {
-	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // a beta has no minor version
-	return major, minor
-}
-
 // senderWarnings advises a comparison if a release that did not reconnect has read from a server with the fault. version
 // is the setting server_version.
 func (s *state) senderWarnings(version string) []warning {
-	major, minor := releaseOf(version)
+	var major, minor int
+	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // a beta has no minor version
 	if s.Reconnects || len(s.Tables) == 0 || minor >= fixedSenders[major] {
 		return nil
 	}

@@ -144,12 +144,7 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 				known.Empty = append(known.Empty, leaf.OID)
 			}
 		}
-		known.redefine(seen)
-	}
-	if known.SeenSince == 0 {
-		if known.SeenSince, err = s.emitMessage(ctx); err != nil {
-			return false, err
-		}
+		known.Seen = seen
 		changed = true
 	}
 	known.Horizon = horizon // not worth a write, because an older one is right too

@@ -37,9 +37,6 @@ type Receiver struct {
 	copyFaults  map[string]copyFault           // by source
 	lockedOut   time.Time                      // when a change of the publication has last waited for a lock in vain
 
-	// fallback is set while sessions do not ask for transactions before their commit. Only Run uses it.
-	fallback *fallback
-
 	statusMu sync.Mutex // a leaf
 	status   receiver.Status
 	unread   []sample // of the log that has not been received, oldest first

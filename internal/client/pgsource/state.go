@@ -54,8 +54,6 @@ type tracked struct {
 	Point pgoutput.LSN `json:"point"`
 	// Seen is the table's definition at the last check.
 	Seen *relation `json:"seen"`
-	// SeenSince is a position from which on the table has had that definition. If it is 0, the next check sets it.
-	SeenSince pgoutput.LSN `json:"seen_since,omitempty"`
 	// Gap says why changes of the table may have been missed. It stays until the table is copied again.
 	Gap string `json:"gap,omitempty"`
 	// Doubt is like Gap, for a cause that calls for a copy without stopping the run.
@@ -81,12 +79,6 @@ type tracked struct {
 	Emptied map[uint32]uint32 `json:"emptied,omitempty"`
 
 	latest *relation // the whole of Seen, from the first review of a session on
-}
-
-// redefine replaces the table's definition.
-func (t *tracked) redefine(seen *relation) {
-	t.Seen = seen
-	t.SeenSince = 0
 }
 
 // gap returns the stored gap.

@@ -27,9 +27,6 @@ type decoder struct {
 	// reconnectAt is 0, or the position at which the stream ends: see reconnect.go.
 	reconnectAt pgoutput.LSN
 
-	// uncommitted has the transactions that the server has begun to send before their commit.
-	uncommitted uncommitted
-
 	message pgoutput.Message
 	// These describe the current transaction. commit is 0 between two.
 	commit pgoutput.LSN
@@ -76,7 +73,6 @@ type route struct {
 func newDecoder(s *session, f *feedback) *decoder {
 	return &decoder{
 		session: s, feedback: f, lastPoint: s.state.lastPoint(), reconnectAt: s.nextReconnect(), relations: map[uint32]*announced{},
-		uncommitted: uncommitted{newFile: s.env.NewScratchFile, open: map[uint32]*keptTransaction{}},
 	}
 }
 
@@ -84,16 +80,12 @@ func newDecoder(s *session, f *feedback) *decoder {
 func (d *decoder) run(ctx context.Context) error {
 	// One deadline for all reads is much cheaper than a context for each.
 	defer context.AfterFunc(ctx, func() { _ = d.stream.Conn().SetReadDeadline(time.Now()) })()
-	defer d.uncommitted.close()
 	err := d.checkpoint(ctx, d.position(), time.Time{})
 	for err == nil {
 		d.rest()
 		var frame []byte
 		if frame, err = d.read(); err == nil && frame != nil {
 			err = d.take(ctx, frame)
-		}
-		if err == nil && d.commit == 0 {
-			err = d.endFallback()
 		}
 	}
 	return err
@@ -107,7 +99,7 @@ func (d *decoder) rest() {
 		quietShare = 40 // of the time since our tables last changed
 		maxPause   = 100 * time.Millisecond
 	)
-	if d.commit != 0 || d.uncommitted.inBlock() || d.stream.Frontend().ReadBufferLen() > 0 {
+	if d.commit != 0 || d.stream.Frontend().ReadBufferLen() > 0 {
 		return
 	}
 	now, lastRead := time.Now(), d.lastRead
@@ -132,9 +124,6 @@ func (d *decoder) read() ([]byte, error) {
 		return msg.Data, nil
 	case *pgproto3.ErrorResponse:
 		err = pgconn.ErrorResponseToPgError(msg)
-		if d.uncommitted.inBlock() { // the change that it cannot decode may never be committed
-			return nil, d.fallBackOn(err)
-		}
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 		err = errors.New("the server has ended the stream")
 	}
@@ -146,51 +135,35 @@ func (d *decoder) read() ([]byte, error) {
 
 func (d *decoder) take(ctx context.Context, frame []byte) error {
 	m := &d.message
-	decode := m.Decode
-	if d.uncommitted.inBlock() {
-		decode = m.DecodeInBlock
-	}
-	if err := decode(frame); err != nil {
+	if err := m.Decode(frame); err != nil {
 		return failure(opStream, err)
 	}
-	if m.Kind == pgoutput.Keepalive {
+	if m.Kind != pgoutput.Keepalive {
+		d.feedback.messages.Add(1)
+	}
+	switch m.Kind {
+	case pgoutput.Keepalive:
 		return d.keepalive(ctx)
-	}
-	d.feedback.messages.Add(1)
-	if d.uncommitted.inBlock() {
-		return d.fallBackOn(d.keep(frame))
-	}
-	return d.apply(ctx)
-}
-
-// apply acts on the current message.
-func (d *decoder) apply(ctx context.Context) error {
-	switch m := &d.message; m.Kind {
 	case pgoutput.Begin:
-		return d.beginTransaction(ctx, m.XID, m.LSN)
+		if d.mustReconnectBy(m.LSN) {
+			return d.reconnect(ctx)
+		}
+		d.commit = m.LSN
+		d.xid = m.XID
+		d.wrote = false
 	case pgoutput.Commit:
-		return d.endTransaction(ctx, m.LSN, m.Time)
-	case pgoutput.StreamStart:
-		return d.fallBackOn(d.uncommitted.startBlock(m.XID, m.First, m.Start))
-	case pgoutput.StreamCommit:
-		return d.commitKept(ctx)
-	case pgoutput.StreamAbort:
-		d.uncommitted.abort(m.XID, m.SubXID)
+		return d.endTransaction(ctx)
 	case pgoutput.Relation:
-		d.takeRelation()
+		d.relations[m.OID] = &announced{full: m.Full, columns: m.Columns}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		return d.takeRow(ctx)
 	case pgoutput.Truncate:
 		return d.truncate(ctx)
 	case pgoutput.Logical:
 		d.takeMark()
-	case pgoutput.Other, pgoutput.Keepalive, pgoutput.StreamStop:
+	case pgoutput.Other:
 	}
 	return nil
-}
-
-func (d *decoder) takeRelation() {
-	d.relations[d.message.OID] = &announced{full: d.message.Full, columns: d.message.Columns}
 }
 
 func (d *decoder) keepalive(ctx context.Context) (err error) {
@@ -203,19 +176,9 @@ func (d *decoder) keepalive(ctx context.Context) (err error) {
 	return err
 }
 
-func (d *decoder) beginTransaction(ctx context.Context, xid uint32, commit pgoutput.LSN) error {
-	if d.mustReconnectBy(commit) {
-		return d.reconnect(ctx)
-	}
-	d.commit = commit
-	d.xid = xid
-	d.wrote = false
-	return nil
-}
-
-func (d *decoder) endTransaction(ctx context.Context, end pgoutput.LSN, committed time.Time) error {
+func (d *decoder) endTransaction(ctx context.Context) error {
 	d.commit = 0
-	if err := d.checkpoint(ctx, end, committed); err != nil || !d.wrote {
+	if err := d.checkpoint(ctx, d.message.LSN, d.message.Time); err != nil || !d.wrote {
 		return err
 	}
 	d.lastWrite = time.Now()

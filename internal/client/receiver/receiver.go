@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 )
 
@@ -60,8 +59,6 @@ type Env struct {
 	Marked func(position uint64)
 	// Adopter is nil if the pipeline cannot change its types.
 	Adopter Adopter
-	// NewScratchFile, if set, creates a temporary file in the data directory. Closing the file removes it.
-	NewScratchFile func() (spill.File, error)
 }
 
 // Collations has the names of the collations that a file declares for a table.

@@ -1,6 +1,6 @@
 // Package pgoutput decodes what PostgreSQL sends during logical replication: the frames of the streaming protocol, and
-// in them the messages of the plugin pgoutput, in protocol versions 1 and 2 with values as text. It does no I/O, and
-// copies no values.
+// in them the messages of the plugin pgoutput, in protocol version 1 with values as text. It does no I/O, and copies no
+// values.
 package pgoutput
 
 import (
@@ -58,15 +58,6 @@ const (
 	Logical   Kind = 'M'
 )
 
-// The kinds that protocol version 2 adds. The server sends a large transaction in blocks while it is still running. A
-// block lies between StreamStart and StreamStop, and other transactions can arrive between two blocks.
-const (
-	StreamStart  Kind = 'S'
-	StreamStop   Kind = 'E'
-	StreamCommit Kind = 'c'
-	StreamAbort  Kind = 'A'
-)
-
 // Column is a column of a relation.
 type Column struct {
 	Name string
@@ -82,19 +73,10 @@ type Message struct {
 	// LSN is where the commit record begins for Begin, and where it ends for Commit. For Keepalive, it is the end of
 	// the log that the server has decoded. For Logical, it is the result of pg_logical_emit_message.
 	LSN LSN
-	// Start is the position of the block's first change, for StreamStart. It is 0 if a replication origin follows.
-	Start LSN
-	// CommitStart is where the commit record begins, for Commit. StreamCommit has all the fields of Commit.
-	CommitStart LSN
 	// Time is that of the commit, for Commit.
 	Time time.Time
-	// XID identifies the transaction of Begin, StreamStart, StreamCommit and StreamAbort.
+	// XID identifies the transaction of Begin.
 	XID uint32
-	// SubXID identifies the subtransaction that StreamAbort rolls back, or that has made a change in a block. For the
-	// top level, it is the XID of the transaction.
-	SubXID uint32
-	// First says that StreamStart begins the first block of its transaction.
-	First bool
 	// Reply says that a Keepalive asks for a status at once.
 	Reply bool
 
@@ -119,12 +101,7 @@ type Message struct {
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Decode reads the content of a CopyData message. It reuses the slices of m, and its cells refer to the frame.
-func (m *Message) Decode(frame []byte) error { return m.decode(frame, false) }
-
-// DecodeInBlock is Decode for the frames that follow a StreamStart, up to and including its StreamStop.
-func (m *Message) DecodeInBlock(frame []byte) error { return m.decode(frame, true) }
-
-func (m *Message) decode(frame []byte, inBlock bool) error {
+func (m *Message) Decode(frame []byte) error {
 	r := reader{rest: frame}
 	switch kind := r.byte(); kind {
 	case 'k':
@@ -132,9 +109,7 @@ func (m *Message) decode(frame []byte, inBlock bool) error {
 		r.uint64() // the server's clock
 		m.Reply = r.byte() != 0
 	case 'w':
-		m.Start = LSN(r.uint64())
-		r.take(2 * 8) // the end of the log and the server's clock
-		m.decodeKind(&r, inBlock)
+		r.take(3 * 8) // two positions and the server's clock
 		m.decodePlugin(&r)
 	default:
 		r.fail(fmt.Errorf("unknown frame %q", kind))
@@ -148,27 +123,8 @@ func (m *Message) decode(frame []byte, inBlock bool) error {
 	return nil
 }
 
-// decodeKind reads the kind of a message, and the subtransaction that follows it in a block.
-func (m *Message) decodeKind(r *reader, inBlock bool) {
-	m.Kind = Kind(r.byte())
-	switch m.Kind {
-	case Relation, Insert, Update, Delete, Truncate, Logical:
-		if inBlock {
-			m.SubXID = r.uint32()
-		}
-	case Begin, Commit, StreamStart, StreamCommit, StreamAbort:
-		if inBlock {
-			r.fail(fmt.Errorf("message %q is inside a block", byte(m.Kind)))
-		}
-	case StreamStop:
-		if !inBlock {
-			r.fail(errors.New("it ends a block that has not begun"))
-		}
-	case Other, Keepalive:
-	}
-}
-
 func (m *Message) decodePlugin(r *reader) {
+	m.Kind = Kind(r.byte())
 	m.Old = m.Old[:0]
 	m.New = m.New[:0]
 	switch m.Kind {
@@ -177,17 +133,9 @@ func (m *Message) decodePlugin(r *reader) {
 		r.uint64() // the time of the commit
 		m.XID = r.uint32()
 	case Commit:
-		m.decodeCommit(r)
-	case StreamStart:
-		m.XID = r.uint32()
-		m.First = r.byte() != 0
-	case StreamStop:
-	case StreamCommit:
-		m.XID = r.uint32()
-		m.decodeCommit(r)
-	case StreamAbort:
-		m.XID = r.uint32()
-		m.SubXID = r.uint32()
+		r.take(1 + 8) // flags, and where the commit record begins
+		m.LSN = LSN(r.uint64())
+		m.Time = time.UnixMicro(epoch.UnixMicro() + int64(r.uint64()))
 	case Relation:
 		m.decodeRelation(r)
 	case Insert, Update, Delete:
@@ -209,13 +157,6 @@ func (m *Message) decodePlugin(r *reader) {
 	default:
 		r.fail(fmt.Errorf("unknown message %q", byte(m.Kind)))
 	}
-}
-
-func (m *Message) decodeCommit(r *reader) {
-	r.byte() // flags
-	m.CommitStart = LSN(r.uint64())
-	m.LSN = LSN(r.uint64())
-	m.Time = time.UnixMicro(epoch.UnixMicro() + int64(r.uint64()))
 }
 
 func (m *Message) decodeRelation(r *reader) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -124,7 +123,6 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	server := cfg.Sources[0].Server
 	marks := make(marks, 1)
 	cfg.Marked = marks.put
-	cfg.NewScratchFile = func() (spill.File, error) { return newScratchFile(cfg.DB()) }
 	in := &Inbox{
 		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),

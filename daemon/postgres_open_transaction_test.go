@@ -4,11 +4,11 @@ package daemon_test
 
 import "testing"
 
-// The leader has confirmed positions beyond the blocks that it has received, and its scratch file is gone with it.
+// The leader has confirmed positions beyond the first changes of the transaction, and its successor still needs those.
 func TestPostgresTakeoverDuringALargeTransaction(t *testing.T) {
 	t.Parallel()
 	r := newReplicated(t, "CREATE TABLE items (id int PRIMARY KEY)")
-	r.sql(sendEarly)
+	r.sql(spillSoon)
 	r.declare(r.withJournal("60s"), []string{"items (id int PRIMARY KEY)"}, "total", "SELECT count(*) AS n, sum(id) AS s FROM items")
 	old := r.startReplica()
 	r.followsOn(old)
