@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -18,7 +19,7 @@ func startSQLDemo(j *job) (log *lockedBuffer, stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
 	var running sync.WaitGroup
 	running.Go(func() {
-		args := []string{"demo", "--sql", "--dir", j.dir, "--rate", "200", "--listen", "127.0.0.1:0", anyPostgresPort}
+		args := []string{"demo", "--sql", "--dir", j.dir, "--rate", "50", "--listen", "127.0.0.1:0", anyPostgresPort}
 		if exit := daemon.Execute(ctx, args, log, log); exit != 0 || j.t.Failed() {
 			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
@@ -45,8 +46,8 @@ func startSQLDemo(j *job) (log *lockedBuffer, stop func()) {
 	return log, stop
 }
 
+// The test is not parallel. The demo produces by the clock, so a fill catches up only if the pipeline gets enough CPU.
 func TestSQLDemoFollowsEditsAndResumes(t *testing.T) {
-	t.Parallel()
 	j := demoJob(t)
 	j.name, j.file = "shop", filepath.Join(j.dir, "shop.sql")
 	log, stop := startSQLDemo(j)
@@ -83,7 +84,9 @@ func TestSQLDemoFollowsEditsAndResumes(t *testing.T) {
 	j.put("shop.sql", files(t, j.file)[""]+"CREATE MATERIALIZED VIEW names AS SELECT name FROM products;\n")
 	log, stop = startSQLDemo(j)
 	j.await("the added view is filled", func(st *server.Status) bool { return st.Ready })
-	j.eventually(func() bool { return len(j.rows("orders")) > len(earlier)+100 })
+	conn = j.session()
+	hasGrown := fmt.Sprintf("SELECT count(*) > %d FROM orders", len(earlier)+100)
+	j.eventually(func() bool { return readAfter(t, conn, "now", hasGrown) == "t" })
 	stop()
 	j.lacks(log.String(), "[WARN]", "[ERROR]")
 	if got := j.rows("top_customers"); len(got) != 10 {
