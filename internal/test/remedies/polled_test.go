@@ -78,7 +78,7 @@ func TestRemedyForLogTruncatedSkipsNoUncommittedRecord(t *testing.T) {
 	p.leaveRecorded("one")
 	p.deliverExcept()
 	log.Store(&letters{identity: "first", text: "aab"})
-	p.run().fails(batch.CodeLogTruncated).follow("abandon").succeeds()
+	p.run().fails(batch.CodeUnreplayable).follow("abandon").succeeds()
 	p.continuesWith("a,2 b,1")
 }
 
