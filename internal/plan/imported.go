@@ -39,6 +39,9 @@ type Import struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// Partial says that the run still has to replace it: a sink is to be tried again, or Statements are out of date.
 	Partial bool `json:"partial,omitempty"`
+	// NoSpareTable is false in the imports of release b338e9e1. If no view reads a table, their plan reads one anyway,
+	// because that release could not advance the replication slot otherwise.
+	NoSpareTable bool `json:"no_spare_table,omitempty"`
 }
 
 // Equal reports whether two imports are the same. Either may be nil.
@@ -123,9 +126,8 @@ type FollowedViews struct {
 
 // ViewSource reads the definitions of a database. It is not safe for concurrent use.
 type ViewSource interface {
-	// Read returns the definitions as they are now. It is cheap if nothing has changed. If no view needs a table, the
-	// import keeps one of those that are named, so that the pipeline continues to read the database's log.
-	Read(ctx context.Context, tables []string) (*Import, error)
+	// Read returns the definitions as they are now. It is cheap if nothing has changed.
+	Read(ctx context.Context) (*Import, error)
 	Close()
 }
 

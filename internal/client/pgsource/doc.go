@@ -17,6 +17,8 @@
 //
 // schema_changes.go describes what differs under follow_schema, and ranges.go the resync of a partition.
 //
+// idle.go replaces these steps while the pipeline reads no table.
+//
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
 //
 // Whatever calls for a new copy of a table ends the session. The next one suspends the table (suspend.go), and a

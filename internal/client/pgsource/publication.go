@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -102,9 +103,7 @@ func (s *session) publish(ctx context.Context, cat *catalog) error {
 		}
 		s.env.Logger.Info("the tables are published", "publication", name)
 	}
-	if s.db.Publication == "" && cat.Publication != nil && !s.sharesPublication() {
-		s.unpublishOthers(ctx, cat)
-	}
+	s.unpublishOthers(ctx, cat)
 	if s.db.Publication != "" && s.db.Publication != s.state.Slot && !s.state.Started { // we may have had our own
 		_, err := dropPublication(ctx, s.control, s.state.Slot)
 		return err
@@ -182,17 +181,40 @@ func (s *session) publishLater(ctx context.Context, cat *catalog) error {
 	return s.alterPublication(ctx, op, strings.Join(statements, "; "))
 }
 
-// unpublishOthers removes the tables that the pipeline no longer has from our publication. A failure is only logged.
+// unpublishOthers removes all tables but those of the catalog from our own publication. A failure is only logged,
+// because each check tries again.
 func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
+	if s.db.Publication != "" || cat.Publication == nil || s.sharesPublication() {
+		return
+	}
+	s.publishesOthers = false
 	others := slices.DeleteFunc(slices.Clone(cat.Publication.Members), func(m member) bool {
-		return slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r.OID == m.OID })
+		return slices.ContainsFunc(cat.Tables, func(r *relation) bool { return r != nil && r.OID == m.OID })
 	})
 	for _, m := range others { // one at a time, as in publishEach
 		statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE ONLY " + m.Name
 		if err := s.alterPublication(ctx, "change the publication", statement); err != nil && ctx.Err() == nil {
-			s.env.Logger.Warn("a table that the pipeline no longer reads is still published", "error", err, "remedy", statement)
+			s.publishesOthers = true
+			s.warnOnce([]warning{{
+				text:   fmt.Sprintf("%s, which the pipeline no longer reads, is still published: %v", m.Name, err),
+				remedy: phrase.Plain("if this persists, run " + statement),
+			}})
 		}
 	}
+}
+
+// retryUnpublishing repeats unpublishOthers if that has failed. The migration that drops the last view of a table often
+// holds a lock on that table too.
+func (s *session) retryUnpublishing(ctx context.Context) error {
+	if !s.publishesOthers {
+		return nil
+	}
+	cat, err := readCatalog(ctx, s.control, s.publicationName(), s.tables)
+	if err != nil {
+		return err
+	}
+	s.unpublishOthers(ctx, s.withoutFaulty(cat))
+	return nil
 }
 
 // dropPublication drops a publication, and reports whether there was one.

@@ -77,6 +77,9 @@ type session struct {
 	stamp   string // see reviewIfChanged
 	ending  bool   // the state has changed in a way that only the next session follows
 
+	// publishesOthers says that our publication may have tables that the pipeline no longer reads.
+	publishesOthers bool
+
 	differences differences
 }
 

@@ -49,6 +49,9 @@ func (d Database) Same(other receiver.Server) bool {
 
 // NewReceiver implements receiver.Server.
 func (d Database) NewReceiver(env receiver.Env, tables []receiver.Table) receiver.Receiver {
+	if len(tables) == 0 {
+		return idleReceiver{d.newReceiver(env, nil)}
+	}
 	return d.newReceiver(env, tables)
 }
 

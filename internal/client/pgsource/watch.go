@@ -51,6 +51,9 @@ func (s *session) check(ctx context.Context) error {
 	if err := s.reviewAll(ctx); err != nil {
 		return err
 	}
+	if err := s.retryUnpublishing(ctx); err != nil {
+		return err
+	}
 	return s.measureSlot(ctx)
 }
 
@@ -77,16 +80,20 @@ func (s *session) measureSlot(ctx context.Context) error {
 
 // savePosition lets the slot advance over log that has no changes of our tables.
 func (s *session) savePosition(ctx context.Context) error {
-	least := uint64(1)
-	if s.env.Journaled {
-		least = ownLogBytes
-	}
-	if s.received.Load() < s.in.Durable()+least {
+	if s.received.Load() < s.in.Durable()+s.leastAdvance() {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.save(ctx)
+}
+
+// leastAdvance returns the bytes of log for which a new position is worth saving.
+func (s *session) leastAdvance() uint64 {
+	if s.env.Journaled {
+		return ownLogBytes
+	}
+	return 1
 }
 
 // sample is the end of the server's log at a time.

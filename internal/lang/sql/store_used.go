@@ -62,11 +62,12 @@ func (s *script) leaveOutUnused(settings *setting.Node) bool {
 			s.unused = append(s.unused, t)
 		}
 	}
-	if kept == nil && s.content.Merged != nil { // without any table, nothing would advance the replication slot
+	merged := s.content.Merged
+	if kept == nil && merged != nil && merged.Import != nil && !merged.Import.NoSpareTable {
 		kept = append(kept, s.withOnly(s.unused[0], s.unused[0].Key))
 		s.unused = s.unused[1:]
 	}
-	if kept == nil {
+	if kept == nil && merged == nil {
 		s.Add(s.pos(s.unused[0].At), "add a view, or give a table the option store = 'all'",
 			"no view or sink reads a table, so with store = 'used' the pipeline would do nothing")
 		return false

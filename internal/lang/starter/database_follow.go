@@ -150,13 +150,13 @@ type viewSource struct {
 
 func (s *viewSource) Close() { s.watcher.Close() }
 
-func (s *viewSource) Read(ctx context.Context, tables []string) (*plan.Import, error) {
+func (s *viewSource) Read(ctx context.Context) (*plan.Import, error) {
 	before, err := s.watcher.Stamps(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for s.last == nil || !before.Equal(s.stamps) {
-		schema, needed, failure := s.readSchema(ctx, tables)
+		schema, failure := s.readSchema(ctx)
 		after, err := s.watcher.Stamps(ctx)
 		switch {
 		case err != nil:
@@ -167,7 +167,7 @@ func (s *viewSource) Read(ctx context.Context, tables []string) (*plan.Import, e
 			return nil, failure
 		default:
 			s.stamps = after
-			found := s.importOf(schema, needed)
+			found := s.importOf(schema)
 			s.last = found
 			if s.printed.Reused {
 				s.last = nil
@@ -182,21 +182,17 @@ func (s *viewSource) matches(view relname.Name) bool {
 	return slices.ContainsFunc(s.Patterns, func(pattern string) bool { return pgsource.Matches(pattern, view) })
 }
 
-// readSchema describes what the file needs, and some spare tables. needed names the other tables.
-func (s *viewSource) readSchema(ctx context.Context, spare []string) (_ *pgsource.Schema, needed []string, _ error) {
+// readSchema describes what the file needs.
+func (s *viewSource) readSchema(ctx context.Context) (*pgsource.Schema, error) {
 	schema, err := s.Database.ReadSchema(ctx, pgsource.Selection{
 		View: func(name relname.Name) bool { return s.matches(name) || slices.Contains(s.Reads, name.String()) },
 		Table: func(name relname.Name, isNeeded bool) bool {
-			if isNeeded || slices.Contains(s.Reads, name.String()) {
-				needed = append(needed, name.String())
-				return true
-			}
-			return slices.Contains(spare, name.String())
+			return isNeeded || slices.Contains(s.Reads, name.String())
 		},
 		Printed: &s.printed,
 	})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, v := range schema.Views {
 		v.Selected = s.matches(v.Name)
@@ -206,7 +202,7 @@ func (s *viewSource) readSchema(ctx context.Context, spare []string) (_ *pgsourc
 			t.Faults = []error{fault}
 		}
 	}
-	return schema, needed, nil
+	return schema, nil
 }
 
 // faultOf returns why this pipeline must not read a table, or nil.
@@ -231,25 +227,19 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 	return nil
 }
 
-func (s *viewSource) importOf(schema *pgsource.Schema, needed []string) *plan.Import {
+func (s *viewSource) importOf(schema *pgsource.Schema) *plan.Import {
 	s.checked.begin()
 	f := (&Database{Name: "imported", Schema: schema, Validate: s.checked.validate}).forImport(s.Reads)
+	views := f.viewsInUse(s.Reads)
 	i := &plan.Import{
 		Server: s.stamps.Server, Timeline: s.stamps.Timeline,
 		File:      sqlfile.Digest(append([]string{s.Digest}, s.Patterns...)...),
 		Relations: map[string]string{}, Refused: map[string]string{},
-	}
-	tables := slices.DeleteFunc(slices.Clone(f.admitted), func(t *declaredTable) bool {
-		return !slices.Contains(needed, t.String())
-	})
-	if len(tables) == 0 && len(f.admitted) > 0 {
-		i.Statements = f.statements(f.admitted[:1], f.moved)
-	} else {
-		i.Statements = f.statements(tables, f.moved)
+		Statements: f.statements(f.admitted, views), NoSpareTable: true,
 	}
 	for _, t := range f.tables {
 		t.Rows = 0 // the digests leave the estimates out
-		if slices.Contains(tables, t) {
+		if slices.Contains(f.admitted, t) {
 			i.Relations[t.String()] = sqlfile.Digest(f.statements([]*declaredTable{t}, nil))
 		} else if t.obstacles != nil && slices.Contains(s.Reads, t.String()) {
 			i.Refused[t.String()] = t.obstacles[0]
@@ -257,7 +247,7 @@ func (s *viewSource) importOf(schema *pgsource.Schema, needed []string) *plan.Im
 	}
 	for _, v := range f.views {
 		switch {
-		case !v.isLeftOut():
+		case slices.Contains(views, v):
 			i.Relations[v.String()] = f.digestOf(v, i.Relations)
 		case v.Selected || slices.Contains(s.Reads, v.String()):
 			i.Refused[v.String()] = f.causeOf(v)
@@ -268,6 +258,23 @@ func (s *viewSource) importOf(schema *pgsource.Schema, needed []string) *plan.Im
 	}
 	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused))
 	return i
+}
+
+// viewsInUse returns the moved views that readers see or that the file reads, and those beneath them. A view that only
+// refused ones read would keep its tables published for nothing.
+func (f *databaseFile) viewsInUse(exposed []string) (used []*declaredView) {
+	needed := map[relname.Name]bool{}
+	for _, v := range slices.Backward(f.moved) { // each follows those that it reads
+		if !v.Selected && !needed[v.Name] && !slices.Contains(exposed, v.String()) {
+			continue
+		}
+		used = append(used, v)
+		for _, name := range v.Needs.Relations() {
+			needed[name] = true
+		}
+	}
+	slices.Reverse(used)
+	return used
 }
 
 // digestOf returns the entry of plan.Import.Relations for a view. earlier has those of the views that it reads.

@@ -19,17 +19,18 @@ func Databases(ctx context.Context, t *Target, head *Head) (all []server.Databas
 	if head.Running {
 		return head.Status.Databases, nil
 	}
-	for _, sources := range t.Plan.ReceivedByServer() {
-		inspector, ok := sources[0].Server.(receiver.Inspector)
+	for _, c := range t.Plan.Connections() {
+		inspector, ok := c.Server.(receiver.Inspector)
 		if !ok {
 			continue
 		}
-		name := sources[0].Server.Name()
+		name := c.Server.Name()
 		measured, failed := inspector.Measure(ctx, head.Saved[name])
 		d := server.DatabaseStatus{
 			Name: name, Slot: measured.Subscription, LagBytes: server.Unknown, LagSeconds: float64(server.Unknown), RetainedBytes: server.Unknown,
+			Sources: []string{},
 		}
-		for _, r := range sources {
+		for _, r := range c.Sources {
 			d.Sources = append(d.Sources, r.Table.Source)
 		}
 		if !measured.Measured.IsZero() {
@@ -62,12 +63,12 @@ func receivedLag(r *plan.Received, head *Head) Lag {
 
 // checkDatabases begins a check of each database.
 func checkDatabases(ctx context.Context, p *plan.Plan, s store) (checks []*check) {
-	for _, sources := range p.ReceivedByServer() {
-		inspector, ok := sources[0].Server.(receiver.Inspector)
+	for _, c := range p.Connections() {
+		inspector, ok := c.Server.(receiver.Inspector)
 		if !ok {
 			continue
 		}
-		name := sources[0].Server.Name()
+		name := c.Server.Name()
 		known := receiver.Known{Saved: s.saved[name], Running: s.running, Outdated: p.Journal != nil}
 		if s.running {
 			known.Outdated = !s.ready
@@ -78,7 +79,7 @@ func checkDatabases(ctx context.Context, p *plan.Plan, s store) (checks []*check
 			}
 		}
 		checks = append(checks, begin(ctx, name, func(ctx context.Context) []doctor.Finding {
-			return inspector.Check(ctx, plan.TablesOf(sources), known)
+			return inspector.Check(ctx, plan.TablesOf(c.Sources), known)
 		}))
 	}
 	return checks

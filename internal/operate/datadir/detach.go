@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -59,8 +58,8 @@ func DetachJournaled(ctx context.Context, t *Target) error {
 // detachServers detaches the servers without writing to the store. It returns their names, up to the first failure.
 func (t *Target) detachServers(ctx context.Context) (detached []string, _ error) {
 	t.takeStoredImport(ctx)
-	servers := t.replicatedServers()
-	if len(servers) == 0 {
+	connections := t.Plan.Connections()
+	if len(connections) == 0 {
 		return nil, errNoReplication
 	}
 	if err := t.refuseRunning(ctx); err != nil {
@@ -79,7 +78,8 @@ func (t *Target) detachServers(ctx context.Context) (detached []string, _ error)
 		return nil, err
 	}
 	env := receiver.Env{Pipeline: t.Plan.Name, Logger: quiet().Logger}
-	for _, server := range servers {
+	for _, c := range connections {
+		server := c.Server
 		report, err := server.Detach(ctx, env, saved[server.Name()])
 		for _, line := range report {
 			t.notef("%s", line)
@@ -90,17 +90,4 @@ func (t *Target) detachServers(ctx context.Context) (detached []string, _ error)
 		detached = append(detached, server.Name())
 	}
 	return detached, nil
-}
-
-// replicatedServers returns the database servers on which the pipeline may have created something.
-func (t *Target) replicatedServers() (all []receiver.Server) {
-	for _, sources := range t.Plan.ReceivedByServer() {
-		all = append(all, sources[0].Server)
-	}
-	views := t.Plan.Following.Views
-	isFollowed := func(s receiver.Server) bool { return s.Name() == views.Server.Name() }
-	if views != nil && !slices.ContainsFunc(all, isFollowed) { // its slot outlasts its last table
-		all = append(all, views.Server)
-	}
-	return all
 }

@@ -46,7 +46,7 @@ func (t *Target) TakeImport(ctx context.Context) error {
 	defer cancel()
 	source := t.Plan.Following.Views.Open()
 	defer source.Close()
-	found, err := source.Read(ctx, nil)
+	found, err := source.Read(ctx)
 	if err != nil {
 		return err
 	}

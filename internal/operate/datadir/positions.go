@@ -41,7 +41,7 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 	read := func(db *pebblestate.DB) error {
 		snap, err := db.Store().Load(ctx)
 		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
-		if err == nil && t.Plan.ReceivedByServer() != nil {
+		if err == nil && t.Plan.Connections() != nil {
 			s.Saved, err = inbox.SavedBy(ctx, db)
 		}
 		return err

@@ -28,7 +28,7 @@ func StartOver(ctx context.Context, t *Target) (err error) {
 	}
 	t = new(*t) // the run that follows must not begin with this import
 	t.takeStoredImport(ctx)
-	if len(t.Plan.ReceivedByServer()) > 0 && pebblestate.Exists(t.Dir) { // only the store knows the name of its slot
+	if len(t.Plan.Connections()) > 0 && pebblestate.Exists(t.Dir) { // only the store knows the name of its slot
 		if err := Detach(ctx, t); err != nil {
 			return err
 		}

@@ -21,16 +21,24 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 	if p.cfg.Overrides.Sources != nil {
 		return nil
 	}
-	for _, sources := range p.plan.ReceivedByServer() {
+	attached, err := inbox.Attached(ctx, p.db())
+	if err != nil {
+		return err
+	}
+	for _, c := range p.plan.Connections() {
+		if len(c.Sources) == 0 && !slices.Contains(attached, c.Server.Name()) { // there is no slot to advance
+			continue
+		}
 		in, err := inbox.Open(ctx, inbox.Config{
 			Env: receiver.Env{
-				Pipeline: p.plan.Name, Logger: p.log.With("source", sources[0].Server.Name()),
+				Pipeline: p.plan.Name, Logger: p.log.With("source", c.Server.Name()),
 				Bounded: p.cfg.Bounded, Journaled: p.plan.Journal != nil, Locked: p.plan.NewLock() != nil,
 				Adopter: p.cfg.Adopter,
 			},
-			Sources: sources, DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
+			Server: c.Server, Sources: c.Sources,
+			DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
 			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),
-			Buffer: p.cfg.Limits.Fetched * int64(len(sources)) / int64(len(p.plan.Sources)),
+			Buffer: p.cfg.Limits.Fetched * int64(len(c.Sources)) / int64(max(len(p.plan.Sources), 1)),
 		}, saved)
 		if err != nil {
 			return err

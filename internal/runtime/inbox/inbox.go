@@ -20,7 +20,8 @@ import (
 // Config configures an Inbox.
 type Config struct {
 	receiver.Env
-	// Sources are those of one server.
+	Server receiver.Server
+	// Sources are those of that server. There may be none.
 	Sources []*plan.Received
 	// DB returns the store, which may be reopened at any time.
 	DB func() *pebblestate.DB
@@ -120,11 +121,10 @@ type closed struct {
 // not start the receiver.
 func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbox, error) {
 	cfg.Buffer = cmp.Or(cfg.Buffer, defaultBuffer)
-	server := cfg.Sources[0].Server
 	marks := make(marks, 1)
 	cfg.Marked = marks.put
 	in := &Inbox{
-		cfg: cfg, name: server.Name(), receiver: server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
+		cfg: cfg, name: cfg.Server.Name(), receiver: cfg.Server.NewReceiver(cfg.Env, plan.TablesOf(cfg.Sources)),
 		byPart: map[batch.Partition]*lane{}, room: make(chan struct{}, 1), fatal: make(chan struct{}),
 		requests: make(chan *request), resyncDue: make(chan struct{}, 1), marks: marks,
 	}

@@ -70,8 +70,9 @@ func (r *rig) restart(added ...string) {
 	snap, err := r.db.Store().Load(r.t.Context())
 	r.must(err)
 	r.in, err = Open(r.t.Context(), Config{
-		Env: receiver.Env{Logger: hclog.NewNullLogger()}, Sources: r.sources, Buffer: 2 * segmentBytes,
-		DB: func() *pebblestate.DB { return r.db }, Wake: func() {},
+		Env: receiver.Env{Logger: hclog.NewNullLogger()}, Server: r.sources[0].Server, Sources: r.sources,
+		Buffer: 2 * segmentBytes,
+		DB:     func() *pebblestate.DB { return r.db }, Wake: func() {},
 	}, snap.Positions)
 	r.must(err)
 }

@@ -37,8 +37,8 @@ const (
 )
 
 // Stage begins to copy the tables that the next version of the pipeline needs. sources are all of that version's
-// sources for this server. It returns nil if no table needs a copy, if no batch can run at present, or if the server
-// has changed. The next version then loads its tables itself.
+// sources for this server. It returns nil if no table needs a copy, if this version reads none, if no batch can run at
+// present, or if the server has changed. The next version then loads its tables itself.
 func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, error) {
 	snap, err := in.cfg.DB().Snapshot()
 	if err != nil {
@@ -49,7 +49,7 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error, all columns count as lost
 		return in.hasRowsFor(s) && len(lost) == 0
 	})
-	if len(copied) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Sources[0].Server) {
+	if len(copied) == 0 || len(in.lanes) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Server) {
 		return nil, nil
 	}
 	f, err := in.startFork(copied)

@@ -13,8 +13,8 @@ import (
 func SlotWarnings(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (warnings []string, _ error) {
 	attached, err := Attached(ctx, db)
 	for _, server := range attached {
-		reads := func(s *plan.Source) bool { return s.Received != nil && s.Received.Server.Name() == server }
-		if !slices.ContainsFunc(p.Sources, reads) {
+		reads := func(c plan.Connection) bool { return c.Server.Name() == server }
+		if !slices.ContainsFunc(p.Connections(), reads) {
 			warnings = append(warnings, fmt.Sprintf("connection %s is no longer read, but its replication slot remains, for which "+
 				"the server keeps its log; to remove the slot, stop the pipeline and run `tridentd detach` with a version of the "+
 				"file that reads only this connection", server))

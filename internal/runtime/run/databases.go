@@ -35,7 +35,7 @@ func (st *Status) addDatabases(x *exec.Executor, p *plan.Plan) {
 	for _, in := range x.Inboxes() {
 		r := in.Status()
 		d := DatabaseStatus{
-			Name: in.Name(), Slot: r.Subscription,
+			Name: in.Name(), Slot: r.Subscription, Sources: []string{},
 			Measured: r.Measured, LagBytes: r.LagBytes, Lag: r.Lag, RetainedBytes: r.RetainedBytes,
 		}
 		at, resyncing := d.addTables(in.States())

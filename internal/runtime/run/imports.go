@@ -57,14 +57,10 @@ func (m *imports) read(ctx context.Context, p *plan.Plan) (*plan.Import, error) 
 	if m.began.After(called) {
 		return m.last, nil
 	}
-	var tables []string
-	for _, s := range p.Sources {
-		tables = append(tables, s.ID)
-	}
 	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
 	began := time.Now()
-	found, err := m.source.Read(ctx, tables)
+	found, err := m.source.Read(ctx)
 	if err == nil {
 		m.last = found
 		m.began = began
@@ -161,8 +157,7 @@ func (s *Supervisor) logRefusals(was, is *plan.Plan) {
 func (s *Supervisor) importWarnings() []string {
 	all := refusalsOf(PlanOf(s))
 	if p := PlanOf(s); p.Import() != nil && len(p.Sources) == 0 {
-		all = append(all, "no view of the database reads a table that can be replicated, so nothing is read; "+
-			"if the pipeline has a replication slot, the server keeps its log meanwhile")
+		all = append(all, "no view of the database reads a table that can be replicated, so nothing is read")
 	}
 	if err := s.imports.trouble.Load(); err != nil {
 		all = append(all, notFollowing+": "+(*err).Error())

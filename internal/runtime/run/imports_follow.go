@@ -77,7 +77,7 @@ func (f *viewFollower) check(ctx context.Context, urgent bool) error {
 	if found.Digest != f.digest {
 		*f = viewFollower{s: s, over: f.over, digest: found.Digest, seen: time.Now(), differing: f.differing}
 	}
-	if have.Digest == found.Digest && !have.Partial {
+	if have.Digest == found.Digest && !have.Partial && have.NoSpareTable {
 		f.differing = time.Time{}
 		return nil
 	}
