@@ -124,7 +124,7 @@ func slotsLoseOutput(t *testing.T) {
 	again := r.restart(p, p.file, catchUp...)
 	r.exits(again, statusStopped, "log_truncated", "accept_loss_up_to = ")
 	// Each slot also logs its own loss. The last remedy is that of the error with which the run has ended.
-	remedies := regexp.MustCompile(`accept_loss_up_to = '\d+'`).FindAllString(again.output(), -1)
+	remedies := regexp.MustCompile(`accept_loss_up_to = '\d+'`).FindAllString(again.Output(), -1)
 	r.exits(r.restart(p, relay(", "+remedies[len(remedies)-1]), catchUp...), 0, "continuing without lost output")
 	produce(10)
 	r.exits(r.restart(p, p.file, catchUp...), 0)

@@ -52,7 +52,7 @@ func (k *kafkaCell) loseWrites(topics map[string]string) {
 			return err
 		})
 		for _, process := range p.processes {
-			if strings.Contains(process.output(), "local database, which is rebuilt") {
+			if strings.Contains(process.Output(), "local database, which is rebuilt") {
 				k.t.Errorf("%s has replaced a local database with what is left of its journal", p.name)
 			}
 		}
@@ -114,17 +114,17 @@ func (k *kafkaCell) ledBy(topic string, node int32) check {
 func (p *kafkaPipeline) lossReport(topic string) (string, error) {
 	for _, candidate := range p.processes {
 		select {
-		case <-candidate.exited:
+		case <-candidate.Exited:
 		default:
 			continue
 		}
-		for line := range strings.Lines(candidate.output()) {
+		for line := range strings.Lines(candidate.Output()) {
 			// If new input has already replaced the lost records, a batch that reads them again finds other ones.
 			truncated := strings.Contains(line, topic) &&
 				(strings.Contains(line, "truncated") || strings.Contains(line, "cannot be re-read"))
 			// A worker without a newer copy of a slot finds the loss by comparing the slot with the ledger.
 			behindLedger := topic == kafkaSlots && strings.Contains(line, "the slots' topic was deleted or has lost writes")
-			if !candidate.cmd.ProcessState.Success() && (truncated || behindLedger) {
+			if !candidate.Cmd.ProcessState.Success() && (truncated || behindLedger) {
 				return line, nil
 			}
 		}

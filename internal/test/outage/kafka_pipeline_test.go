@@ -90,7 +90,7 @@ func (p *kafkaPipeline) crashLeader(t *testing.T) {
 		return
 	}
 	leader := p.leader(t)
-	leader.kill()
+	leader.Kill()
 	p.processes = slices.DeleteFunc(p.processes, func(other *process) bool { return other == leader })
 }
 

@@ -130,7 +130,7 @@ func (l *lastValue) Row(values []value.Value) error {
 // logs returns a check that the process has logged a text.
 func (p *process) logs(text string) check {
 	return func(context.Context) error {
-		if !strings.Contains(p.output(), text) {
+		if !strings.Contains(p.Output(), text) {
 			return fmt.Errorf("%s has not logged %q", p.pipeline, text)
 		}
 		return nil

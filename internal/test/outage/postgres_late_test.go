@@ -29,7 +29,7 @@ func postgresPromotedLate(t *testing.T) {
 	time.Sleep(longOutage)
 
 	// The worst moment for the promotion is the start of a backoff.
-	failures := strings.Count(w.sink.output(), "batch failed and will be retried")
+	failures := strings.Count(w.sink.Output(), "batch failed and will be retried")
 	await(t, "the sink's next failure", w.sink.logs(fmt.Sprintf("failures=%d", failures+1)))
 	pair.promote()
 	late := pair.gauge(distinctValues("late"))

@@ -48,7 +48,7 @@ func postgresPaused(t *testing.T, pair *postgresPair, settings string) {
 	t.Log("the former primary resumes, and new processes start")
 	pair.primary.Resume(t)
 	for _, p := range w.processes {
-		p.kill()
+		p.Kill()
 		p.run(t)
 	}
 	w.requireRecovery()

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/child"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -42,8 +43,7 @@ type process struct {
 	program, pipeline, file, data, log string
 	flags                              []string
 
-	cmd    *exec.Cmd
-	exited chan struct{}
+	*child.Process
 }
 
 // start runs the pipeline of the given name in a file until the test ends. go test -artifacts keeps its log.
@@ -60,29 +60,19 @@ func start(t *testing.T, pipeline, file string, flags ...string) *process {
 	}
 	p.run(t)
 	t.Cleanup(func() {
-		p.kill()
+		p.Kill()
 		if t.Failed() {
-			text := p.output()
-			t.Logf("%s ends:\n%s", filepath.Base(p.log), text[max(0, len(text)-4000):])
+			t.Logf("%s ends:\n%s", filepath.Base(p.log), p.Tail())
 		}
 	})
 	return p
 }
 
-// run starts the process, also again after kill.
+// run starts the process, also again after Kill.
 func (p *process) run(t *testing.T) {
 	t.Helper()
-	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_APPEND, 0)
-	must(t, err)
-	defer log.Close()
-	p.cmd = p.command(context.Background(), "run", append([]string{"--listen", "127.0.0.1:0"}, p.flags...)...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	must(t, p.cmd.Start())
-	p.exited = make(chan struct{})
-	go func() {
-		defer close(p.exited)
-		p.cmd.Wait()
-	}()
+	cmd := p.command(context.Background(), "run", append([]string{"--listen", "127.0.0.1:0"}, p.flags...)...)
+	p.Process = child.Start(t, cmd, p.log)
 }
 
 // command prepares a tridentd command on the process's file and data directory.
@@ -93,33 +83,9 @@ func (p *process) command(ctx context.Context, name string, args ...string) *exe
 	return cmd
 }
 
-func (p *process) kill() {
-	p.cmd.Process.Kill()
-	<-p.exited
-}
-
-// output returns the process's log.
-func (p *process) output() string {
-	text, err := os.ReadFile(p.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
-}
-
 // call uses the process's API.
 func (p *process) call(f func(*server.Client) error) error {
-	select {
-	case <-p.exited:
-		return fmt.Errorf("%s has exited: %v", p.pipeline, p.cmd.ProcessState)
-	default:
-	}
-	client, err := server.Dial(filepath.Join(p.data, p.pipeline))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return f(client)
+	return p.Call(filepath.Join(p.data, p.pipeline), f)
 }
 
 func (p *process) status(ctx context.Context) (st server.Status, err error) {

@@ -117,7 +117,7 @@ func (r *replicated) restart(old *process, file string, flags ...string) *proces
 func (r *replicated) awaitLog(p *process, text string) {
 	r.t.Helper()
 	await(r.t, "a log line", func(context.Context) error {
-		if !strings.Contains(p.output(), text) {
+		if !strings.Contains(p.Output(), text) {
 			return fmt.Errorf("none has %q", text)
 		}
 		return nil
@@ -128,15 +128,15 @@ func (r *replicated) awaitLog(p *process, text string) {
 func (r *replicated) exits(p *process, status int, texts ...string) {
 	r.t.Helper()
 	select {
-	case <-p.exited:
+	case <-p.Exited:
 	case <-time.After(patience):
 		r.t.Fatal("the process keeps running")
 	}
-	if got := p.cmd.ProcessState.ExitCode(); got != status {
+	if got := p.Cmd.ProcessState.ExitCode(); got != status {
 		r.t.Fatalf("exit status %d, want %d", got, status)
 	}
 	for _, text := range texts {
-		if !strings.Contains(p.output(), text) {
+		if !strings.Contains(p.Output(), text) {
 			r.t.Fatalf("the log lacks %q", text)
 		}
 	}
@@ -144,7 +144,7 @@ func (r *replicated) exits(p *process, status int, texts ...string) {
 
 func (r *replicated) terminate(p *process) {
 	r.t.Helper()
-	must(r.t, p.cmd.Process.Signal(syscall.SIGTERM))
+	must(r.t, p.Cmd.Process.Signal(syscall.SIGTERM))
 	r.exits(p, 0)
 }
 
@@ -153,8 +153,8 @@ func (r *replicated) replace(leader *process, file string, flags ...string) *pro
 	r.t.Helper()
 	p := r.standby(file, flags...)
 	r.awaitLog(p, "following the journal")
-	leader.cmd.Process.Signal(syscall.SIGTERM) // a cluster's master may have yielded and exited already
-	<-leader.exited
+	leader.Cmd.Process.Signal(syscall.SIGTERM) // a cluster's master may have yielded and exited already
+	<-leader.Exited
 	return p
 }
 
@@ -183,11 +183,11 @@ func TestReplicaWithALowerRevisionIsRefused(t *testing.T) {
 		r.awaitTotal(45)
 		straggler := r.standby(old)
 		r.awaitLog(straggler, "following the journal")
-		must(r.t, straggler.cmd.Process.Signal(syscall.SIGSTOP)) // so that the new version gets the lock
+		must(r.t, straggler.Cmd.Process.Signal(syscall.SIGSTOP)) // so that the new version gets the lock
 		leader = r.replace(leader, r.version(100, journal+"SET revision = 2;"))
 		r.awaitTotal(4500)
 
-		must(r.t, straggler.cmd.Process.Signal(syscall.SIGCONT))
+		must(r.t, straggler.Cmd.Process.Signal(syscall.SIGCONT))
 		r.exits(straggler, statusStopped, "the store has revision 2")
 		r.exits(r.standby(old), statusStopped, "the store has revision 2 of the pipeline, and this is revision 1")
 		r.sell(1)
@@ -199,7 +199,7 @@ func TestReplicaWithALowerRevisionIsRefused(t *testing.T) {
 
 		leader = r.standby(r.version(1, journal+remedy+";"))
 		r.awaitTotal(46)
-		if strings.Contains(leader.output(), "no revision shows") {
+		if strings.Contains(leader.Output(), "no revision shows") {
 			r.t.Error("a higher revision causes a warning")
 		}
 	})
@@ -238,7 +238,7 @@ func TestReplicaWithoutARevisionWarnsOfItsChanges(t *testing.T) {
 		leader = r.replace(leader, r.version(1, journal))
 		r.awaitTotal(45)
 		const warning = "this process changes sink written, view totals, and no revision shows"
-		if !strings.Contains(leader.output(), warning) {
+		if !strings.Contains(leader.Output(), warning) {
 			r.t.Fatal("the total went back to 45 without the warning")
 		}
 		await(r.t, "the warning in the status", leader.names(warning))
@@ -294,7 +294,7 @@ func TestRevisionWithFollowedViews(t *testing.T) {
 	leader = r.replace(leader, version(100, 2))
 	r.exec(fmt.Sprintf(view, 3))
 	r.awaitTotal(13500)
-	if strings.Contains(leader.output(), "no revision shows") {
+	if strings.Contains(leader.Output(), "no revision shows") {
 		t.Error("a takeover with the same file causes a warning")
 	}
 }

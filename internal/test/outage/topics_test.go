@@ -54,7 +54,7 @@ func TestFirstRecordsOfAnAddedPartitionAreNotLate(t *testing.T) {
 		at(0, 5, 0)
 		at(1, 5, 0)
 		await(t, "all records", committed(5))
-		if strings.Contains(p.output(), "kind=late") {
+		if strings.Contains(p.Output(), "kind=late") {
 			t.Fatal("a record is late")
 		}
 		r.awaitTotal(111)
@@ -105,7 +105,7 @@ func TestUncleanElectionThatRemovesOutputIsReported(t *testing.T) {
 	for _, r := range []*replicated{stopped, running} {
 		p := last[r]
 		r.exits(p, statusStopped, "log_truncated", "sink copied", "-out partition 0 was truncated at offset")
-		accept := regexp.MustCompile(`accept_loss_up_to = '\d+'`).FindString(p.output())
+		accept := regexp.MustCompile(`accept_loss_up_to = '\d+'`).FindString(p.Output())
 		r.produceLines(1)
 		r.exits(r.restart(p, p.file, catchUp...), statusStopped, "log_truncated")
 		r.exits(r.restart(p, relay(r, ", "+accept), catchUp...), 0, "continuing without lost output")

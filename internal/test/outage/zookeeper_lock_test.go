@@ -31,7 +31,7 @@ func TestARunThatRetakesItsLockAsksForNoRestart(t *testing.T) {
 			await(t, "the lapse", p.logs("the lock is lost"))
 			proxy.Accept(t)
 			await(t, "the next term", p.gauge(seenOnce).exceeds(n.last.Load()))
-			if strings.Contains(p.output(), "run the pipeline again") {
+			if strings.Contains(p.Output(), "run the pipeline again") {
 				t.Error("the log asks for a restart")
 			}
 			if flags != nil {
@@ -87,10 +87,10 @@ streams:
 	straggler := standby(1, 1) // ZooKeeper grants the lock in the order of the requests
 	await(t, "the old standby", straggler.logs(waiting))
 
-	must(t, first.cmd.Process.Signal(syscall.SIGTERM))
+	must(t, first.Cmd.Process.Signal(syscall.SIGTERM))
 	await(t, "the second version", second.gauge(total).equals(100*n.last.Load()))
 	requireRefusal(standby(1, 1))
-	must(t, second.cmd.Process.Signal(syscall.SIGTERM))
+	must(t, second.Cmd.Process.Signal(syscall.SIGTERM))
 	requireRefusal(straggler)
 	await(t, "the rollback", standby(3, 1).gauge(total).equals(n.last.Load()))
 }
@@ -98,11 +98,11 @@ streams:
 // hasFailed is a check that the process has exited with an error.
 func (p *process) hasFailed(context.Context) error {
 	select {
-	case <-p.exited:
+	case <-p.Exited:
 	default:
 		return errors.New("it is running")
 	}
-	if p.cmd.ProcessState.Success() {
+	if p.Cmd.ProcessState.Success() {
 		return errors.New("it has exited with status 0")
 	}
 	return nil

@@ -63,8 +63,8 @@ func newZooKeeperCell(t *testing.T, victim string) *zooKeeperCell {
 func (z *zooKeeperCell) startOn(node int, name, setting string, flags ...string) {
 	settings := fmt.Sprintf("zookeeper: {servers: %q, path: /outage, %s}", z.Addr, setting)
 	p := start(z.t, name, z.numbers.pipeline(z.t, name, settings), flags...)
-	for p.cmd.Process.Pid%3 != node-1 {
-		p.kill()
+	for p.Cmd.Process.Pid%3 != node-1 {
+		p.Kill()
 		p.run(z.t)
 	}
 	z.processes = append(z.processes, p)
