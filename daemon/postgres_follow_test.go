@@ -103,7 +103,14 @@ func TestPostgresFollowsViews(t *testing.T) {
 
 	f.sql("DROP SCHEMA reports CASCADE")
 	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.views", false, "<0>")
-	f.deploys("CREATE SCHEMA reports;"+createRevenue, "reports.revenue")
+	f.untilTrue("SELECT count(*) = 0 FROM pg_publication_tables")
+	end := f.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey; DELETE FROM orders WHERE id = 29; ALTER TABLE orders ADD PRIMARY KEY (id)",
+		"SELECT pg_current_wal_flush_lsn()")
+	f.untilTrue("SELECT confirmed_flush_lsn >= '" + end + "' FROM " + ourSlots)
+	f.sql("CREATE SCHEMA reports; CREATE VIEW reports.refused AS SELECT pg_backend_pid() FROM paid")
+	f.withholds("reports.refused", "pg_backend_pid")
+	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
+	f.deploys(createRevenue, "reports.revenue")
 	f.deploys("UPDATE orders SET amount = amount + 1", "reports.revenue")
 	f.kill()
 	f.does("replay", "--verify")
