@@ -67,6 +67,7 @@ type examination struct {
 	state   state
 	// control is for queries. stream is for replication, and is nil if the server has refused it.
 	control, stream *conn
+	guarded         bool // the guard covers the publication
 	subject         string
 	findings        []doctor.Finding
 }
@@ -134,6 +135,7 @@ func (x *examination) run(ctx context.Context) (err error) {
 	x.fail(x.checkSlot(ctx))
 	x.fail(x.checkResources(ctx, cat))
 	x.fail(x.checkPublication(ctx, cat))
+	x.fail(x.checkGuard(ctx))
 	for i, t := range x.tables {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
@@ -255,7 +257,7 @@ func (x *examination) checkResources(ctx context.Context, cat *catalog) error {
 		x.warn(doctor.CodeRetention, "set max_slot_wal_keep_size to what the server's disk can spare",
 			"max_slot_wal_keep_size is unlimited, so a stopped pipeline can fill the server's disk with log")
 	}
-	if x.isBlind() {
+	if x.isBlind() || len(x.tables) == 0 {
 		return nil
 	}
 	slots, senders := 0, 0
@@ -345,7 +347,12 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	if faults != nil {
 		return nil
 	}
-	for _, w := range append(partitionWarnings(r), x.state.tableDifferences(t, r)...) {
+	x.fail(x.checkFullIdentity(ctx, t, r))
+	warnings := x.state.tableDifferences(t, r)
+	if !x.guarded {
+		warnings = append(partitionWarnings(r), warnings...)
+	}
+	for _, w := range warnings {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
 	if known := x.state.Tables[t.Source]; known != nil && !x.known.Outdated {

@@ -35,8 +35,24 @@ func partitionWarnings(r *relation) []warning {
 		text: fmt.Sprintf("a new partition of %s does not inherit REPLICA IDENTITY, so while the table is published, "+
 			"the application's UPDATE and DELETE will fail on that partition", r.Parts[0].Name),
 		remedy: phrase.Plain("give the table a primary key that is not deferrable, or set REPLICA IDENTITY FULL on each new partition " +
-			"in the transaction that creates it"),
+			"in the transaction that creates it, or " + remedyGuard),
 	}}
+}
+
+// warnOfPartitions logs the partitionWarnings of all tables, unless the guard gives new partitions an identity.
+func (s *session) warnOfPartitions(ctx context.Context, cat *catalog) error {
+	var warnings []warning
+	for _, r := range cat.Tables {
+		warnings = append(warnings, partitionWarnings(r)...)
+	}
+	if warnings == nil {
+		return nil
+	}
+	unguarded, err := guardWarning(ctx, s.control, s.db.Publication)
+	if unguarded != nil {
+		s.warnOnce(warnings)
+	}
+	return err
 }
 
 const causeWithdrawn = "it was taken out of the publication while it had no replica identity"

@@ -79,8 +79,8 @@ func (cat *catalog) unpublished(name string) error {
 
 // publish makes the publication cover the tables, which have no faults.
 func (s *session) publish(ctx context.Context, cat *catalog) error {
-	for _, r := range cat.Tables {
-		s.warnOnce(partitionWarnings(r))
+	if err := s.warnOfPartitions(ctx, cat); err != nil {
+		return err
 	}
 	name := s.publicationName()
 	statements := cat.toPublish(name)

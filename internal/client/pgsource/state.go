@@ -133,6 +133,7 @@ func (s *state) lastPoint() (last pgoutput.LSN) {
 // databases of a server, and no two stores may use one.
 func newSlotName(pipeline string) string { return slotPrefix(pipeline) + randomID(slotIDBytes) }
 
+// slotIDBytes must not change, because installed guards recognize our publications by their id: see guard.go.
 const slotIDBytes = 6
 
 func slotPrefix(pipeline string) string {
