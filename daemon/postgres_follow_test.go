@@ -110,7 +110,7 @@ func TestPostgresFollowsViews(t *testing.T) {
 	f.sql("CREATE SCHEMA reports; CREATE VIEW reports.refused AS SELECT pg_backend_pid() FROM paid")
 	f.withholds("reports.refused", "pg_backend_pid")
 	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
-	f.deploys(createRevenue, "reports.revenue")
+	f.deploys(createRevenue+"CREATE VIEW reports.one AS SELECT max(customer) FROM orders", "reports.revenue", "reports.one")
 	f.deploys("UPDATE orders SET amount = amount + 1", "reports.revenue")
 	f.kill()
 	f.does("replay", "--verify")

@@ -105,8 +105,8 @@ type Computation struct {
 	Logical json.RawMessage
 }
 
-// IsSQL reports whether the pipeline is written in SQL.
-func (p *Plan) IsSQL() bool { return len(p.SQLColumns) > 0 }
+// IsSQL reports whether the pipeline is written in SQL. One that has imported views may have no table at all.
+func (p *Plan) IsSQL() bool { return len(p.SQLColumns) > 0 || p.Import() != nil }
 
 // Sum returns the hash of Text, by which the store and the ledger identify the plan.
 func (p *Plan) Sum() uint64 {

@@ -26,7 +26,7 @@ func (w Wording) rolesOf(name string) plan.Roles {
 // isSQL reports whether the new pipeline is written in SQL.
 func (w Wording) isSQL() bool {
 	ofSQL := func(s plan.StateDefinition) bool { return s.NeedsAllInput }
-	return w.Is != nil && (len(w.Is.Queries) > 0 || slices.ContainsFunc(w.Is.States, ofSQL))
+	return w.Is != nil && (len(w.Is.Queries) > 0 || w.Is.Import != nil || slices.ContainsFunc(w.Is.States, ofSQL))
 }
 
 // subject returns the kind and the name that a file in SQL has for a part. Both are empty if it has none.
