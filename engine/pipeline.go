@@ -34,6 +34,7 @@ type Pipeline struct {
 	persists  []*plan.Persist
 	sinks     []*sinkDef
 	outside   []outsideDef
+	calls     []callDef
 	statics   []*plan.Static
 	readable  []func() *plan.Stream
 	// timed holds the sources whose watermarks each state follows. Plan turns them into State.TimeSources once the

@@ -161,22 +161,7 @@ func queryRows[T, V, R any](
 		return out
 	}
 	p.reads = append(p.reads, name)
-	sendRows(s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
-		var buf []byte
-		return func(rc *rec, v T, put func([]byte) bool) {
-			var err error
-			if !b.careful {
-				buf, err = key(buf[:0], v)
-			} else if !rc.guard(e.Name, func() { buf, err = key(buf[:0], v) }) {
-				return
-			}
-			if err != nil {
-				rc.bad(e.Name, err)
-				return
-			}
-			put(buf)
-		}
-	})
+	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, key))
 	e.Next = func() plan.StageTask {
 		vals := &sideOf[T]{wire: wire}
 		decode := decoder()
@@ -220,6 +205,26 @@ func queryRows[T, V, R any](
 		return t
 	}
 	return out
+}
+
+// byLookupKey places values by the key that the exchange e looks up.
+func byLookupKey[T any](e *plan.Exchange, key func(dst []byte, v T) ([]byte, error)) func(*builder) placer[T] {
+	return func(b *builder) placer[T] {
+		var buf []byte
+		return func(rc *rec, v T, put func([]byte) bool) {
+			var err error
+			if !b.careful {
+				buf, err = key(buf[:0], v)
+			} else if !rc.guard(e.Name, func() { buf, err = key(buf[:0], v) }) {
+				return
+			}
+			if err != nil {
+				rc.bad(e.Name, err)
+				return
+			}
+			put(buf)
+		}
+	}
 }
 
 // sees reports whether streams of p may read the states of q.

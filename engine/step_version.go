@@ -83,7 +83,7 @@ func (p *Pipeline) declareVersion(id stepID, version string) {
 	p.flows = append(p.flows, plan.Flow{Name: fmt.Sprintf("version of %s %s", id.kind, id.name), Text: version})
 }
 
-// defineVersions gives each state the versions that its rows depend on.
+// defineVersions gives each state the versions that its rows depend on. It also notes the calls that they depend on.
 func (p *Pipeline) defineVersions(roles plan.Roles) {
 	trails := map[string]*trail{}
 	for i := range p.defined {
@@ -94,6 +94,7 @@ func (p *Pipeline) defineVersions(roles plan.Roles) {
 		w := versionWalk{p: p, trails: trails, seen: map[visit]bool{}, found: map[string]plan.StepVersion{}}
 		w.add(stepID{plan.VersionOfState, roles.Owner(d.Schema.Name)}, false)
 		w.walk(p.lineages[i], false)
+		p.noteDependent(d.Schema.Name, w.seen)
 		d.Versions = nil
 		for _, subject := range slices.Sorted(maps.Keys(w.found)) {
 			d.Versions = append(d.Versions, w.found[subject])

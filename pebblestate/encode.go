@@ -35,7 +35,7 @@ const (
 	heldVersion = 9
 	// suspendedVersion adds Suspensions before the checksum. Only entries that skip an operator have it.
 	suspendedVersion = 10
-	// keptVersion adds SinkDigest.Kept before the checksum. Only entries that keep a sink's earlier output have it.
+	// keptVersion adds SinkDigest.Kept and Calls before the checksum. Only entries that need either have it.
 	keptVersion = 11
 
 	positionVersion = 1
@@ -62,7 +62,7 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
-	case slices.ContainsFunc(e.Sinks, func(s txstate.SinkDigest) bool { return s.Kept }):
+	case slices.ContainsFunc(e.Sinks, func(s txstate.SinkDigest) bool { return s.Kept }), len(e.Calls) > 0:
 		return keptVersion
 	case len(e.Suspensions) > 0:
 		return suspendedVersion
@@ -173,8 +173,18 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 		for _, s := range e.Sinks {
 			b = enc.AppendBool(b, s.Kept)
 		}
+		b = enc.AppendList(b, e.Calls, appendCall)
 	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
+}
+
+func appendCall(b []byte, c txstate.CallDigest) []byte {
+	b = enc.AppendString(enc.AppendString(b, c.Call), c.Shape)
+	return enc.AppendUint64(enc.AppendVarint(enc.AppendVarint(b, c.Keys), c.Bytes), c.Digest)
+}
+
+func readCall(r *enc.Reader) txstate.CallDigest {
+	return txstate.CallDigest{Call: r.String(), Shape: r.String(), Keys: r.Varint(), Bytes: r.Varint(), Digest: r.Uint64()}
 }
 
 func appendRefusal(b []byte, f *txstate.Refusal) []byte {
@@ -295,6 +305,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			for i := range e.Sinks {
 				e.Sinks[i].Kept = r.Bool()
 			}
+			e.Calls = readSlice(r, 12, func() txstate.CallDigest { return readCall(r) })
 		}
 	}
 	return e, r.Done()

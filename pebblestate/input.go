@@ -21,6 +21,9 @@ import (
 type Input struct {
 	Log      string
 	Segments []InputSegment
+	// Batch, unless it is zero, says that the log belongs to that batch alone, like the answers of a call. The fields
+	// below do not apply then.
+	Batch batch.Txid
 	// Read is used by a Commit. It is the number of segments that the batches up to this one have read.
 	Read uint64
 	// Note is used by WriteInput. It replaces the log's note.
@@ -42,6 +45,7 @@ const (
 	inputSegment = 0x01 // log, number
 	inputRead    = 0x02 // log, txid
 	inputNote    = 0x03 // log
+	inputOfBatch = 0x04 // txid, log, number
 )
 
 func inputPrefix(part byte, log string) []byte {
@@ -55,6 +59,9 @@ func inputKey(part byte, log string, n uint64) []byte {
 func isSegmentKey(key []byte) bool { return bytes.HasPrefix(key, []byte{kindInput, inputSegment}) }
 
 func (w *writer) putSegments(in *Input) error {
+	if in.Batch != 0 {
+		return w.putBatchInput(in)
+	}
 	for _, s := range in.Segments {
 		if err := w.set(inputKey(inputSegment, in.Log, s.Number), s.Data); err != nil {
 			return err
@@ -65,7 +72,7 @@ func (w *writer) putSegments(in *Input) error {
 
 // putInput writes the input of the batch w.txid.
 func (w *writer) putInput(in *Input) error {
-	if err := w.putSegments(in); err != nil {
+	if err := w.putSegments(in); err != nil || in.Batch != 0 {
 		return err
 	}
 	return w.set(inputKey(inputRead, in.Log, uint64(w.txid)), enc.AppendUint64(nil, in.Read))
@@ -74,6 +81,9 @@ func (w *writer) putInput(in *Input) error {
 // WriteInput stores segments ahead of the batches that read them, and the log's note, in one synced write.
 func (db *DB) WriteInput(ctx context.Context, in Input) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
+		if in.Batch != 0 {
+			return func() {}, w.putBatchInput(&in)
+		}
 		if in.Discard {
 			from, to := inputKey(inputSegment, in.Log, in.DiscardFrom), enc.PrefixEnd(inputPrefix(inputSegment, in.Log))
 			if err := w.b.DeleteRange(from, to, nil); err != nil {
@@ -192,6 +202,9 @@ func (db *DB) inputSpans(ctx context.Context, txid batch.Txid) (before, from []k
 	defer snap.Close() //nolint:errcheck // it only reads
 	notes, err := snap.InputNotes(ctx)
 	if err != nil {
+		return nil, nil, err
+	}
+	if before, from, err = snap.batchInputSpans(ctx, txid); err != nil {
 		return nil, nil, err
 	}
 	for log := range notes { // order: the spans are independent

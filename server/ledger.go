@@ -37,6 +37,7 @@ type LedgerEntry struct {
 	States     []LedgerState     `json:"states"`
 	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // the sinks that the batch had records for
 	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
+	Calls      []LedgerCall      `json:"calls,omitempty"`    // the recorded answers of external services
 	Chain      string            `json:"chain"`
 	Reset      bool              `json:"reset,omitempty"`      // made by offsets reset or import
 	Imported   string            `json:"imported,omitempty"`   // where offsets import took the positions from
@@ -114,6 +115,14 @@ type LedgerSink struct {
 	Kept    bool   `json:"kept,omitempty"` // the output is that of an earlier attempt: see the command keep-output
 }
 
+// LedgerCall summarizes the answers that a batch has recorded for one call.
+type LedgerCall struct {
+	Call   string `json:"call"`
+	Keys   int64  `json:"keys"`
+	Bytes  int64  `json:"bytes"`
+	Digest string `json:"digest"`
+}
+
 // LedgerRefusal is a row that the database of a sink or of an external state did not accept.
 type LedgerRefusal struct {
 	Sink  string `json:"sink,omitempty"`
@@ -161,6 +170,9 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	}
 	for _, s := range e.Sinks {
 		out.Sinks = append(out.Sinks, LedgerSink{s.Sink, s.Records, digestText(s.Chain), s.Kept})
+	}
+	for _, c := range e.Calls {
+		out.Calls = append(out.Calls, LedgerCall{Call: c.Call, Keys: c.Keys, Bytes: c.Bytes, Digest: digestText(c.Digest)})
 	}
 	for _, r := range e.Refusals {
 		out.Refusals = append(out.Refusals, LedgerRefusal{Sink: r.Sink, State: r.State, Key: r.Key, Cause: r.Cause})

@@ -1154,6 +1154,13 @@ components:
               records: {type: integer}
               digest: {type: string}
               kept: {type: boolean, description: The sink has kept the output of an earlier attempt.}
+        calls:
+          type: array
+          description: The recorded answers of external services.
+          items:
+            type: object
+            required: [call, keys, bytes, digest]
+            properties: {call: {type: string}, keys: {type: integer}, bytes: {type: integer}, digest: {type: string}}
         refusals:
           type: array
           items:

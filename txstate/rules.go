@@ -69,5 +69,6 @@ func (e *Entry) Clone() Entry {
 	c.Corrected = slices.Clone(e.Corrected)
 	c.HeldSinks = slices.Clone(e.HeldSinks)
 	c.Suspensions = slices.Clone(e.Suspensions)
+	c.Calls = slices.Clone(e.Calls)
 	return c
 }

@@ -52,6 +52,15 @@ type StaticVersion struct {
 	Digest uint64
 }
 
+// CallDigest summarizes the answers that one batch got from an external service. The store keeps them with the entry.
+type CallDigest struct {
+	Call   string
+	Shape  string // identifies the types of the keys and the answers
+	Keys   int64
+	Bytes  int64 // of the encoded keys and answers
+	Digest uint64
+}
+
 // Counts holds the number of a batch's records by outcome.
 type Counts struct {
 	Read     int64
@@ -128,6 +137,8 @@ type Entry struct {
 	HeldSinks []string
 	// Suspensions lists the operators that the batch skipped, in the order of the plan. It skipped all that follow them too.
 	Suspensions []Suspension
+	// Calls lists the recorded answers by the name of their call. Calls without keys are left out.
+	Calls []CallDigest
 }
 
 // Suspension is an operator of a view in SQL that has exceeded its timeout, the memory limit or its share of the disk.

@@ -104,6 +104,8 @@ type Lookup struct {
 	// State names the state in which the next stage looks up the keys of the deltas. A cluster fetches those rows from
 	// the slots that hold them.
 	State string
+	// Call, if set, supplies those rows. State is then only the name under which the next stage reads them.
+	Call *Call
 }
 
 func (*Shuffle) isExchangeKind() {}

@@ -108,6 +108,10 @@ func (e *Exchange) explain(shards int) string {
 	work, rows := "", "its rows"
 	switch kind := e.Kind.(type) {
 	case *Lookup:
+		if kind.Call != nil {
+			return "rows wait for the answers of a service, which are recorded with the batch; " +
+				"then one task per upstream task forwards them in order"
+		}
 		return "rows wait until the batch has updated the state that they look up; " +
 			"then one task per upstream task forwards them in order"
 	case *Shuffle:

@@ -114,7 +114,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	rec := &recording{plan: pl, in: &scripted.Input{Sources: map[string]*memsource.Source{}}}
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return scripted.Clock },
-		Overrides: exec.Overrides{Sources: rec.tee},
+		Overrides: exec.Overrides{Sources: rec.tee, Memo: &rec.in.Answers},
 	}
 	if check {
 		cfg.Check = 1

@@ -97,6 +97,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Semantics:   txstate.Semantics(rapid.Uint32Max(uint32(txstate.CurrentSemantics)).Draw(t, "semantics")),
 			HeldSinks:   optionalList(rapid.String()).Draw(t, "held sinks"),
 			Suspensions: optionalList(rapid.Custom(drawSuspension)).Draw(t, "suspensions"),
+			Calls:       optionalList(rapid.Custom(drawCall)).Draw(t, "calls"),
 		}
 		if e.Imported == "" {
 			e.Migrated = rapid.SampledFrom([][]string{nil, {"accept"}, {"rename a=b", "drop c"}}).Draw(t, "migrated")
@@ -168,6 +169,13 @@ func drawStateDigest(t *rapid.T) txstate.StateDigest {
 
 func drawStatic(t *rapid.T) txstate.StaticVersion {
 	return txstate.StaticVersion{Name: rapid.String().Draw(t, "name"), Rows: rapid.Int64().Draw(t, "rows"), Digest: rapid.Uint64().Draw(t, "digest")}
+}
+
+func drawCall(t *rapid.T) txstate.CallDigest {
+	return txstate.CallDigest{
+		Call: rapid.String().Draw(t, "call"), Shape: rapid.String().Draw(t, "shape"), Keys: rapid.Int64().Draw(t, "keys"),
+		Bytes: rapid.Int64().Draw(t, "bytes"), Digest: rapid.Uint64().Draw(t, "digest"),
+	}
 }
 
 func drawRefusal(t *rapid.T) txstate.Refusal {

@@ -265,6 +265,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 			put("kept", "sink %s has the output of an earlier attempt", s.Sink)
 		}
 	}
+	for _, c := range e.Calls {
+		put("call", "%s: keys %d, bytes %d, digest %s", c.Call, c.Keys, c.Bytes, c.Digest)
+	}
 	for _, name := range e.HeldSinks {
 		put("held sink", "%s", name)
 	}

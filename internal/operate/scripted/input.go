@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -40,6 +41,8 @@ var Clock = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 type Input struct {
 	Sources map[string]*memsource.Source
 	Batches []txstate.Entry
+	// Answers has what services have answered in any run so far. Later runs reuse that.
+	Answers calls.Memo
 }
 
 // Circumstances are the settings of a run that must not affect its results.
@@ -91,6 +94,7 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
 	}
+	cfg.Overrides.Memo = &in.Answers
 	cfg.Overrides.Sources = c.Open
 	if c.Open == nil {
 		cfg.Overrides.Sources = func(id string) (emitter.Emitter, error) {

@@ -114,7 +114,7 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
 		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.Counts, States: p.stateDigests(res),
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
-		Suspensions: j.Suspended.Causes(),
+		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(),
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,
@@ -154,6 +154,9 @@ func (p *Program) MemoryOf(res *Result) (n int64) {
 		for _, deltas := range t.Deltas {
 			n += deltas.Bytes()
 		}
+	}
+	for _, c := range res.Job.Answers.Digests() {
+		n += c.Bytes
 	}
 	for _, s := range res.Sets {
 		for _, writes := range s.Shards {

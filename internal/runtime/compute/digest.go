@@ -149,6 +149,9 @@ func Chain(before uint64, e *txstate.Entry) uint64 {
 	for _, s := range e.Statics {
 		d = d.text(s.Name).word(s.Digest)
 	}
+	for _, c := range e.Calls {
+		d = d.text(c.Call).word(c.Digest)
+	}
 	if e.Reset {
 		d = d.word(seedReset)
 		for _, r := range e.Ranges {

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,6 +22,7 @@ type Job struct {
 	Tables    []any           // the static tables, indexed like Plan.Statics
 	Versions  []*TableVersion // the versions from which Tables were built
 	Contents  []*TableVersion // the table versions that this batch is the first to use
+	Answers   *calls.Batch    // nil without calls, and on the slots of a cluster
 	Peeks     *PeekLog        // nil if peeks are not shown
 	Amending  bool            // Record has refusals that are not durable yet
 	Runner    Runner          // runs its tasks; nil for this process

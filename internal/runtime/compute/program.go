@@ -18,6 +18,7 @@ type Program struct {
 	SinkOf      map[string]string        // the names of Plan.StoredSinks, by state
 	Windowed    []*plan.State            // the states with windows
 	Operators   []*plan.State            // the states that operators keep
+	Calls       []int                    // the indices in Exchanges of the calls
 	directories map[*plan.State][][]byte // of the states whose keys may be packed: see packing.DirectoryKeys
 	visible     map[string]bool          // the states that are not private
 	exchangeOf  map[string]int           // index in Exchanges, by the name of its own state
@@ -65,6 +66,10 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 		}
 		if st := e.OwnState(); st != nil {
 			p.exchangeOf[st.Schema.Name] = i
+		}
+		if e.Call() != nil {
+			p.Calls = append(p.Calls, i)
+			p.readable[e.Kind.(*plan.Lookup).State] = true
 		}
 		if e.Total != nil {
 			p.totals[i] = dueOfTotal(e.Total, shards)

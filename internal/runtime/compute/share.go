@@ -92,10 +92,8 @@ func (s *Share) RunShards(
 // for it, which is nil for those of other shares. found holds all rows that the tasks read.
 func (s *Share) RunLookups(ctx context.Context, exchange int, deltas []*plan.Deltas, found *state.WriteSet) (ShareOutput, error) {
 	in := s.input(exchange)
-	rows := &overlay{shards: found.Shards, dropped: [][]byte{{}}} // the empty prefix hides all rows of the store
-	rows.spilled, _ = found.Spilled.(*spill.Writes)
 	in.deltas = deltas
-	in.visible = []Overlays{{in.exchange.Kind.(*plan.Lookup).State: rows}}
+	in.showOnly(found)
 	return s.run(ctx, in, slices.DeleteFunc(in.busyShards(0, nil), func(o shardOutput) bool { return deltas[o.shard] == nil }))
 }
 

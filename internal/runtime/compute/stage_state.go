@@ -152,6 +152,13 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 	if !in.exchange.IsLookup() {
 		in.spilled = exchange.Runs(step.Job.Space, deltas)
 	}
+	if in.exchange.Call() != nil {
+		release, err := s.showAnswers(ctx, step, in)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
 	in.wasEmpty = s.emptyIndexes(in)
 	release, err := s.openViews(in, step.prior)
 	if err != nil {

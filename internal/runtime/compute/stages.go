@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/sink"
@@ -47,6 +48,8 @@ type Runner interface {
 	// RunExchange applies the deltas that the step's tasks have for its exchange, and adds the writes to the step. It
 	// returns the tasks of the stage that follows, in task order.
 	RunExchange(ctx context.Context, step *Step) ([]Task, error)
+	// Ask returns the answers for the keys that all tasks so far have for a call. There is at least one.
+	Ask(ctx context.Context, j *Job, exchange int, tasks []Task) (*calls.Sheet, error)
 }
 
 // runnerOf returns the runner of a job's tasks.

@@ -48,8 +48,13 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 		r.Attempt = e.Attempt
 		r.Attempts = e.Attempts
 		r.Corrected = e.Corrected
+		r.Calls = e.Calls
 	}
-	input := c.sources.inboxes.inputOf(res.Job.Batch, nil)
+	answers, err := c.answersToWrite(ctx, res.Job)
+	if err != nil {
+		return err
+	}
+	input := append(c.sources.inboxes.inputOf(res.Job.Batch, nil), answers...)
 	if err := c.write(func() error { return c.db().RecordWithInput(ctx, r.Entry, input) }); err != nil {
 		return err
 	}
@@ -105,7 +110,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		}
 	}
 	c.retainForReaders(batches)
-	if err := c.write(func() error { return c.db().Commit(ctx, commits) }); err != nil {
+	if err := c.store(ctx, batches, commits); err != nil {
 		if c.db().Err() != nil && !errors.Is(err, pebblestate.ErrUnknownOutcome) {
 			// Nothing was written, but the store needs the same reopening as after an unknown outcome.
 			err = fmt.Errorf("%w: %w", pebblestate.ErrUnknownOutcome, err)
@@ -125,6 +130,18 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		c.program.AssertWakes(ctx, c.db(), batches[len(batches)-1].Carry)
 	}
 	return entries, nil
+}
+
+// store writes the commits of batches, with the answers that have not been recorded before.
+func (c *committer) store(ctx context.Context, batches []pending, commits []pebblestate.Commit) error {
+	for i, b := range batches {
+		answers, err := c.answersToWrite(ctx, b.Job)
+		if err != nil {
+			return err
+		}
+		commits[i].Input = append(commits[i].Input, answers...)
+	}
+	return c.write(func() error { return c.db().Commit(ctx, commits) })
 }
 
 // positionsOf returns the positions of the partitions that a batch admits or moves. joined tracks the partitions that

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
@@ -49,6 +50,8 @@ type Config struct {
 
 	// Bounded is set for a run that stops at the end offsets of its sources.
 	Bounded bool
+	// Stopping is calls.Config.Stopping.
+	Stopping <-chan struct{}
 	// Adopter takes the requests of sources for wider types. It may be nil.
 	Adopter receiver.Adopter
 	// OnDrained, if set, makes a bounded run close its open windows. Once Reached has seen the end offsets committed, no
@@ -120,6 +123,10 @@ type Overrides struct {
 	// Tables replaces Plan.Statics[i].Open. It returns the version of a static table that a ledger entry names. With
 	// Tables set, the executor is replaying and runs recorded batches only.
 	Tables func(ctx context.Context, name string, digest uint64) (pebblestate.StaticTable, bool, error)
+	// Answers is the store that has recorded the answers of the batches. With it, the executor calls no service.
+	Answers *pebblestate.DB
+	// Memo shares the answers of services with other executors that run the same batches.
+	Memo *calls.Memo
 	// Mark reports whether a source that is opened for the first time is stored as opened, so that partitions that
 	// appear later are read from their beginning. A replay of batches that predate the source must not do that.
 	Mark func(source string) bool

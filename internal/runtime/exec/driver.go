@@ -139,6 +139,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 		if d.o.AnyInput {
 			rec.Ranges = nil
 			rec.Refusals = nil
+			rec.Calls = nil
 			rec.Corrected = nil
 			rec.PredatesOperators = false
 		}

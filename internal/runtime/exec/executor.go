@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
@@ -52,6 +53,7 @@ type env struct {
 	log     hclog.Logger
 	remote  *remote.Dispatcher // nil unless the executor is the master of a cluster
 	memory  *spill.Pool        // nil without a limit
+	clients calls.Clients      // nil without calls, and in a replay
 	current atomic.Pointer[pebblestate.DB]
 }
 
@@ -78,7 +80,7 @@ func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebbl
 // New returns an executor. Open must succeed before it runs batches.
 func New(cfg Config) *Executor {
 	computing := cfg.prepare()
-	e := &env{plan: cfg.Plan, program: computing.Program, log: cfg.Logger}
+	e := &env{plan: cfg.Plan, program: computing.Program, log: cfg.Logger, clients: cfg.newClients()}
 	e.current.Store(cfg.DB)
 	cfg.DB = nil // read it through db, which follows Reopen
 	e.cfg, computing.Store = cfg, func() compute.Store { return e.db() }
@@ -173,6 +175,13 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	x.planner.backlog.deltaBytes.Store(produced / x.remote.Spread())
 	f.times, f.took.Read = read.Times, x.cfg.Now().Sub(began)
 	close(f.read)
+	if len(x.clients) > 0 {
+		began = x.cfg.Now()
+		if err := x.stages.AskAhead(ctx, f.job, read); err != nil {
+			return err
+		}
+		f.took.Process = x.cfg.Now().Sub(began)
+	}
 
 	if previous != nil {
 		if err := previous.await(ctx); err != nil {
@@ -218,7 +227,8 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		x.log.Info("the batch was recorded with operators that this release replaces; "+
 			"it keeps the recorded digests of their states and of sinks", "txid", uint64(f.job.Txid))
 	}
-	f.took.Process = x.cfg.Now().Sub(began)
+	f.took.Process += x.cfg.Now().Sub(began)
+	f.job.Answers.Seal(res.Counts.Read)
 	x.planner.observe(res, produced)
 	f.finish(res)
 	if err := x.remote.Prepare(ctx, res); err != nil || !compute.IsChecked(f.job.Batch, x.cfg.Check) {

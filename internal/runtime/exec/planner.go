@@ -144,6 +144,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
+	j.Answers = p.newAnswers(j)
 	if err := p.launch(f, tables, recorded); err != nil {
 		j.Space.Close()
 		return false, err
@@ -366,6 +367,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	records = cmp.Or(p.cfg.Limits.MaxRecords, math.MaxInt64) / batches
 	workers := max(min(p.remote.Spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
+	records = p.clients.Limit(records)
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
 		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records), cmp.Or(p.shrunkTo, math.MaxInt64)),

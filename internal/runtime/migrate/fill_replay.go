@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -50,7 +51,8 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
-	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
+	dispensable := runaway.Dispensable(f.Plan, f.r.Filled)
+	limited.Skipped = f.skippedExchanges(append(dispensable, f.Plan.UnneededCalls(f.r.Filled)...)...)
 	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
@@ -74,6 +76,11 @@ func (m *migration) explainReplay(err error) error {
 	if err != nil && batch.CodeOf(err) == batch.CodeBadRecord {
 		m.adviseCopy(err)
 		err = fmt.Errorf("the recorded batches can't be run with the changed pipeline: %w", err)
+	}
+	if e, ok := errors.AsType[*batch.Error](err); ok && errors.Is(e, calls.ErrUnrecorded) {
+		*e = *phrase.Advise(e, phrase.Of("%s asks the service again, and so does FromInput in a declared migration; "+
+			"the sinks keep the results of the old answers", cmdline.FromInput))
+		return err
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
 		*e = *phrase.AdviseAlso(e, phrase.Of("or %s reads what the sources still hold", cmdline.FromInput))

@@ -18,7 +18,8 @@ import (
 //
 //   - its totals, with the numbers of its tasks and changes;
 //   - each task, followed for each sink by the number of its records, and each of these;
-//   - each change, followed by each of its rows if the master needs them, and by endOfRows.
+//   - each change, followed by each of its rows if the master needs them, and by endOfRows;
+//   - the keys for each plan.Call.
 
 // endOfRows takes the place of a row's shard, which is encoded plus one.
 const endOfRows = 0
@@ -71,7 +72,7 @@ func (r *stepReply) write(w *messageWriter) error {
 }
 
 // readReply reads the reply to one step. Its records and rows then belong to the master's space for the batch.
-func (r *jobRun) readReply(from *messageReader) (reply stepReply, _ error) {
+func (r *jobRun) readReply(slot int, from *messageReader) (reply stepReply, _ error) {
 	in, pl := from.item(), r.master.plan
 	for range in.Count(2) {
 		reply.fed = append(reply.fed, inboxID{readIndex(in, len(pl.Exchanges)), readIndex(in, pl.Cluster.Slots)})
@@ -89,6 +90,9 @@ func (r *jobRun) readReply(from *messageReader) (reply stepReply, _ error) {
 	}
 	for ; changes > 0 && from.ok() && r.space.Err() == nil; changes-- {
 		reply.Changes = append(reply.Changes, r.readChange(from))
+	}
+	if r.space.Err() == nil {
+		r.readQuestions(slot, from)
 	}
 	return reply, cmp.Or(from.err(), r.space.Err())
 }

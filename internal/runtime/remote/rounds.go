@@ -27,6 +27,8 @@ type progress struct {
 	slots    []bool // whether each slot has work; nil if none has
 	request  exchangeRequest
 	out      stepReply // the combined replies of all slots
+
+	questions *spill.SortBuffer // for a plan.Call: its keys, each tagged with the slot that needs the answer
 }
 
 func (p *progress) add(slot, slots int) {
@@ -48,6 +50,9 @@ func (r *jobRun) RunExchange(ctx context.Context, step *compute.Step) ([]compute
 		r.schedule(step)
 		if x.finished {
 			break
+		}
+		if err := r.answerCalls(ctx, step.Job); err != nil {
+			return nil, err
 		}
 		if err := r.round(ctx); err != nil {
 			return nil, err
@@ -182,7 +187,7 @@ func (r *jobRun) takeReplies(slot int, body *spill.Blocks) error {
 		if !x.involves(slot) {
 			continue
 		}
-		reply, err := r.readReply(in)
+		reply, err := r.readReply(slot, in)
 		if err != nil {
 			return err
 		}

@@ -16,18 +16,10 @@ import (
 // slots that hold them, which reply in the next round. The lookup runs in the round after that.
 
 // ask sends each key among the deltas of a lookup to the slot that holds its row, once.
-func (r *slotRun) ask(exchange int, all []taskDeltas) {
+func (r *slotRun) ask(exchange int, tasks []compute.Task) {
 	home := r.homes[r.plan.Exchanges[exchange].Kind.(*plan.Lookup).State]
-	keys := r.space.NewSortBuffer()
+	keys := compute.KeysFor(r.space, tasks, exchange)
 	defer keys.Discard()
-	for _, d := range all {
-		eachDelta(d.Deltas, func(_ int, key, _ []byte) {
-			if d.Runs() != nil {
-				key = bytes.Clone(key)
-			}
-			keys.Add(0, spill.Entry{Key: key})
-		})
-	}
 	for _, key := range distinctKeys(keys) {
 		r.sendRow(r.slotOf(home(key)), sectionAsked, exchange, key, nil)
 	}

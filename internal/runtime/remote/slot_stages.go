@@ -89,6 +89,8 @@ func (r *slotRun) execute(ctx context.Context, x protocol.Execute) (_ *spill.Blo
 			reply, err = r.read(ctx, in)
 		case opSendOutput:
 			r.sendOutput()
+		case opAnswers:
+			err = r.move(ctx, func() error { return r.takeAnswers(in) })
 		case opPrepare:
 			err = r.dropWindows(in)
 		default:
@@ -144,7 +146,11 @@ func (r *slotRun) finishStep(reply *stepReply, body *messageWriter) error {
 	if err := r.takeFrame(r.number, r.outgoing[r.number].take()); err != nil {
 		return err
 	}
-	return reply.write(body)
+	if err := reply.write(body); err != nil {
+		return err
+	}
+	r.writeQuestions(body, reply.Tasks)
+	return nil
 }
 
 // takeJob reads the job, and loads its static tables.
@@ -278,7 +284,9 @@ func (r *slotRun) route(exchange int, tasks []compute.Task) error {
 	if e.IsLookup() {
 		r.inputs[exchange].deltas = append(r.inputs[exchange].deltas, all...)
 		r.fed[exchange*len(r.frames)+r.number] = true
-		r.ask(exchange, all)
+		if e.Call() == nil {
+			r.ask(exchange, tasks)
+		}
 		return nil
 	}
 	if combine := e.Combiner(); combine != nil && len(all) > 1 {

@@ -21,6 +21,7 @@ import (
 func (r *jobRun) RunSources(ctx context.Context, j *compute.Job, before *watermark.Times) ([]compute.Task, error) {
 	r.job = r.appendDivision(appendJob(jobHead(r.master.plan), j, before))
 	r.small = r.commits && r.master.IsSmall(j.Batch)
+	r.exchanges = make([]progress, len(r.master.plan.Exchanges))
 	assigned := r.rangesBySlot(j)
 	requests := make([][]byte, len(assigned))
 	for slot, ranges := range assigned {
@@ -41,7 +42,6 @@ func (r *jobRun) RunSources(ctx context.Context, j *compute.Job, before *waterma
 		}
 	}
 	r.master.heavy.Store(r.master.isHeavy(all.Tasks))
-	r.exchanges = make([]progress, len(r.master.plan.Exchanges))
 	r.noteOutput(all)
 	return all.Tasks, nil
 }
@@ -91,11 +91,11 @@ func assignRanges(ranges []batch.Range, owners []string) [][]int {
 
 // combine decodes the replies that a call of one step has returned and joins them, with their tasks in task order.
 func (r *jobRun) combine(bodies []*spill.Blocks, failed error) (all stepReply, _ error) {
-	for _, body := range bodies {
+	for slot, body := range bodies {
 		if body == nil {
 			continue
 		}
-		reply, err := r.readReply(&messageReader{blocks: body})
+		reply, err := r.readReply(slot, &messageReader{blocks: body})
 		if err != nil {
 			return all, err
 		}

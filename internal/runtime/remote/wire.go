@@ -33,6 +33,7 @@ const (
 	opEmit              // an exchangeRequest: emit the rows of closing windows
 	opPrepare           // the windows to drop
 	opSendOutput        // nothing: send other slots the records that they deliver
+	opAnswers           // the index of a plan.Call, and then keys and answers up to the end
 )
 
 func malformed(err error) error {

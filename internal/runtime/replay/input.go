@@ -52,6 +52,12 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports and resets of that time; "+
 			"results that depend on batch boundaries, timestamps or seeds may differ", r.first))
 	}
+	for _, c := range r.plan.Calls() {
+		if !r.plan.Skipped[c.Name] {
+			how.Note(fmt.Sprintf("call %s asks its service again: the sinks, and the states that are not rebuilt, "+
+				"keep the results of the old answers", c.Name))
+		}
+	}
 	begins, err := r.beginnings(ctx, how.Sources)
 	if err != nil {
 		return nil, err

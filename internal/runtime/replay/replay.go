@@ -352,6 +352,9 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	if r.pace != nil {
 		cfg.Overrides.Watermark = r.pace.watermark
 	}
+	if r.input == nil { // other batches need other answers
+		cfg.Overrides.Answers = r.o.Store
+	}
 	r.memory.Bound(&cfg)
 	x := exec.New(cfg)
 	defer func() {

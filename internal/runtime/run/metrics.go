@@ -187,6 +187,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	if x := m.run.health.get().term.get().exec; x != nil {
 		m.sampled.collectMissingWatermarks(ch, PlanOf(m.run).Sources, x.Watermarks())
+		m.sampled.calls.collect(ch, x.Calls())
 	}
 	for _, view := range m.run.suspendedViewNames() {
 		samples(ch).gauge(m.sampled.view.suspended, 1, view)

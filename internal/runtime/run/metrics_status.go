@@ -28,6 +28,7 @@ type statusMetrics struct {
 	cluster   clusterMetrics
 	operators operatorMetrics
 	slow      slowMetrics
+	calls     callMetrics
 }
 
 func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
@@ -97,6 +98,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.database = newDatabaseMetrics(desc)
 	m.cluster, m.operators = newClusterMetrics(desc), newOperatorMetrics(desc)
 	m.slow = newSlowMetrics(desc)
+	m.calls = newCallMetrics(desc)
 	return m
 }
 

@@ -214,6 +214,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
+	cfg.Stopping = s.shutdown.draining.c
 	if s.member == nil { // in a cluster, the slots do the work
 		cfg.Monitor = &s.monitor
 	}

@@ -20,7 +20,7 @@ var elsewhere = map[string]string{
 	"engine.Query": "TestQuery", "engine.WindowQuery": "TestWindowQuery", "engine.Latest": "TestLatestOrder",
 	"engine.Retention": "TestWindowsAreDroppedAfterTheirRetention",
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
-	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery",
+	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery", "engine.Call": "ExampleCall",
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"Remove":           "", // package yaml has TestLatestInGoRemovesRows
 	"engine.Capture":   "", // package yaml compares it with a simulated database

@@ -2,6 +2,7 @@ package userfuncs
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
@@ -65,6 +66,8 @@ var onRecords = []use{
 	{"LookupAsOf", func(s stream) { keep(engine.LookupAsOf(s, history(s), "x", keyOf, badFirst[*event])) }},
 	{"StateQuery", func(s stream) { keep(engine.StateQuery(s, counts(s), keyOf, badFirst[*int64])) }},
 	{"LookupRows", func(s stream) { keepRows(engine.LookupRows(rows(s), table(s), keyOf, badFirst[*event])) }},
+	{"Call key", func(s stream) { keep(engine.Call(s, "x", badKey, noAnswers, first[*int64])) }},
+	{"Call", func(s stream) { keep(engine.Call(s, "x", keyOf, noAnswers, badFirst[*int64])) }},
 	{"WindowQuery", func(s stream) {
 		st := engine.Aggregate(engine.GroupByWindow(good(s), minutes, keyOf, ""), "x", count)
 		key := func(e event) engine.Windowed[string] { return engine.Windowed[string]{Start: start, Key: badKey(e)} }
@@ -294,3 +297,5 @@ func timers(handler engine.TimerHandler[string, int64, event]) func(stream) {
 		}, handler))
 	}
 }
+
+func noAnswers(context.Context, []string) (map[string]int64, error) { return map[string]int64{}, nil }

@@ -1,0 +1,2 @@
+// Package calling tests engine.Call. It has only tests.
+package calling
