@@ -19,7 +19,7 @@ import (
 // exactly once.
 //
 // A target whose Open returns sink.AtLeastOnce(…) must declare that with a method AtLeastOnce() bool, which the command
-// validate uses.
+// validate uses. If a target has a method Validate() error, its error makes the pipeline invalid. It must do no I/O.
 type Target[T any] interface {
 	// Describe returns a one-line description of the target and its record format, without addresses or secrets. It is
 	// part of the plan text, which describes everything that determines the results.
@@ -140,6 +140,11 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 
 // addSink adds a sink to the pipeline. The caller connects its input.
 func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
+	if v, ok := target.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			p.errorf("sink %s: %w", name, err)
+		}
+	}
 	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}}
 	open := func(name string, env plan.Env) (sink.Sink, error) {
 		env.Upsert = def.upsert

@@ -32,8 +32,7 @@ func codecOf[T any]() codec[T] {
 	}
 	c, err := wireCodecOf[T]()
 	if err != nil {
-		cause := fmt.Errorf("the store cannot receive values of type %s: %w", reflect.TypeFor[T](), err)
-		return codec[T]{err: batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", cause, "")}
+		return codec[T]{err: fmt.Errorf("the store cannot receive values of type %s: %w", reflect.TypeFor[T](), err)}
 	}
 	return c
 }

@@ -1,6 +1,7 @@
 package storesink_test
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"math/rand/v2"
@@ -165,6 +166,45 @@ func TestRefusedBatchCanBeAbandoned(t *testing.T) {
 	j.fee = 5
 	check(t, j.run())
 	holds(t, j.store, j.extend(4)...)
+}
+
+func TestInvalidTargetsFailValidation(t *testing.T) {
+	type hidden struct{ ID, cents int }
+	p := engine.New("invalid")
+	ids := engine.From(p, "ids", file.Paths("in.txt"), codec.String())
+	engine.To(engine.Map(ids, func(string) hidden { return hidden{} }), "out", storesink.New("m", new(memory[hidden])))
+	other := engine.New("other")
+	ids = engine.From(other, "ids", file.Paths("in.txt"), codec.String())
+	engine.Aggregate(engine.GroupBy(ids, strings.ToLower), "counts", agg.Count[string]("n"))
+	engine.WriteThrough(other, "counts", storesink.NewState("none", nil))
+	err := errors.Join(p.Validate(), other.Validate())
+	for _, want := range []string{"sink out", "cents", "pipeline_test.go", "description is missing"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+type unreachableTable struct{ storesink.Table }
+
+func (unreachableTable) Progress(context.Context, string) (string, error) { return "", errLost }
+
+func TestDoctorReadsTheProgress(t *testing.T) {
+	j := newJob(t)
+	j.extend(4)
+	check(t, j.run())
+	p := j.pipeline()
+	more := engine.From(p, "more", file.Paths(j.input), codec.String())
+	engine.Aggregate(engine.GroupBy(more, strings.ToLower), "counts", agg.Count[string]("n"))
+	engine.WriteThrough(p, "counts", storesink.NewState("table", unreachableTable{}))
+
+	var out strings.Builder
+	status := cli.Execute(t.Context(), []string{"doctor", "--data", j.data}, &out, &out, p)
+	for _, want := range []string{"holds the output up to txid 2", "state counts", errLost.Error()} {
+		if status == 0 || !strings.Contains(out.String(), want) {
+			t.Errorf("exit status %d, want a failure with %q\n%s", status, want, &out)
+		}
+	}
 }
 
 func TestUpdatingStream(t *testing.T) {

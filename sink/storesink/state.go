@@ -38,7 +38,9 @@ func NewState(description string, table Table) State {
 }
 
 // Describe implements engine.Outside.
-func (s State) Describe(state.Schema) (string, error) { return s.target.Describe(), nil }
+func (s State) Describe(state.Schema) (string, error) {
+	return s.target.Describe(), s.target.Validate()
+}
 
 // Expires implements engine.Outside. The table keeps the rows of windows whose retention has ended.
 func (State) Expires() bool { return false }

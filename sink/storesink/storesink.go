@@ -91,13 +91,18 @@ func (t Target[T]) Open(pipeline, name string, _ emitter.Env) (sink.Sink, error)
 	return w, nil
 }
 
-func (t Target[T]) open(name string) (*writer[T], error) {
+// Validate returns an error if the arguments of [New] or the type T are invalid. The engine calls it when the pipeline
+// is built.
+func (t Target[T]) Validate() error {
 	if t.description == "" || t.store == nil {
-		cause := errors.New("the store or its description is missing")
-		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", cause, "pass both to storesink")
+		return errors.New("the store or its description is missing; pass both to storesink")
 	}
-	if t.codec.err != nil {
-		return nil, t.codec.err
+	return t.codec.err
+}
+
+func (t Target[T]) open(name string) (*writer[T], error) {
+	if err := t.Validate(); err != nil {
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "open", err, "")
 	}
 	return &writer[T]{Target: t, name: name}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/sink"
 )
 
 // Examine checks the data directory, the machine and every server that the pipeline uses. The checks run concurrently,
@@ -90,9 +91,8 @@ func examine(
 		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return checkSink(ctx, out, env) }))
 	}
 	for _, o := range pl.ExternalStates {
-		if o.Check != nil {
-			checks = append(checks, begin(ctx, "state "+o.Schema.Name, func(ctx context.Context) []doctor.Finding { return o.Check(ctx, env) }))
-		}
+		check := func(ctx context.Context) []doctor.Finding { return checkExternalState(ctx, o, env) }
+		checks = append(checks, begin(ctx, "state "+o.Schema.Name, check))
 	}
 	if j := pl.Journal; j != nil {
 		s.standing = nil // the directory may be an old copy, or none
@@ -192,8 +192,21 @@ func checkSink(ctx context.Context, s *plan.Sink, env doctor.Env) []doctor.Findi
 	if s.Check != nil {
 		return s.Check(ctx, env)
 	}
-	subject := "sink " + s.Name
-	out, err := s.Open(plan.Env{Logger: env.Logger})
+	return checkProgress(ctx, "sink "+s.Name, s.Open, env)
+}
+
+// checkExternalState is like checkSink.
+func checkExternalState(ctx context.Context, o *plan.ExternalState, env doctor.Env) []doctor.Finding {
+	if o.Check != nil {
+		return o.Check(ctx, env)
+	}
+	return checkProgress(ctx, phrase.State(o.Schema.Name).Spell(phrase.FromContext(ctx)), o.Open, env)
+}
+
+func checkProgress[S sink.Sink](
+	ctx context.Context, subject string, open func(plan.Env) (S, error), env doctor.Env,
+) []doctor.Finding {
+	out, err := open(plan.Env{Logger: env.Logger})
 	if err != nil {
 		return []doctor.Finding{doctor.Of(subject, phrase.FromContext(ctx).Error(err))}
 	}
