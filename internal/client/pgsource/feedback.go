@@ -8,6 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 )
 
@@ -15,15 +17,17 @@ const (
 	// statusEvery is the interval between two reports to the server.
 	statusEvery = time.Second
 	// maxSilence is how long the server may send nothing, although each report asks for an answer. It exceeds
-	// wal_sender_timeout, half of which a busy server may take.
+	// wal_sender_timeout, half of which a busy server may take. A WAL sender that is seen to be busy has no limit.
 	maxSilence = 90 * time.Second
+	// senderCheckEvery is the interval at which the WAL sender of a silent stream is checked.
+	senderCheckEvery = 10 * time.Second
 )
 
 // feedback is what the other goroutines of a session share with the one that reads the stream. Its own goroutine is
 // the only one that writes to the connection, so the server hears from us whatever the reader waits for.
 type feedback struct {
 	s *session
-	// heard counts the frames that have been read.
+	// heard counts the signs of life: the frames that have been read, and those that watchSender finds.
 	heard atomic.Uint64
 	// messages counts those that are not keepalives.
 	messages atomic.Uint64
@@ -74,6 +78,41 @@ func (f *feedback) run(ctx context.Context) error {
 			return failure(opStream, err)
 		}
 	}
+}
+
+// watchSender keeps a silent stream open while the server works on it, until ctx ends or a query fails.
+//
+// A WAL sender answers nothing while it skips the rows of a rewritten table, removes spill files or waits for a lock.
+// A new connection would start that work again, and so might never get past it.
+func (f *feedback) watchSender(ctx context.Context) error {
+	for {
+		heard := f.heard.Load()
+		if delay.Sleep(ctx, senderCheckEvery) != nil {
+			return context.Cause(ctx)
+		}
+		if f.heard.Load() != heard {
+			continue
+		}
+		busy, err := f.s.isSenderBusy(ctx)
+		if err != nil {
+			return err
+		}
+		if busy {
+			f.heard.Add(1)
+		}
+	}
+}
+
+// isSenderBusy reports whether our slot has a WAL sender that waits neither for us nor for more log. One whose wait event
+// is hidden from our role counts as busy: if its connection is broken, wal_sender_timeout ends it.
+func (s *session) isSenderBusy(ctx context.Context) (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, maxSilence)
+	defer cancel()
+	return s.control.holds(ctx, "check the WAL sender", `EXISTS (
+	SELECT FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid
+	WHERE slot_name = %s AND coalesce(wait_event_type, '') NOT IN ('Client', 'Activity'))`, sqldb.Literal(s.state.Slot))
 }
 
 func (f *feedback) durable() pgoutput.LSN { return pgoutput.LSN(f.s.in.Durable()) }

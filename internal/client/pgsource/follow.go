@@ -36,6 +36,7 @@ func (s *session) follow(parent context.Context) error {
 	d := newDecoder(s, f)
 	helpers.Go(func() { end(s.watch(ctx)) })
 	helpers.Go(func() { end(s.heartbeat(ctx, f)) })
+	helpers.Go(func() { end(f.watchSender(ctx)) })
 	helpers.Go(func() { end(s.serveSyncs(ctx, f)) })
 
 	streaming, endStream := context.WithCancel(ctx)

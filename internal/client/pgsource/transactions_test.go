@@ -152,6 +152,14 @@ func TestLargeTransactions(t *testing.T) {
 		w.writeLive("x:" + few + "COMMIT")
 		w.agree()
 	})
+	// A server that decoded these rows before their commit would wait for the lock on their type, and send nothing else.
+	t.Run("open ALTER TYPE", func(t *testing.T) {
+		w := newInterleaving(t, server, "CREATE TYPE pair AS (x int)", "ALTER TABLE b ADD p pair")
+		w.writeLive("x: BEGIN; ALTER TYPE pair ADD ATTRIBUTE y int",
+			"x: INSERT INTO b SELECT nextval('ids'), '(1,2)' FROM generate_series(1, 1200)", "y:"+a, "x: ROLLBACK")
+		w.agree()
+	})
+	t.Run("busy sender", func(t *testing.T) { testBusySender(t, fixtureOn(t, server, time.Hour)) })
 	for _, seed := range testenv.Seeds(t, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newInterleaving(t, server)
@@ -182,4 +190,44 @@ func (w *interleaving) writeAtRandom(rng *rand.Rand) {
 		w.writeLive(randomSteps(8)...)
 	}
 	w.write("0: COMMIT", "1: COMMIT", "2: COMMIT")
+}
+
+// testBusySender silences the WAL sender with a lock on a catalog that it needs to print a value.
+func testBusySender(t *testing.T, f *fixture) {
+	f.sql("CREATE TYPE mood AS ENUM ('ok'); ALTER TABLE a ADD m mood DEFAULT 'ok'")
+	f.catchUpAndStop()
+	observer := &session{control: f.admin, state: state{Slot: f.Status().Subscription}}
+	isBusy := func() bool {
+		busy, err := observer.isSenderBusy(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return busy
+	}
+	const ofSender = " FROM pg_stat_activity WHERE backend_type = 'walsender' AND datname = current_database()"
+	f.until(func() bool { return f.sql("SELECT count(*)"+ofSender) == "0" })
+	if isBusy() {
+		t.Error("a slot without a sender counts as busy")
+	}
+
+	running := f.follow()
+	w := &interleaving{fixture: f, writers: map[string]*fixture{}}
+	w.write("x: BEGIN; INSERT INTO a VALUES (3)", "y: BEGIN; LOCK pg_enum", "x: COMMIT")
+	f.until(func() bool { return f.sql("SELECT wait_event_type"+ofSender) == "Lock" })
+	if !isBusy() {
+		t.Error("a sender that waits for a lock does not count as busy")
+	}
+	if testenv.Full() {
+		select {
+		case <-running.Done():
+			t.Fatal(context.Cause(running))
+		case <-time.After(maxSilence + senderCheckEvery):
+		}
+	}
+	w.write("y: COMMIT")
+	if err := f.Sync(running); err != nil {
+		t.Fatal(err)
+	}
+	f.has("0L 0S1 1L 1S2 0S3")
+	f.until(func() bool { return !isBusy() })
 }
