@@ -198,7 +198,8 @@ func (d *deployment) useKafka() {
 func (d *deployment) send(lines []string) {
 	var records []*kgo.Record
 	for _, line := range lines {
-		records = append(records, &kgo.Record{Topic: d.name, Partition: int32(d.sent % partitions), Value: []byte(line)})
+		partition := int32(d.sent % partitions)
+		records = append(records, &kgo.Record{Topic: d.name, Partition: partition, Value: []byte(line)})
 		d.sent++
 	}
 	if d.producer == nil {

@@ -233,7 +233,8 @@ func TestExpiredTokenDeclinesNothing(t *testing.T) {
 
 	c.Risk = demoRisk
 	command(t, Payments(c), data, "run --until caught-up --listen off")
-	if rows := command(t, Payments(c), data, "query payments --format csv"); !strings.Contains(rows, "prompt,captured") {
+	rows := command(t, Payments(c), data, "query payments --format csv")
+	if !strings.Contains(rows, "prompt,captured") {
 		t.Errorf("the first payment is not captured:\n%s", rows)
 	}
 }
