@@ -27,7 +27,7 @@ type catalog struct {
 	// Publication is nil if it does not exist.
 	Publication *publication `json:"publication"`
 	// Tables is in the order of the receiver's tables. It has nil for one that does not exist.
-	Tables []*relation `json:"tables"`
+	Tables []*relation `json:"-"`
 }
 
 type publication struct {
@@ -224,30 +224,35 @@ func (r *relation) only() string {
 	return "ONLY " + r.Parts[0].Name
 }
 
-// wantedTables returns a query with a row for each table: its index, its schema, its name and its declared columns.
+// wantedTables returns a row of VALUES for each table: its index, its schema, its name and its declared columns.
 func wantedTables(tables []receiver.Table) string {
-	if len(tables) == 0 {
-		return "SELECT 0, NULL::name, NULL::name, NULL::name[] AS columns WHERE false"
-	}
 	var wanted []string
 	for i, t := range tables {
 		name, _ := relname.Parse(t.Name) // it is Qualified
 		wanted = append(wanted, fmt.Sprintf("(%d, %s::name, %s::name, ARRAY[%s]::name[])",
 			i, sqldb.Literal(name.Schema), sqldb.Literal(name.Name), join(t.Columns, sqldb.Literal)))
 	}
-	return "VALUES " + strings.Join(wanted, ", ")
+	return strings.Join(wanted, ", ")
 }
 
 // readCatalog describes some tables and the named publication.
 func readCatalog(ctx context.Context, c *conn, publicationName string, tables []receiver.Table) (*catalog, error) {
 	const op = "read the catalog"
-	parameters := strings.NewReplacer("$publication", sqldb.Literal(publicationName), "$tables", wantedTables(tables))
-	row, err := c.repeated(ctx, op, "definitions", parameters.Replace(catalogQuery))
+	parameters := strings.NewReplacer(
+		"$publication", sqldb.Literal(publicationName), "$tables", wantedTables(tables), "$stamp", tableStampQuery)
+	row, err := c.repeated(ctx, op, "definitions", parameters.Replace(catalogQuery), c.tables.stamps())
 	if err != nil {
 		return nil, err
 	}
-	cat := new(catalog)
-	if err := json.Unmarshal([]byte(row[0]), cat); err != nil {
+	var found struct {
+		catalog
+		Stamped []*stampedTable `json:"tables"`
+	}
+	if err := json.Unmarshal([]byte(row[0]), &found); err != nil {
+		return nil, failure(op, err)
+	}
+	cat := &found.catalog
+	if cat.Tables, err = c.tables.update(found.Stamped); err != nil {
 		return nil, failure(op, err)
 	}
 	for i, r := range cat.Tables {

@@ -1,5 +1,5 @@
 -- Describes the server, a publication and some tables as one document: see the type catalog. It takes no locks on the
--- tables. The parameters are replaced as text.
+-- tables. The named parameters are replaced as text. The numbered one has the stamps of the tables that are known.
 SELECT json_build_object(
   'synchronous', current_setting('synchronous_standby_names'),
   'census', json_build_object(
@@ -26,7 +26,7 @@ SELECT json_build_object(
         FROM pg_depend entry
         JOIN pg_depend covered USING (classid, objid)
         JOIN pg_namespace n ON covered.refclassid = n.tableoid AND covered.refobjid = n.oid
-        JOIN ($tables) wanted (n, schema, name) ON wanted.schema = n.nspname
+        JOIN (VALUES $tables) wanted (n, schema, name) ON wanted.schema = n.nspname
         JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = wanted.name
         JOIN pg_depend placed ON placed.classid = c.tableoid AND placed.objid = c.oid AND placed.refclassid = n.tableoid
         WHERE entry.refclassid = p.tableoid AND entry.refobjid = p.oid),
@@ -38,7 +38,7 @@ SELECT json_build_object(
     FROM pg_publication p WHERE p.pubname = $publication),
   'tables', (
     SELECT json_agg((
-      SELECT json_build_object(
+      SELECT json_build_object('stamp', stamp, 'description', CASE WHEN stamp <> ALL ($1::text[]) THEN json_build_object(
         'oid', c.oid::int8, 'kind', c.relkind, 'is_partition', c.relispartition,
         'readable', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'),
         'partitioned_by', (
@@ -159,7 +159,7 @@ SELECT json_build_object(
               FROM pg_index x
               WHERE x.indrelid = p.oid AND x.indisunique AND x.indisvalid AND x.indpred IS NULL AND x.indexprs IS NULL)
             ) ORDER BY tree.depth, p.oid)
-          FROM tree JOIN pg_class p USING (oid)))
-      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+          FROM tree JOIN pg_class p USING (oid))) END)
+      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, LATERAL ($stamp) stamped (stamp)
       WHERE n.nspname = wanted.schema AND c.relname = wanted.name) ORDER BY wanted.n)
-    FROM ($tables) wanted (n, schema, name, columns)))
+    FROM (VALUES $tables) wanted (n, schema, name, columns)))

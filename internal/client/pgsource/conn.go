@@ -28,6 +28,7 @@ var settings = map[string]string{
 	// These decide what our statements mean and cost.
 	"search_path": "pg_catalog", "standard_conforming_strings": "on", "jit": "off", "synchronous_commit": "local",
 	"default_transaction_read_only": "off", "default_transaction_isolation": "read committed",
+	"plan_cache_mode": "force_generic_plan",
 	// A copy takes as long as it takes. Statements that wait for a lock set their own limit.
 	"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
 	"wal_sender_timeout": "60s",
@@ -47,6 +48,8 @@ type conn struct {
 	user        string
 	prepared    map[string]string     // see repeated
 	expressions map[generation]string // see readExpressions
+	tables      tableDescriptions     // see readCatalog
+	probed      string                // see reviewAcknowledged
 	// storedExpressions has those that the state had when the session began.
 	storedExpressions map[generation]string
 }
@@ -77,6 +80,7 @@ func (d Database) connect(ctx context.Context, p purpose) (*conn, error) {
 	}
 	c := &conn{PgConn: pg, application: cfg.RuntimeParams["application_name"], user: cfg.User, prepared: map[string]string{}}
 	c.expressions = map[generation]string{}
+	c.tables = tableDescriptions{}
 	if err := c.adaptToVersion(ctx); err != nil {
 		c.close()
 		return nil, err
@@ -153,21 +157,37 @@ func (c *conn) values(ctx context.Context, op, sql string, n int) ([]string, err
 const byIndex = "SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; "
 
 // repeated is values for a frequent query of the catalog. The server keeps the plan of the last query of each name.
-func (c *conn) repeated(ctx context.Context, op, name, query string) ([]string, error) {
+// The arguments are SQL.
+func (c *conn) repeated(ctx context.Context, op, name, query string, arguments ...string) ([]string, error) {
+	if err := c.prepare(ctx, op, name, query); err != nil {
+		return nil, err
+	}
+	execute := "EXECUTE " + name
+	if len(arguments) > 0 {
+		execute += " (" + strings.Join(arguments, ", ") + ")"
+	}
 	if c.TxStatus() != 'I' { // byIndex would apply to the copy that follows
-		return c.values(ctx, op, query, 1)
+		return c.values(ctx, op, execute, 1)
 	}
-	if old := c.prepared[name]; old != query {
-		prepare := "PREPARE " + name + " AS " + query
-		if old != "" {
-			prepare = "DEALLOCATE " + name + "; " + prepare
-		}
-		if err := c.exec(ctx, op, prepare); err != nil {
-			return nil, err
-		}
-		c.prepared[name] = query
+	return c.values(ctx, op, byIndex+execute, 1)
+}
+
+func (c *conn) prepare(ctx context.Context, op, name, query string) error {
+	old := c.prepared[name]
+	if old == query {
+		return nil
 	}
-	return c.values(ctx, op, byIndex+"EXECUTE "+name, 1)
+	if old != "" {
+		if err := c.exec(ctx, op, "DEALLOCATE "+name); err != nil {
+			return err
+		}
+		delete(c.prepared, name)
+	}
+	if err := c.exec(ctx, op, "PREPARE "+name+" AS "+query); err != nil {
+		return err
+	}
+	c.prepared[name] = query
+	return nil
 }
 
 // holds reports whether a condition is true. It gives up on a table that stays locked.

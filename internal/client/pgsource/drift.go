@@ -111,7 +111,7 @@ func readNamesakes(
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
-	stamps, err := readNamedStamps(ctx, c)
+	stamps, err := readNamedStamps(ctx, c, namesakes)
 	if sqlState(err) == insufficientPrivilege { // a server can hide its functions, which no table needs
 		return definitions, []warning{notChecked("the views and functions", err)}, nil
 	}
@@ -119,9 +119,9 @@ func readNamesakes(
 		return nil, nil, err
 	}
 	for _, n := range namesakes {
-		stamp := stamps.Views[n.Name]
+		stamp := stamps.views[n.Name]
 		if n.Function {
-			stamp = stamps.Functions[n.Name]
+			stamp = stamps.functions[n.Name]
 		}
 		if last, known := seen[n.Label()]; known && last == stamp {
 			continue

@@ -19,7 +19,7 @@ type Schema struct {
 	Database string `json:"database"`
 	// Types has the enums, domains and composite types. Each follows those that it uses.
 	Types  []SchemaType   `json:"types"`
-	Tables []*SchemaTable `json:"tables"`
+	Tables []*SchemaTable `json:"-"`
 	Definitions
 
 	SessionSettings `json:"-"`
@@ -112,31 +112,35 @@ type Selection struct {
 	View func(relname.Name) bool
 	// Table is called for each table. needed says that a selected view needs it.
 	Table func(name relname.Name, needed bool) bool
-	// Printed may be set, and is then used and updated.
-	Printed *PrintedViews
 }
 
 // ReadSchema describes the database with some of its tables and views. It changes nothing.
 func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, error) {
-	const op = "read the schema"
+	return d.readSchema(ctx, wanted, nil)
+}
+
+// readSchema opens a connection of its own. The server prints names and checks privileges from a session's caches, and
+// those of an older session can be a moment behind the scope's inventory.
+func (d Database) readSchema(ctx context.Context, wanted Selection, within *scope) (*Schema, error) {
 	c, err := d.connect(ctx, forQueries)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
-	row, err := c.whenUnlocked(ctx, op, schemaQuery, 1)
+	var printed *printedViews
+	if within != nil {
+		c.tables = within.tables
+		printed = &within.printed
+	}
+	s, err := readTables(ctx, c, within)
 	if err != nil {
 		return nil, err
 	}
-	s := new(Schema)
-	if err := json.Unmarshal([]byte(row[0]), s); err != nil {
-		return nil, failure(op, err)
-	}
-	needed, err := s.readDefinitions(ctx, c, wanted.View)
+	needed, err := s.readDefinitions(ctx, c, wanted.View, within)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.readQueries(ctx, c, wanted.Printed); err != nil {
+	if err := s.readQueries(ctx, c, printed); err != nil {
 		return nil, err
 	}
 	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })
@@ -159,6 +163,26 @@ func (d Database) ReadSchema(ctx context.Context, wanted Selection) (*Schema, er
 		return s, s.describeCollations(ctx, c, new(catalog))
 	}
 	return s, s.examineTables(ctx, c, d.Publication)
+}
+
+// readTables returns a schema that has only its name, its types and its tables.
+func readTables(ctx context.Context, c *conn, within *scope) (*Schema, error) {
+	const op = "read the schema"
+	row, err := c.whenUnlocked(ctx, op, within.limit(schemaQuery), 1)
+	if err != nil {
+		return nil, err
+	}
+	var found struct {
+		Schema
+		Listed []listedObject `json:"tables"`
+	}
+	if err := json.Unmarshal([]byte(row[0]), &found); err != nil {
+		return nil, failure(op, err)
+	}
+	if found.Tables, err = decodeListed[SchemaTable](within, relationClass, found.Listed); err != nil {
+		return nil, failure(op, err)
+	}
+	return &found.Schema, nil
 }
 
 func (s *Schema) addFault(err error) {

@@ -1,12 +1,14 @@
--- Describes the tables and types of a database as one document: see the type Schema.
+-- Describes the tables and types of a database as one document: see the type Schema, and scope.limit.
 WITH RECURSIVE tables AS (
   SELECT c.oid, n.nspname, c.relname, c.relowner, c.relrowsecurity, c.relforcerowsecurity, c.relkind, c.reltuples
   FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+    AND c.oid $is_wanted_relation
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
 ), declarable AS (
   -- The enums, domains and composite types, but not the row types of tables.
-  SELECT y.oid FROM pg_type y LEFT JOIN pg_class c ON c.oid = y.typrelid WHERE y.typtype IN ('e', 'd') OR c.relkind = 'c'
+  SELECT y.oid FROM pg_type y LEFT JOIN pg_class c ON c.oid = y.typrelid
+  WHERE y.oid $is_wanted_type AND (y.typtype IN ('e', 'd') OR c.relkind = 'c')
 ), of_columns (oid) AS (
   SELECT DISTINCT atttypid FROM pg_attribute JOIN tables ON oid = attrelid WHERE attnum > 0 AND NOT attisdropped
 ), uses (type, used, depth) AS (
@@ -20,8 +22,8 @@ WITH RECURSIVE tables AS (
   FROM uses JOIN pg_type y ON y.oid = used,
     unnest(ARRAY[y.typbasetype, y.typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) inner_type
   WHERE inner_type <> 0
-), needs AS (
-  SELECT type, json_agg(used::int8) AS types FROM uses JOIN declarable ON oid = used GROUP BY type
+), needs AS MATERIALIZED (
+  SELECT type, json_agg(used::int8 ORDER BY used) AS types FROM uses JOIN declarable ON oid = used GROUP BY type
 )
 SELECT json_build_object(
   'database', current_database(),
@@ -44,7 +46,7 @@ SELECT json_build_object(
     FROM (SELECT used, max(depth) AS depth, bool_or(type IN (TABLE of_columns)) AS in_column FROM uses GROUP BY used) u
     JOIN pg_type y ON y.oid = u.used JOIN pg_namespace n ON n.oid = y.typnamespace WHERE y.oid IN (TABLE declarable)),
   'tables', (
-    SELECT json_agg(json_build_object(
+    SELECT json_agg(json_build_object('oid', t.oid::int8, 'description', CASE WHEN NOT t.oid $is_known_relation THEN json_build_object(
       'schema', t.nspname, 'name', t.relname, 'has_policies', t.relrowsecurity,
       'rows', t.reltuples::int8,
       'unique', (
@@ -77,5 +79,5 @@ SELECT json_build_object(
           ) ORDER BY a.attnum)
         FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid LEFT JOIN needs ON needs.type = a.atttypid
         WHERE a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped)
-      ) ORDER BY t.nspname <> 'public', t.nspname, t.relname)
+      ) END) ORDER BY t.nspname <> 'public', t.nspname, t.relname)
     FROM tables t))

@@ -7,16 +7,20 @@ import (
 	"slices"
 )
 
-// PrintedViews remembers the queries of views from one ReadSchema to the next, so that a lock on an unchanged view does
-// not hold up the others. The zero value is ready. It is not safe for concurrent use.
-type PrintedViews struct {
-	// Reused says that the last reading has taken a locked view from an earlier one. Its indexes may be out of date.
-	Reused bool
+// printedViews remembers the queries of views from one readSchema to the next, so that an unchanged view is not printed
+// again, and a lock on it does not hold up the others. The zero value is ready.
+type printedViews struct {
+	// reused says that the last reading has taken a locked view from an earlier one. Its indexes may be out of date.
+	reused bool
 
 	byOID map[uint32]printedView
 }
 
-type printedView struct{ query, indexes, stamp string }
+type printedView struct {
+	query, indexes, denied, stamp string
+	// outdated says that something that the view depends on has changed. The query is still right if the stamp is.
+	outdated bool
+}
 
 // printedStamp changes with the rule of a view, and with the names in its query. It also covers the unused columns of
 // what the view reads, because a list of aliases names columns by their positions. It locks no table or view.
@@ -31,11 +35,11 @@ const printedStamp = `(SELECT (r.oid, r.xmin,
 	FROM pg_rewrite r WHERE ev_class = %d AND ev_type = '1')`
 
 // begin starts a reading of some views, and forgets the others. p may be nil.
-func (p *PrintedViews) begin(views []*SchemaView) {
+func (p *printedViews) begin(views []*SchemaView) {
 	if p == nil {
 		return
 	}
-	p.Reused = false
+	p.reused = false
 	if p.byOID == nil {
 		p.byOID = map[uint32]printedView{}
 	}
@@ -44,10 +48,22 @@ func (p *PrintedViews) begin(views []*SchemaView) {
 	})
 }
 
+// outdate marks the views that have to be read again.
+func (p *printedViews) outdate(hasChanged func(objectID) bool) {
+	for oid, v := range p.byOID { // order: each is changed by itself
+		v.outdated = v.outdated || hasChanged(relationClass.id(oid))
+		p.byOID[oid] = v
+	}
+}
+
 // read returns the row of viewQuery. The expression denied is evaluated even if the view is locked. p may be nil.
-func (p *PrintedViews) read(ctx context.Context, c *conn, op string, oid uint32, denied string) ([]string, error) {
+func (p *printedViews) read(ctx context.Context, c *conn, op string, oid uint32, denied string) ([]string, error) {
 	if p == nil {
 		return c.whenUnlocked(ctx, op, fmt.Sprintf(viewQuery, oid, denied), 3)
+	}
+	last, known := p.byOID[oid]
+	if known && !last.outdated {
+		return []string{last.query, last.indexes, last.denied}, nil
 	}
 	lockFree := denied + ", " + fmt.Sprintf(printedStamp, oid)
 	query := fmt.Sprintf(viewQuery, oid, lockFree)
@@ -56,8 +72,8 @@ func (p *PrintedViews) read(ctx context.Context, c *conn, op string, oid uint32,
 		if row, err = c.values(ctx, op, "SELECT "+lockFree, 2); err != nil {
 			return nil, err
 		}
-		if last, ok := p.byOID[oid]; ok && last.stamp == row[1] {
-			p.Reused = true
+		if known && last.stamp == row[1] {
+			p.reused = true
 			return []string{last.query, last.indexes, row[0]}, nil
 		}
 		row, err = c.whenUnlocked(ctx, op, query, 4)
@@ -65,6 +81,6 @@ func (p *PrintedViews) read(ctx context.Context, c *conn, op string, oid uint32,
 	if err != nil {
 		return nil, err
 	}
-	p.byOID[oid] = printedView{query: row[0], indexes: row[1], stamp: row[3]}
+	p.byOID[oid] = printedView{query: row[0], indexes: row[1], denied: row[2], stamp: row[3]}
 	return row[:3], nil
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
+// brieflyLocking makes the rest of a transaction give up on a lock at once. Printing a definition locks all that it
+// reads, and to wait with some of those locks could deadlock a migration.
+const brieflyLocking = "SET LOCAL lock_timeout = '10ms'; "
+
 // lockedPause is the time between two attempts to print a definition whose tables are locked.
 const lockedPause = 100 * time.Millisecond
 
@@ -35,7 +39,7 @@ const viewQuery = `SELECT rtrim(pg_get_viewdef(%[1]d), ';'), (
 	FROM pg_index WHERE indrelid = %[1]d AND indisvalid), %[2]s`
 
 // readQueries completes the views, each in a transaction of its own. printed may be nil.
-func (s *Schema) readQueries(ctx context.Context, c *conn, printed *PrintedViews) error {
+func (s *Schema) readQueries(ctx context.Context, c *conn, printed *printedViews) error {
 	printed.begin(s.Views)
 	for _, v := range s.Views {
 		op := "read the view " + v.String()
@@ -82,6 +86,12 @@ func (s *Schema) deniedTo(v *SchemaView) string {
 		return "NULL"
 	}
 	return "CASE " + strings.Join(slices.Compact(cases), " ") + " END"
+}
+
+// oidOf returns an expression for the OID of a relation. Unlike a cast to regclass, it needs no privilege.
+func oidOf(n relname.Name) string {
+	return fmt.Sprintf("(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "+
+		"WHERE n.nspname = %s AND c.relname = %s)", sqldb.Literal(n.Schema), sqldb.Literal(n.Name))
 }
 
 // neededByCaller returns what a view uses with the rights of its reader: in functions and in views that are

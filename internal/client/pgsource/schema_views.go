@@ -19,10 +19,10 @@ var definitionsQuery string
 // dump, where each name that is not built in has its schema.
 type Definitions struct {
 	// Views has the selected views and those that they need. Each follows those that it reads.
-	Views     []*SchemaView     `json:"views"`
-	Functions []*SchemaFunction `json:"functions"`
+	Views     []*SchemaView
+	Functions []*SchemaFunction
 	// Overrides has the statements of the user-defined casts and operators that have a function.
-	Overrides []string `json:"overrides"`
+	Overrides []string
 }
 
 // SchemaView is a plain or a materialized view.
@@ -83,15 +83,29 @@ type ColumnName struct {
 }
 
 // readDefinitions sets s.Definitions, and returns the relations that the selected views need. selects may be nil.
-func (s *Schema) readDefinitions(ctx context.Context, c *conn, selects func(relname.Name) bool) (map[relname.Name]bool, error) {
+func (s *Schema) readDefinitions(
+	ctx context.Context, c *conn, selects func(relname.Name) bool, within *scope,
+) (map[relname.Name]bool, error) {
 	const op = "read the views"
-	row, err := c.whenUnlocked(ctx, op, strings.Replace(definitionsQuery, "$views", strconv.FormatBool(selects != nil), 1), 1)
+	query := strings.Replace(definitionsQuery, "$views", strconv.FormatBool(selects != nil), 1)
+	row, err := c.whenUnlocked(ctx, op, within.limit(query), 1)
 	if err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal([]byte(row[0]), &s.Definitions); err != nil {
+	var found struct {
+		Views, Functions []listedObject
+		Overrides        []string
+	}
+	if err := json.Unmarshal([]byte(row[0]), &found); err != nil {
 		return nil, failure(op, err)
 	}
+	if s.Views, err = decodeListed[SchemaView](within, relationClass, found.Views); err != nil {
+		return nil, failure(op, err)
+	}
+	if s.Functions, err = decodeListed[SchemaFunction](within, functionClass, found.Functions); err != nil {
+		return nil, failure(op, err)
+	}
+	s.Overrides = found.Overrides
 	for _, v := range s.Views {
 		v.Selected = selects(v.Name)
 	}
@@ -172,13 +186,29 @@ func (n *Needs) Add(other Needs) {
 
 var identifier = regexp.MustCompile(`[\pL_][\pL\pN_$]*`)
 
+// quotedIdentifier matches at the start of a text. No name has more than 63 characters.
+var quotedIdentifier = regexp.MustCompile(`^"((?:[^"]|""){1,63})"`)
+
+// namesIn returns all that may be a name in some code. Any double quote may begin one, because the code may be in any
+// language, and a comment or a string may have an odd number of them.
+func namesIn(code string) []string {
+	names := identifier.FindAllString(strings.ToLower(code), -1)
+	for i, r := range code {
+		if r != '"' {
+			continue
+		}
+		if match := quotedIdentifier.FindStringSubmatch(code[i:]); match != nil {
+			names = append(names, strings.ReplaceAll(match[1], `""`, `"`))
+		}
+	}
+	return names
+}
+
 // namedIn returns all that has the name of a word in some code. PostgreSQL records no dependencies for the body of a
 // function that is a string, and declaring too much does no harm.
 func (s *Schema) namedIn(code string) (n Needs) {
-	words := identifier.FindAllString(strings.ToLower(code), -1)
-	occurs := func(name relname.Name) bool {
-		return slices.Contains(words, name.Name) || strings.Contains(code, relname.Quote(name.Name))
-	}
+	names := namesIn(code)
+	occurs := func(name relname.Name) bool { return slices.Contains(names, name.Name) }
 	for _, f := range s.Functions {
 		if f.Statement != "" && occurs(f.Name) {
 			n.Functions = append(n.Functions, f.OID)

@@ -16,36 +16,66 @@ import (
 
 // stampQuery takes the OIDs of the tables, of all their parts and of their labels, and the name of the publication.
 const stampQuery = `SELECT sha256(string_agg(xmin::text, ' ')::bytea) FROM (
-  SELECT xmin FROM pg_attribute WHERE attrelid = ANY ('{%[1]s}') AND attnum > 0
-  UNION ALL SELECT xmin FROM pg_index WHERE indrelid = ANY ('{%[1]s}')
-  UNION ALL SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY ('{%[1]s}'))
-  UNION ALL SELECT xmin FROM pg_class WHERE oid = ANY ('{%[2]s}')
-  UNION ALL SELECT xmin FROM pg_inherits WHERE inhparent = ANY ('{%[2]s}')
-  UNION ALL SELECT xmin FROM pg_publication_rel WHERE prrelid = ANY ('{%[2]s}')
-  UNION ALL SELECT xmin FROM pg_enum WHERE oid = ANY ('{%[3]s}')
+  SELECT xmin FROM pg_attribute WHERE attrelid = ANY (%[1]s) AND attnum > 0
+  UNION ALL SELECT xmin FROM pg_index WHERE indrelid = ANY (%[1]s)
+  UNION ALL SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (%[1]s))
+  UNION ALL SELECT xmin FROM pg_class WHERE oid = ANY (%[2]s)
+  UNION ALL SELECT xmin FROM pg_inherits WHERE inhparent = ANY (%[2]s)
+  UNION ALL SELECT xmin FROM pg_publication_rel WHERE prrelid = ANY (%[2]s)
+  UNION ALL SELECT xmin FROM pg_enum WHERE oid = ANY (%[3]s)
   UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 'pg_publication'::regclass
     AND refobjid = (SELECT oid FROM pg_publication WHERE pubname = %[4]s) AND classid <> 'pg_publication_rel'::regclass
   UNION ALL SELECT xmin FROM pg_publication WHERE pubname = %[4]s) versions`
 
-// reviewIfChanged is reviewAll, unless the stamp is that of the last call. The caller holds s.mu.
-func (s *session) reviewIfChanged(ctx context.Context) error {
-	var relations, parts, labels []string
-	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {
-		seen := s.state.Tables[source].Seen
-		relations = append(relations, oidText(seen.OID))
-		for _, p := range seen.Parts {
-			parts = append(parts, oidText(p.OID))
+// stampProbe has the rows of stampQuery that belong to no relation or schema. It takes the OIDs of the labels, and the
+// name of the publication.
+const stampProbe = `SELECT concat(oid, ' ', xmin) FROM pg_enum WHERE %[1]s <> '{}' AND oid = ANY (%[1]s)
+  UNION ALL SELECT concat(oid, ' ', xmin) FROM pg_publication WHERE pubname = %[2]s`
+
+// stamped returns what the stamp covers. labels is an array of OIDs, as SQL.
+func (s *state) stamped() (relations, parts []uint32, labels string) {
+	var labelOIDs []string
+	for _, known := range s.Tables { // order: the queries sort them
+		relations = append(relations, known.Seen.OID)
+		for _, p := range known.Seen.Parts {
+			parts = append(parts, p.OID)
 		}
-		for _, c := range seen.Columns { // order: sorted below
-			labels = slices.AppendSeq(labels, maps.Keys(c.Labels)) // order: sorted below
-			for _, oid := range c.Composites {
-				relations = append(relations, oidText(oid))
-			}
+		for _, c := range known.Seen.Columns { // order: likewise
+			labelOIDs = slices.AppendSeq(labelOIDs, maps.Keys(c.Labels)) // order: sorted below
+			relations = append(relations, c.Composites...)
 		}
 	}
-	list := func(oids []string) string { return strings.Join(slices.Sorted(slices.Values(oids)), ",") }
-	query := fmt.Sprintf(stampQuery, list(relations), list(parts), list(labels), sqldb.Literal(s.publicationName()))
-	row, err := s.control.repeated(ctx, "read the catalog", "stamp", query)
+	slices.Sort(labelOIDs)
+	return relations, parts, "'{" + strings.Join(slices.Compact(labelOIDs), ",") + "}'::oid[]"
+}
+
+func (s *state) stampQuery(publication string) string {
+	relations, parts, labels := s.stamped()
+	return fmt.Sprintf(stampQuery, oidArray(relations), oidArray(parts), labels, sqldb.Literal(publication))
+}
+
+func (s *state) stampProbe(publication string) string {
+	relations, parts, labels := s.stamped()
+	return probeQuery(slices.Concat(relations, parts), fmt.Sprintf(stampProbe, labels, sqldb.Literal(publication)))
+}
+
+// reviewAcknowledged is reviewIfChanged for the changes whose commits the server has acknowledged. A probe shows those,
+// at a cost that does not grow with the number of tables. The caller holds s.mu.
+func (s *session) reviewAcknowledged(ctx context.Context) error {
+	row, err := s.control.repeated(ctx, "read the catalog", "probe", s.state.stampProbe(s.publicationName()))
+	if err != nil || s.stamp != "" && row[0] == s.control.probed {
+		return err
+	}
+	if err := s.reviewIfChanged(ctx); err != nil {
+		return err
+	}
+	s.control.probed = row[0]
+	return nil
+}
+
+// reviewIfChanged is reviewAll, unless the stamp is that of the last call. The caller holds s.mu.
+func (s *session) reviewIfChanged(ctx context.Context) error {
+	row, err := s.control.repeated(ctx, "read the catalog", "stamp", s.state.stampQuery(s.publicationName()))
 	if err != nil || s.stamp != "" && row[0] == s.stamp {
 		return err
 	}

@@ -113,7 +113,7 @@ func (s *session) markAndReview(ctx context.Context) (end pgoutput.LSN, suspects
 	if end, err = s.emitMessage(ctx); err != nil {
 		return 0, false, err
 	}
-	if err := s.reviewIfChanged(ctx); err != nil {
+	if err := s.reviewAcknowledged(ctx); err != nil {
 		return 0, false, err
 	}
 	for _, known := range s.state.Tables { // order: a maximum

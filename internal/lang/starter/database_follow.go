@@ -136,73 +136,50 @@ func (f *databaseFile) causeOf(v *declaredView) string {
 
 // NewViewSource is a sql.Importer.
 func NewViewSource(followed sql.Followed) plan.ViewSource {
-	return &viewSource{Followed: followed, watcher: followed.Database.NewWatcher(), checked: validations{compile: Validate}}
+	var named []relname.Name
+	for _, text := range followed.Reads {
+		if name, ok := relname.Parse(text); ok {
+			named = append(named, name)
+		}
+	}
+	s := &viewSource{Followed: followed, checked: validations{compile: Validate}}
+	s.watcher = followed.Database.NewWatcher(s.matches, named)
+	return s
 }
 
 type viewSource struct {
 	sql.Followed
 	watcher *pgsource.Watcher
-	last    *plan.Import    // nil unless a reading has printed all views
-	stamps  pgsource.Stamps // the stamps of the import in last
-	printed pgsource.PrintedViews
+	reading *pgsource.Reading // the last one
+	last    *plan.Import      // the import of that reading
 	checked validations
 }
 
 func (s *viewSource) Close() { s.watcher.Close() }
 
 func (s *viewSource) Read(ctx context.Context) (*plan.Import, error) {
-	before, err := s.watcher.Stamps(ctx)
+	found, err := s.watcher.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for s.last == nil || !before.Equal(s.stamps) {
-		schema, failure := s.readSchema(ctx)
-		after, err := s.watcher.Stamps(ctx)
-		switch {
-		case err != nil:
-			return nil, cmp.Or(failure, err)
-		case !after.Equal(before): // a migration has committed between two of the queries
-			before = after
-		case failure != nil:
-			return nil, failure
-		default:
-			s.stamps = after
-			found := s.importOf(schema)
-			s.last = found
-			if s.printed.Reused {
-				s.last = nil
-			}
-			return found, nil
+	if found == s.reading {
+		return s.last, nil
+	}
+	for _, v := range found.Views {
+		v.Selected = s.matches(v.Name)
+	}
+	for _, t := range found.Tables {
+		if fault := s.faultOf(t); fault != nil {
+			t.Faults = []error{fault}
 		}
 	}
+	s.reading = found
+	s.last = s.importOf(found)
 	return s.last, nil
 }
 
 func (s *viewSource) matches(view relname.Name) bool {
 	return slices.ContainsFunc(s.Patterns, func(pattern string) bool { return pgsource.Matches(pattern, view) })
-}
-
-// readSchema describes what the file needs.
-func (s *viewSource) readSchema(ctx context.Context) (*pgsource.Schema, error) {
-	schema, err := s.Database.ReadSchema(ctx, pgsource.Selection{
-		View: func(name relname.Name) bool { return s.matches(name) || slices.Contains(s.Reads, name.String()) },
-		Table: func(name relname.Name, isNeeded bool) bool {
-			return isNeeded || slices.Contains(s.Reads, name.String())
-		},
-		Printed: &s.printed,
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range schema.Views {
-		v.Selected = s.matches(v.Name)
-	}
-	for _, t := range schema.Tables {
-		if fault := s.faultOf(t); fault != nil {
-			t.Faults = []error{fault}
-		}
-	}
-	return schema, nil
 }
 
 // faultOf returns why this pipeline must not read a table, or nil.
@@ -227,12 +204,12 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 	return nil
 }
 
-func (s *viewSource) importOf(schema *pgsource.Schema) *plan.Import {
+func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 	s.checked.begin()
-	f := (&Database{Name: "imported", Schema: schema, Validate: s.checked.validate}).forImport(s.Reads)
+	f := (&Database{Name: "imported", Schema: found.Schema, Validate: s.checked.validate}).forImport(s.Reads)
 	views := f.viewsInUse(s.Reads)
 	i := &plan.Import{
-		Server: s.stamps.Server, Timeline: s.stamps.Timeline,
+		Server: found.Server, Timeline: found.Timeline,
 		File:      sqlfile.Digest(append([]string{s.Digest}, s.Patterns...)...),
 		Relations: map[string]string{}, Refused: map[string]string{},
 		Statements: f.statements(f.admitted, views), NoSpareTable: true,
