@@ -34,3 +34,8 @@ func (b *Backend) CatchUp(ctx context.Context) error { return run.CatchUp(ctx, b
 func (b *Backend) AwaitViews(ctx context.Context) error {
 	return run.AwaitImport(ctx, b.h.Supervisor())
 }
+
+// AwaitSources is CatchUp for a caller that has called AwaitViews.
+func (b *Backend) AwaitSources(ctx context.Context) error {
+	return run.AwaitSources(ctx, b.h.Supervisor())
+}

@@ -56,6 +56,8 @@ type session struct {
 	binding    binding
 	txid       batch.Txid // that the last query has read
 	warned     []string   // see warnAbout
+	// viewsAwaited is how many bytes had arrived from the client before the last successful awaitViews.
+	viewsAwaited int64
 	// warnedOfStale is when it last had a warning about stale rows.
 	warnedOfStale time.Time
 }

@@ -95,8 +95,11 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 	}
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
+	if err := s.awaitViews(ctx); err != nil {
+		return err
+	}
 	if after.now {
-		err = s.server.pipeline.CatchUp(ctx)
+		err = s.server.pipeline.AwaitSources(ctx)
 	} else {
 		err = s.server.pipeline.WaitFor(ctx, after.txid)
 	}
@@ -107,8 +110,11 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 }
 
 // awaitsViews reports whether a query must wait until the pipeline has the current definitions of the database views
-// that it follows. That applies if tridentd.read_after is now, and the transaction has no snapshot yet.
-func (s *session) awaitsViews() bool { return s.settings.readAfter.now && s.tx.view == nil }
+// that it follows. That applies if tridentd.read_after is now, and the transaction has no snapshot yet. One wait
+// serves all messages that had arrived before it.
+func (s *session) awaitsViews() bool {
+	return s.settings.readAfter.now && s.tx.view == nil && s.viewsAwaited != s.arrivals.bytes.Load()
+}
 
 // awaitViews waits for the current definitions of the followed views, if awaitsViews is true. Unlike awaitWrites, it
 // must run before the query is bound.
@@ -118,8 +124,11 @@ func (s *session) awaitViews(ctx context.Context) error {
 	}
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
+	arrived := s.arrivals.bytes.Load()
 	err := s.server.pipeline.AwaitViews(ctx)
-	if err != nil && ctx.Err() != nil {
+	if err == nil {
+		s.viewsAwaited = arrived
+	} else if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err

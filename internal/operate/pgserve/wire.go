@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -23,8 +24,10 @@ const flushAt = 32 << 10
 type wire struct {
 	conn net.Conn
 	in   *bufio.Reader
-	body []byte // of the last small message
-	out  []byte
+	// arrivals is beneath in, and beneath TLS.
+	arrivals *countedReader
+	body     []byte // of the last small message
+	out      []byte
 	// patience is for how long a write may wait for the client.
 	patience time.Duration
 	reader   *quota.Reader
@@ -32,7 +35,21 @@ type wire struct {
 }
 
 func newWire(conn net.Conn, patience time.Duration) *wire {
-	return &wire{conn: conn, in: bufio.NewReaderSize(conn, smallMessage), patience: patience}
+	arrivals := &countedReader{from: conn}
+	return &wire{conn: conn, in: bufio.NewReaderSize(arrivals, smallMessage), arrivals: arrivals, patience: patience}
+}
+
+// countedReader counts the bytes that have been read.
+type countedReader struct {
+	from  io.Reader
+	bytes atomic.Int64
+}
+
+// Read implements io.Reader.
+func (r *countedReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.bytes.Add(int64(n))
+	return n, err
 }
 
 // length reads the length of a message, and returns that of its body.

@@ -42,6 +42,8 @@ type Pipeline interface {
 	CatchUp(ctx context.Context) error
 	// AwaitViews is the part of CatchUp that waits for the definitions of views that come from a database.
 	AwaitViews(ctx context.Context) error
+	// AwaitSources is the rest of CatchUp.
+	AwaitSources(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.
 	IsStandby() bool
 	// Budget returns the memory that all readers share.

@@ -72,15 +72,24 @@ func CatchUp(ctx context.Context, s *Supervisor) error {
 	return s.freshness.catchUp(ctx, s.freshness.AwaitEnds)
 }
 
+// AwaitSources is CatchUp for a caller that has called AwaitImport.
+func AwaitSources(ctx context.Context, s *Supervisor) error {
+	return s.freshness.awaitSources(ctx, s.freshness.AwaitEnds)
+}
+
 // catchUp implements CatchUp. It calls findEnds to get the end offsets of the sources.
 func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
+	if err := AwaitImport(ctx, f.s); err != nil {
+		return err
+	}
+	return f.awaitSources(ctx, findEnds)
+}
+
+func (f *freshness) awaitSources(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
 	for f.hasMaster() {
 		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
 			return err
 		}
-	}
-	if err := AwaitImport(ctx, f.s); err != nil {
-		return err
 	}
 	ends, err := findEnds(ctx)
 	if err != nil {
