@@ -20,6 +20,7 @@
 // idle.go replaces these steps while the pipeline reads no table.
 //
 // check.go makes the same checks for the command doctor, and schema.go describes a database for the command init.
+// schema_watcher.go keeps such a description current for followed views, with probe.go and inventory.go.
 //
 // Whatever calls for a new copy of a table ends the session. The next one suspends the table (suspend.go), and a
 // second receiver copies it in the background (fork.go). A session itself copies only what all batches wait for.
