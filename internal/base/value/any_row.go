@@ -59,7 +59,7 @@ func (r *AnyRow) Append(dst []byte, from any) (_ []byte, err error) {
 
 // DecodeInto is like Row.DecodeInto.
 func (r *AnyRow) DecodeInto(b []byte, into any) error {
-	return r.decode(b, reflect.ValueOf(into).Elem(), DecodeBinary)
+	return r.decode(b, reflect.ValueOf(into).Elem(), (*field).decodeCell)
 }
 
 // Marshals reports whether the type is encoded by its own methods.

@@ -92,7 +92,7 @@ func (c *Codec[T]) Append(dst []byte, t T) []byte {
 // Decode reads a key that Encode wrote. No other bytes may follow it.
 func (c *Codec[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := c.decode(b, reflect.ValueOf(&t).Elem(), DecodeKey)
+	err := c.decode(b, reflect.ValueOf(&t).Elem(), (*field).decodeKey)
 	return t, err
 }
 
@@ -124,13 +124,13 @@ func cannotHold(err error) *batch.Error {
 // Decode reads a row that Encode wrote. No other bytes may follow it.
 func (r *Row[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := r.decode(b, reflect.ValueOf(&t).Elem(), DecodeBinary)
+	err := r.decode(b, reflect.ValueOf(&t).Elem(), (*field).decodeCell)
 	return t, err
 }
 
 // DecodeInto is Decode into *t, which must be zero.
 func (r *Row[T]) DecodeInto(b []byte, t *T) error {
-	return r.decode(b, reflect.ValueOf(t).Elem(), DecodeBinary)
+	return r.decode(b, reflect.ValueOf(t).Elem(), (*field).decodeCell)
 }
 
 // layout describes where the fields of a Go type are and how each is encoded.
@@ -503,18 +503,15 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 		}
 		return AppendBinary(dst, IntOf(int64(u))), nil
 	default:
-		return AppendBinary(dst, IntOf(s.Int())), nil
+		return AppendBinaryInt(dst, s.Int()), nil
 	}
 }
 
-func (l *layout) decode(b []byte, whole reflect.Value, next func([]byte) (Value, []byte, error)) error {
+func (l *layout) decode(b []byte, whole reflect.Value, next fieldDecoder) error {
 	for i := range l.fields {
 		f := &l.fields[i]
-		v, rest, err := next(b)
+		rest, err := next(f, b, f.in(whole))
 		if err != nil {
-			return fmt.Errorf("column %s: %w", f.name, err)
-		}
-		if err := f.store(f.in(whole), v); err != nil {
 			return fmt.Errorf("column %s: %w", f.name, err)
 		}
 		b = rest
@@ -523,6 +520,42 @@ func (l *layout) decode(b []byte, whole reflect.Value, next func([]byte) (Value,
 		return corrupt("%d bytes after the last column of %s", len(b), l.typ)
 	}
 	return nil
+}
+
+// fieldDecoder stores the first value of b in the field's variable, and returns what follows that value.
+type fieldDecoder func(f *field, b []byte, target reflect.Value) (rest []byte, _ error)
+
+// decodeKey is the fieldDecoder for the key encoding.
+func (f *field) decodeKey(b []byte, target reflect.Value) ([]byte, error) {
+	v, rest, err := DecodeKey(b)
+	if err != nil {
+		return nil, err
+	}
+	return rest, f.store(target, v)
+}
+
+// decodeCell is the fieldDecoder for the binary encoding. It stores the most common kinds without building a Value.
+func (f *field) decodeCell(b []byte, target reflect.Value) ([]byte, error) {
+	if len(b) > 0 && f.null == never {
+		switch tag := b[0]; {
+		case tag == binInt && f.kind == mem.Int64:
+			i, rest, err := readVarint(b[1:])
+			target.SetInt(i)
+			return rest, err
+		case tag == binString && f.kind == mem.String:
+			text, rest, err := readBytes(b[1:])
+			target.SetString(string(text))
+			return rest, err
+		case (tag == binFalse || tag == binTrue) && f.kind == mem.Bool:
+			target.SetBool(tag == binTrue)
+			return b[1:], nil
+		}
+	}
+	v, rest, err := DecodeBinary(b)
+	if err != nil {
+		return nil, err
+	}
+	return rest, f.store(target, v)
 }
 
 var errKind = errors.New("another type is stored here")

@@ -172,13 +172,10 @@ func (w *wire) scalar(f *field) {
 		}
 		return dst, nil
 	}
-	w.dec = func(b []byte, v reflect.Value) ([]byte, error) {
-		s, rest, err := DecodeBinary(b)
-		if err != nil {
-			return nil, err
-		}
-		return rest, f.store(v, s)
+	if f.kind.Signed() { // the most common kinds need no Value
+		w.enc = func(dst []byte, v reflect.Value, _ int) ([]byte, error) { return AppendBinaryInt(dst, v.Int()), nil }
 	}
+	w.dec = f.decodeCell
 }
 
 // bytes sets up w for a byte slice. Unlike a column, it distinguishes nil from empty.
