@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -104,6 +105,7 @@ type updaterFunctions[K comparable, V, T, R any] struct {
 	keyed    Keyed[K, V, R]
 	records  *value.Wire[T]
 	onRecord func(*Keyed[K, V, R], T) error
+	record   T // see zeroed
 }
 
 // newUpdaterFunctions checks the arguments of UpdateByKey.
@@ -138,9 +140,8 @@ func newUpdaterFunctions[K comparable, V, T, R any](
 func (u *updaterFunctions[K, V, T, R]) Record(call *updater.Call, encoded []byte) (err error) {
 	u.keyed.call = call
 	panicked := catch(func() {
-		var record T
-		if record, err = decodeWire(u.records, encoded); err == nil {
-			err = u.onRecord(&u.keyed, record)
+		if _, err = u.records.DecodeInto(encoded, zeroed(&u.record)); err == nil {
+			err = u.onRecord(&u.keyed, u.record)
 		}
 	})
 	return cmp.Or(panicked, err)
@@ -161,6 +162,7 @@ func (u *updaterFunctions[K, V, T, R]) Timer(call *updater.Call, at int64) (err 
 func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *value.Wire[T]) {
 	attachExchange(g.s, o.index, func(b *builder) push[T] {
 		var key, encoded, row, delta []byte
+		var origins custom.OriginEncoder
 		var current T // the encoder takes a pointer, which would otherwise move each value to the heap
 		return func(rc *rec, v T) {
 			current = v
@@ -173,14 +175,15 @@ func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *valu
 			if !ok {
 				return
 			}
-			var from *plan.Origin
+			row = updater.AppendRecord(row[:0], updater.Stamp{Time: rc.time, MayBeLate: rc.canBeLate()}, encoded)
 			switch {
 			case rc.r != nil:
-				from = &plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
+				row = origins.Append(row, rc.tc.Batch, &rc.tc.Partition, rc.offset, txstate.NoTime)
 			case rc.from != nil && rc.from.record:
-				from = &plan.Origin{Partition: rc.from.part, Offset: rc.from.offset}
+				row = origins.Append(row, rc.tc.Batch, &rc.from.part, rc.from.offset, txstate.NoTime)
+			default:
+				row = origins.Append(row, rc.tc.Batch, nil, 0, txstate.NoTime)
 			}
-			row = updater.AppendRecord(row[:0], updater.Stamp{Time: rc.time, MayBeLate: rc.canBeLate()}, encoded, from)
 			delta = plan.Change{Row: row}.Append(delta[:0])
 			if err := rc.tc.Out[o.index].Add(key, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
@@ -218,15 +221,15 @@ func (s *updaterStage[R]) build(b *builder) push[updater.Output] {
 	step := s.results.n.step
 	pushResult := s.results.n.build(b)
 	pushRow := s.rows.build(b)
+	var result R
 	return func(rc *rec, out updater.Output) {
 		if !out.IsResult {
 			pushRow(rc, stateRow{key: rc.key, cells: out.Value, kind: keyedwindow.Update})
 			return
 		}
 		rc.wire = out.Value
-		var result R
 		decoded := rc.try(b, step, func() (err error) {
-			result, err = decodeWire(s.wire, out.Value)
+			_, err = s.wire.DecodeInto(out.Value, zeroed(&result))
 			return err
 		})
 		if decoded {

@@ -24,6 +24,17 @@ type Keyed[K comparable, V, R any] struct {
 
 	call *updater.Call
 	buf  []byte
+	// The codecs work on these: see zeroed.
+	value  V
+	result R
+}
+
+// zeroed clears a variable for decoding. The codecs use reflection, which would move a local variable to the heap at
+// each call, so the updater reuses a few.
+func zeroed[T any](variable *T) *T {
+	var zero T
+	*variable = zero
+	return variable
 }
 
 // Key returns the key.
@@ -40,9 +51,8 @@ func (k *Keyed[K, V, R]) Value() (v V, ok bool) {
 	if len(row) == 0 {
 		return v, false
 	}
-	v, err := k.values.Decode(row)
-	k.call.Abort(err)
-	return v, true
+	k.call.Abort(k.values.DecodeInto(row, zeroed(&k.value)))
+	return k.value, true
 }
 
 // Set makes a copy of v the key's value.
@@ -61,7 +71,8 @@ func (k *Keyed[K, V, R]) Delete() { k.call.Set(nil) }
 // Emit adds a copy of result to the updater's stream. The results of one key keep their order.
 func (k *Keyed[K, V, R]) Emit(result R) {
 	var err error
-	if k.buf, err = k.results.Append(k.buf[:0], &result); err != nil {
+	k.result = result
+	if k.buf, err = k.results.Append(k.buf[:0], &k.result); err != nil {
 		k.call.Fail(fmt.Errorf("emitting a result: %w", err))
 		return
 	}

@@ -31,12 +31,6 @@ type Waiting interface {
 	Waits(value []byte) (count, until int64, err error)
 }
 
-// Recurring is an Operator whose timers can set further timers without end, so a drain must not wait for the last one.
-type Recurring interface {
-	// Recurring marks the type.
-	Recurring()
-}
-
 // Enumerating is an Operator whose current results can be computed from its state, for readers and migrations.
 type Enumerating interface {
 	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index,

@@ -62,8 +62,11 @@ func (d *Delta) halve(b *batch.Batch, f Functions) (first, second Delta, ok bool
 }
 
 // firstOrigin returns the record of the first value, or nil if it has none.
-func (d *Delta) firstOrigin(b *batch.Batch) *plan.Origin {
-	if o := readOrigin(enc.NewReader(d.origins), b); o.hasRecord {
+func (d *Delta) firstOrigin(b *batch.Batch) *plan.Origin { return DecodeOrigin(d.origins, b) }
+
+// DecodeOrigin returns the record that an [OriginEncoder] has named at the start of encoded, or nil if there is none.
+func DecodeOrigin(encoded []byte, b *batch.Batch) *plan.Origin {
+	if o := readOrigin(enc.NewReader(encoded), b); o.hasRecord {
 		return &o.Origin
 	}
 	return nil
@@ -102,7 +105,7 @@ type Origins struct {
 	slots []slotOrigins
 	bytes int
 
-	latest int // the index of the range of the latest value
+	encoder OriginEncoder
 }
 
 type slotOrigins struct {
@@ -133,11 +136,22 @@ func (o *Origins) Add(b *batch.Batch, slot int, p *batch.Partition, offset, time
 	if o.Combined && s.values > 1 {
 		return
 	}
+	dst := o.encoder.Append(s.encoded, b, p, offset, time)
+	o.bytes += 2 * (len(dst) - len(s.encoded))
+	s.encoded = dst
+}
+
+// OriginEncoder encodes origins in a few bytes, which are valid only within their batch. The zero value is ready for use.
+type OriginEncoder struct {
+	latest int // the index of the range of the latest value
+}
+
+// Append appends the origin of a value. p is nil if it has no source record. time may be txstate.NoTime.
+func (o *OriginEncoder) Append(dst []byte, b *batch.Batch, p *batch.Partition, offset, time int64) []byte {
 	var timed uint64
 	if time != txstate.NoTime {
 		timed = 1
 	}
-	dst := s.encoded
 	switch {
 	case p == nil:
 		dst = enc.AppendUvarint(dst, 2*noRecord+timed)
@@ -152,13 +166,12 @@ func (o *Origins) Add(b *batch.Batch, slot int, p *batch.Partition, offset, time
 	if timed == 1 {
 		dst = enc.AppendVarint(dst, time)
 	}
-	o.bytes += 2 * (len(dst) - len(s.encoded))
-	s.encoded = dst
+	return dst
 }
 
 // findRange sets o.latest to the range of a partition, and reports whether there is one. A value that has waited in an
 // operator can come from a partition that the batch does not read.
-func (o *Origins) findRange(ranges []batch.Range, p *batch.Partition) bool {
+func (o *OriginEncoder) findRange(ranges []batch.Range, p *batch.Partition) bool {
 	if o.latest < len(ranges) && ranges[o.latest].Partition == *p {
 		return true
 	}

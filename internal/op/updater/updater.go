@@ -8,7 +8,8 @@
 // The values are the rows of an ordinary table. A second state, which has plan.RoleTimers, has a value for each key
 // with timers: varint time at which the operator wakes, uvarint number of timers, varint time of the last one, and an
 // opstate.Map. Its keys are the times (opstate.AppendTime), and each value is one byte: 1 if the timer's results can be
-// late, and otherwise 0. The rows of the map's tail are in the same state.
+// late, and otherwise 0. The rows of the map's tail are in the same state. So are the runs of package packing, which
+// hold the values of keys whose first timer is expected to fire within a few batches.
 package updater
 
 import (
@@ -37,6 +38,7 @@ func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions 
 	table := plan.Table(values.Name, values).OwnState()
 	own := &plan.State{
 		Schema: state.Schema{Name: plan.RoleTimers.Of(values.Name), Kind: "opaque", Key: values.Key}, Clock: clock,
+		UserTimers: true,
 	}
 	e.Kind = &plan.Process{
 		State: own, Output: table, Changes: plan.AsArrived,
@@ -74,14 +76,8 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 			return nil, false, err
 		}
 	}
-	for range o.timers.count + maxCatchUp {
-		due, ok := o.timers.pop(c.Now)
-		if !ok {
-			break
-		}
-		if err := o.fire(c, due); err != nil {
-			return nil, false, err
-		}
+	if err := o.fireDue(c); err != nil {
+		return nil, false, err
 	}
 	if !bytes.Equal(o.value, stored) {
 		if err := o.write(c); err != nil {
@@ -104,9 +100,23 @@ func (o *operator) process(c *plan.KeyContext, row []byte) error {
 	case o.call.fatal != nil:
 		return o.call.fatal
 	case o.call.failure != nil:
-		return custom.Reject(c, r.rejected(o.table.Schema.Name), o.call.failure)
+		return custom.Reject(c, r.rejected(o.table.Schema.Name, c.Batch), o.call.failure)
 	}
 	return o.apply(c, r.Stamp)
+}
+
+// fireDue fires the key's due timers in order of time.
+func (o *operator) fireDue(c *plan.KeyContext) error {
+	for range o.timers.count + maxCatchUp {
+		due, ok := o.timers.pop(c.Now)
+		if !ok {
+			break
+		}
+		if err := o.fire(c, due); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fire calls the function for a timer. The timer has been removed already, so one that fails is rejected only once.
@@ -178,8 +188,12 @@ func (*operator) Waits(val []byte) (count, until int64, err error) {
 	return s.count, max(s.last, s.wake), r.Err()
 }
 
-// Recurring implements plan.Recurring.
-func (*operator) Recurring() {}
+// Packable implements plan.Packable. An early call of Key cannot fire timers that maxCatchUp has postponed: keys are
+// packed only by a batch that advances the clock, so those timers are due in the next one anyway.
+func (*operator) Packable() {}
+
+// Nesting implements plan.Nesting, for the rows of packed keys.
+func (*operator) Nesting() {}
 
 // Grows implements plan.Growing.
 func (*operator) Grows(bool) string { return "grows unless its functions delete values" }

@@ -4,6 +4,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -22,17 +23,8 @@ func (s Stamp) append(dst []byte) []byte {
 
 func readStamp(r *enc.Reader) Stamp { return Stamp{Time: r.Varint(), MayBeLate: r.Bool()} }
 
-// AppendRecord appends a row of the operator's input. from is nil if the value has no single source record.
-func AppendRecord(dst []byte, s Stamp, val []byte, from *plan.Origin) []byte {
-	dst = enc.AppendBytes(s.append(dst), val)
-	if from == nil {
-		return dst
-	}
-	dst = enc.AppendString(dst, from.Partition.Source)
-	dst = enc.AppendString(dst, from.Partition.Topic)
-	dst = enc.AppendVarint(dst, int64(from.Partition.Number))
-	return enc.AppendVarint(dst, from.Offset)
-}
+// AppendRecord appends a row of the operator's input. The caller adds the value's origin, with a custom.OriginEncoder.
+func AppendRecord(dst []byte, s Stamp, val []byte) []byte { return enc.AppendBytes(s.append(dst), val) }
 
 type record struct {
 	Stamp
@@ -46,16 +38,13 @@ func readRecord(row []byte) (record, error) {
 }
 
 // rejected describes the record as a bad one.
-func (r record) rejected(step string) plan.Rejected {
-	row := plan.Rejected{Step: step}
+func (r record) rejected(step string, b *batch.Batch) plan.Rejected {
+	row := plan.Rejected{Step: step, From: custom.DecodeOrigin(r.origin, b)}
 	if v, _, err := value.DecodeBinary(r.value); err == nil {
 		row.Value = value.AppendJSON(nil, v)
 	}
-	if len(r.origin) > 0 {
-		in := enc.NewReader(r.origin)
-		partition := batch.Partition{Source: in.String(), Topic: in.String(), Number: in.Int32()}
-		row.Offset = in.Varint()
-		row.From = &plan.Origin{Partition: partition, Offset: row.Offset}
+	if row.From != nil {
+		row.Offset = row.From.Offset
 	}
 	return row
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Bounds are what the shards of an exchange must know about the batch as a whole.
@@ -56,6 +57,9 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	if e.Process() != nil {
 		step.Now = p.operatorClock(j, st, prior.Times)
 		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
+		if st.UserTimers && step.Now == txstate.NoTime { // nothing suggests yet that they will fire soon
+			step.Horizon = txstate.NoTime
+		}
 		wake, known := prior.Wakes.Of(st.Schema.Name)
 		step.TimersDue = !known || wake <= step.Now
 	}

@@ -201,13 +201,23 @@ func keysOfTimers(timers [][]state.Write, lead int) (byShard [][][]byte, _ error
 
 // FirstTimer is the earliest committed timer of an operator's state.
 func FirstTimer(ctx context.Context, db Store, name string) (int64, error) {
+	return Wakes(nil).FirstTimer(ctx, db, name)
+}
+
+// FirstTimer is like the function, but starts at the hint, and so skips the tombstones of earlier timers. w must belong
+// to the last committed batch.
+func (w Wakes) FirstTimer(ctx context.Context, db Store, name string) (int64, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return 0, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	lead := timersOf(name)
-	for row, err := range snap.Scan(ctx, TimersState, lead, enc.PrefixEnd(lead)) {
+	from := lead
+	if hint, known := w.Of(name); known {
+		from = value.AppendKeyTime(slices.Clone(lead), hint)
+	}
+	for row, err := range snap.Scan(ctx, TimersState, from, enc.PrefixEnd(lead)) {
 		if err != nil {
 			return 0, err
 		}

@@ -45,6 +45,11 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	}
 	if p.drainBounds == nil {
 		p.drainBounds = newDrainBounds(p.plan, b.Time)
+		if p.drainBounds != nil { // the timers up to now must not be paced
+			p.mu.Lock()
+			p.reachedWhen = b.Time
+			p.mu.Unlock()
+		}
 	}
 	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time)); err != nil || due {
 		return due, err

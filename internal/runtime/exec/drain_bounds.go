@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
-// drainBounds ends the drain of a plan with a plan.Recurring operator. Such a drain cannot wait until nothing is open
+// drainBounds ends the drain of a plan with plan.State.UserTimers. Such a drain cannot wait until nothing is open
 // or due: each advance of a clock may fire a timer that sets the next one, or whose result opens the next window.
 //
 // The states therefore take turns in the order of the plan, and each raises the watermarks once. That releases all that
@@ -23,7 +23,7 @@ type drainBounds struct {
 // newDrainBounds returns nil if the plan's drain ends without bounds.
 func newDrainBounds(p *plan.Plan, now time.Time) *drainBounds {
 	for _, e := range p.Exchanges {
-		if _, recurs := e.NewOperator().(plan.Recurring); recurs {
+		if st := e.OwnState(); st != nil && st.UserTimers {
 			return &drainBounds{plan: p, began: now, until: map[*plan.State]int64{}}
 		}
 	}

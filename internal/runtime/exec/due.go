@@ -68,13 +68,28 @@ func (p *planner) nextDue() time.Time {
 // with input out of the ledger.
 const clockPause = 500 * time.Millisecond
 
+// userTimerPause is like clockPause for an updater's timers. It is shorter, because they can stand for brief timeouts.
+const userTimerPause = 100 * time.Millisecond
+
+// pauseOf returns the pause for a state whose timers in batch time produce results, and 0 for any other.
+func pauseOf(st *plan.State) time.Duration {
+	switch {
+	case st.FollowsClock:
+		return clockPause
+	case st.UserTimers && st.Clock == plan.ClockBatch:
+		return userTimerPause
+	}
+	return 0
+}
+
 // paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded
 // run that waits for the timer has no pause. The caller holds p.mu.
 func (p *planner) paced(st *plan.State, wake int64, last time.Time) int64 {
-	if !st.FollowsClock || last.IsZero() || !p.reachedWhen.IsZero() && wake <= p.reachedWhen.UnixNano() {
+	pause := pauseOf(st)
+	if pause == 0 || last.IsZero() || !p.reachedWhen.IsZero() && wake <= p.reachedWhen.UnixNano() {
 		return wake
 	}
-	return max(wake, last.Add(clockPause).UnixNano())
+	return max(wake, last.Add(pause).UnixNano())
 }
 
 // needsFirstBatch reports whether the pipeline has results even without input, and has not committed them yet.
@@ -123,7 +138,7 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 		if wake, known := head.Wakes.Of(name); known && wake > clock || p.isHeld(st) {
 			continue
 		}
-		first, err := p.firstTimer(ctx, name)
+		first, err := p.firstTimer(ctx, name, head.Wakes)
 		if err != nil {
 			return false, err
 		}
@@ -137,17 +152,18 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 }
 
 // firstTimer returns the earliest committed timer of an operator's state. The master of a cluster assumes that a timer
-// is due, because a batch without data costs less than a scan of all slots, and also renews the hint.
-func (p *planner) firstTimer(ctx context.Context, name string) (int64, error) {
+// is due, because a batch without data costs less than a scan of all slots, and also renews the hint. hints are
+// those of the last committed batch, or nil if a commit may be under way.
+func (p *planner) firstTimer(ctx context.Context, name string, hints compute.Wakes) (int64, error) {
 	if p.remote != nil {
 		return txstate.NoTime, nil
 	}
-	return compute.FirstTimer(ctx, p.db(), name)
+	return hints.FirstTimer(ctx, p.db(), name)
 }
 
 // reached implements Executor.Reached. It does not wait for windows and future timers in batch time, because batch time
-// never stops. The timers of an operator that follows the clock count up to the moment at which the end offsets were
-// reached.
+// never stops. The timers of an updater, and of an operator that follows the clock, count up to the moment at which the
+// end offsets were reached.
 func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	last, _ := p.line.state()
 	wakesAtOnce := func(st *plan.State) bool {
@@ -157,7 +173,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		if wake, known := last.Wakes.Of(st.Schema.Name); st.Clock != plan.ClockBatch || known && wake > plan.WakeAtOnce {
 			return false
 		}
-		wake, err := p.firstTimer(context.Background(), st.Schema.Name)
+		wake, err := p.firstTimer(context.Background(), st.Schema.Name, nil)
 		return err == nil && wake <= plan.WakeAtOnce // a read error is left for the next batch to report
 	}
 	if len(p.plan.Sinks) > 0 && !p.drained.Load() && slices.ContainsFunc(p.program.Operators, wakesAtOnce) {
@@ -184,7 +200,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	}
 	for st := range p.program.WithTimers(head.Wakes) {
 		clock := at.Least(st.TimeSources)
-		if st.FollowsClock {
+		if pauseOf(st) > 0 {
 			clock = when.UnixNano()
 		} else if st.Clock == plan.ClockBatch {
 			continue
@@ -193,7 +209,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 			continue
 		}
 		// A read error is left for the next batch to report.
-		if wake, err := p.firstTimer(context.Background(), st.Schema.Name); err == nil && wake <= clock {
+		if wake, err := p.firstTimer(context.Background(), st.Schema.Name, nil); err == nil && wake <= clock {
 			return false
 		}
 	}

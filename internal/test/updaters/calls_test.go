@@ -91,6 +91,20 @@ func TestInvalidTimersFailTheirCall(t *testing.T) {
 	}
 }
 
+func TestARejectedRecordHasItsLocation(t *testing.T) {
+	good := command{Key: "ann", Set: []int64{}, Cancel: []int64{}}
+	bad := good
+	bad.Fail = true
+	rounds := []round{
+		{partitions: [3][]command{{good}, {good}, {good, good}}},
+		{clock: 1, partitions: [3][]command{{good}, {}, {good, bad}}},
+	}
+	rejected := enginetest.Run(t, accounts(engine.OnTimer(obeyTimer)), inputsOf(rounds)...).Rejected()
+	expect(t, "rejected records", len(rejected), 1)
+	expect(t, "partition", rejected[0].Partition, 2)
+	expect(t, "offset", rejected[0].Offset, 3)
+}
+
 type counter = engine.Keyed[string, int64, struct{}]
 
 func setTimers(k *counter, c command) error {

@@ -32,11 +32,17 @@ const patience = 2 * time.Minute
 var origin = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func numberStream(p *engine.Pipeline, count int64) engine.Stream[int64] {
+	return numbersAt(p, count, func(int64) time.Time { return origin })
+}
+
+// numbersAt is numberStream with other event times.
+func numbersAt(p *engine.Pipeline, count int64, timeOf func(int64) time.Time) engine.Stream[int64] {
 	source := gen.New(gen.Config{Count: count, MaxBytes: 20, Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
 		r.Value = strconv.AppendInt(r.Value, n, 10)
 	}})
-	lines := engine.From(p, "in", source, codec.String()).EventTime(func(string) time.Time { return origin }, 0)
-	return engine.Map(lines, func(line string) int64 { return must(strconv.ParseInt(line, 10, 64)) })
+	parse := func(line string) int64 { return must(strconv.ParseInt(line, 10, 64)) }
+	lines := engine.From(p, "in", source, codec.String())
+	return engine.Map(lines.EventTime(func(line string) time.Time { return timeOf(parse(line)) }, 0), parse)
 }
 
 // numbers has one record for each key below count.

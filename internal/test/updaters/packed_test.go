@@ -1,0 +1,92 @@
+package updaters
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/sink"
+	"github.com/tridentd/tridentd/sink/sinktest"
+	"github.com/tridentd/tridentd/state"
+)
+
+// With few shards, each gets enough keys to pack their timers into runs.
+func TestPackedTimersAgainstTheModel(t *testing.T) {
+	for _, seed := range testenv.Seeds(t, 1) {
+		rounds := randomRounds(seed, 7, 400)
+		rounds[0] = setting(0, 1) // without a watermark, keys get rows of their own
+		in, pl, _ := scriptOf(t, accounts(engine.OnTimer(obeyTimer)), rounds)
+		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
+			Dir: "data", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 4, CreateIfMissing: true,
+		}))
+		t.Cleanup(func() { must(0, db.Close()) })
+
+		packed := false
+		runs := packing.Prefix(&pl.Exchanges[0].OwnState().Schema)
+		results := map[batch.Txid]map[string][]int64{}
+		observed := scripted.Circumstances{Procs: 2, Pending: 3}
+		observed.OnWrites = func(_ batch.Txid, sets []*state.WriteSet) {
+			for _, set := range sets {
+				for _, w := range slices.Concat(set.Shards...) {
+					packed = packed || bytes.HasPrefix(w.Key, runs)
+				}
+			}
+		}
+		observed.OnOutput = func(name string, out *sink.Output) {
+			if name == "results" {
+				var records []sink.Record
+				for part := range out.Pieces() {
+					records = append(records, part.Records...)
+				}
+				results[out.Txid] = hashesIn(records)
+			}
+		}
+		must(0, in.Run(t.Context(), pl, db, observed))
+		expect(t, "timers were packed", packed, true)
+
+		m := model{values: map[string]account{}, timers: map[string]map[int64]bool{}}
+		for i, r := range rounds {
+			m.run(r)
+			expect(t, fmt.Sprint("results of round ", i), results[batch.Txid(i+1)], m.results)
+		}
+		spilling := scripted.Circumstances{Procs: 3, Pending: 3, Wire: true, Spill: 4 << 10}
+		expect(t, "difference on slots", must(in.OnSlots(t.Context(), pl, db, 2, spilling)), "")
+	}
+}
+
+// The second batch has about ten keys in each shard, whose timers are as far ahead as a few batches.
+func TestPackedTimersAreCountedRenamedAndDrained(t *testing.T) {
+	const keys = 5000
+	timeOf := func(n int64) time.Time { return origin.Add(time.Duration(n+1) * time.Millisecond) }
+	out := new(sinktest.Memory)
+	build := func(name string, opts ...engine.PipelineOption) *engine.Pipeline {
+		p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: keys / 2}))...)
+		byNumber := engine.GroupBy(numbersAt(p, keys, timeOf), func(n int64) int64 { return n })
+		_, fired := engine.UpdateByKey(byNumber, name, func(k *ticker, n int64) error {
+			k.SetTimer(timeOf(n).Add(10 * time.Second))
+			return nil
+		}, engine.OnTimer(func(k *ticker, _ time.Time) error {
+			k.Emit(k.Key())
+			return nil
+		}))
+		engine.To(fired, "out", target[int64]{out})
+		return p
+	}
+	dir := t.TempDir()
+	expect(t, "open", run(t, build("held"), dir, false), []string{"held: 5000 timer until 15s"})
+	p := build("kept", engine.WithMigration(engine.Migration{Name: "edit", Rename: map[string]string{"held": "kept"}}))
+	expect(t, "open after the drain", run(t, p, dir, true), nil)
+	expect(t, "results", len(linesIn(t, out)), keys)
+	expect(t, "distinct results", len(slices.Compact(linesIn(t, out))), keys)
+	verify(t, p, dir)
+}
