@@ -33,7 +33,7 @@ func main() {
 func run(ctx context.Context) error {
 	var s workload.Spec
 	brokers := flag.String("brokers", "127.0.0.1:9092", "a broker")
-	kind := flag.String("kind", string(workload.Views), "views or lines")
+	kind := flag.String("kind", string(workload.Views), "views, lines or payments")
 	flag.Int64Var(&s.Records, "n", 4_000_000, "records")
 	partitions := flag.Int("partitions", 4, "partitions")
 	flag.Int64Var(&s.Users, "users", 0, "users; 0: the default")

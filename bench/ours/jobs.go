@@ -86,7 +86,7 @@ var jobs = map[string]declared{
 `},
 }
 
-func jobNames() []string { return append(slices.Sorted(maps.Keys(jobs)), "go") }
+func jobNames() []string { return append(slices.Sorted(maps.Keys(jobs)), "go", paymentsJob) }
 
 // yaml is the pipeline's file.
 func (f *flags) yaml() (string, error) {
@@ -173,8 +173,11 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 	return out.Close()
 }
 
-// key is the user or the word in a key.
+// key is the user, the word or the outcome in a key.
 func (f *flags) key(b []byte) (string, error) {
+	if f.job == paymentsJob {
+		return nameOutcome(b)
+	}
 	for range jobs[f.job].key {
 		var err error
 		if _, b, err = value.DecodeKey(b); err != nil {

@@ -81,6 +81,7 @@ func (f *flags) run(ctx context.Context) (err error) {
 		defer pprof.StopCPUProfile()
 	}
 	w := &watch{began: time.Now(), before: allocs(), want: f.n, live: f.live}
+	w.drains = f.job == paymentsJob && !f.live
 	if f.commits != "" {
 		if err := w.logInto(f.commits); err != nil {
 			return err
@@ -101,6 +102,7 @@ func (f *flags) run(ctx context.Context) (err error) {
 	}
 	o := engine.Options{DataDir: f.dir, UntilCaughtUp: !f.live, Fresh: true, Observer: w, Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: os.Stderr})}
 	o.Standby = f.standby
+	o.Drain = w.drains
 	if f.metrics {
 		o.Registerer = prometheus.NewRegistry()
 	}
@@ -116,8 +118,14 @@ func (f *flags) run(ctx context.Context) (err error) {
 		h.Drain()
 	case <-h.Done():
 	}
-	if err := h.Wait(); err != nil || f.totals == "" {
+	if err := h.Wait(); err != nil {
 		return err
+	}
+	if w.drains {
+		w.printResult()
+	}
+	if f.totals == "" {
+		return nil
 	}
 	return f.dump(context.WithoutCancel(ctx), p)
 }
@@ -145,7 +153,7 @@ func (f *flags) replay(ctx context.Context, p *engine.Pipeline) (err error) {
 
 // pipeline is the job as it is declared in YAML, or written in Go.
 func (f *flags) pipeline() (*engine.Pipeline, error) {
-	if f.job == "go" {
+	if f.job == "go" || f.job == paymentsJob {
 		src := kafka.New(strings.Split(f.brokers, ",")...).Topics(f.topic)
 		switch f.group {
 		case "":
@@ -153,6 +161,9 @@ func (f *flags) pipeline() (*engine.Pipeline, error) {
 			src = src.NoMirror()
 		default:
 			src = src.Group(f.group)
+		}
+		if f.job == paymentsJob {
+			return payments(src), nil
 		}
 		return views(src), nil
 	}

@@ -18,7 +18,9 @@ type watch struct {
 	before        int64 // allocations
 	want          int64
 	live          bool
+	drains        bool // the result includes the batches that fire timers after the last record
 	read, batches int64
+	committed     time.Time // the last batch
 	said          time.Time // the last AT
 	told          bool      // the result
 	log           *bufio.Writer
@@ -42,6 +44,7 @@ func (w *watch) Committed(e *txstate.Entry) {
 		fmt.Printf("FIRST %d\n", now.UnixMilli())
 	}
 	w.batches++
+	w.committed = now
 	w.read += e.Counts.Read
 	for i := range e.Ranges {
 		if w.log == nil {
@@ -57,12 +60,20 @@ func (w *watch) Committed(e *txstate.Entry) {
 		w.said = now
 		fmt.Printf("AT %d %d\n", now.UnixMilli(), w.read)
 	}
-	if w.want > 0 && w.read >= w.want && !w.told {
-		w.told = true
-		r := workload.Result{Records: w.read, First: w.began.UnixMilli(), Commit: now.UnixMilli(), Batches: w.batches, Allocs: allocs() - w.before}
-		if err := r.Print(os.Stdout); err != nil {
-			fmt.Fprintf(os.Stderr, "ours: %v\n", err)
-		}
+	if w.want > 0 && w.read >= w.want && !w.told && !w.drains {
+		w.printResult()
+	}
+}
+
+// printResult reports the run up to its last commit.
+func (w *watch) printResult() {
+	w.told = true
+	r := workload.Result{
+		Records: w.read, First: w.began.UnixMilli(), Commit: w.committed.UnixMilli(), Batches: w.batches,
+		Allocs: allocs() - w.before,
+	}
+	if err := r.Print(os.Stdout); err != nil {
+		fmt.Fprintf(os.Stderr, "ours: %v\n", err)
 	}
 }
 

@@ -21,6 +21,9 @@ const (
 	Views Kind = "views"
 	// Lines are lines of ten words.
 	Lines Kind = "lines"
+	// Payments are reservations with random ids and their confirmations, one record for each millisecond. The id
+	// selects the partition: {"id":"9f04c1e277ab03d5","confirms":false,"shop":17,"cents":4200,"ms":1764600000001}.
+	Payments Kind = "payments"
 )
 
 const (
@@ -44,7 +47,7 @@ const (
 type Spec struct {
 	Kind       Kind
 	Records    int64
-	Partitions int32 // records are assigned to them round-robin
+	Partitions int32 // records are assigned to them round-robin, except for Payments
 	// Users is how many users there may be; 0: DefaultUsers.
 	Users int64
 	// Uniform distributes records over users uniformly instead of by Zipf's law. The first Users records then each have
@@ -81,6 +84,8 @@ type Generator struct {
 	i      int64
 	width  int // digits of a user's number
 	totals []Total
+
+	payments *payments // nil for the other kinds
 }
 
 // NewGenerator begins at the first record.
@@ -90,6 +95,9 @@ func NewGenerator(s Spec) *Generator {
 		keys = Vocabulary
 	}
 	rng := rand.New(rand.NewPCG(20260101, 8))
+	if s.Kind == Payments {
+		return &Generator{spec: s, payments: &payments{rng: rng, scheduled: map[int64]payment{}}}
+	}
 	return &Generator{
 		spec: s, rng: rng, zipf: rand.NewZipf(rng, exponent, 1, uint64(keys-1)),
 		width: max(len(strconv.FormatInt(keys-1, 10)), 5), totals: make([]Total, keys),
@@ -100,6 +108,10 @@ func NewGenerator(s Spec) *Generator {
 func (g *Generator) Next(dst []byte) ([]byte, int32) {
 	i := g.i
 	g.i++
+	if g.payments != nil {
+		record, id := g.payments.next(dst, firstMilli+i)
+		return record, int32(id % uint64(g.spec.Partitions))
+	}
 	part := int32(i % int64(g.spec.Partitions))
 	if g.spec.Kind == Lines {
 		for w := range WordsPerLine {
@@ -150,6 +162,9 @@ func appendPadded(dst []byte, n int64, width int) []byte {
 // Expected returns the expected results of the records generated so far.
 func (g *Generator) Expected() Expected {
 	var c Check
+	if g.payments != nil {
+		g.payments.addTotals(&c)
+	}
 	var key []byte
 	for k, t := range g.totals {
 		if t.Count > 0 {

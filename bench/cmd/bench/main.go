@@ -33,6 +33,7 @@ type bench struct {
 	keys, limitMiB  int64
 	quiet           time.Duration
 	keepRuns        bool
+	prebuilt        bool
 	heap, profiles  string
 	jsonFile        string
 	nexmark         nexmarkFlags
@@ -78,10 +79,11 @@ func run(ctx context.Context) (err error) {
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart, failover: how many distinct keys there are; as many records are drained")
 	fs.Int64Var(&b.limitMiB, "limit", 256, "postgres-memory: the memory limit in MiB")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
-	fs.StringVar(&b.heap, "heap", "4g", "peers, nexmark-flink: maximum JVM heap size")
+	fs.StringVar(&b.heap, "heap", "4g", "peers, updater, nexmark-flink: maximum JVM heap size")
 	fs.StringVar(&b.baseline, "baseline", "", "outside: a commit to build and compare with")
 	fs.StringVar(&b.older, "older", "", "cluster-tpch-latency, cluster-idle: an older binary to compare with")
 	fs.BoolVar(&b.keepRuns, "keep-runs", false, "leave what each run wrote in -dir")
+	fs.BoolVar(&b.prebuilt, "prebuilt", false, "use the programs that an earlier call has built in -dir")
 	fs.StringVar(&b.profiles, "cpuprofiles", "", "directory for profiles of tridentd's runs")
 	dir := fs.String("dir", "", "directory for servers and runs, which is kept and reused. Default: a temporary directory that is removed afterwards")
 	root := fs.String("root", ".", "the repository")
@@ -213,6 +215,9 @@ func (b *bench) build(ctx context.Context) error {
 
 // compile builds the program bin from a directory of bench/.
 func (b *bench) compile(ctx context.Context, name, bin string, flags ...string) error {
+	if b.prebuilt {
+		return nil
+	}
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-o", bin}, flags, []string{"./bench/" + name})...)
 	cmd.Dir = b.root
 	cmd.Env = append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" -buildvcs=false"))

@@ -106,3 +106,22 @@ func peers(ctx context.Context, b *bench) error {
 	}
 	return errors.Join(failed, err, b.dropTopics(ctx, peerApp))
 }
+
+// updater compares engine.UpdateByKey with Flink. Timers on Flink's heap are faster, but must all fit in memory.
+func updater(ctx context.Context, b *bench) error {
+	s := workload.Spec{Kind: workload.Payments, Records: b.records, Partitions: 4}
+	flink, err := b.peer(ctx, "Flink, timers in RocksDB", "flink", s, "JOB=payments")
+	if err != nil {
+		return err
+	}
+	onHeap := &program{name: "Flink, timers on the heap", spec: s, command: func(r *request) (args, env []string) {
+		args, env = flink.command(r)
+		return args, append(env, "TIMERS=HEAP")
+	}}
+	ours := b.ours("ours, UpdateByKey", "payments", s)
+	rows, err := b.compare(ctx, "updater", flink, ours, onHeap)
+	if r, ok := find(rows, ours.name); ok {
+		b.atLeast("updater: speed, of "+flink.name, r.Ratio, 3, "times", r.Disturbed > 0 || rows[0].Disturbed > 0)
+	}
+	return err
+}

@@ -24,6 +24,7 @@ var scenarios = []scenario{
 	{"keys", "the same with many uniformly distributed keys", manyKeys},
 	{"partitions", "the same from 4, 100 and 1,000 partitions", manyPartitions},
 	{"operators", "word count, windows, a join with a static table", operators},
+	{"updater", "an updater with a timer for each payment, compared with Flink's KeyedProcessFunction", updater},
 	{"costs", "what the group's mirror, ZooKeeper, metrics and kept changes cost", costs},
 	{"digests", "the cost of input and change digests, compared with a build without them", digests},
 	{"outside", "the plain job with its updates sent to Kafka, and with its state in PostgreSQL", outside},
@@ -78,6 +79,11 @@ func (b *bench) ceiling(s workload.Spec) *program {
 	}}
 }
 
+// simplestJob names a job of bench/ours for each kind of records.
+var simplestJob = map[workload.Kind]string{
+	workload.Views: "yaml", workload.Lines: "words", workload.Payments: "payments",
+}
+
 // compare runs the programs by turns. Before that each topic is read once, so that none meets a broker, or a page cache, colder than the others.
 // A program that fails doesn't keep the others from running.
 func (b *bench) compare(ctx context.Context, scenario string, programs ...*program) ([]Row, error) {
@@ -92,10 +98,7 @@ func (b *bench) compare(ctx context.Context, scenario string, programs ...*progr
 			return nil, err
 		}
 		kept := b.report.Runs
-		job := "yaml"
-		if p.spec.Kind == workload.Lines {
-			job = "words"
-		}
+		job := simplestJob[p.spec.Kind]
 		_, err := b.measured(ctx, scenario, b.ours("(warming up)", job, p.spec, "-group", "off"), 0)
 		b.report.Runs = kept
 		if err != nil {

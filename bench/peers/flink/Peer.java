@@ -46,6 +46,13 @@ public class Peer {
     return v == null || v.isEmpty() ? otherwise : v;
   }
 
+  /** Starts the measurement at the first record. */
+  static void noteRecord() {
+    if (began.get() == 0) {
+      began.compareAndSet(0, System.currentTimeMillis());
+    }
+  }
+
   /** A record's bytes become (user, n) in the source's task. */
   public static class Parse implements DeserializationSchema<Tuple2<String, Long>> {
     transient ObjectReader json;
@@ -57,9 +64,7 @@ public class Peer {
 
     @Override
     public Tuple2<String, Long> deserialize(byte[] b) throws IOException {
-      if (began.get() == 0) {
-        began.compareAndSet(0, System.currentTimeMillis());
-      }
+      noteRecord();
       View v = json.readValue(b);
       return Tuple2.of(v.user, v.n);
     }
@@ -107,6 +112,35 @@ public class Peer {
     }
   }
 
+  static StreamExecutionEnvironment environment(Configuration c) {
+    StreamExecutionEnvironment e = StreamExecutionEnvironment.createLocalEnvironment(2, c);
+    e.enableCheckpointing(Long.parseLong(env("CHECKPOINT_MS", "1000")), CheckpointingMode.EXACTLY_ONCE);
+    return e;
+  }
+
+  static <T> KafkaSource<T> source(DeserializationSchema<T> parse) {
+    return KafkaSource.<T>builder()
+        .setBootstrapServers(env("BOOTSTRAP", "127.0.0.1:9092"))
+        .setTopics(env("TOPIC", "views"))
+        .setGroupId("bench-flink")
+        .setStartingOffsets(OffsetsInitializer.earliest())
+        .setBounded(OffsetsInitializer.latest())
+        .setValueOnlyDeserializer(parse)
+        .build();
+  }
+
+  /** Runs the plain job, and returns the number of its records. */
+  static long countViews(Configuration c) throws Exception {
+    StreamExecutionEnvironment e = environment(c);
+    e.fromSource(source(new Parse()), WatermarkStrategy.noWatermarks(), "views")
+        .keyBy(t -> t.f0, Types.STRING)
+        .process(new Count())
+        .returns(Types.STRING)
+        .sinkTo(new DiscardingSink<>());
+    e.execute("bench");
+    return totals.values().stream().mapToLong(t -> t[0]).sum();
+  }
+
   public static void main(String[] args) throws Exception {
     Path work = Path.of(env("WORK", ".")).toAbsolutePath();
     Files.createDirectories(work.resolve("tmp"));
@@ -123,24 +157,8 @@ public class Peer {
     c.setString("state.backend.rocksdb.localdir", work.resolve("rocksdb").toString());
     c.setString("taskmanager.memory.managed.size", env("MANAGED", "512m"));
     c.setString("taskmanager.numberOfTaskSlots", "2");
-    StreamExecutionEnvironment e = StreamExecutionEnvironment.createLocalEnvironment(2, c);
-    e.enableCheckpointing(Long.parseLong(env("CHECKPOINT_MS", "1000")), CheckpointingMode.EXACTLY_ONCE);
-    KafkaSource<Tuple2<String, Long>> source = KafkaSource.<Tuple2<String, Long>>builder()
-        .setBootstrapServers(env("BOOTSTRAP", "127.0.0.1:9092"))
-        .setTopics(env("TOPIC", "views"))
-        .setGroupId("bench-flink")
-        .setStartingOffsets(OffsetsInitializer.earliest())
-        .setBounded(OffsetsInitializer.latest())
-        .setValueOnlyDeserializer(new Parse())
-        .build();
-    e.fromSource(source, WatermarkStrategy.noWatermarks(), "views").keyBy(t -> t.f0, Types.STRING).process(new Count()).returns(Types.STRING)
-        .sinkTo(new DiscardingSink<>());
-    e.execute("bench");
+    long records = env("JOB", "views").equals("payments") ? Payments.run(c) : countViews(c);
     long commit = System.currentTimeMillis();
-    long records = 0;
-    for (long[] t : totals.values()) {
-      records += t[0];
-    }
     System.out.printf("RESULT {\"records\":%d,\"first\":%d,\"commit\":%d,\"batches\":%d}%n", records, began.get(), commit, checkpoints.get());
     System.out.flush();
     try (PrintWriter w = new PrintWriter(Files.newBufferedWriter(Path.of(env("TOTALS", "totals.txt"))))) {
