@@ -224,15 +224,18 @@ func (r *relation) only() string {
 	return "ONLY " + r.Parts[0].Name
 }
 
-// wantedTables returns a row of VALUES for each table: its index, its schema, its name and its declared columns.
+// wantedTables returns a query with a row for each table: its index, its schema, its name and its declared columns.
 func wantedTables(tables []receiver.Table) string {
+	if len(tables) == 0 {
+		return "SELECT 0, NULL::name, NULL::name, NULL::name[] AS columns WHERE false"
+	}
 	var wanted []string
 	for i, t := range tables {
 		name, _ := relname.Parse(t.Name) // it is Qualified
 		wanted = append(wanted, fmt.Sprintf("(%d, %s::name, %s::name, ARRAY[%s]::name[])",
 			i, sqldb.Literal(name.Schema), sqldb.Literal(name.Name), join(t.Columns, sqldb.Literal)))
 	}
-	return strings.Join(wanted, ", ")
+	return "VALUES " + strings.Join(wanted, ", ")
 }
 
 // readCatalog describes some tables and the named publication.

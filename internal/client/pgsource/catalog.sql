@@ -26,7 +26,7 @@ SELECT json_build_object(
         FROM pg_depend entry
         JOIN pg_depend covered USING (classid, objid)
         JOIN pg_namespace n ON covered.refclassid = n.tableoid AND covered.refobjid = n.oid
-        JOIN (VALUES $tables) wanted (n, schema, name) ON wanted.schema = n.nspname
+        JOIN ($tables) wanted (n, schema, name) ON wanted.schema = n.nspname
         JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = wanted.name
         JOIN pg_depend placed ON placed.classid = c.tableoid AND placed.objid = c.oid AND placed.refclassid = n.tableoid
         WHERE entry.refclassid = p.tableoid AND entry.refobjid = p.oid),
@@ -162,4 +162,4 @@ SELECT json_build_object(
           FROM tree JOIN pg_class p USING (oid))) END)
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, LATERAL ($stamp) stamped (stamp)
       WHERE n.nspname = wanted.schema AND c.relname = wanted.name) ORDER BY wanted.n)
-    FROM (VALUES $tables) wanted (n, schema, name, columns)))
+    FROM ($tables) wanted (n, schema, name, columns)))
