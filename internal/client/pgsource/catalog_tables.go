@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Describing a table costs the server much more than finding out that it has not changed. So readCatalog sends the stamps
-// of the descriptions that it has, and the server describes only the tables that have another stamp.
+// Describing a table costs the server much more than finding out that it has not changed. So readCatalog sends the
+// stamps of the descriptions that it has, and the server describes only the tables that have another stamp.
 
 //go:embed catalog_stamp.sql
 var tableStampQuery string

@@ -192,7 +192,8 @@ func oidsIn[T any](objects map[objectID]T, class objectClass) (oids []uint32) {
 }
 
 func (inv *inventory) sameServer(o *inventory) bool {
-	return inv.System == o.System && inv.Database == o.Database && inv.DatabaseOID == o.DatabaseOID && inv.Timeline == o.Timeline
+	sameDatabase := inv.Database == o.Database && inv.DatabaseOID == o.DatabaseOID
+	return sameDatabase && inv.System == o.System && inv.Timeline == o.Timeline
 }
 
 func (inv *inventory) sameDefinitions(o *inventory) bool {

@@ -113,7 +113,8 @@ func (w *Watcher) describe(ctx context.Context) (*Reading, error) {
 // compareTypes puts a type after those in it. Unlike the order of ReadSchema, this one does not depend on which other
 // tables and types are described, so a new view does not change the statements of the others.
 func compareTypes(a, b SchemaType) int {
-	return cmp.Or(cmp.Compare(len(a.Needs), len(b.Needs)), cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name.Name, b.Name.Name))
+	return cmp.Or(cmp.Compare(len(a.Needs), len(b.Needs)),
+		cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name.Name, b.Name.Name))
 }
 
 func (w *Watcher) selection() Selection {

@@ -101,8 +101,8 @@ func importedParts(s *Schema) []string {
 		needs.Add(v.Needs)
 	}
 	for _, t := range s.Tables {
-		parts = append(parts, fmt.Sprint(
-			t.Name, t.HasPolicies, t.Unique, t.Indexes, t.Key, t.Faults, t.Warnings, t.Member, t.Owned, t.Published, t.Inherited))
+		parts = append(parts, fmt.Sprint(t.Name, t.HasPolicies, t.Unique, t.Indexes, t.Key,
+			t.Faults, t.Warnings, t.Member, t.Owned, t.Published, t.Inherited))
 		for _, c := range t.Columns {
 			c.Distinct = 0
 			parts = append(parts, fmt.Sprintf("%#v", c))
@@ -172,7 +172,7 @@ func TestWatcherAgreesWithAWholeDescription(t *testing.T) {
 	}
 }
 
-// The watcher calls its function for each view in each inventory and description. That is where these migrations commit.
+// The watcher calls its function for each view in each inventory and description. These migrations commit there.
 func TestWatcherDuringMigrations(t *testing.T) {
 	t.Parallel()
 	d := newWatchedDatabase(t)

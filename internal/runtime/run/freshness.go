@@ -85,7 +85,9 @@ func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) 
 	return f.awaitSources(ctx, findEnds)
 }
 
-func (f *freshness) awaitSources(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
+func (f *freshness) awaitSources(
+	ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error),
+) error {
 	for f.hasMaster() {
 		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
 			return err
