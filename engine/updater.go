@@ -95,7 +95,7 @@ func OnTimer[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) err
 
 // OnTimerByBatch is like [OnTimer] for processing time: a timer fires in the first batch whose timestamp has reached
 // it, and starts that batch if there is no input. The updater's results have no event times. A bounded run does not
-// wait for these timers.
+// wait for timers in the future. Batches without input are at least 100 ms apart, so a timer can fire that much later.
 func OnTimerByBatch[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) error) TimerHandler[K, V, R] {
 	return TimerHandler[K, V, R]{f, plan.ClockBatch, ", timers in batch time"}
 }
