@@ -199,3 +199,17 @@ func TestDoctorChecksTheGuard(t *testing.T) {
 		t.Errorf("doctor finds %v", found)
 	}
 }
+
+// Another event trigger would run with the guard's superuser rights and its search path.
+func TestGuardFiresNoOtherEventTrigger(t *testing.T) {
+	t.Parallel()
+	f := newGuardFixture(t)
+	f.installGuard()
+	f.sql(`CREATE TABLE audit (tag text);
+		CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (tg_tag); END';
+		CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit()`)
+	got := f.sql(dropKeyOfA + "DELETE FROM a; SELECT count(*), current_setting('session_replication_role') FROM audit")
+	if got != "1 origin" {
+		t.Errorf("the number of audited statements and the replication role are %s, want 1 origin", got)
+	}
+}
