@@ -13,12 +13,22 @@ import (
 // slot, so that neither harms the database. It has no changes to miss, so it needs no stream and creates nothing.
 type idleReceiver struct{ *Receiver }
 
-// Each advance makes the server read its log from the oldest running transaction on. So a slow one is followed by a pause
-// of idlePauseFactor times its duration, up to maxIdlePause.
-const (
-	idlePauseFactor = 20
-	maxIdlePause    = 5 * time.Minute
-)
+// idleSession is one call of idleReceiver.Run.
+type idleSession struct {
+	*session
+	advanceAt time.Time // the slot is not advanced before this time
+}
+
+func newIdleSession(r *Receiver, in receiver.Inbox) *idleSession {
+	return &idleSession{session: &session{Receiver: r, in: in, publishesOthers: true}}
+}
+
+// advancePause returns the pause after an advance of the slot. Each makes the server read its log from the oldest running
+// transaction on, so a slow one is followed by a longer pause.
+func advancePause(poll, took time.Duration) time.Duration {
+	const factor, minChecks, maxChecks = 20, 2, 30
+	return min(max(factor*took, minChecks*poll), maxChecks*poll)
+}
 
 // Sync implements receiver.Receiver. Readers have nothing to wait for, but a bounded run must not end before its work.
 func (r idleReceiver) Sync(ctx context.Context) error {
@@ -30,20 +40,21 @@ func (r idleReceiver) Sync(ctx context.Context) error {
 
 // Run implements receiver.Receiver.
 func (r idleReceiver) Run(ctx context.Context, in receiver.Inbox) error {
-	s := &session{Receiver: r.Receiver, in: in, publishesOthers: true}
+	s := newIdleSession(r.Receiver, in)
 	defer s.close()
 	if err := s.prepareIdle(ctx); err != nil {
 		return err
 	}
 	for {
-		s.syncs.take()
-		took, err := s.release(ctx)
-		if err != nil {
+		if s.syncs.take() {
+			s.advanceAt = time.Time{}
+		}
+		if err := s.release(ctx); err != nil {
 			return err
 		}
 		s.syncs.finish()
 		select {
-		case <-time.After(max(2*s.db.Poll, min(idlePauseFactor*took, maxIdlePause))):
+		case <-time.After(s.db.Poll):
 		case <-s.syncs.requested:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -52,7 +63,7 @@ func (r idleReceiver) Run(ctx context.Context, in receiver.Inbox) error {
 }
 
 // prepareIdle connects, and saves that no table is followed any longer.
-func (s *session) prepareIdle(ctx context.Context) (err error) {
+func (s *idleSession) prepareIdle(ctx context.Context) (err error) {
 	s.saved = s.in.Saved()
 	if s.state, err = stateOf(s.saved); err != nil {
 		return err
@@ -68,31 +79,34 @@ func (s *session) prepareIdle(ctx context.Context) (err error) {
 	return s.save(ctx)
 }
 
-// release unpublishes all tables and advances the slot, unless another store has used those. It returns how long the
-// advance took.
-func (s *session) release(ctx context.Context) (took time.Duration, _ error) {
+// release unpublishes all tables, and advances the slot if that is due. It does neither if another store has used them.
+func (s *idleSession) release(ctx context.Context) error {
 	found, err := readSlot(ctx, s.control, s.state.Slot)
 	if err != nil || s.state.Restored || found != nil && !s.state.isOurs(found, s.position()) {
-		return 0, err
+		return err
 	}
 	if err := s.retryUnpublishing(ctx); err != nil || found == nil || found.lost {
-		return 0, err
+		return err
 	}
 	began := time.Now()
+	if began.Before(s.advanceAt) {
+		s.measure(found, began)
+		return nil
+	}
 	err = s.advanceSlot(ctx, found)
-	took = time.Since(began)
+	s.advanceAt = time.Now().Add(advancePause(s.db.Poll, time.Since(began)))
 	if sqlState(err) == objectInUse { // the stream of the previous version or leader has not ended yet
 		err = s.takeSlots(ctx, found)
 	}
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return took, s.measureSlot(ctx)
+	return s.measureSlot(ctx)
 }
 
 // advanceSlot moves our slot to the end of the log. The store records that position first, because a slot that is ahead
 // counts as another store's. The server frees log one advance late, so even an unchanged position is confirmed again.
-func (s *session) advanceSlot(ctx context.Context, found *slot) error {
+func (s *idleSession) advanceSlot(ctx context.Context, found *slot) error {
 	target := found.confirmed
 	if uint64(found.logEnd) >= uint64(target)+s.leastAdvance() {
 		target = found.logEnd

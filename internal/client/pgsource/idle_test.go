@@ -78,3 +78,71 @@ func TestLockedTableIsUnpublishedLater(t *testing.T) {
 	commit("")
 	f.until(func() bool { return f.sql(selectPublished) == "a" })
 }
+
+// idleSession returns a session without tables that has not released anything yet.
+func (f *fixture) idleSession() *idleSession {
+	f.t.Helper()
+	s := newIdleSession(f.db.newReceiver(f.env, nil), f.in)
+	f.t.Cleanup(s.close)
+	if err := s.prepareIdle(f.t.Context()); err != nil {
+		f.t.Fatal(err)
+	}
+	return s
+}
+
+func TestPauseOfTheSlotDoesNotDelayUnpublishing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	f.catchUpAndStop()
+	s := f.idleSession()
+	s.lockedOut = time.Now() // so that it gives up on the lock quickly
+	release := func(wantPublished string) (confirmed string) {
+		t.Helper()
+		if err := s.release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := f.sql(selectPublished); got != wantPublished {
+			t.Errorf("the publication has %q, want %q", got, wantPublished)
+		}
+		return f.sql(selectConfirmed)
+	}
+	commit := f.begin("LOCK b IN SHARE MODE")
+	before := release("b")
+	commit("INSERT INTO b VALUES (3)")
+	if after := release(""); after != before {
+		t.Errorf("the slot has moved from %s to %s during its pause", before, after)
+	}
+}
+
+func TestPauseOfTheSlotIsBoundedByTheCheckInterval(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ poll, took, want time.Duration }{
+		{DefaultPoll, time.Millisecond, 10 * time.Second},
+		{DefaultPoll, 3 * time.Second, time.Minute},
+		{DefaultPoll, time.Hour, 150 * time.Second},
+		{200 * time.Millisecond, 3 * time.Second, 6 * time.Second},
+	} {
+		if got := advancePause(c.poll, c.took); got != c.want {
+			t.Errorf("with checks every %s, an advance of %s pauses for %s, want %s", c.poll, c.took, got, c.want)
+		}
+	}
+}
+
+// Each attempt would write an error to the server's log.
+func TestForbiddenUnpublishingIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	f.catchUpAndStop()
+	s := f.idleSession()
+	for _, role := range []string{"pg_monitor", "NONE"} { // a second attempt would succeed
+		if err := s.control.exec(t.Context(), "set the role", "SET ROLE "+role); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.retryUnpublishing(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := f.sql(selectPublished); got != "a b" || len(s.warned) != 2 {
+		t.Errorf("the publication has %q, and the warnings are %v", got, s.warned)
+	}
+}

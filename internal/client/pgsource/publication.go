@@ -181,8 +181,8 @@ func (s *session) publishLater(ctx context.Context, cat *catalog) error {
 	return s.alterPublication(ctx, op, strings.Join(statements, "; "))
 }
 
-// unpublishOthers removes all tables but those of the catalog from our own publication. A failure is only logged,
-// because each check tries again.
+// unpublishOthers removes all tables but those of the catalog from our own publication. A failure is only logged.
+// Each check tries again, unless the publication belongs to another user.
 func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
 	if s.db.Publication != "" || cat.Publication == nil || s.sharesPublication() {
 		return
@@ -194,7 +194,7 @@ func (s *session) unpublishOthers(ctx context.Context, cat *catalog) {
 	for _, m := range others { // one at a time, as in publishEach
 		statement := "ALTER PUBLICATION " + sqldb.QuoteColumn(s.state.Slot) + " DROP TABLE ONLY " + m.Name
 		if err := s.alterPublication(ctx, "change the publication", statement); err != nil && ctx.Err() == nil {
-			s.publishesOthers = true
+			s.publishesOthers = s.publishesOthers || sqlState(err) != insufficientPrivilege
 			s.warnOnce([]warning{{
 				text:   fmt.Sprintf("%s, which the pipeline no longer reads, is still published: %v", m.Name, err),
 				remedy: phrase.Plain("if this persists, run " + statement),
