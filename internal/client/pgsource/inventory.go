@@ -61,7 +61,7 @@ type inventory struct {
 	Timeline    int    `json:"timeline"`
 	// Views has all views of the database, because any of them can be renamed to one that is followed.
 	Views []listedView `json:"views"`
-	// Roots are the followed views, the named relations, and the user's casts, operators and aggregates.
+	// Roots are the followed views, the named relations and types, and the user's casts, operators and aggregates.
 	Roots []objectID `json:"roots"`
 	// Mentioned has the objects that have the name of one of search.words.
 	Mentioned map[string][]objectID `json:"mentioned"`
@@ -84,6 +84,7 @@ type listedView struct {
 type search struct {
 	selects     func(view relname.Name) bool
 	named       []relname.Name
+	types       []string // possible names of types, in any schema
 	publication string
 
 	// These follow from the last inventory, and are sorted.
@@ -114,8 +115,8 @@ func (s *search) read(ctx context.Context, c *conn) (*inventory, error) {
 		schemas = append(schemas, n.Schema)
 		names = append(names, n.Name)
 	}
-	row, err := c.repeated(ctx, opInventory, "inventory", inventoryQuery,
-		oidArray(s.views), nameArray(schemas), nameArray(names), nameArray(s.words), sqldb.Literal(s.publication))
+	row, err := c.repeated(ctx, opInventory, "inventory", inventoryQuery, oidArray(s.views),
+		nameArray(schemas), nameArray(names), nameArray(s.words), sqldb.Literal(s.publication), nameArray(s.types))
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (s *search) probe(inv *inventory) string {
 	for _, v := range inv.Views {
 		relations = append(relations, v.OID)
 	}
-	names := slices.Clone(s.words)
+	names := slices.Concat(s.words, s.types)
 	for _, n := range s.named {
 		names = append(names, n.Name)
 	}

@@ -1,6 +1,6 @@
 -- Lists the objects that some views depend on, as one document: see the type inventory. It locks no table or view.
 -- $1 has the OIDs of the views, $2 and $3 the schemas and names of further relations, $4 the words in the bodies of
--- functions, and $5 the name of a publication.
+-- functions, $5 the name of a publication, and $6 the names of further enums, domains and composite types.
 WITH RECURSIVE schemas AS NOT MATERIALIZED (
   SELECT oid, xmin, nspname FROM pg_namespace WHERE NOT starts_with(nspname, 'pg_') AND nspname <> 'information_schema'
 ), extended AS NOT MATERIALIZED (
@@ -10,6 +10,9 @@ WITH RECURSIVE schemas AS NOT MATERIALIZED (
     SELECT tableoid, oid FROM pg_class WHERE oid = ANY ($1::oid[])
     UNION ALL SELECT c.tableoid, c.oid FROM unnest($2::name[], $3::name[]) named (schema, name)
       JOIN schemas n ON n.nspname = named.schema JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = named.name
+    UNION ALL SELECT tableoid, oid FROM pg_type y WHERE typname = ANY ($6::name[])
+      AND (typtype IN ('e', 'd') OR (SELECT relkind = 'c' FROM pg_class WHERE oid = y.typrelid))
+      AND EXISTS (SELECT FROM schemas n WHERE n.oid = y.typnamespace OFFSET 0)
     -- These can change the meaning of any query.
     UNION ALL SELECT tableoid, oid FROM pg_cast WHERE oid >= 16384
     UNION ALL SELECT tableoid, oid FROM pg_operator WHERE oid >= 16384
@@ -41,7 +44,9 @@ WITH RECURSIVE schemas AS NOT MATERIALIZED (
       WHERE d.classid <> 'pg_class'::regclass OR d.refclassid <> 'pg_class'::regclass
       UNION ALL SELECT o.class, inhrelid FROM pg_inherits WHERE is_relation AND inhparent = o.oid
       UNION ALL SELECT 'pg_class'::regclass, typrelid FROM pg_type WHERE is_type AND oid = o.oid) used
-    WHERE (refobjid >= 16384 OR refclassid = 'pg_namespace'::regclass) AND (refclassid, refobjid) <> (o.class, o.oid)
+    -- The schema public and the domains of information_schema have lower OIDs than the user's objects.
+    WHERE (refobjid >= 16384 OR refclassid IN ('pg_namespace'::regclass, 'pg_type'::regclass))
+      AND (refclassid, refobjid) <> (o.class, o.oid)
     ORDER BY 1)
   FROM (SELECT DISTINCT (id >> 32)::oid AS class, (id & 4294967295)::oid AS oid FROM graph, unnest(uses) id) o,
     LATERAL (SELECT o.class = 'pg_class'::regclass, o.class = 'pg_type'::regclass) kind (is_relation, is_type)

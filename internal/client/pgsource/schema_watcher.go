@@ -41,9 +41,11 @@ type Reading struct {
 	Timeline int
 }
 
-// NewWatcher returns a watcher of the matching views, and of some named tables or views. It has not connected yet.
-func (d Database) NewWatcher(matches func(view relname.Name) bool, named []relname.Name) *Watcher {
-	return &Watcher{db: d, search: search{selects: matches, named: named, publication: d.Publication}}
+// NewWatcher returns a watcher of the matching views, of some named tables or views, and of the types whose names occur
+// in some code. It has not connected yet.
+func (d Database) NewWatcher(matches func(view relname.Name) bool, named []relname.Name, code string) *Watcher {
+	types := slices.Compact(slices.Sorted(slices.Values(namesIn(code))))
+	return &Watcher{db: d, search: search{selects: matches, named: named, types: types, publication: d.Publication}}
 }
 
 // Close ends the connection. A later call opens another.

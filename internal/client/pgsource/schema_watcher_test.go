@@ -45,7 +45,8 @@ func newWatchedDatabase(t *testing.T) *watchedDatabase {
 	address.User = url.UserPassword(role, role)
 	matches := func(view relname.Name) bool { return view.Schema == "reports" }
 	named := []relname.Name{{Schema: "other", Name: "named"}}
-	d.watcher = Database{URL: address.String(), Publication: "watched"}.NewWatcher(matches, named)
+	const code = `SELECT 'low'::Level, 1::other."Score", NULL::pair AS unread`
+	d.watcher = Database{URL: address.String(), Publication: "watched"}.NewWatcher(matches, named, code)
 	t.Cleanup(d.watcher.Close)
 	return d
 }
@@ -272,6 +273,29 @@ func TestSessionChecksAgreeWithAWholeCatalog(t *testing.T) {
 			if !reflect.DeepEqual(current[i], want) {
 				t.Fatalf("after %s, it has\n%+v\nin place of\n%+v", statements, current[i], want)
 			}
+		}
+	}
+}
+
+func TestWatcherDescribesTheTypesThatTheFileNeeds(t *testing.T) {
+	t.Parallel()
+	d := newWatchedDatabase(t)
+	d.sql("DROP SCHEMA reports CASCADE")
+	for _, step := range []struct{ migration, want string }{
+		{"CREATE TYPE level AS ENUM ('low'); CREATE TYPE unnamed AS ENUM ()", "level[low]"},
+		{"ALTER TYPE level ADD VALUE 'high'", "level[low high]"},
+		{`DROP TYPE level; CREATE DOMAIN other."Score" AS int`, "other.Score[]"},
+		{`DROP DOMAIN other."Score"; CREATE TYPE pair AS (a unnamed)`, "unnamed[] pair[]"},
+		{"DROP TYPE pair; CREATE TABLE other.named (n information_schema.yes_or_no)", "information_schema.yes_or_no[]"},
+	} {
+		d.inventory() // from here on, only the probe can show a change
+		d.sql(step.migration)
+		var types []string
+		for _, y := range d.read().Types {
+			types = append(types, fmt.Sprintf("%s%s", y.Name, y.Labels))
+		}
+		if got := strings.Join(types, " "); got != step.want {
+			t.Errorf("after %s: got %q, want %q", step.migration, got, step.want)
 		}
 	}
 }

@@ -143,7 +143,7 @@ func NewViewSource(followed sql.Followed) plan.ViewSource {
 		}
 	}
 	s := &viewSource{Followed: followed, checked: validations{compile: Validate}}
-	s.watcher = followed.Database.NewWatcher(s.matches, named)
+	s.watcher = followed.Database.NewWatcher(s.matches, named, strings.Join(followed.Statements, "\n"))
 	return s
 }
 

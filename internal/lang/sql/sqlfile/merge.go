@@ -248,6 +248,8 @@ func (m *Merged) DigestAt(line, column int) string {
 type Demands struct {
 	// Digest covers all statements but the settings.
 	Digest string
+	// Statements has the texts of those statements.
+	Statements []string
 	// Reads names the relations that the file reads.
 	Reads []string
 	// Sinks has the destinations in PostgreSQL.
@@ -264,6 +266,7 @@ func (m *Merged) Demands() (d Demands) {
 			continue
 		}
 		d.Digest = Digest(d.Digest, s.text)
+		d.Statements = append(d.Statements, s.text)
 		d.Reads = append(d.Reads, s.reads...)
 		if optionOf(s.node, "connector") == "postgres" && !isSourceTable(s, m.declaring[s.subject]) {
 			table := cmp.Or(optionOf(s.node, "table"), s.subject.name)
