@@ -160,7 +160,7 @@ func (inv *inventory) selected(selects func(relname.Name) bool) (views []uint32)
 
 // words returns the names in the functions that the roots need, sorted.
 func (inv *inventory) words() (all []string) {
-	for _, o := range inv.reachable(inv.Roots...) {
+	for _, o := range inv.reachable(inv.Roots...) { // order: sorted below
 		all = append(all, namesIn(o.Body)...)
 	}
 	slices.Sort(all)
@@ -168,12 +168,12 @@ func (inv *inventory) words() (all []string) {
 }
 
 // reachable returns some objects and all that they use, at any depth.
-func (inv *inventory) reachable(from ...objectID) (all []object) {
-	seen := map[objectID]bool{}
+func (inv *inventory) reachable(from ...objectID) map[objectID]object {
+	all := map[objectID]object{}
 	for queue := slices.Clone(from); len(queue) > 0; queue = queue[1:] {
-		if id := queue[0]; !seen[id] {
-			seen[id] = true
-			all = append(all, inv.Objects[id])
+		id := queue[0]
+		if _, seen := all[id]; !seen {
+			all[id] = inv.Objects[id]
 			queue = append(queue, inv.Objects[id].Uses...)
 		}
 	}
@@ -220,7 +220,7 @@ func (inv *inventory) keys() map[objectID]digest {
 }
 
 func (inv *inventory) deepStamp(id objectID) (sum digest) {
-	for _, o := range inv.reachable(id) {
+	for _, o := range inv.reachable(id) { // order: a sum
 		sum += o.Stamp + o.Version
 	}
 	return sum

@@ -8,12 +8,13 @@ import (
 )
 
 // printedViews remembers the queries of views from one readSchema to the next, so that an unchanged view is not printed
-// again, and a lock on it does not hold up the others. The zero value is ready.
+// again, and a lock on it does not hold up the others. The zero value can advance.
 type printedViews struct {
 	// reused says that the last reading has taken a locked view from an earlier one. Its indexes may be out of date.
 	reused bool
 
-	byOID map[uint32]printedView
+	inventory *inventory
+	byOID     map[uint32]printedView
 }
 
 type printedView struct {
@@ -24,6 +25,7 @@ type printedView struct {
 
 // printedStamp changes with the rule of a view, and with the names in its query. It also covers the unused columns of
 // what the view reads, because a list of aliases names columns by their positions. It locks no table or view.
+// It takes the OIDs of the types that the view depends on, and that of the view.
 const printedStamp = `(SELECT (r.oid, r.xmin,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = r.ev_class ORDER BY attnum),
 	ARRAY(SELECT pg_describe_object(refclassid, refobjid, refobjsubid) FROM pg_depend
@@ -31,7 +33,7 @@ const printedStamp = `(SELECT (r.oid, r.xmin,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attnum > 0 AND attrelid IN (
 		SELECT refobjid FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refclassid = 'pg_class'::regclass)
 		ORDER BY attrelid, attnum),
-	(SELECT sum(hashtext((oid, enumlabel)::text)) FROM pg_enum))::text
+	(SELECT sum(hashtext((oid, enumlabel)::text)) FROM pg_enum WHERE enumtypid = ANY (%s)))::text
 	FROM pg_rewrite r WHERE ev_class = %d AND ev_type = '1')`
 
 // begin starts a reading of some views, and forgets the others. p may be nil.
@@ -48,8 +50,9 @@ func (p *printedViews) begin(views []*SchemaView) {
 	})
 }
 
-// outdate marks the views that have to be read again.
-func (p *printedViews) outdate(hasChanged func(objectID) bool) {
+// advance moves to a later inventory, and marks the views that have to be read again.
+func (p *printedViews) advance(inv *inventory, hasChanged func(objectID) bool) {
+	p.inventory = inv
 	for oid, v := range p.byOID { // order: each is changed by itself
 		v.outdated = v.outdated || hasChanged(relationClass.id(oid))
 		p.byOID[oid] = v
@@ -65,7 +68,8 @@ func (p *printedViews) read(ctx context.Context, c *conn, op string, oid uint32,
 	if known && !last.outdated {
 		return []string{last.query, last.indexes, last.denied}, nil
 	}
-	lockFree := denied + ", " + fmt.Sprintf(printedStamp, oid)
+	types := oidsIn(p.inventory.reachable(relationClass.id(oid)), typeClass)
+	lockFree := denied + ", " + fmt.Sprintf(printedStamp, oidArray(types), oid)
 	query := fmt.Sprintf(viewQuery, oid, lockFree)
 	row, err := c.values(ctx, op, brieflyLocking+query, 4)
 	if sqlState(err) == lockTimeout {

@@ -25,7 +25,7 @@ func (s *scope) advance(inv *inventory) {
 	keys := inv.keys()
 	hasChanged := func(id objectID) bool { return keys[id] != s.keys[id] }
 	maps.DeleteFunc(s.described, func(id objectID, _ json.RawMessage) bool { return hasChanged(id) })
-	s.printed.outdate(hasChanged)
+	s.printed.advance(inv, hasChanged)
 	s.inventory = inv
 	s.keys = keys
 }

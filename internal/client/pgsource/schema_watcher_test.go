@@ -3,6 +3,7 @@
 package pgsource
 
 import (
+	"context"
 	"crypto/rand"
 	_ "embed"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -32,7 +34,12 @@ type watchedDatabase struct {
 
 func newWatchedDatabase(t *testing.T) *watchedDatabase {
 	t.Helper()
-	f := fixtureOn(t, testenv.Postgres(t), 0)
+	return watchedDatabaseOn(t, testenv.Postgres(t))
+}
+
+func watchedDatabaseOn(t *testing.T, server *testenv.PostgresServer) *watchedDatabase {
+	t.Helper()
+	f := fixtureOn(t, server, 0)
 	role := "watched_" + strings.ToLower(rand.Text())
 	d := &watchedDatabase{fixture: f, names: strings.NewReplacer(
 		"$reader", role, "$owner", role+"_owner", "$group", role+"_group",
@@ -65,7 +72,9 @@ func (d *watchedDatabase) check(err error) {
 
 func (d *watchedDatabase) read() *Reading {
 	d.t.Helper()
-	found, err := d.watcher.Read(d.t.Context())
+	ctx, cancel := context.WithTimeout(d.t.Context(), 2*time.Minute)
+	defer cancel()
+	found, err := d.watcher.Read(ctx)
 	d.check(err)
 	return found
 }
@@ -297,5 +306,20 @@ func TestWatcherDescribesTheTypesThatTheFileNeeds(t *testing.T) {
 		if got := strings.Join(types, " "); got != step.want {
 			t.Errorf("after %s: got %q, want %q", step.migration, got, step.want)
 		}
+	}
+}
+
+// An unrelated enum does not cause the views to be printed again, so their printed queries must stay usable.
+func TestWatcherFindsARevokedRightWhileATableIsLocked(t *testing.T) {
+	t.Parallel()
+	d := watchedDatabaseOn(t, testenv.OwnPostgres(t))
+	d.read()
+	d.sql("CREATE TYPE other.color AS ENUM ('red')")
+	d.read()
+	d.migrate("REVOKE $group FROM $owner")
+	d.sql("BEGIN; LOCK events")
+	defer d.sql("ROLLBACK")
+	if !slices.ContainsFunc(d.read().Views, func(v *SchemaView) bool { return v.Denied == "sales.orders" }) {
+		t.Error("the owner of the views may still read sales.orders")
 	}
 }
