@@ -79,7 +79,7 @@ SELECT json_build_object(
             FROM types JOIN pg_enum e ON e.enumtypid = types.oid) inside ON true
           WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attname = ANY (wanted.columns)),
         'ordinary', (
-          SELECT json_agg(attname) FROM pg_attribute
+          SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute
           WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''),
         'generations', (
           SELECT json_object_agg(a.attname, json_build_object(
@@ -121,7 +121,7 @@ SELECT json_build_object(
                       'number', f.attnum, 'type', format_type(f.atttypid, f.atttypmod)) ORDER BY f.attnum)
                     FROM pg_type t JOIN pg_attribute f ON f.attrelid = t.typrelid
                     WHERE t.oid = nested.oid AND f.attnum > 0 AND NOT f.attisdropped),
-                  'labels', (SELECT json_agg(enumlabel) FROM pg_enum WHERE enumtypid = nested.oid)))
+                  'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = nested.oid)))
                 FROM nested WHERE nested.oid <> 0),
               'labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = y.oid))
             FROM chain JOIN pg_type y USING (oid) ORDER BY depth DESC LIMIT 1))
@@ -155,7 +155,8 @@ SELECT json_build_object(
                 'columns', (
                   SELECT json_agg(a.attname ORDER BY k.n)
                   FROM unnest(x.indkey::int2[]) WITH ORDINALITY k (attnum, n)
-                  JOIN pg_attribute a ON a.attrelid = p.oid AND a.attnum = k.attnum WHERE k.n <= x.indnkeyatts)))
+                  JOIN pg_attribute a ON a.attrelid = p.oid AND a.attnum = k.attnum WHERE k.n <= x.indnkeyatts))
+                ORDER BY x.indexrelid)
               FROM pg_index x
               WHERE x.indrelid = p.oid AND x.indisunique AND x.indisvalid AND x.indpred IS NULL AND x.indexprs IS NULL)
             ) ORDER BY tree.depth, p.oid)

@@ -323,3 +323,30 @@ func TestWatcherFindsARevokedRightWhileATableIsLocked(t *testing.T) {
 		t.Error("the owner of the views may still read sales.orders")
 	}
 }
+
+// The server can choose other plans whenever it has analyzed its catalog.
+func TestSessionChecksDoNotDependOnThePlan(t *testing.T) {
+	t.Parallel()
+	f := fixtureOn(t, testenv.Postgres(t), 0)
+	f.sql("CREATE TYPE e AS ENUM ('b', 'c'); CREATE TABLE t (z int UNIQUE, y e UNIQUE, x int)")
+	f.sql("ALTER TYPE e ADD VALUE 'a' BEFORE 'b'; ALTER TABLE t ALTER z SET NOT NULL, CLUSTER ON t_z_key")
+	describe := func(disabled string) (*relation, string) {
+		f.sql("DISCARD PLANS; BEGIN; SET LOCAL enable_bitmapscan = off; SET LOCAL " + disabled + " = off")
+		defer f.sql("COMMIT")
+		clear(f.admin.tables)
+		cat, err := readCatalog(t.Context(), f.admin, "", []receiver.Table{{Name: "public.t", Columns: []string{"y"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := state{Tables: map[string]*tracked{"t": {Seen: cat.Tables[0]}}}
+		return cat.Tables[0], f.sql(s.stampQuery(""))
+	}
+	want, wantStamp := describe("enable_seqscan")
+	got, gotStamp := describe("enable_indexscan")
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("without indexes, it has\n%+v\nin place of\n%+v", got, want)
+	}
+	if gotStamp != wantStamp {
+		t.Error("the stamp depends on the plan")
+	}
+}

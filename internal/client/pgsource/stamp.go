@@ -15,7 +15,7 @@ import (
 // that. A stamp is a digest of the versions of the catalog's rows that a gap can come from.
 
 // stampQuery takes the OIDs of the tables, of all their parts and of their labels, and the name of the publication.
-const stampQuery = `SELECT sha256(string_agg(xmin::text, ' ')::bytea) FROM (
+const stampQuery = `SELECT sha256(string_agg(xmin::text, ' ' ORDER BY xmin::text::int8)::bytea) FROM (
   SELECT xmin FROM pg_attribute WHERE attrelid = ANY (%[1]s) AND attnum > 0
   UNION ALL SELECT xmin FROM pg_index WHERE indrelid = ANY (%[1]s)
   UNION ALL SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (%[1]s))
