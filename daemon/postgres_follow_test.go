@@ -123,7 +123,10 @@ func TestPostgresFollowsViews(t *testing.T) {
 
 func TestPostgresFollowsViewsOfAnEmptyDatabase(t *testing.T) {
 	t.Parallel()
-	f := followReports(newReplicated(t, "SELECT 1"), checkSoon)
+	f := followReports(newReplicated(t, "CREATE SCHEMA copies; CREATE TABLE copies.totals (customer text PRIMARY KEY)"),
+		checkSoon+`
+		CREATE TABLE totals (customer text PRIMARY KEY, total numeric) WITH (connector = 'postgres', table = 'copies.totals');
+		INSERT INTO totals SELECT customer, total FROM reports.revenue;`)
 	f.launch(anyPostgresPort)
 	f.awaitNo(func() string {
 		if !strings.Contains(f.process.errs.String(), "running") {
@@ -133,9 +136,13 @@ func TestPostgresFollowsViewsOfAnEmptyDatabase(t *testing.T) {
 	})
 	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
 	f.deploys(createReports, "reports.revenue")
+	f.tells(f.does("status"), "sink totals is held", "no column total")
+	f.sql("ALTER TABLE copies.totals ADD total numeric")
+	f.untilTrue("SELECT count(*) = 3 FROM copies.totals")
 	f.sql("DROP SCHEMA reports, public CASCADE; CREATE SCHEMA public")
 	f.answers("SELECT '<' || count(*) || '>' FROM tridentd.sources", false, "<0>")
 	f.deploys(createReports+"DELETE FROM orders WHERE id > 20", "reports.revenue")
+	f.untilTrue("SELECT sum(total) = (SELECT sum(total) FROM reports.revenue) FROM copies.totals")
 }
 
 func TestPostgresFollowedViewIsNotFilledAgain(t *testing.T) {

@@ -107,6 +107,21 @@ func (m *migration) checkDestinations(ctx context.Context, r *resolution) error 
 	return nil
 }
 
+// checkFirstImport is checkDestinations for a pipeline that follows views and has not committed yet. It may have waited
+// long for its first view, and a migration of the database must not end it. A destination that does not answer passes.
+func checkFirstImport(ctx context.Context, p *plan.Plan) error {
+	if p.Import() == nil {
+		return nil
+	}
+	for _, s := range p.Sinks {
+		err := checkEdit(ctx, &deliver.Edit{Plan: p, Sink: s})
+		if err != nil && batch.KindOf(err) == batch.Permanent {
+			return err
+		}
+	}
+	return nil
+}
+
 // previewDestinations is checkDestinations for a store whose pipeline may be running.
 func (t *Target) previewDestinations(ctx context.Context, r *resolution) error {
 	for _, e := range r.editedSinks(nil) {

@@ -173,7 +173,10 @@ func (c *Reload) Switch(ctx context.Context) (Result, error) {
 		if err != nil || stored.Sum == c.Plan.Sum() {
 			return Result{}, err
 		}
-		return Result{}, checkSettledForReload(ctx, c.DB)
+		if err := checkSettledForReload(ctx, c.DB); err != nil {
+			return Result{}, err
+		}
+		return Result{}, checkFirstImport(ctx, c.Plan)
 	}
 	result, err := c.switchStore(ctx)
 	if err != nil {
