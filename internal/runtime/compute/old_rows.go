@@ -8,13 +8,22 @@ const minBulkKeys = 64
 // oldRows reads an exchange's states as they were before the batch, for one shard.
 type oldRows struct {
 	state, output *view // like those of shardInput
+	keys          int   // the argument of open
 	readers       []stageport.ShardReader
 }
 
-// open prepares for a shard that has deltas for about this many keys.
+// open prepares for a shard that has deltas or due timers for about this many keys.
 func (o *oldRows) open(in *shardInput, shard, keys int) {
+	o.keys = keys
 	o.state = o.forShard(in.state, shard, keys)
 	o.output = o.forShard(in.output, shard, keys)
+}
+
+// expectPacked prepares for keys that have been taken out of packed runs. They have rows only in the output.
+func (o *oldRows) expectPacked(in *shardInput, shard, keys int) {
+	if keys > o.keys {
+		o.output = o.forShard(in.output, shard, keys)
+	}
 }
 
 func (o *oldRows) forShard(v *view, shard, keys int) *view {

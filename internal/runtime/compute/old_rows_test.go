@@ -1,6 +1,10 @@
 package compute
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -8,8 +12,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -75,4 +82,123 @@ func TestABulkUpdateSeesTheStoreAndTheBatchInFlight(t *testing.T) {
 			t.Fatalf("key %q: %q, want %q", w.Key, w.Value, want)
 		}
 	}
+}
+
+// bulkCounter counts, by state, the keys that are announced for bulk reads.
+type bulkCounter struct {
+	*pebblestate.DB
+	keys map[string]int
+}
+
+func (c bulkCounter) State(name string) (state.Reader, error) {
+	r, err := c.DB.State(name)
+	return bulkSource{r, func(keys int) { c.keys[name] += keys }}, err
+}
+
+type bulkSource struct {
+	state.Reader
+	count func(keys int)
+}
+
+func (s bulkSource) ForShard(shard, keys int) stageport.ShardReader {
+	s.count(keys)
+	return s.Reader.(stageport.ShardSource).ForShard(shard, keys)
+}
+
+// expiring deletes each key whose timer fires. Its value and its output row must equal the key.
+type expiring struct{}
+
+const expiry = 1
+
+func (expiring) Packable()         {}
+func (expiring) Wake([]byte) int64 { return expiry }
+
+func (expiring) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) ([]byte, bool, error) {
+	row, _, err := c.Output.Get(key)
+	if err == nil && (!bytes.Equal(old, key) || !bytes.Equal(row, key)) {
+		err = fmt.Errorf("the value is %q, and the row is %q", old, row)
+	}
+	c.Output.Delete(key)
+	return nil, false, err
+}
+
+func TestKeysWithDueTimersAreReadInBulk(t *testing.T) {
+	const many = 4000
+	for name, c := range map[string]struct {
+		keys           int
+		packed, spills bool
+		want           map[string]int
+	}{
+		"few":     {keys: minBulkKeys - 1},
+		"many":    {keys: many, want: map[string]int{"own": many, "rows": many}},
+		"spilled": {keys: many, spills: true, want: map[string]int{"own": many, "rows": many}},
+		"packed":  {keys: many, packed: true, want: map[string]int{"rows": many}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			process := &plan.Process{
+				State:       &plan.State{Schema: state.Schema{Name: "own"}, Clock: plan.ClockBatch},
+				Output:      &plan.State{Schema: state.Schema{Name: "rows"}},
+				NewOperator: func() plan.Operator { return expiring{} },
+			}
+			store := bulkCounter{storeWithTimers(t, process, c.keys, c.packed), map[string]int{}}
+			exchanges := []*plan.Exchange{{Name: "rows", Kind: process}}
+			program := NewProgram(&plan.Plan{Computation: plan.Computation{Exchanges: exchanges}}, 1)
+			s := NewStages(Config{Program: program, Procs: 1, Now: time.Now}, nil).On(store)
+			job := &Job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(0, expiry)}}
+			if c.spills {
+				job.Space = spilltest.Space(t, 64<<10)
+			}
+			out := &stateOutput{Writes: Writes{Overlays: Overlays{}, space: job.Space}}
+			out.wakes = program.EditWakes(nil)
+			prior := Past{Carry: Carry{Times: new(watermark.Times)}}
+			step := s.StepAhead(&Step{Job: job, prior: prior, out: out}, 0, nil)
+			if _, err := s.RunExchange(t.Context(), &step); err != nil {
+				t.Fatal(err)
+			}
+			if deleted := out.SetOf("rows").Writes; deleted != int64(c.keys) {
+				t.Errorf("%d rows are deleted, want %d", deleted, c.keys)
+			}
+			if !maps.Equal(store.keys, c.want) {
+				t.Errorf("bulk reads: %v, want %v", store.keys, c.want)
+			}
+		})
+	}
+}
+
+// storeWithTimers returns a store with one shard, which holds keys for the operator expiring.
+func storeWithTimers(t *testing.T, p *plan.Process, keys int, packed bool) *pebblestate.DB {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	name := p.State.Schema.Name
+	own, rows, timers := NewRowWriter(1), NewRowWriter(1), NewRowWriter(1)
+	var runs packing.Directory
+	directory := packing.DirectoryKeys(&p.State.Schema, 1)[0]
+	absent := func(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
+	check(runs.Load(t.Context(), absent, directory))
+	for i := range keys {
+		key := userKey(nil, i)
+		rows.Set(key, key)
+		if packed {
+			runs.Added = append(runs.Added, packing.Key{Key: key, Value: key, Wake: expiry})
+			timers.Set(TimerKey(name, expiry, directory), nil)
+		} else {
+			own.Set(key, key)
+			timers.Set(TimerKey(name, expiry, key), nil)
+		}
+	}
+	runs.Save(own.Set)
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{
+		Dir: "data", FS: vfs.NewMem(), Pipeline: "bulk", Shards: 1, CreateIfMissing: true,
+	})
+	check(err)
+	t.Cleanup(func() { check(db.Close()) })
+	sets := []*state.WriteSet{
+		timers.writeSet(TimersState, nil), own.writeSet(name, nil), rows.writeSet(p.Output.Schema.Name, nil),
+	}
+	check(db.Commit(t.Context(), []pebblestate.Commit{{Entry: txstate.Entry{Txid: 1}, Sets: sets}}))
+	return db
 }

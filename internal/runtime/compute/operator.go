@@ -164,6 +164,7 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 	if err != nil {
 		return err
 	}
+	w.old.expectPacked(w.in, shard, len(k.runs.Taken))
 	k.packs = keys >= packing.MinKeys
 	if err := k.eachKey(ctx, directories[shard]); err != nil {
 		return err

@@ -219,7 +219,7 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 		w.spill(out)
 	}
 	w.mem.size = w.sorted.PieceBytes()
-	w.old.open(w.in, out.shard, w.sorted.ExpectedKeys())
+	w.old.open(w.in, out.shard, max(w.sorted.ExpectedKeys(), w.in.due.ExpectedKeys(out.shard, w.stages.Shards)))
 	defer w.old.close()
 	w.growth.Begin(w.job.Space.Ceiling(), w.job.Txid, out.shard)
 	defer func() {

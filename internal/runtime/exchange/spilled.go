@@ -158,6 +158,19 @@ func (d *Due) Has(shard int) bool {
 	return d.Shards != nil && len(d.Shards[shard]) > 0 || InShard(d.Runs, shard)
 }
 
+// ExpectedKeys estimates the number of keys in one of the shards. Keys on disk are assumed to be spread evenly.
+func (d *Due) ExpectedKeys(shard, shards int) int {
+	if shard < len(d.Shards) {
+		return len(d.Shards[shard])
+	}
+	var total int64
+	for _, r := range d.Runs {
+		entries, _ := r.Size()
+		total += entries
+	}
+	return int(total / int64(shards))
+}
+
 // InShard reports whether any of the runs has entries of a shard.
 func InShard(runs []*spill.Run, shard int) bool {
 	return slices.ContainsFunc(runs, func(r *spill.Run) bool { return r.Has(shard) })
