@@ -64,29 +64,46 @@ func TestPackedTimersAgainstTheModel(t *testing.T) {
 	}
 }
 
-// The second batch has about ten keys in each shard, whose timers are as far ahead as a few batches.
-func TestPackedTimersAreCountedRenamedAndDrained(t *testing.T) {
-	const keys = 5000
+const packedKeys = 5000
+
+// packingTimers has a second batch with about ten keys in each shard, whose timers are as far ahead as a few batches.
+func packingTimers(name string, out *sinktest.Memory, opts ...engine.PipelineOption) *engine.Pipeline {
 	timeOf := func(n int64) time.Time { return origin.Add(time.Duration(n+1) * time.Millisecond) }
+	p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: packedKeys / 2}))...)
+	byNumber := engine.GroupBy(numbersAt(p, packedKeys, timeOf), func(n int64) int64 { return n })
+	_, fired := engine.UpdateByKey(byNumber, name, func(k *ticker, n int64) error {
+		k.SetTimer(timeOf(n).Add(10 * time.Second))
+		return nil
+	}, engine.OnTimer(func(k *ticker, _ time.Time) error {
+		k.Emit(k.Key())
+		return nil
+	}))
+	engine.To(fired, "out", target[int64]{out})
+	return p
+}
+
+func expectEachFiredOnce(t *testing.T, out *sinktest.Memory) {
+	t.Helper()
+	expect(t, "results", len(linesIn(t, out)), packedKeys)
+	expect(t, "distinct results", len(slices.Compact(linesIn(t, out))), packedKeys)
+}
+
+func TestPackedTimersAreCountedRenamedAndDrained(t *testing.T) {
 	out := new(sinktest.Memory)
-	build := func(name string, opts ...engine.PipelineOption) *engine.Pipeline {
-		p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: keys / 2}))...)
-		byNumber := engine.GroupBy(numbersAt(p, keys, timeOf), func(n int64) int64 { return n })
-		_, fired := engine.UpdateByKey(byNumber, name, func(k *ticker, n int64) error {
-			k.SetTimer(timeOf(n).Add(10 * time.Second))
-			return nil
-		}, engine.OnTimer(func(k *ticker, _ time.Time) error {
-			k.Emit(k.Key())
-			return nil
-		}))
-		engine.To(fired, "out", target[int64]{out})
-		return p
-	}
 	dir := t.TempDir()
-	expect(t, "open", run(t, build("held"), dir, false), []string{"held: 5000 timer until 15s"})
-	p := build("kept", engine.WithMigration(engine.Migration{Name: "edit", Rename: map[string]string{"held": "kept"}}))
+	expect(t, "open", run(t, packingTimers("held", out), dir, false), []string{"held: 5000 timer until 15s"})
+	rename := engine.Migration{Name: "edit", Rename: map[string]string{"held": "kept"}}
+	p := packingTimers("kept", out, engine.WithMigration(rename))
 	expect(t, "open after the drain", run(t, p, dir, true), nil)
-	expect(t, "results", len(linesIn(t, out)), keys)
-	expect(t, "distinct results", len(slices.Compact(linesIn(t, out))), keys)
+	expectEachFiredOnce(t, out)
 	verify(t, p, dir)
+}
+
+func TestPackedTimersFireOnAWorkerWithAnEmptyDisk(t *testing.T) {
+	out := new(sinktest.Memory)
+	cluster := inCluster(t)
+	open := run(t, packingTimers("held", out, cluster...), t.TempDir(), false)
+	expect(t, "open", open, []string{"held: 5000 timer until 15s"})
+	expect(t, "open after the drain", run(t, packingTimers("held", out, cluster...), t.TempDir(), true), nil)
+	expectEachFiredOnce(t, out)
 }
