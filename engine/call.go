@@ -132,11 +132,23 @@ func (p *Pipeline) addCall(call *plan.Call, t *trail, line int, options []CallOp
 	p.report.dependsOnBatches(&call.Name, "the records of a key in one batch share one answer of the service")
 }
 
-// noteDependent adds a state to the dependents of the calls that a walk of its lineage has passed.
-func (p *Pipeline) noteDependent(state string, seen map[visit]bool) {
+// noteDependents gives each call the states and the steps that depend on it. trails has the lineage of each state.
+func (p *Pipeline) noteDependents(trails map[string]*trail) {
 	for _, c := range p.calls {
-		if seen[visit{c.trail, false}] || seen[visit{c.trail, true}] {
-			c.plan.Dependents = append(c.plan.Dependents, state)
+		follows := func(t *trail) bool {
+			w := versionWalk{p: p, trails: trails, seen: map[visit]bool{}, found: map[string]plan.StepVersion{}}
+			w.walk(t, false)
+			return w.seen[visit{c.trail, false}] || w.seen[visit{c.trail, true}]
+		}
+		for i := range p.defined {
+			if follows(p.lineages[i]) {
+				c.plan.Dependents = append(c.plan.Dependents, p.defined[i].Schema.Name)
+			}
+		}
+		for _, s := range p.rowSteps {
+			if s.exchange.Rows() == nil && follows(s.trail) {
+				c.plan.Steps = append(c.plan.Steps, s.exchange.Name)
+			}
 		}
 	}
 }

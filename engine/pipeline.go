@@ -35,6 +35,7 @@ type Pipeline struct {
 	sinks     []*sinkDef
 	outside   []outsideDef
 	calls     []callDef
+	rowSteps  []rowStep
 	statics   []*plan.Static
 	readable  []func() *plan.Stream
 	// timed holds the sources whose watermarks each state follows. Plan turns them into State.TimeSources once the

@@ -357,7 +357,15 @@ func (p *Pipeline) addRowsExchange(n *stepName, kind, suffix string) (out flow, 
 	n.stage = e
 	index = len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
-	return flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}, e, index
+	out = flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}
+	p.rowSteps = append(p.rowSteps, rowStep{e, out.trail})
+	return out, e, index
+}
+
+// rowStep is an exchange of rows, and the lineage of its results.
+type rowStep struct {
+	exchange *plan.Exchange
+	trail    *trail
 }
 
 // after records that s is an input of out. out inherits the sources of s, and has event times only if all of its inputs

@@ -89,12 +89,12 @@ func (p *Pipeline) defineVersions(roles plan.Roles) {
 	for i := range p.defined {
 		trails[p.defined[i].Schema.Name] = p.lineages[i]
 	}
+	p.noteDependents(trails)
 	for i := range p.defined {
 		d := &p.defined[i]
 		w := versionWalk{p: p, trails: trails, seen: map[visit]bool{}, found: map[string]plan.StepVersion{}}
 		w.add(stepID{plan.VersionOfState, roles.Owner(d.Schema.Name)}, false)
 		w.walk(p.lineages[i], false)
-		p.noteDependent(d.Schema.Name, w.seen)
 		d.Versions = nil
 		for _, subject := range slices.Sorted(maps.Keys(w.found)) {
 			d.Versions = append(d.Versions, w.found[subject])

@@ -22,6 +22,8 @@ type Call struct {
 
 	// Dependents names the states whose rows depend on the answers.
 	Dependents []string
+	// Steps names the exchanges without a state whose results depend on the answers, including the call's own.
+	Steps []string
 }
 
 // Call returns Lookup.Call, and nil for other kinds.
@@ -42,24 +44,37 @@ func (p *Plan) Calls() (all []*Call) {
 	return all
 }
 
-// UnneededCalls names the exchanges that a fill of the given states can skip: the calls that none of them depends on,
-// and the exchanges that write or look up the dependents of those calls.
-func (p *Plan) UnneededCalls(states []string) (exchanges []string) {
+// UnneededCalls names the exchanges and persists that a fill of the given states can skip: the calls that none of those
+// states depends on, and whatever would get incomplete input without them.
+func (p *Plan) UnneededCalls(states []string) (names []string) {
+	isAmong := func(dependents []string, state string) bool {
+		return slices.Contains(dependents, state) || slices.Contains(dependents, p.Roles().Owner(state))
+	}
+	var dependents, steps []string
 	for _, c := range p.Calls() {
-		depends := func(state string) bool {
-			return slices.Contains(c.Dependents, state) || slices.Contains(c.Dependents, p.Roles().Owner(state))
-		}
-		if slices.ContainsFunc(states, depends) {
-			continue
-		}
-		for _, e := range p.Exchanges {
-			lookup, isLookup := e.Kind.(*Lookup)
-			reads := isLookup && (lookup.Call == c || depends(lookup.State))
-			writes := e.Rows() != nil && depends(e.Rows().Schema.Name)
-			if reads || writes {
-				exchanges = append(exchanges, e.Name)
-			}
+		if !slices.ContainsFunc(states, func(state string) bool { return isAmong(c.Dependents, state) }) {
+			dependents = append(dependents, c.Dependents...)
+			steps = append(steps, c.Steps...)
 		}
 	}
-	return exchanges
+	if len(steps) == 0 {
+		return nil
+	}
+	// A step may have the name of a state. Both run if either is needed.
+	needed := map[string]bool{}
+	note := func(name string, unneeded bool) {
+		names = append(names, name)
+		needed[name] = needed[name] || !unneeded
+	}
+	for _, e := range p.Exchanges {
+		if rows := e.Rows(); rows != nil {
+			note(e.Name, isAmong(dependents, rows.Schema.Name))
+		} else {
+			note(e.Name, slices.Contains(steps, e.Name))
+		}
+	}
+	for _, q := range p.Persists {
+		note(q.Name, isAmong(dependents, q.Schema.Name))
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return needed[name] })
 }

@@ -62,7 +62,7 @@ type Computation struct {
 	Statics []*Static
 	// Exchanges run in this order. Each receives deltas only from the sources and from earlier exchanges.
 	Exchanges []*Exchange
-	// Skipped has the names of the exchanges that do not run. Only the plan of a fill has any.
+	// Skipped has the names of the exchanges and persists that do not run. Only the plan of a fill has any.
 	Skipped map[string]bool
 	// Persists are the states that a Go function updates directly.
 	Persists []*Persist

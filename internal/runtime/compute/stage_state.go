@@ -84,7 +84,8 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 				continue
 			}
 			seen[i] = len(out.tasks)
-			if !slices.ContainsFunc(out.tasks, func(t Task) bool { return t.RowsFor(i) != nil }) {
+			hasRows := slices.ContainsFunc(out.tasks, func(t Task) bool { return t.RowsFor(i) != nil })
+			if !hasRows || s.plan.Skipped[p.Name] {
 				continue
 			}
 			persist := func() ([]Task, error) { return s.runPersist(ctx, j, prior, i, out) }
@@ -96,11 +97,11 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 	}
 	step := &Step{Job: j, prior: prior, out: out}
 	for i := agenda.next(0); i >= 0; i = agenda.next(i + 1) {
-		if s.skips(j, i) {
-			continue
-		}
 		if err := persistsBefore(s.plan.Exchanges[i]); err != nil {
 			return nil, err
+		}
+		if s.skips(j, i) {
+			continue
 		}
 		*step = s.StepAhead(step, i, out.tasks)
 		if err := advance(i, func() ([]Task, error) { return runner.RunExchange(ctx, step) }); err != nil {

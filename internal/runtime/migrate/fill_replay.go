@@ -51,8 +51,10 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
-	dispensable := runaway.Dispensable(f.Plan, f.r.Filled)
-	limited.Skipped = f.skippedExchanges(append(dispensable, f.Plan.UnneededCalls(f.r.Filled)...)...)
+	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
+	for _, name := range f.Plan.UnneededCalls(f.r.Filled) {
+		limited.Skipped[name] = true
+	}
 	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
