@@ -21,6 +21,9 @@ import (
 // ErrUnrecorded is wrapped by the error of a replay that needs an answer which the ledger lacks.
 var ErrUnrecorded = errors.New("the ledger lacks an answer")
 
+// ErrTooManyKeys says that a batch should be planned again, under the lowered Clients.Limit.
+var ErrTooManyKeys = errors.New("the batch has far more keys than the service can answer in time")
+
 func unrecorded(call, why string) error {
 	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, opOf(call), fmt.Errorf("%w: %s", ErrUnrecorded, why),
 		"use the version of the program that ran the batch, and check that its keys depend only on the records")
@@ -39,6 +42,10 @@ type Batch struct {
 	Store    *pebblestate.DB
 	// Clients get the answers that are not recorded. A replay has none.
 	Clients Clients
+	// Limit is the result of Clients.Limit under which the batch was planned, or 0 if it must keep its ranges.
+	Limit int64
+	// Records is the number of records that the batch has read. It is set before the first Answer.
+	Records int64
 
 	sheets map[string]*Sheet // by call
 	sealed bool
@@ -50,6 +57,10 @@ func (b *Batch) Answer(ctx context.Context, call *plan.Call, keys *spill.SortBuf
 	sheet, err := b.sheetOf(call)
 	if err != nil {
 		return nil, err
+	}
+	canShrink := b.Limit > 0 && !b.sealed && b.sheets[call.Name] == nil
+	if canShrink && b.Clients.named(call.Name).sizer.shrinkFor(b.Records, b.Limit, missingKeys(keys, sheet.Read())) {
+		return nil, ErrTooManyKeys
 	}
 	answers := b.Space.NewSortBuffer()
 	defer answers.Discard()
@@ -132,8 +143,8 @@ func (b *Batch) extend(call *plan.Call, sheet *Sheet, answers *spill.SortBuffer)
 	return newSheet(call, answers, b.Space)
 }
 
-// Seal ends the first computation of the batch, which has read a number of records. Later ones cannot add answers.
-func (b *Batch) Seal(records int64) {
+// Seal ends the first computation of the batch. Later ones cannot add answers.
+func (b *Batch) Seal() {
 	if b == nil {
 		return
 	}
@@ -143,7 +154,7 @@ func (b *Batch) Seal(records int64) {
 		if sheet := b.sheets[c.call.Name]; sheet != nil {
 			keys = sheet.summary.Keys
 		}
-		c.sizer.noteBatch(records, keys)
+		c.sizer.noteBatch(b.Records, keys)
 	}
 }
 

@@ -35,14 +35,20 @@ func echo(retry plan.Retry, serve func(ctx context.Context, first string) error)
 
 // runBatch answers n distinct keys.
 func runBatch(ctx context.Context, clients Clients, n int64) error {
-	b := &Batch{Clients: clients}
+	return answer(ctx, &Batch{Clients: clients, Records: n})
+}
+
+// answer answers a distinct key for each record of a batch.
+func answer(ctx context.Context, b *Batch) error {
 	keys := b.Space.NewSortBuffer()
-	for i := range n {
+	for i := range b.Records {
 		keys.Add(0, spill.Entry{Key: fmt.Appendf(nil, "%04d", i)})
 	}
-	_, err := b.Answer(ctx, clients[0].call, keys)
-	b.Seal(n)
-	return err
+	if _, err := b.Answer(ctx, b.Clients[0].call, keys); err != nil {
+		return err
+	}
+	b.Seal()
+	return nil
 }
 
 func TestBatchesShareTheLimitAndUseAllOfIt(t *testing.T) {
@@ -130,6 +136,24 @@ func TestBatchesFollowTheLatency(t *testing.T) {
 			if got := clients.Limit(9999); got != phase.records {
 				t.Errorf("at %s, a batch has %d records, not %d", latency, got, phase.records)
 			}
+		}
+	})
+}
+
+// A source transaction, for example, stays whole under any limit.
+func TestABatchThatCannotShrinkRunsInTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clients := echo(plan.Retry{}, func(context.Context, string) error { return nil })
+		keyless := &Batch{Clients: clients, Records: 1000}
+		keyless.Seal()
+		for _, want := range []error{ErrTooManyKeys, nil} {
+			b := &Batch{Clients: clients, Records: 1000, Limit: clients.Limit(9999)}
+			if err := answer(t.Context(), b); !errors.Is(err, want) {
+				t.Fatalf("under a limit of %d: got %v, want %v", b.Limit, err, want)
+			}
+		}
+		if s := clients.Stats()[0]; s.Keys != 1000 {
+			t.Errorf("the requests had %d keys", s.Keys)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"sync"
 	"time"
@@ -14,6 +15,8 @@ const (
 	targetTime = 500 * time.Millisecond
 	// growth limits a batch to a multiple of an earlier one, whose keys say little about those of a much larger batch.
 	growth = 4
+	// excess is the multiple of the keys that fit in targetTime beyond which a batch is planned again.
+	excess = 20
 	// latencyWeight is the weight of the latest request in the moving average.
 	latencyWeight = 0.125
 )
@@ -64,6 +67,40 @@ func (s *sizer) noteBatch(records, keys int64) {
 	defer s.mu.Unlock()
 	s.recordsPerKey = float64(records) / float64(max(keys, 1))
 	s.ceiling = max(s.ceiling, growth*float64(records))
+}
+
+// capacity returns the number of keys that the service is known to answer in the target time.
+func (s *sizer) capacity() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.latency == 0 {
+		return s.wave
+	}
+	return float64(max(s.target/s.latency, 1)) * s.wave
+}
+
+// shrinkFor lowers the limit if a batch has far too many keys, and reports whether it did. planned is the limit under
+// which the batch was planned. It must at least halve, so that a batch that cannot shrink runs in the end.
+func (s *sizer) shrinkFor(records, planned int64, keys iter.Seq[[]byte]) bool {
+	capacity := s.capacity()
+	if float64(records) <= excess*capacity {
+		return false
+	}
+	var count float64
+	for range keys {
+		count++
+	}
+	if count <= excess*capacity {
+		return false
+	}
+	fitting := max(float64(records)*capacity/count, s.request)
+	if 2*fitting > float64(planned) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ceiling = min(s.ceiling, fitting)
+	return true
 }
 
 // limit returns the most records of the next batch.

@@ -20,12 +20,14 @@ func (c *Config) newClients() calls.Clients {
 	})
 }
 
-// newAnswers returns compute.Job.Answers.
-func (e *env) newAnswers(j *compute.Job) *calls.Batch {
+// newAnswers returns compute.Job.Answers. limit is calls.Batch.Limit.
+func (e *env) newAnswers(j *compute.Job, limit int64) *calls.Batch {
 	if len(e.program.Calls) == 0 {
 		return nil
 	}
-	b := &calls.Batch{Txid: j.Txid, Space: j.Space, Store: cmp.Or(e.cfg.Overrides.Answers, e.db()), Clients: e.clients}
+	b := &calls.Batch{
+		Txid: j.Txid, Space: j.Space, Store: cmp.Or(e.cfg.Overrides.Answers, e.db()), Clients: e.clients, Limit: limit,
+	}
 	if j.Record != nil {
 		b.Recorded = j.Record.Calls
 	}

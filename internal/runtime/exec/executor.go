@@ -176,6 +176,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	f.times, f.took.Read = read.Times, x.cfg.Now().Sub(began)
 	close(f.read)
 	if len(x.clients) > 0 {
+		for _, t := range read.Tasks {
+			f.job.Answers.Records += t.Input.Records
+		}
 		began = x.cfg.Now()
 		if err := x.stages.AskAhead(ctx, f.job, read); err != nil {
 			return err
@@ -228,7 +231,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 			"it keeps the recorded digests of their states and of sinks", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process += x.cfg.Now().Sub(began)
-	f.job.Answers.Seal(res.Counts.Read)
+	f.job.Answers.Seal()
 	x.planner.observe(res, produced)
 	f.finish(res)
 	if err := x.remote.Prepare(ctx, res); err != nil || !compute.IsChecked(f.job.Batch, x.cfg.Check) {

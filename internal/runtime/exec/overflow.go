@@ -8,11 +8,12 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
 // A batch overflows if what it cannot spill does not fit in memory. A cluster then plans it again with fewer records,
-// which is possible until its ranges are recorded.
+// which is possible until its ranges are recorded. Any pipeline does so if a batch has too many keys for a call.
 
 const (
 	// shrinkFactor divides the ranges of a batch that has overflowed.
@@ -100,6 +101,9 @@ func (x *Executor) checkOutputFits(f *flight, res *compute.Result) error {
 
 // retryOverflow returns the transient error for a batch that has overflowed and may fit next time, or else nil.
 func (x *Executor) retryOverflow(f *flight, failure error) error {
+	if errors.Is(failure, calls.ErrTooManyKeys) {
+		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
+	}
 	e, ok := errors.AsType[*batch.Error](failure)
 	if !ok || e.Code != batch.CodeBatchTooLarge || e.Kind != batch.Permanent {
 		return nil

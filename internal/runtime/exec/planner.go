@@ -51,6 +51,7 @@ type planner struct {
 	fills    emitter.Filling                      // the source that the next batch waits for, if any
 	perRange int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
 	shrunkTo int64                                // overflows.limit for the batch that is being planned
+	forCalls int64                                // calls.Batch.Limit for the batch that is being planned
 	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
@@ -108,9 +109,11 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	tables := p.tables.clone()
 	p.mu.Unlock()
 	p.perRange = 0
+	p.forCalls = 0
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	if !recorded {
+		p.forCalls = p.clients.Limit(math.MaxInt64)
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
 			return false, err
 		}
@@ -144,7 +147,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
-	j.Answers = p.newAnswers(j)
+	j.Answers = p.newAnswers(j, p.forCalls)
 	if err := p.launch(f, tables, recorded); err != nil {
 		j.Space.Close()
 		return false, err
@@ -367,7 +370,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	records = cmp.Or(p.cfg.Limits.MaxRecords, math.MaxInt64) / batches
 	workers := max(min(p.remote.Spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
-	records = p.clients.Limit(records)
+	records = min(records, p.forCalls)
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
 		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records), cmp.Or(p.shrunkTo, math.MaxInt64)),
