@@ -238,3 +238,19 @@ func TestExpiredTokenDeclinesNothing(t *testing.T) {
 		t.Errorf("the first payment is not captured:\n%s", rows)
 	}
 }
+
+func TestTheURLOfTheService(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		json.NewEncoder(w).Encode(map[string]Verdict{"alice": {Reference: r.URL.RawQuery}})
+	}))
+	defer service.Close()
+	verdicts, err := RiskService(service.URL+"?region=eu").Ask(t.Context(), []string{"alice"})
+	must(t, err)
+	if query := verdicts["alice"].Reference; query != "account=alice&region=eu" {
+		t.Errorf("the service gets the query %q", query)
+	}
+	withoutScheme := RiskService(strings.TrimPrefix(service.URL, "http:"))
+	if _, err := withoutScheme.Ask(t.Context(), nil); err == nil || engine.IsTransient(err) {
+		t.Errorf("got %v, want an error that stops the run", err)
+	}
+}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 
 	"github.com/tridentd/tridentd/engine"
 )
@@ -27,7 +27,12 @@ func (s RiskService) Ask(ctx context.Context, accounts []string) (map[string]Ver
 	if err != nil {
 		return nil, err
 	}
-	request.URL.RawQuery = url.Values{"account": accounts}.Encode()
+	if request.URL.Scheme != "http" && request.URL.Scheme != "https" { // no retry would help
+		return nil, errors.New("the URL of the risk service must begin with http:// or https://")
+	}
+	query := request.URL.Query()
+	query["account"] = accounts
+	request.URL.RawQuery = query.Encode()
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, engine.Transient(err)
