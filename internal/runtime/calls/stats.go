@@ -10,8 +10,8 @@ import (
 
 const (
 	// failingAttempts is the number of failures of one request at which a call counts as failing. Occasional failures
-	// must not make a pipeline unready.
-	failingAttempts = 3
+	// must not make a pipeline unready: if 5 % of 400 requests a second fail, six in a row occur once in two days.
+	failingAttempts = 6
 	// logEvery is the least time between two log lines about a call's failures.
 	logEvery = 10 * time.Second
 )
