@@ -89,8 +89,8 @@ func TestAnOutageIsReported(t *testing.T) {
 	recovered := make(chan struct{})
 	s := new(service)
 	ask := func(ctx context.Context, keys []int64) (map[int64]ticket, error) {
-		if n := requests.Add(1); n <= 3 {
-			return nil, faults[n-1]
+		if n := requests.Add(1); n <= 6 {
+			return nil, faults[int(n-1)%len(faults)]
 		}
 		select {
 		case <-recovered:
@@ -117,7 +117,7 @@ func TestAnOutageIsReported(t *testing.T) {
 			}
 		}
 	}
-	expect(t, "requests", outcomes, map[string]float64{"answered": 1, "failed": 3, "timeout": 0})
+	expect(t, "requests", outcomes, map[string]float64{"answered": 1, "failed": 6, "timeout": 0})
 }
 
 func TestAShutdownDoesNotWaitForAFailingService(t *testing.T) {
