@@ -28,6 +28,8 @@ type Plan struct {
 	Report Report
 	// InGo says that the pipeline is written in Go. Only messages depend on it: see phrase.Language.
 	InGo bool
+	// InSQL says that the pipeline is written in SQL. One that follows views may have no table and no view.
+	InSQL bool
 	// Outline relates the operators and states to what a pipeline in SQL declares. It is nil in other languages.
 	Outline *Outline
 
@@ -105,8 +107,8 @@ type Computation struct {
 	Logical json.RawMessage
 }
 
-// IsSQL reports whether the pipeline is written in SQL. One that has imported views may have no table at all.
-func (p *Plan) IsSQL() bool { return len(p.SQLColumns) > 0 || p.Import() != nil }
+// IsSQL reports whether the pipeline is written in SQL. One that follows views may have no table and no view.
+func (p *Plan) IsSQL() bool { return p.InSQL }
 
 // Sum returns the hash of Text, by which the store and the ledger identify the plan.
 func (p *Plan) Sum() uint64 {

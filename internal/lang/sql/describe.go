@@ -17,6 +17,7 @@ const lostColumnRemedy = `if it was renamed, add the option renamed."%[1]s" = 'N
 
 // Describe implements pipeline.Computation.
 func (s *script) Describe(pl *plan.Plan) pipeline.Description {
+	pl.InSQL = true
 	pl.SQLColumns, pl.SpellMigration = s.columns(), spellMigration
 	pl.Declarations = &s.content.Declarations
 	var text strings.Builder

@@ -28,7 +28,7 @@ type views map[string]string
 // plan returns a plan in SQL with the table t and the views.
 func (v views) plan() *plan.Plan {
 	d := &plan.Definition{Roles: plan.Roles{}}
-	p := &plan.Plan{Name: "p", Definition: d, FillPlanner: fromTable{}}
+	p := &plan.Plan{Name: "p", InSQL: true, Definition: d, FillPlanner: fromTable{}}
 	p.Sources = []*plan.Source{{ID: "t"}}
 	p.SQLColumns = map[string][]plan.SQLColumn{"t": nil}
 	add := func(name, step string, companion plan.Role) {

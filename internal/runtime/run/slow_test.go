@@ -13,7 +13,7 @@ import (
 
 // planOfViews has one stage for each view.
 func planOfViews(names ...string) *plan.Plan {
-	p := &plan.Plan{Outline: &plan.Outline{File: "shop.sql"}}
+	p := &plan.Plan{InSQL: true, Outline: &plan.Outline{File: "shop.sql"}}
 	p.SQLColumns = map[string][]plan.SQLColumn{}
 	for _, name := range names {
 		p.SQLColumns[name] = nil
