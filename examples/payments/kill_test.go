@@ -95,6 +95,7 @@ func TestRolloutOfTheSecondVersion(t *testing.T) {
 			d.killAndRestart(duringRecovery)
 			d.killAndRestart(afterWrite)
 			d.awaitProgress()
+			d.awaitBase()
 			d.finish()
 
 			d.service.Close()
@@ -317,6 +318,16 @@ func (d *deployment) awaitProgress() {
 			return fmt.Errorf("the leader stays at txid %d", txid)
 		}
 		return nil
+	})
+}
+
+// awaitBase waits until the first process has a base snapshot, where a replay after a migration begins. A cluster's new
+// master makes one in the background, and a worker copies it when it is asked for a replay.
+func (d *deployment) awaitBase() {
+	d.t.Helper()
+	d.await(func() error {
+		_, err := d.output("replay")
+		return err
 	})
 }
 
