@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
@@ -144,6 +145,7 @@ func (s *search) probe(inv *inventory) string {
 		names = append(names, n.Name)
 	}
 	parameters := strings.NewReplacer(
+		"$all_types", strconv.FormatBool(len(s.views) == 0),
 		"$names", nameArray(names), "$types", oidArray(inv.oids(typeClass)), "$roles", oidArray(inv.Roles),
 		"$publication", sqldb.Literal(s.publication), "$database", oidText(inv.DatabaseOID)+"::oid")
 	return probeQuery(relations, parameters.Replace(inventoryProbe))

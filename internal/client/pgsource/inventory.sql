@@ -1,6 +1,7 @@
 -- Lists the objects that some views depend on, as one document: see the type inventory. It locks no table or view.
 -- $1 has the OIDs of the views, $2 and $3 the schemas and names of further relations, $4 the words in the bodies of
 -- functions, $5 the name of a publication, and $6 the names of further enums, domains and composite types.
+-- Without views, it lists all such types.
 WITH RECURSIVE schemas AS NOT MATERIALIZED (
   SELECT oid, xmin, nspname FROM pg_namespace WHERE NOT starts_with(nspname, 'pg_') AND nspname <> 'information_schema'
 ), extended AS NOT MATERIALIZED (
@@ -10,7 +11,9 @@ WITH RECURSIVE schemas AS NOT MATERIALIZED (
     SELECT tableoid, oid FROM pg_class WHERE oid = ANY ($1::oid[])
     UNION ALL SELECT c.tableoid, c.oid FROM unnest($2::name[], $3::name[]) named (schema, name)
       JOIN schemas n ON n.nspname = named.schema JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = named.name
-    UNION ALL SELECT tableoid, oid FROM pg_type y WHERE typname = ANY ($6::name[])
+    UNION ALL SELECT tableoid, oid FROM pg_type y WHERE oid IN (
+        SELECT oid FROM pg_type WHERE typname = ANY ($6::name[])
+        UNION ALL SELECT oid FROM pg_type WHERE $1::oid[] = '{}' AND oid >= 16384)
       AND (typtype IN ('e', 'd') OR (SELECT relkind = 'c' FROM pg_class WHERE oid = y.typrelid))
       AND EXISTS (SELECT FROM schemas n WHERE n.oid = y.typnamespace OFFSET 0)
     -- These can change the meaning of any query.

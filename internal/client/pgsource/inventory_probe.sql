@@ -3,6 +3,7 @@ SELECT sum(hashoidextended(oid, 0))::text FROM pg_rewrite WHERE oid >= 16384
 UNION ALL SELECT sum(hashoidextended(oid, xmin::text::int8))::text FROM pg_proc WHERE oid >= 16384
 UNION ALL SELECT concat(oid, ' ', xmin) FROM pg_cast WHERE oid >= 16384
 UNION ALL SELECT concat(oid, ' ', xmin) FROM pg_operator WHERE oid >= 16384
+UNION ALL SELECT sum(hashoidextended(oid, 0))::text FROM pg_type WHERE $all_types AND oid >= 16384
 -- Each table and view has a type of its name.
 UNION ALL SELECT concat(oid, ' ', xmin) FROM pg_type WHERE $names <> '{}' AND typname = ANY ($names)
 UNION ALL SELECT concat(oid, ' ', xmin) FROM pg_type WHERE $types <> '{}' AND oid = ANY ($types)

@@ -20,6 +20,8 @@ type SessionSettings struct {
 	TimeZone string
 	// SearchPath lists the schemas of the search path, as SQL. It may be empty.
 	SearchPath string
+	// UserSchemaFirst says that the path begins with UserSchema, so that it can differ for other roles.
+	UserSchemaFirst bool
 
 	isUTC  bool     // under any name
 	styles []string // the value of each of textStyles
@@ -42,11 +44,16 @@ func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _
 	(SELECT pg_catalog.string_agg(pg_catalog.quote_ident(s), ', ') FROM pg_catalog.unnest(pg_catalog.current_schemas(false)) s),
 	(SELECT pg_catalog.bool_and(extract(timezone FROM t) OPERATOR(pg_catalog.=) 0)
 		FROM pg_catalog.generate_series('1970-01-01', pg_catalog.now(), '3 months') t),
-	`+join(textStyles, textStyle.query), 2+len(textStyles))
+	pg_catalog.current_setting('search_path'),
+	`+join(textStyles, textStyle.query), 3+len(textStyles))
 	if err != nil {
 		return s, err
 	}
-	return SessionSettings{TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0], isUTC: row[1] == "t", styles: row[2:]}, nil
+	return SessionSettings{
+		TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0],
+		UserSchemaFirst: slices.Index(SchemasIn(row[2]), UserSchema) == 0,
+		isUTC:           row[1] == "t", styles: row[3:],
+	}, nil
 }
 
 // CaseRules describes what lower and upper do in a database.

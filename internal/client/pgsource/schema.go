@@ -143,6 +143,9 @@ func (d Database) readSchema(ctx context.Context, wanted Selection, within *scop
 	if err := s.readQueries(ctx, c, printed); err != nil {
 		return nil, err
 	}
+	if err := s.readRoles(ctx, c, needed); err != nil {
+		return nil, err
+	}
 	s.Tables = slices.DeleteFunc(s.Tables, func(t *SchemaTable) bool { return !wanted.Table(t.Name, needed[t.Name]) })
 	if s.SessionSettings, err = d.readSessionSettings(ctx); err != nil {
 		return nil, err

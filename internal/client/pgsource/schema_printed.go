@@ -18,7 +18,7 @@ type printedViews struct {
 }
 
 type printedView struct {
-	query, indexes, denied, stamp string
+	query, indexes, stamp string
 	// outdated says that something that the view depends on has changed. The query is still right if the stamp is.
 	outdated bool
 }
@@ -59,32 +59,32 @@ func (p *printedViews) advance(inv *inventory, hasChanged func(objectID) bool) {
 	}
 }
 
-// read returns the row of viewQuery. The expression denied is evaluated even if the view is locked. p may be nil.
-func (p *printedViews) read(ctx context.Context, c *conn, op string, oid uint32, denied string) ([]string, error) {
+// read returns the row of viewQuery. p may be nil.
+func (p *printedViews) read(ctx context.Context, c *conn, op string, oid uint32) ([]string, error) {
 	if p == nil {
-		return c.whenUnlocked(ctx, op, fmt.Sprintf(viewQuery, oid, denied), 3)
+		return c.whenUnlocked(ctx, op, fmt.Sprintf(viewQuery, oid), 2)
 	}
 	last, known := p.byOID[oid]
 	if known && !last.outdated {
-		return []string{last.query, last.indexes, last.denied}, nil
+		return []string{last.query, last.indexes}, nil
 	}
 	types := oidsIn(p.inventory.reachable(relationClass.id(oid)), typeClass)
-	lockFree := denied + ", " + fmt.Sprintf(printedStamp, oidArray(types), oid)
-	query := fmt.Sprintf(viewQuery, oid, lockFree)
-	row, err := c.values(ctx, op, brieflyLocking+query, 4)
+	stamp := fmt.Sprintf(printedStamp, oidArray(types), oid)
+	query := fmt.Sprintf(viewQuery, oid) + ", " + stamp
+	row, err := c.values(ctx, op, brieflyLocking+query, 3)
 	if sqlState(err) == lockTimeout {
-		if row, err = c.values(ctx, op, "SELECT "+lockFree, 2); err != nil {
+		if row, err = c.values(ctx, op, "SELECT "+stamp, 1); err != nil {
 			return nil, err
 		}
-		if known && last.stamp == row[1] {
+		if known && last.stamp == row[0] {
 			p.reused = true
-			return []string{last.query, last.indexes, row[0]}, nil
+			return []string{last.query, last.indexes}, nil
 		}
-		row, err = c.whenUnlocked(ctx, op, query, 4)
+		row, err = c.whenUnlocked(ctx, op, query, 3)
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.byOID[oid] = printedView{query: row[0], indexes: row[1], denied: row[2], stamp: row[3]}
-	return row[:3], nil
+	p.byOID[oid] = printedView{query: row[0], indexes: row[1], stamp: row[2]}
+	return row[:2], nil
 }

@@ -23,6 +23,8 @@ type Definitions struct {
 	Functions []*SchemaFunction
 	// Overrides has the statements of the user-defined casts and operators that have a function.
 	Overrides []string
+	// Roles has the owners of the views and of their SECURITY DEFINER functions, by OID.
+	Roles map[uint32]Role
 }
 
 // SchemaView is a plain or a materialized view.
@@ -43,12 +45,6 @@ type SchemaView struct {
 
 	Owner           uint32 `json:"owner"`
 	SecurityInvoker bool   `json:"security_invoker"`
-	// Restriction says why row-level security can hide rows from its own query or its functions. It may be empty.
-	Restriction string `json:"-"`
-	// Denied names a relation or a function that it needs and that its owner may not use. It may be empty.
-	Denied string `json:"-"`
-	// WholeRows says that its query refers to a row as one value.
-	WholeRows bool `json:"whole_rows"`
 }
 
 // SchemaFunction is a function or an aggregate.
@@ -73,6 +69,7 @@ type Needs struct {
 	Functions []uint32     `json:"functions"`
 	Types     []uint32     `json:"types"`
 	// Mentions has the tables and views whose names occur in the body of a function, which may or may not read them.
+	// They are described, so that the binder can find those that it does read.
 	Mentions []relname.Name `json:"-"`
 }
 
@@ -126,7 +123,9 @@ func (s *Schema) keepNeededViews() map[relname.Name]bool {
 		views[v.Name] = v
 	}
 	needed := map[relname.Name]bool{}
+	open := map[relname.Name]bool{} // the views that are being visited
 	var sorted []*SchemaView
+	var queue []relname.Name
 	var visit func(relname.Name)
 	visit = func(name relname.Name) {
 		v, seen := views[name], needed[name]
@@ -134,23 +133,48 @@ func (s *Schema) keepNeededViews() map[relname.Name]bool {
 		if v == nil || seen {
 			return
 		}
-		v.Restriction = s.restrictionOf(v)
+		open[name] = true
+		defer delete(open, name)
 		v.Needs = s.withCalled(v.Needs)
 		for _, read := range v.Needs.Reads {
 			visit(read.Name)
 		}
 		for _, mentioned := range v.Needs.Mentions {
-			visit(mentioned)
+			if readsAny(views, mentioned, open) { // it must come later, and the word probably means something else
+				queue = append(queue, mentioned)
+			} else {
+				visit(mentioned)
+			}
 		}
 		sorted = append(sorted, v)
 	}
 	for _, v := range s.Views {
 		if v.Selected {
-			visit(v.Name)
+			queue = append(queue, v.Name)
 		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		visit(queue[0])
 	}
 	s.Views = sorted
 	return needed
+}
+
+// readsAny reports whether a relation is or reads one of some targets, at any depth.
+func readsAny(views map[relname.Name]*SchemaView, name relname.Name, targets map[relname.Name]bool) bool {
+	seen := map[relname.Name]bool{}
+	for queue := []relname.Name{name}; len(queue) > 0; queue = queue[1:] {
+		if targets[queue[0]] {
+			return true
+		}
+		if v := views[queue[0]]; v != nil && !seen[v.Name] {
+			seen[v.Name] = true
+			for _, read := range v.Needs.Reads {
+				queue = append(queue, read.Name)
+			}
+		}
+	}
+	return false
 }
 
 // withCalled adds what the functions of n need, and those that they call.

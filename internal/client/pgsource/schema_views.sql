@@ -32,7 +32,6 @@ SELECT json_build_object(
       'security_invoker', (
         SELECT option_value::boolean FROM pg_options_to_table(c.reloptions) WHERE option_name = 'security_invoker'),
       'oid', c.oid::int8,
-      'whole_rows', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_action::text LIKE '%:varattno 0 %'),
       'cast', (
         SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
         FROM pg_cast k JOIN json_array_elements_text((needs.needs ->> 'functions')::json) f ON k.castfunc = f::oid

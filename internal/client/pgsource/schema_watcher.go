@@ -39,6 +39,8 @@ type Reading struct {
 	// Server identifies the database, its server and their address.
 	Server   string
 	Timeline int
+	// WantedTypes has the OIDs of the types that the code may name. It has all types while no view matches.
+	WantedTypes []uint32
 }
 
 // NewWatcher returns a watcher of the matching views, of some named tables or views, and of the types whose names occur
@@ -102,7 +104,7 @@ func (w *Watcher) describe(ctx context.Context) (*Reading, error) {
 		}
 		slices.SortFunc(schema.Types, compareTypes)
 		server := fmt.Sprintf("database %s of system %s at %s", before.Database, before.System, w.db.hosts())
-		found := &Reading{Schema: schema, Server: server, Timeline: before.Timeline}
+		found := &Reading{Schema: schema, Server: server, Timeline: before.Timeline, WantedTypes: w.wantedTypes(schema)}
 		// A new version of the same definition may be a change that was undone while we read it.
 		if !w.scope.printed.reused && w.inventory.sameVersions(before) {
 			w.last = found
@@ -110,6 +112,15 @@ func (w *Watcher) describe(ctx context.Context) (*Reading, error) {
 		}
 		return found, nil
 	}
+}
+
+func (w *Watcher) wantedTypes(s *Schema) (oids []uint32) {
+	for _, t := range s.Types {
+		if len(w.search.views) == 0 || slices.Contains(w.search.types, t.Name.Name) {
+			oids = append(oids, t.OID)
+		}
+	}
+	return oids
 }
 
 // compareTypes puts a type after those in it. Unlike the order of ReadSchema, this one does not depend on which other

@@ -104,13 +104,16 @@ func linesNotIn(others, lines []string) string {
 
 // importedParts prints all of a schema that an import uses, except the statistics.
 func importedParts(s *Schema) []string {
-	parts := []string{fmt.Sprint(s.Overrides, s.SessionSettings, s.Case, s.Collation)}
+	parts := []string{fmt.Sprint(s.Overrides, s.SessionSettings, s.Case, s.Collation), fmt.Sprint(s.Roles)}
 	var needs Needs
 	for _, v := range s.Views {
 		parts = append(parts, fmt.Sprintf("%#v %t", *v, s.HidingBuiltIn(v.Needs.Functions) != nil))
 		needs.Add(v.Needs)
 	}
 	for _, t := range s.Tables {
+		for _, v := range s.Views {
+			parts = append(parts, fmt.Sprint(t.Name, " exempts the owner of ", v.Name, slices.Contains(t.Exempt, v.Owner)))
+		}
 		parts = append(parts, fmt.Sprint(t.Name, t.HasPolicies, t.Unique, t.Indexes, t.Key,
 			t.Faults, t.Warnings, t.Member, t.Owned, t.Published, t.Inherited))
 		for _, c := range t.Columns {
@@ -289,7 +292,7 @@ func TestSessionChecksAgreeWithAWholeCatalog(t *testing.T) {
 func TestWatcherDescribesTheTypesThatTheFileNeeds(t *testing.T) {
 	t.Parallel()
 	d := newWatchedDatabase(t)
-	d.sql("DROP SCHEMA reports CASCADE")
+	d.sql("DROP SCHEMA reports CASCADE; CREATE SCHEMA reports; CREATE VIEW reports.one AS SELECT 1")
 	for _, step := range []struct{ migration, want string }{
 		{"CREATE TYPE level AS ENUM ('low'); CREATE TYPE unnamed AS ENUM ()", "level[low]"},
 		{"ALTER TYPE level ADD VALUE 'high'", "level[low high]"},
@@ -319,7 +322,9 @@ func TestWatcherFindsARevokedRightWhileATableIsLocked(t *testing.T) {
 	d.migrate("REVOKE $group FROM $owner")
 	d.sql("BEGIN; LOCK events")
 	defer d.sql("ROLLBACK")
-	if !slices.ContainsFunc(d.read().Views, func(v *SchemaView) bool { return v.Denied == "sales.orders" }) {
+	found := d.read()
+	orders := relname.Name{Schema: "sales", Name: "orders"}
+	if !slices.ContainsFunc(found.Views, func(v *SchemaView) bool { return found.Roles[v.Owner].Grant(orders) == nil }) {
 		t.Error("the owner of the views may still read sales.orders")
 	}
 }

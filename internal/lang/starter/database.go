@@ -62,6 +62,9 @@ func (d *Database) SQL() (Written, error) {
 	}
 	f.admitViews(f.views)
 	f.inspectQueries()
+	if err := f.updateOutline(); err != nil {
+		return Written{}, err
+	}
 	text := f.text(f.tables, f.admitted, f.views)
 	costs, err := f.costNotes(text)
 	if err != nil {
@@ -75,12 +78,22 @@ func (d *Database) SQL() (Written, error) {
 // databaseFile is one call of Database.SQL.
 type databaseFile struct {
 	*Database
+	isImport bool // a run takes the statements, and no person reviews them
 	types    *types
 	tables   []*declaredTable
 	admitted []*declaredTable // the tables that are valid together
 	views    []*declaredView  // nil while the tables are being admitted
 	moved    []*declaredView  // the views that are valid together
 	outline  *plan.Outline    // the outline of the file with those tables and views
+}
+
+// updateOutline takes the views that inspectQueries has left out into account, whose tables may no longer be stored.
+func (f *databaseFile) updateOutline() (err error) {
+	isOutdated := func(v *declaredView) bool { return v.isLeftOut() && f.outline.Relation(v.String()) != nil }
+	if len(f.moved) > 0 && slices.ContainsFunc(f.views, isOutdated) {
+		f.outline, err = f.validateViews(f.moved)
+	}
+	return err
 }
 
 // admit adds the tables with which the file stays valid. It finds the invalid tables by bisection.

@@ -71,7 +71,7 @@ func (d *Database) Following(patterns []string) Written {
 		if v.Selected {
 			matching++
 		}
-		if v.Selected && !v.isLeftOut() {
+		if v.Selected && v.isReadable() {
 			taken++
 		}
 	}
@@ -81,7 +81,7 @@ func (d *Database) Following(patterns []string) Written {
 
 // forImport selects the tables and views that can be taken without a review. exposed names what the file itself reads.
 func (d *Database) forImport(exposed []string) *databaseFile {
-	f := &databaseFile{Database: new(*d), types: newTypes(d.Schema.Types)}
+	f := &databaseFile{Database: new(*d), isImport: true, types: newTypes(d.Schema.Types)}
 	var candidates []*declaredTable
 	for _, t := range d.Schema.Tables {
 		table := f.declareTable(t)
@@ -109,12 +109,6 @@ func (d *Database) forImport(exposed []string) *databaseFile {
 // obstacleToImport returns why a view cannot be imported, beyond the checks of obstacleOf. Its text must be complete,
 // because an import has no file whose comments could explain more.
 func (f *databaseFile) obstacleToImport(v *pgsource.SchemaView) string {
-	switch {
-	case v.Denied != "":
-		return "its owner has no permission for " + v.Denied
-	case v.Restriction != "":
-		return v.Restriction + ", but here the view would have all rows; to take it anyway, declare it in the file"
-	}
 	for _, read := range v.Needs.Reads {
 		if t := f.table(read.Name); t != nil && t.obstacles != nil {
 			return fmt.Sprintf("it reads the table %s: %s", read.Name, t.obstacles[0])
@@ -125,6 +119,9 @@ func (f *databaseFile) obstacleToImport(v *pgsource.SchemaView) string {
 
 // causeOf says why a view is left out, down to the view beneath it that is to blame.
 func (f *databaseFile) causeOf(v *declaredView) string {
+	if v.denial != "" {
+		return v.denial
+	}
 	for _, inner := range f.views[:slices.Index(f.views, v)] {
 		isInner := func(read pgsource.ColumnName) bool { return read.Name == inner.Name }
 		if inner.isLeftOut() && slices.ContainsFunc(v.Needs.Reads, isInner) {
@@ -208,11 +205,12 @@ func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 	s.checked.begin()
 	f := (&Database{Name: "imported", Schema: found.Schema, Validate: s.checked.validate}).forImport(s.Reads)
 	views := f.viewsInUse(s.Reads)
+	types := f.types.declarable(found.WantedTypes)
 	i := &plan.Import{
 		Server: found.Server, Timeline: found.Timeline,
 		File:      sqlfile.Digest(append([]string{s.Digest}, s.Patterns...)...),
 		Relations: map[string]string{}, Refused: map[string]string{},
-		Statements: f.statements(f.admitted, views), NoSpareTable: true,
+		Statements: f.statements(f.admitted, views, types...), NoSpareTable: true,
 	}
 	for _, t := range f.tables {
 		t.Rows = 0 // the digests leave the estimates out
@@ -223,30 +221,31 @@ func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 		}
 	}
 	for _, v := range f.views {
-		switch {
-		case slices.Contains(views, v):
+		if slices.Contains(views, v) {
 			i.Relations[v.String()] = f.digestOf(v, i.Relations)
-		case v.Selected || slices.Contains(s.Reads, v.String()):
+		}
+		if !v.isReadable() && (v.Selected || slices.Contains(s.Reads, v.String())) {
 			i.Refused[v.String()] = f.causeOf(v)
 		}
-		if v.Selected && !v.isLeftOut() {
+		if v.Selected && v.isReadable() {
 			i.Views = append(i.Views, v.String())
 		}
 	}
-	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused))
+	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused) + f.types.declarations(types))
 	return i
 }
 
 // viewsInUse returns the moved views that readers see or that the file reads, and those beneath them. A view that only
 // refused ones read would keep its tables published for nothing.
 func (f *databaseFile) viewsInUse(exposed []string) (used []*declaredView) {
-	needed := map[relname.Name]bool{}
+	needed := map[string]bool{}
 	for _, v := range slices.Backward(f.moved) { // each follows those that it reads
-		if !v.Selected && !needed[v.Name] && !slices.Contains(exposed, v.String()) {
+		isRead := v.isReadable() && (v.Selected || slices.Contains(exposed, v.String()))
+		if !isRead && !needed[v.String()] {
 			continue
 		}
 		used = append(used, v)
-		for _, name := range v.Needs.Relations() {
+		for _, name := range v.beneath {
 			needed[name] = true
 		}
 	}
@@ -265,11 +264,13 @@ func (f *databaseFile) digestOf(v *declaredView, earlier map[string]string) stri
 	return sqlfile.Digest(parts...)
 }
 
-// statements declares some tables and views, with what they need.
-func (f *databaseFile) statements(tables []*declaredTable, views []*declaredView) string {
+// statements declares some tables and views, with what they need, and some further types.
+func (f *databaseFile) statements(tables []*declaredTable, views []*declaredView, types ...uint32) string {
+	needs := f.needsOf(tables, views)
+	needs.Add(pgsource.Needs{Types: types})
 	t := new(text)
 	f.locale(t)
-	t.WriteString(f.prerequisites(f.needsOf(tables, views)))
+	t.WriteString(f.prerequisites(needs))
 	for _, table := range tables {
 		t.WriteString(table.statement())
 	}

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,14 +24,50 @@ func (f *databaseFile) inspectQueries() {
 	for _, v := range f.moved {
 		q := file.Definitions[v.String()].Bound
 		queries[v] = q
-		v.obstacle = f.obstacleToWholeRows(q)
+		v.beneath = q.Views
+		v.obstacle = cmp.Or(f.obstacleToChildren(q), f.obstacleToWholeRows(q))
 		if limitsUnorderedUnion(q.Root) {
 			v.warning = "it has a LIMIT over UNION ALL without ORDER BY. PostgreSQL usually takes the rows of the first " +
 				"branch, and here they can be of any; number the branches, and order by that"
 		}
 	}
+	f.checkAccess(file)
+	f.leaveOutDenied()
 	f.moved = slices.DeleteFunc(f.moved, (*declaredView).isLeftOut)
 	f.deriveIndexes(queries)
+}
+
+// leaveOutDenied leaves out the views that have a denial. An import keeps those that a readable view needs, and hides
+// them. A file cannot hide a view, so it loses their readers too.
+func (f *databaseFile) leaveOutDenied() {
+	for _, v := range f.moved {
+		if v.denial == "" {
+			continue
+		}
+		isNeeded := false
+		for _, reader := range f.moved {
+			switch {
+			case !reader.isReadable() || !slices.Contains(reader.beneath, v.String()):
+			case f.isImport:
+				isNeeded = true
+			default:
+				reader.obstacle = fmt.Sprintf("it reads the view %s, which is left out", v.Name)
+			}
+		}
+		if !isNeeded {
+			v.obstacle = v.denial
+		}
+	}
+}
+
+// obstacleToChildren says why a query would lack the rows of inheritance children, or returns "".
+func (f *databaseFile) obstacleToChildren(q *sqlquery.Query) string {
+	for _, t := range f.admitted {
+		if t.Inherited && slices.Contains(q.Assumptions, sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.String()}) {
+			return fmt.Sprintf("it reads %s with the tables that inherit from it; declare those, and use UNION ALL", t.Name)
+		}
+	}
+	return ""
 }
 
 // obstacleToWholeRows says why a whole row in a query would not be the database's, or returns "".

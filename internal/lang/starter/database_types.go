@@ -101,6 +101,11 @@ func (y *types) try(statements string) trial {
 
 func (y *types) accepts(statements string) bool { return y.try(statements).accepted }
 
+// declarable returns those of some types whose declarations are valid.
+func (y *types) declarable(oids []uint32) []uint32 {
+	return slices.DeleteFunc(slices.Clone(oids), func(oid uint32) bool { return !y.accepts(y.declarations([]uint32{oid})) })
+}
+
 // prerequisites returns the statements of the needed types and functions.
 func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 	t := new(text)
@@ -132,7 +137,7 @@ func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 // has, for the views that its user will write.
 func (f *databaseFile) needsOf(tables []*declaredTable, views []*declaredView) (needs pgsource.Needs) {
 	for _, t := range f.Schema.Types {
-		if !t.InColumn && f.Schema.Views == nil {
+		if !t.InColumn && f.Schema.Views == nil && !f.isImport {
 			needs.Types = append(needs.Types, t.OID)
 		}
 	}

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,10 @@ type declaredView struct {
 	statement
 	indexes []*statement
 	offered []string // further indexes, which are in comments
+
+	// These are set by inspectQueries.
+	beneath []string // the views that it reads, at any depth
+	denial  string   // why readers must not get its rows; empty if they may
 }
 
 // statement is a CREATE VIEW or a CREATE INDEX that the file may be unable to have.
@@ -55,11 +60,11 @@ func (v *declaredView) isStored() bool { return v.Selected || v.Materialized }
 
 func (v *declaredView) isLeftOut() bool { return v.obstacle != "" }
 
+// isReadable is also false for a view that an import has only for others, which read it with other privileges.
+func (v *declaredView) isReadable() bool { return !v.isLeftOut() && v.denial == "" }
+
 // obstacleOf says why a view could not have the rows that it has in the database, as far as the catalog shows that.
 func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
-	if v.Restriction != "" && !f.IgnoreRowSecurity {
-		return v.Restriction + ", but here the view would have all rows; to take it anyway, pass --ignore-row-security"
-	}
 	for _, read := range v.Needs.Reads {
 		if obstacle := f.obstacleToReading(read); obstacle != "" {
 			return obstacle
@@ -77,21 +82,10 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 		return fmt.Sprintf("one of its functions may call %s in place of the built-in function, because a search path "+
 			"has that schema before pg_catalog; rename it, or put pg_catalog first", hiding.SQL())
 	}
-	statements := []string{v.Query}
 	for _, oid := range v.Needs.Functions {
-		switch called := f.Schema.Function(oid); {
-		case called == nil: // it belongs to an extension
-		case called.Statement == "":
+		if called := f.Schema.Function(oid); called != nil && called.Statement == "" {
 			return fmt.Sprintf("it calls %s, and user-defined aggregates and window functions are not supported; "+
 				"use built-in ones, such as array_agg or string_agg", called.Name)
-		default:
-			statements = append(statements, called.Statement)
-		}
-	}
-	withChildren := slices.Concat(v.Needs.Mentions, sqlfile.ReadWithChildren(strings.Join(statements, ";\n")))
-	for _, name := range withChildren {
-		if t := f.table(name); t != nil && t.Inherited {
-			return fmt.Sprintf("it reads %s with the tables that inherit from it; declare those, and use UNION ALL", name)
 		}
 	}
 	return ""
@@ -265,8 +259,8 @@ func (f *databaseFile) costNotes(text []byte) (all []string, _ error) {
 // viewNotes lists the views that are left out, have a warning, or are not maintained entirely.
 func (f *databaseFile) viewNotes() (all []string) {
 	for _, v := range f.views {
-		if v.isLeftOut() {
-			all = append(all, fmt.Sprintf("left out: view %s: %s", v.Name, v.obstacle))
+		if v.isLeftOut() || v.Selected && !v.isReadable() {
+			all = append(all, fmt.Sprintf("left out: view %s: %s", v.Name, cmp.Or(v.obstacle, v.denial)))
 			continue
 		}
 		if v.warning != "" {

@@ -82,6 +82,8 @@ func (b *Binder) bodyPath() []string {
 // inBody is inRoutine for the body.
 func (b *Binder) inBody(in *invocation, s Scope, bind func(body *ast.SelectStmt)) (ok bool) {
 	b.noteCalled(in.Routine)
+	defer b.RecordUses(b.useRoutine(in))()
+	in.constraints = len(b.checking)
 	return b.inRoutine(in, s, func() {
 		body, m := in.body()
 		if m != nil {

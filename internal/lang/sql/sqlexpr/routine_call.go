@@ -20,13 +20,15 @@ import (
 type invocation struct {
 	*Routine
 	name      string
+	written   []*ast.Node // the name as the call has it
 	calledAt  int
 	positions []int          // the input that each argument of the call is for
 	types     []sqlfunc.Type // the types of those inputs
 	spreads   bool           // the last arguments are the elements of a VARIADIC input
 	element   sqlfunc.Type   // what a polymorphic type stands for
 
-	args []sqlfunc.Value // for each input
+	args        []sqlfunc.Value // for each input
+	constraints int             // how many constraints of domains enclose the call
 }
 
 // CallsRoutine reports whether a call may be of a function that the file declares.
@@ -148,7 +150,7 @@ func (b *Binder) choose(routines []*Routine, call *ast.FuncCall, args []sqlfunc.
 	var candidates []*invocation
 	var overloads [][]sqlfunc.Type
 	for _, r := range routines {
-		in := &invocation{Routine: r, name: name, calledAt: int(call.Location)}
+		in := &invocation{Routine: r, name: name, written: call.Funcname, calledAt: int(call.Location)}
 		if r.Statement == nil || !in.match(call) {
 			continue
 		}

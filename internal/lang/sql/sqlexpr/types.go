@@ -130,6 +130,7 @@ func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 		t = system
 	case declared != nil:
 		t = declared.Type
+		b.useType(n, full)
 	case full.Name == sqltype.Citext.Name(), full.Name == sqltype.Hstore.Name():
 		t = sqltype.Opaque(full.String())
 	case !ok && b.refusesFeature(name, at):

@@ -60,6 +60,7 @@ type Definition struct {
 	Reads []string // see sqlquery.Query
 	Bound *sqlquery.Query
 	Calls []*sqlexpr.Routine // the declared functions that have been inlined
+	Uses  *sqlexpr.Uses
 }
 
 // IgnoreDrift is the option of a view that differs on purpose from the database's view of its name.
@@ -331,9 +332,11 @@ func (r *reader) declare(rel *sqlquery.Relation) (q *sqlquery.Query, ok bool) {
 
 func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	b := r.newBinder()
+	uses := new(sqlexpr.Uses)
+	b.RecordUses(uses)
 	q := sqlquery.Bind(b, r.catalog, rel)
 	if q != nil {
-		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q, Calls: b.Called()}
+		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q, Calls: b.Called(), Uses: uses}
 	}
 	r.noteCalled(b)
 	for _, e := range b.Errors() {

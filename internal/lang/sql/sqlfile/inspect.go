@@ -3,7 +3,6 @@ package sqlfile
 import (
 	"github.com/sqlc-dev/oliphant/ast"
 
-	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
@@ -17,16 +16,6 @@ func UnsupportedIndex(sql string) (form string) {
 		}
 	})
 	return form
-}
-
-// ReadWithChildren returns the relations that some statements name without ONLY.
-func ReadWithChildren(sql string) (all []relname.Name) {
-	walkText(sql, func(n *ast.Node) {
-		if table := n.GetRangeVar(); table.GetInh() {
-			all = append(all, relname.Name{Schema: table.Schemaname, Name: table.Relname})
-		}
-	})
-	return all
 }
 
 // walkText visits the nodes of some statements. It visits none if they do not parse, which validating the file reports.

@@ -137,6 +137,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	s.items[0].table = found
 	s.items[0].key = key
 	s.items[0].schema = schemaOf(found, v)
+	if found != nil {
+		s.items[0].setOrigins(k.UseRelation(v, found.Name), r)
+	}
 	if found != nil && k.Extension != nil && k.View == "" {
 		s.node = k.withTableOID(s.node, s.items[0], found)
 	}
@@ -158,6 +161,7 @@ func (k *block) withTableOID(rows *algebra.Node, it *item, table *Relation) *alg
 // useView returns the rows of a view for one reference to it. A view below another view needs no copy for its first
 // reference, because the outermost view is copied as a whole. Otherwise each view would copy all below it.
 func (b *binder) useView(v *Relation, at int) relation {
+	defer b.RecordUses(nil)() // the view has its own
 	b.countUse(v)
 	b.depth++
 	r := b.view(v, at)
@@ -302,6 +306,8 @@ func (k *block) using(j *ast.JoinExpr, left, right names, at int) (on []*expr, p
 			if equal := k.Operator("=", l[0].Value, r[0].Value, at); !equal.Bad() {
 				on = append(on, equal.X)
 			}
+			l[0].origin.recordRead()
+			r[0].origin.recordRead()
 			pairs = append(pairs, [2]*entry{l[0], r[0]})
 		case !left.unknown && !right.unknown:
 			k.Errorf(pgerror.UndefinedColumn, at, sqlexpr.Suggest(name, namesOf(slices.Concat(left.columns, right.columns))),

@@ -289,6 +289,7 @@ type column struct {
 	at   int
 	// placedBy names the table whose order of columns decides its position. It is empty once a query has listed it.
 	placedBy string
+	origin   origin
 }
 
 func single() *algebra.Node { return &algebra.Node{Op: algebra.Single} }

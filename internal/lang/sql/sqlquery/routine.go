@@ -104,6 +104,7 @@ func (s *scope) nullsOfRelation(name []*ast.Node) (row sqlexpr.Row) {
 	if s.lookUp(v) == nil {
 		return row
 	}
+	defer s.RecordUses(nil)() // no row is read
 	for _, c := range s.rangeVar(v).columns {
 		row.Names = append(row.Names, c.name)
 		row.Values = append(row.Values, sqlfunc.Null(c.Type))

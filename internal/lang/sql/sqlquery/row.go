@@ -46,6 +46,7 @@ func (s *scope) rowItem(ref *ast.ColumnRef) (_ *item, owner *scope) {
 		switch items := owner.names.qualified(qualifier); len(items) {
 		case 0:
 		case 1:
+			items[0].recordWholeRow()
 			return items[0], owner
 		default:
 			return nil, nil

@@ -197,6 +197,7 @@ func (s *scope) countReference(owner *scope) {
 
 // read returns the value of one of the scope's columns.
 func (s *scope) read(e *entry, at int) sqlfunc.Value {
+	e.origin.recordRead()
 	if s.groups != nil && !e.Bad() {
 		return s.groups.read(e, at).WithCollation(e.Collation)
 	}
