@@ -150,9 +150,15 @@ type viewSource struct {
 	reading *pgsource.Reading // the last one
 	last    *plan.Import      // the import of that reading
 	checked validations
+
+	assumesPublished bool
 }
 
 func (s *viewSource) Close() { s.watcher.Close() }
+
+// AssumePublished makes the source ignore the publication and the owners of tables, which a test database lacks. Call it
+// before Read.
+func (s *viewSource) AssumePublished() { s.assumesPublished = true }
 
 func (s *viewSource) Read(ctx context.Context) (*plan.Import, error) {
 	found, err := s.watcher.Read(ctx)
@@ -191,6 +197,7 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 	switch {
 	case pgsource.IsOwnTable(t.Name.Name) || slices.ContainsFunc(s.Sinks, writesIt):
 		return refuse("the pipeline writes to it, so each batch would cause another", "read that view in the database")
+	case s.assumesPublished:
 	case !t.Published && s.Database.Publication != "":
 		return refuse("the publication "+s.Database.Publication+" lacks it",
 			"have an administrator run ALTER PUBLICATION "+sqldb.QuoteColumn(s.Database.Publication)+" ADD TABLE "+t.Member)
