@@ -64,7 +64,10 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err != nil {
 		return err
 	}
-	rewound := p.Rewind(snap)
+	rewound, err := e.Rewind(ctx, snap, p)
+	if err != nil {
+		return err
+	}
 	snap = rewound.Snapshot
 	if err := atleast.Check(ctx, snap.Txid()); err != nil {
 		return err

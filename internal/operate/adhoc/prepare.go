@@ -249,10 +249,8 @@ func (e *Engine) withinLimits(
 // other types.
 var ErrResultChanged = pgerror.New(pgerror.FeatureNotSupported, "cached plan must not change result type")
 
-// compiledFor returns the plan for one run of a statement.
-func (e *Engine) compiledFor(
-	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
-) (*compiled, error) {
+// current returns the generic plan of a statement, and compiles it again if the pipeline has changed.
+func (e *Engine) current(ctx context.Context, snap *pebblestate.Snapshot, p *Prepared) (*compiled, error) {
 	c, err := e.Catalog(snap)
 	if err != nil {
 		return nil, err
@@ -267,6 +265,18 @@ func (e *Engine) compiledFor(
 		}
 		p.compiled.Store(q)
 	}
+	return q, nil
+}
+
+// compiledFor returns the plan for one run of a statement.
+func (e *Engine) compiledFor(
+	ctx context.Context, snap *pebblestate.Snapshot, p *Prepared, args []sqlfunc.Value, now time.Time,
+) (*compiled, error) {
+	q, err := e.current(ctx, snap, p)
+	if err != nil {
+		return nil, err
+	}
+	c := q.catalog
 	// A change of the pipeline may have given the parameters other types than the client has been told.
 	if q.plan != nil && slices.EqualFunc(args, q.params, func(a sqlfunc.Value, t sqlfunc.Type) bool { return a.Type.Is(t) }) {
 		return q, nil

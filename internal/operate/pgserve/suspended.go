@@ -10,9 +10,9 @@ import (
 // avoidSuspended moves a view that nothing has read yet to a txid at which no table of a command is being resynced. That
 // is the last one before the suspension, unless tridentd.read_after needs a later one.
 func (s *session) avoidSuspended(ctx context.Context, c *command, v *view) error {
-	r := c.plan.Rewind(v.snap)
-	if !r.Resyncing {
-		return nil
+	r, err := v.engine.Rewind(ctx, v.snap, c.plan)
+	if err != nil || !r.Resyncing {
+		return err
 	}
 	if after := s.settings.readAfter; after.now || after.txid > r.Snapshot.Txid() {
 		return s.awaitResync(ctx, c, v)
@@ -31,7 +31,7 @@ func (s *session) avoidSuspended(ctx context.Context, c *command, v *view) error
 func (s *session) awaitResync(ctx context.Context, c *command, v *view) error {
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
-	for c.plan.Rewind(v.snap).Resyncing {
+	for {
 		if err := s.server.pipeline.WaitFor(ctx, v.snap.Txid()+1); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -44,9 +44,8 @@ func (s *session) awaitResync(ctx context.Context, c *command, v *view) error {
 		next.freshness = s.freshness(ctx)
 		*v = *next
 		s.txid = v.snap.Txid()
-		if err := s.prepare(ctx, c, v); err != nil {
+		if r, err := v.engine.Rewind(ctx, v.snap, c.plan); err != nil || !r.Resyncing {
 			return err
 		}
 	}
-	return nil
 }

@@ -114,9 +114,16 @@ func (c *committer) retainForReaders(batches []pending) {
 	}
 	var begin, keep []string
 	for _, in := range c.sources.inboxes {
-		newly, still := in.Stale(ranges)
+		newly, still := in.Stale(ranges, c.isImported)
 		begin = append(begin, newly...)
 		keep = append(keep, still...)
 	}
 	c.db().Retain(begin, keep)
+}
+
+// isImported reports whether a table's declaration comes from its database. If the two no longer match, as after a
+// rename, the next import corrects the declaration.
+func (e *env) isImported(table string) bool {
+	r := e.plan.Outline.Relation(table)
+	return r != nil && r.Imported
 }

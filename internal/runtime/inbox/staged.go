@@ -10,6 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // Staged copies the tables that the next version of a pipeline adds or declares differently, while the running version
@@ -37,9 +39,10 @@ const (
 )
 
 // Stage begins to copy the tables that the next version of the pipeline needs. sources are all of that version's
-// sources for this server. It returns nil if no table needs a copy, if this version reads none, if no batch can run at
-// present, or if the server has changed. The next version then loads its tables itself.
-func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, error) {
+// sources for this server, and those that outdated names are copied in any case. It returns nil if no table needs a
+// copy, if this version reads none, if no batch can run at present, or if the server has changed. The next version then
+// loads its tables itself.
+func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received, outdated []string) (*Staged, error) {
 	snap, err := in.cfg.DB().Snapshot()
 	if err != nil {
 		return nil, err
@@ -47,10 +50,13 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	defer snap.Close() //nolint:errcheck // it only reads
 	copied := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool {
 		lost, _, _ := replica.Unloaded(ctx, snap.Get, s) // after an error, all columns count as lost
-		return in.hasRowsFor(s) && len(lost) == 0
+		return in.hasRowsFor(s) && len(lost) == 0 && !slices.Contains(outdated, s.Table.Source)
 	})
-	if len(copied) == 0 || len(in.lanes) == 0 || in.Blocked() || !sources[0].Server.Same(in.cfg.Server) {
+	if len(copied) == 0 || len(in.lanes) == 0 || !sources[0].Server.Same(in.cfg.Server) {
 		return nil, nil
+	}
+	if err := in.awaitCopied(ctx); err != nil || in.Blocked() {
+		return nil, err
 	}
 	f, err := in.startFork(copied)
 	if err != nil {
@@ -59,6 +65,19 @@ func (in *Inbox) Stage(ctx context.Context, sources []*plan.Received) (*Staged, 
 	s := &Staged{in: in, all: sources, copied: copied}
 	s.fork.Store(f)
 	return s, nil
+}
+
+// awaitCopied waits for the batch that takes over the tables which the previous reload has copied. It gives up if that
+// takes so long that the batch may be failing.
+func (in *Inbox) awaitCopied(ctx context.Context) error {
+	const patience = 10 * time.Second
+	began := time.Now() // clock: either way, the tables get the same rows
+	return await(ctx, func() (bool, error) {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		isDue := in.tables.Reached(lifecycle.Copied) && !in.tables.Reached(lifecycle.Loaded)
+		return !isDue || time.Since(began) > patience, nil // clock: either way, the tables get the same rows
+	})
 }
 
 // hasRowsFor reports whether a source of the next version can continue a table of this one.
@@ -207,6 +226,31 @@ func (s *Staged) pass(ctx context.Context, f *fork, e extent, yield func(string,
 		return err
 	}
 	return flush()
+}
+
+// Prepare is called after the last Read, and before the store switches. The pending records of a copied table do not
+// apply to its new rows. An inbox skips them if the table's declaration has changed, so Prepare clears the stored
+// declarations that would still fit. After a crash on either side of the switch, those tables are loaded again.
+func (s *Staged) Prepare(ctx context.Context) error {
+	db := s.in.cfg.DB()
+	notes, err := notesOf(ctx, db)
+	if err != nil {
+		return err
+	}
+	n := notes[s.in.name]
+	cleared := false
+	for _, source := range s.copied {
+		if d := n.Tables[source.Table.Source]; d.suits(source) || d.narrowsTo(source) {
+			d.Layout = ""
+			d.Columns = nil
+			n.Tables[source.Table.Source] = d
+			cleared = true
+		}
+	}
+	if !cleared {
+		return nil
+	}
+	return db.WriteInput(ctx, pebblestate.Input{Log: s.in.name, Note: n.encode()})
 }
 
 // Finish lets the next version continue the tables where the last Read has left them. It is called after the store has

@@ -62,15 +62,15 @@ func (in *Inbox) SuspensionAt(p batch.Partition, offset int64) *receiver.Suspens
 	return l.At(offset)
 }
 
-// Stale names the tables that are suspended without a fault once the next batches have committed the given ranges: those
-// that these batches suspend, and those that are suspended already.
-func (in *Inbox) Stale(ranges []batch.Range) (newly, still []string) {
+// Stale names the tables that are suspended once the next batches have committed the given ranges: those that these
+// batches suspend, and those that are suspended already. A table with a fault counts only if heals is true for it.
+func (in *Inbox) Stale(ranges []batch.Range, heals func(table string) bool) (newly, still []string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	ends := in.endsOf(ranges)
 	for _, l := range in.lanes {
 		switch s := l.At(max(l.Committed, ends[l.Table])); {
-		case s == nil || s.Faulty():
+		case s == nil, s.Faulty() && !heals(l.source.State):
 		case l.Stored == nil:
 			newly = append(newly, l.source.State)
 		default:

@@ -33,8 +33,19 @@ type Copy interface {
 	Sources() []string
 	Read(ctx context.Context, yield fill.TakeRecords) (aligned bool, _ error)
 	Status() receiver.Status
+	Prepare(ctx context.Context) error
 	Finish(ctx context.Context) error
 	Close()
+}
+
+// preparing returns the step that prepares a copy for the switch. It must follow all other steps.
+func preparing(c Copy) step {
+	return func(ctx context.Context, last bool) error {
+		if !last {
+			return nil
+		}
+		return c.Prepare(ctx)
+	}
 }
 
 // errNeedsLoad means that a Copy cannot replace the stored table without a batch.
@@ -92,8 +103,8 @@ func (r *resolution) readersOf(tables ...*plan.Received) (names []string) {
 func (r *resolution) keepsOwner(name string) bool { return r.Keeps(r.Roles.Owner(name)) }
 
 // fillReaders extends the fill to the states that read some copied tables, because no batch will bring them the rows.
-// aligned means that the copy is at the same position as the batches, in which case only new states need the fill. It
-// returns false, and changes nothing, if those states cannot be computed from stored rows.
+// aligned means that the copy is at the same position as the batches, in which case only new states and the readers of
+// outdated tables need the fill. It returns false, and changes nothing, if those cannot be computed from stored rows.
 func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	if !f.Plan.IsSQL() || !f.followsBatches() {
 		return false
@@ -101,7 +112,10 @@ func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	r := *f.r
 	r.Resolution = new(*r.Resolution)
 	r.copied, r.loaded = tables, aligned
-	readers := slices.DeleteFunc(r.readersOf(tables...), func(name string) bool { return aligned && r.keepsOwner(name) })
+	stale := r.readersOf(slices.DeleteFunc(slices.Clone(tables), func(t *plan.Received) bool { return !r.isOutdated(t) })...)
+	readers := slices.DeleteFunc(r.readersOf(tables...), func(name string) bool {
+		return aligned && r.keepsOwner(name) && !slices.Contains(stale, name)
+	})
 	for _, name := range readers {
 		r.alsoFill(name)
 	}
@@ -234,7 +248,7 @@ func (f *filling) addLiveCopies(ctx context.Context, copies []Copy) error {
 		})
 	}
 	for _, t := range f.r.copied {
-		if slices.ContainsFunc(f.r.readersOf(t), f.r.keepsOwner) {
+		if !f.r.isOutdated(t) && slices.ContainsFunc(f.r.readersOf(t), f.r.keepsOwner) {
 			f.addComparison(t)
 		}
 	}
@@ -278,8 +292,8 @@ func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.Tak
 }
 
 // addComparison adds the step that compares the copy of a table with its stored rows, in the columns that both have.
-// They differ if the stored rows were stale. The step then fails with errNeedsLoad, because only a batch can pass the
-// difference on to the states that keep their rows.
+// They differ if the stored rows were stale. The step then fails, because the states that keep their rows must be
+// filled too, or get the difference from a batch.
 func (f *filling) addComparison(t *plan.Received) {
 	table := t.State
 	stored, copied := fill.Input{Store: f.env.Host, State: f.edits.oldName(table)}, f.inputOf(table)
@@ -300,10 +314,13 @@ func (f *filling) addComparison(t *plan.Received) {
 	f.closers = append(f.closers, was, is)
 	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
 		err := cmp.Or(was.Round(ctx), is.Round(ctx))
-		if err == nil && last && was.Sum != is.Sum {
-			return errNeedsLoad
+		switch {
+		case err != nil || !last || was.Sum == is.Sum:
+			return err
+		case t.Table.Follows:
+			return &outdatedError{t.Table.Source}
 		}
-		return err
+		return errNeedsLoad
 	})
 }
 

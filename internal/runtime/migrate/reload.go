@@ -22,8 +22,8 @@ type Batches interface {
 	HoldSinks(names []string) (release func())
 	// Age returns the age of the oldest batch in flight, or 0 if there is none.
 	Age() time.Duration
-	// Copy begins to copy the tables of p that are new or whose columns have changed.
-	Copy(ctx context.Context, p *plan.Plan) ([]Copy, error)
+	// Copy begins to copy the tables of p that are new or whose columns have changed, and the outdated sources.
+	Copy(ctx context.Context, p *plan.Plan, outdated []string) ([]Copy, error)
 }
 
 // Reload changes the store of a run, so that the run's new plan continues it. It makes the automatic changes and the
@@ -46,6 +46,7 @@ type Reload struct {
 
 	// These are what earlier attempts have found out.
 	needsLoad bool
+	outdated  []string // see resolution.outdated
 	uncopied  *uncopiedError
 	skipped   []txstate.Suspension
 }
@@ -92,6 +93,10 @@ func (c *Reload) learn(err error) bool {
 		c.uncopied = uncopied
 		return true
 	}
+	if outdated, ok := errors.AsType[*outdatedError](err); ok && !slices.Contains(c.outdated, outdated.source) {
+		c.outdated = append(c.outdated, outdated.source)
+		return true
+	}
 	if errors.Is(err, errNeedsLoad) && !c.needsLoad {
 		c.Logger.Info("the first batch of the new version loads the new and changed tables, and other batches wait for that")
 		c.needsLoad = true
@@ -134,6 +139,9 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if err := f.addSteps(ctx); err != nil {
 		return err
 	}
+	for _, copied := range c.copies {
+		f.steps = append(f.steps, preparing(copied))
+	}
 	round := func() error {
 		err := f.round(ctx, false)
 		if f.rounds == 1 { // the base snapshot at the switch flushes the memtables, and batches need not wait for most of that
@@ -152,7 +160,7 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 }
 
 // addTables adds the steps that copy tables from a database.
-func (c *Reload) addTables(ctx context.Context, batches Batches) (err error) {
+func (c *Reload) addTables(ctx context.Context, batches Batches) error {
 	f := c.filling
 	switch {
 	case c.uncopied != nil:
@@ -160,7 +168,13 @@ func (c *Reload) addTables(ctx context.Context, batches Batches) (err error) {
 	case c.needsLoad || !f.Plan.IsSQL() || c.Healing != nil:
 		return nil
 	}
-	if c.copies, err = batches.Copy(ctx, f.Plan); err != nil || len(c.copies) == 0 {
+	suspended, err := f.suspendedBeneath(ctx)
+	if err != nil {
+		return err
+	}
+	f.r.outdated = slices.Concat(c.outdated, suspended)
+	f.steps = append(f.steps, f.checkSuspensions)
+	if c.copies, err = batches.Copy(ctx, f.Plan, f.r.outdated); err != nil || len(c.copies) == 0 {
 		return err
 	}
 	return f.addLiveCopies(ctx, c.copies)
@@ -232,6 +246,7 @@ func layoutOf(db *pebblestate.DB) uint64 {
 // ErrFillAgain if the two do not fill the same states.
 func (c *Reload) update(now *filling) error {
 	f := c.filling
+	now.r.outdated = f.r.outdated
 	if f.r.copied != nil && !now.fillReaders(f.r.copied, f.r.loaded) {
 		return ErrFillAgain
 	}

@@ -46,6 +46,8 @@ type resolution struct {
 	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
 	copied []*plan.Received
 	loaded bool
+	// outdated names the copied sources whose stored rows may differ from the copy. All their readers are filled.
+	outdated []string
 }
 
 // announce returns the result of a migration that has written nothing yet.

@@ -19,14 +19,14 @@ import (
 type Rewound struct {
 	// Snapshot is valid for as long as the one that was rewound.
 	Snapshot *pebblestate.Snapshot
-	// Resyncing says that a table is suspended until a resync ends.
+	// Resyncing says that a table is suspended until a resync or an import ends.
 	Resyncing bool
 	// Notices are for the reader. There are none if the snapshot is the same.
 	Notices []string
 }
 
 // Rewind returns the latest snapshot in which none of the tables that the given states depend on is suspended. If that
-// snapshot is no longer retained, or a table has a fault, it returns snap, and reading the states then fails.
+// snapshot is not retained, as for a fault that the user must fix, it returns snap, and reading the states then fails.
 func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
 	r := Rewound{Snapshot: snap}
 	for {
@@ -35,10 +35,14 @@ func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
 			return r
 		}
 		earlier := r.Snapshot.Retained(table, states...)
-		if s.Faulty() || earlier == nil {
+		if earlier == nil {
 			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty()}
 		}
-		notice := fmt.Sprintf("the rows are those of txid %d, because table %s is being copied again: %s", earlier.Txid(), table, s.Cause)
+		reason := "is being copied again"
+		if s.Faulty() {
+			reason = "has changed in the database"
+		}
+		notice := fmt.Sprintf("the rows are those of txid %d, because table %s %s: %s", earlier.Txid(), table, reason, s.Cause)
 		r = Rewound{Snapshot: earlier, Resyncing: true, Notices: []string{notice}}
 	}
 }

@@ -132,7 +132,7 @@ func (b runningBatches) Age() time.Duration {
 	return 0
 }
 
-func (b runningBatches) Copy(ctx context.Context, p *plan.Plan) (copies []migrate.Copy, _ error) {
+func (b runningBatches) Copy(ctx context.Context, p *plan.Plan, outdated []string) (copies []migrate.Copy, _ error) {
 	b.work.copying.Store(&b.cancel) // before the check below, so that no drop is missed
 	defer func() {
 		if len(copies) == 0 {
@@ -147,7 +147,7 @@ func (b runningBatches) Copy(ctx context.Context, p *plan.Plan) (copies []migrat
 			if in.Name() != sources[0].Server.Name() {
 				continue
 			}
-			staged, err := in.Stage(ctx, sources)
+			staged, err := in.Stage(ctx, sources, outdated)
 			if err != nil {
 				return copies, err
 			}
