@@ -13,7 +13,7 @@ import (
 type Following struct {
 	// Retype implements Plan.WithTypes. It is nil unless a table follows its database's schema, or has a generated
 	// column.
-	Retype func(*Import, []receiver.Adoption) (*Plan, error)
+	Retype func(*Import, []receiver.Adoption, SinkKeys) (*Plan, error)
 	// Views is nil unless the pipeline follows the views of a database. Retype is then set too.
 	Views *FollowedViews
 	// Written is the plan with the types that the file declares, if this plan is a result of Plan.WithTypes. Otherwise
@@ -25,6 +25,9 @@ type Following struct {
 	Unstored map[string][]UnstoredColumn
 	// Unused names the tables that it leaves out altogether.
 	Unused []string
+	// OmittedSinks has the sinks into SQL databases that the import leaves out. They are opened only to find out which
+	// other sinks share a table or a foreign key with them.
+	OmittedSinks []Sink
 }
 
 // UnstoredColumn is a declared column that its table's state lacks.
@@ -41,13 +44,22 @@ const RemedyStoreAll = "give the table the option store = 'all', or add a view t
 func (p *Plan) AsWritten() *Plan { return cmp.Or(p.Following.Written, p) }
 
 // WithTypes compiles the pipeline with some adopted types, in place of those that p has. Of several for one column, the
-// last counts. The result has the settings of p, and the zero Choices.
+// last counts. The result has the settings and the sinks' keys of p, and the zero Choices.
 func (p *Plan) WithTypes(adopted []receiver.Adoption) (*Plan, error) {
 	return p.WithImport(p.Import(), adopted)
 }
 
 // WithImport is like WithTypes, and also replaces the plan's import with i. A plan that follows no views ignores i.
 func (p *Plan) WithImport(i *Import, adopted []receiver.Adoption) (*Plan, error) {
+	return p.retyped(i, adopted, p.Definition.SinkKeys)
+}
+
+// WithStored is like WithImport, but takes the import and the sinks' keys from a stored definition.
+func (p *Plan) WithStored(was *Definition, adopted []receiver.Adoption) (*Plan, error) {
+	return p.retyped(was.Import, adopted, was.KeptKeys)
+}
+
+func (p *Plan) retyped(i *Import, adopted []receiver.Adoption, keys SinkKeys) (*Plan, error) {
 	var own []receiver.Adoption
 	for _, a := range adopted {
 		follows := func(s *Source) bool { return s.ID == a.Source && s.Received != nil && s.Received.Table.Follows }
@@ -56,7 +68,7 @@ func (p *Plan) WithImport(i *Import, adopted []receiver.Adoption) (*Plan, error)
 			own = append(own, a)
 		}
 	}
-	q, err := p.AsWritten().Following.Retype(i, own)
+	q, err := p.AsWritten().Following.Retype(i, own, keys)
 	if err != nil {
 		return nil, err
 	}

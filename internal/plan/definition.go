@@ -57,6 +57,11 @@ type Definition struct {
 	Adopted []receiver.Adoption `json:"adopted,omitempty"`
 	// Import has the views that are taken from a database, or is nil. Like Adopted, it is an input of the compilation.
 	Import *Import `json:"import,omitempty"`
+	// SinkKeys has the keys that the sinks use. It is not stored.
+	SinkKeys SinkKeys `json:"-"`
+	// KeptKeys has those of SinkKeys that can no longer be derived from the queries. It is an input of the compilation
+	// too.
+	KeptKeys SinkKeys `json:"kept_keys,omitempty"`
 
 	// These three fields are the sqlfunc.Locale of a pipeline in SQL, for ad hoc queries. A query whose results depend
 	// on them has them in its plan, so a change to these fields is not a change of the pipeline.

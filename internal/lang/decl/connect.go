@@ -51,7 +51,7 @@ func (d *Declaration) Connect(r *diag.Reporter) {
 	for _, s := range d.Statics {
 		s.Input = c.connectStatic(s)
 	}
-	for _, s := range d.Sinks {
+	for _, s := range slices.Concat(d.Sinks, d.OmittedSinks) {
 		connectSink(c, connector.Sinks, s)
 	}
 	if d.Dead != nil {

@@ -48,6 +48,9 @@ type Declaration struct {
 
 	// Settings is the whole tree that the declaration was read from.
 	Settings *setting.Node
+
+	// OmittedSinks has the result of OmitSinks.
+	OmittedSinks []*Sink
 }
 
 // reader fills a declaration. It reports all that it finds wrong, and leaves out what cannot be used.

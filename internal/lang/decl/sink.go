@@ -125,6 +125,25 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 	return s
 }
 
+// OmitSinks removes the named sinks from a file's settings. It returns those that write to a SQL database, with only
+// what is needed to connect to it.
+func OmitSinks(root *setting.Node, names []string) (tables []*Sink) {
+	sinks := root.Get("sinks")
+	for _, name := range names {
+		n := sinks.Get(name)
+		if n == nil { // it has a mistake, which has been reported
+			continue
+		}
+		delete(sinks.Values, name)
+		sinks.Keys = slices.DeleteFunc(sinks.Keys, func(key string) bool { return key == name })
+		if kind, settings := n.Operator(); kind == "postgres" || kind == "sqlite" {
+			from := n.Get("from").List
+			tables = append(tables, &Sink{Name: name, At: n.KeyAt, From: from, Connector: kind, Settings: settings})
+		}
+	}
+	return tables
+}
+
 // Text returns the sink's part of the plan text. It omits the settings that do not affect the output.
 func (s *Sink) Text() string {
 	return s.Destination() + ", from " + strings.Join(slices.Sorted(slices.Values(setting.TextsOf(s.From))), ", ")

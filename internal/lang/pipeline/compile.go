@@ -24,6 +24,9 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 	if pl.Following.Views != nil || pl.IsSQL() && slices.ContainsFunc(pl.Sources, mayAdopt) {
 		pl.Following.Retype = p.retype
 	}
+	for _, s := range p.Decl.OmittedSinks {
+		pl.Following.OmittedSinks = append(pl.Following.OmittedSinks, p.planSink(s.Name, s.Describe, s))
+	}
 	if c, ok := p.Computation.(Scripted); ok && pl.Cluster == nil {
 		pl.Versions = p.versions(c)
 	}
@@ -47,8 +50,8 @@ func (p *Pipeline) versions(c Scripted) plan.Versions {
 
 // retype implements plan.Following.Retype. It parses the pipeline's original text again with the given import and
 // column types, and compiles the result.
-func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption) (*plan.Plan, error) {
-	retyped, err := p.reparse(Choices{Adopted: adopted, Import: imported})
+func (p *Pipeline) retype(imported *plan.Import, adopted []receiver.Adoption, keys plan.SinkKeys) (*plan.Plan, error) {
+	retyped, err := p.reparse(Choices{Adopted: adopted, Import: imported, SinkKeys: keys})
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +122,7 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}
+	kept.SinkKeys = p.Binder.Kept.SinkKeys
 	p.compiling.Lock()
 	for _, op := range p.Binder.Written.Operators {
 		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {

@@ -28,12 +28,15 @@ type File struct {
 	dir              string
 }
 
-// Declare returns the declaration in the file's settings.
-func (f *File) Declare(settings *setting.Node) (*decl.Declaration, error) {
+// Declare returns the declaration in the file's settings. omitted names the sinks that the pipeline runs without.
+func (f *File) Declare(settings *setting.Node, omitted ...string) (*decl.Declaration, error) {
 	if err := decl.RedirectOutput(settings, f.Env, f.dir); err != nil {
 		return nil, err
 	}
-	return decl.Read(f.ExprReader, settings, f.dir), nil
+	tables := decl.OmitSinks(settings, omitted)
+	d := decl.Read(f.ExprReader, settings, f.dir)
+	d.OmittedSinks = tables
+	return d, nil
 }
 
 // Computation is what a file computes between its sources and its sinks: the streams of YAML, or the queries of SQL.
@@ -88,4 +91,6 @@ type Choices struct {
 	Adopted []receiver.Adoption
 	// Import has the views of the database that the file follows. It may be nil.
 	Import *plan.Import
+	// SinkKeys has the keys that the sinks had before those types and views were taken.
+	SinkKeys plan.SinkKeys
 }

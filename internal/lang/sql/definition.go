@@ -23,6 +23,7 @@ func (s *script) Define(d *plan.Definition) {
 	d.JoinIndexes = s.shared
 	d.Layers = s.storedLayers()
 	s.defineStreams(d)
+	s.defineKeys(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
 		def := plan.StateDefinition{
@@ -76,10 +77,14 @@ func (s *script) defineStreams(d *plan.Definition) {
 	d.Flows = append(flows, d.Flows...)
 }
 
+// destinationOptions name the destination of a sink. Another server or directory is noticed without an option, because
+// it lacks the sink's progress.
+var destinationOptions = []string{"table", "topic", "topic_by", "hash"}
+
 func (s *script) defineSink(d *plan.Definition, q *query) plan.QuerySink {
 	def := plan.QuerySink{Name: q.Name, Query: q.chosen.Query, Sources: d.SourcesOf(q.paths)}
 	def.Destination = q.target.Connector
-	for _, name := range []string{"table", "topic", "topic_by", "hash"} { // another server or directory lacks the sink's progress
+	for _, name := range destinationOptions {
 		if n := q.target.Settings.Get(name); n != nil {
 			def.Destination += " " + n.Text
 		}

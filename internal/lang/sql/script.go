@@ -63,6 +63,8 @@ type script struct {
 
 	declaredHints algebra.Hints // for the queries that have no stored plan
 
+	formerKeys plan.SinkKeys // see pipeline.Choices.SinkKeys
+
 	layers layers
 	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
 	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
@@ -107,7 +109,7 @@ func (i Importer) read(f *pipeline.File) (*decl.Declaration, pipeline.Computatio
 		settings = s.settings(f.Env)
 	}
 	s.complete = s.completeTables(settings)
-	d, err := f.Declare(settings)
+	d, err := f.Declare(settings, s.omittedSinks()...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -148,6 +150,9 @@ type query struct {
 	sinkKey *algebra.SinkKey
 	madeKey []string
 
+	keptKey []string // see script.keyToKeep
+	usedKey []string // the key by which it upserts; it may be nil if the file names the key
+
 	// These are set when it is added to the relational plan.
 	result  *lower.Result
 	view    *rel.View // nil for a sink
@@ -163,6 +168,7 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	source.Import = kept.Import
 	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
 	s.input = source
+	s.formerKeys = kept.SinkKeys
 	s.localeUses = newLocaleUses(source, s.content.Locale)
 	s.content.Declarations.Zoned = s.localeUses.zone
 	for _, e := range s.content.Errors {

@@ -88,6 +88,7 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 			s.sink(root, g, q)
 		}
 	}
+	s.addOmittedSinks(root, g)
 	s.checkPurpose()
 	g.Child("states").Item.Child("latest").Child("key").Required = false // a table can have duplicates instead
 	g.Child("sources").Required = false                                  // checkPurpose has reported it

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
@@ -66,6 +67,23 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 			"add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
 	}
+}
+
+// addOmittedSinks adds the settings of the sinks that an import leaves out, so that they are checked. Their keys cannot
+// be checked without their columns.
+func (s *script) addOmittedSinks(root *option, g *setting.Field) {
+	for _, omitted := range s.content.OmittedSinks {
+		q := *omitted
+		q.Options = slices.DeleteFunc(slices.Clone(q.Options), func(o sqlfile.Option) bool { return o.Name() == "key" })
+		s.sink(root, g, &query{Query: &q, sink: true})
+	}
+}
+
+func (s *script) omittedSinks() (names []string) {
+	for _, q := range s.content.OmittedSinks {
+		names = append(names, q.Name)
+	}
+	return names
 }
 
 // sqlSink is a sink while its settings are being completed.
@@ -139,17 +157,26 @@ func (w sqlSink) upsert() {
 		w.Add(w.pos(at), mistake.Hint, "%s", mistake.Msg)
 	} else if key != nil {
 		w.setKey(key)
+		q.usedKey = key
 	}
 	if w.target.find("key") == nil { // after a mistake, so that it is not reported again
 		w.setKey(names[:1])
 	}
 }
 
-// provenKey is upsertKey for whichever plan of the sink shows the key.
+// provenKey returns the key that planWithKey has chosen. If there is none, it is keyInPlan.
 func (q *query) provenKey(connector string, written []string) ([]string, *sqlfunc.Mistake) {
 	if q.madeKey != nil {
 		return q.madeKey, nil
 	}
+	if q.keptKey != nil { // planWithKey has proven it
+		return q.keptKey, nil
+	}
+	return q.keyInPlan(connector, written)
+}
+
+// keyInPlan is upsertKey for whichever plan of the sink shows the key.
+func (q *query) keyInPlan(connector string, written []string) ([]string, *sqlfunc.Mistake) {
 	key, mistake := q.upsertKey(q.root, q.Bound.Columns, written)
 	if mistake != nil {
 		if root := q.planForKeys(); root != nil {

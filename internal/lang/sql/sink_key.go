@@ -17,7 +17,8 @@ import (
 // planWithKey is script.plan, and gives a sink the key that it lacks. An unchanged sink keeps the key of its stored
 // plan.
 func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
-	if !q.upsertsIntoDatabase() {
+	q.keptKey = s.keyToKeep(q)
+	if !q.canCheckKey() {
 		return s.plan(q, chosen)
 	}
 	matchWithKey := s.storedKeyMatcher(q)
@@ -102,7 +103,7 @@ func (s *script) planWithDerivedKey(q *query, chosen []plan.QueryPlan) error {
 }
 
 func (s *script) planWithGivenKey(q *query, key *algebra.SinkKey, chosen []plan.QueryPlan) error {
-	*q = query{Query: q.Query, sink: true, sinkKey: key, madeKey: []string{sqlquery.AddedKey}}
+	*q = query{Query: q.Query, sink: true, sinkKey: key, keptKey: q.keptKey, madeKey: []string{sqlquery.AddedKey}}
 	if q.checksKey() {
 		_, q.madeKey, _ = q.keyOptions()
 	}
@@ -120,6 +121,9 @@ func (s *script) planWithGivenKey(q *query, key *algebra.SinkKey, chosen []plan.
 }
 
 func (q *query) checksKey() bool { return q.sinkKey != nil && q.sinkKey.Kind == algebra.CheckedKey }
+
+// canCheckKey reports whether a sink may have a key that its plan does not prove.
+func (q *query) canCheckKey() bool { return q.upsertsIntoDatabase() || q.keptKey != nil }
 
 func (q *query) upsertsIntoDatabase() bool {
 	if !q.sink {
@@ -139,7 +143,7 @@ func (q *query) missingKey() *algebra.SinkKey {
 		key.Optional = !q.lacksKey(connector, nil)
 		return key
 	}
-	if !q.lacksKey(connector, written) {
+	if !q.lacksKey(connector, written) && !q.keepsNullableKey() {
 		return nil
 	}
 	if written == nil {
@@ -160,13 +164,16 @@ func (q *query) lacksKey(connector string, written []string) bool {
 	if q.root.AppendOnly() {
 		return false
 	}
-	_, mistake := q.provenKey(connector, written)
+	_, mistake := q.keyInPlan(connector, written)
 	return mistake != nil
 }
 
 // keyOptions reads the options that the plan of a sink depends on. They are checked later, with all settings.
 func (q *query) keyOptions() (connector string, key []string, upserts bool) {
 	key = q.Key
+	if q.keptKey != nil {
+		key = q.keptKey
+	}
 	upserts = true
 	for _, o := range q.Options {
 		switch {

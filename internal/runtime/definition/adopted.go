@@ -31,12 +31,12 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 		return nil, err
 	}
 	if p.Following.Views != nil {
-		return withImport(p, was.Import, adopted)
+		return withImport(p, &was, adopted)
 	}
-	if len(adopted) == 0 {
+	if len(adopted)+len(was.KeptKeys) == 0 {
 		return p, nil
 	}
-	if p, err = p.WithTypes(adopted); err != nil {
+	if p, err = p.WithStored(&was, adopted); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the file does not fit the types that the store has adopted from the database: %w", err),
 			"declare the columns as the database has them, and correct the query")
@@ -45,13 +45,13 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 }
 
 // withImport is TypesOn for a pipeline that follows views.
-func withImport(p *plan.Plan, stored *plan.Import, adopted []receiver.Adoption) (*plan.Plan, error) {
-	if stored == nil { // p has no views, so a migration would drop those of the store
+func withImport(p *plan.Plan, was *plan.Definition, adopted []receiver.Adoption) (*plan.Plan, error) {
+	if was.Import == nil { // p has no views, so a migration would drop those of the store
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			errors.New("the store has not followed the database's views so far"),
 			"stop all processes of the pipeline, and run this file")
 	}
-	p, err := p.WithImport(stored, adopted)
+	p, err := p.WithStored(was, adopted)
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the file does not fit the views that the store has imported from the database: %w", err),

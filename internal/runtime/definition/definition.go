@@ -85,6 +85,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Script = was.Script
 	d.Adopted = was.Adopted
 	d.Import = was.Import
+	d.KeptKeys = was.KeptKeys
 	for i, source := range d.Sources {
 		old, _ := stored{definition: was}.Source(source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }

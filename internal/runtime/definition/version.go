@@ -3,6 +3,7 @@ package definition
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
@@ -81,10 +82,11 @@ func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
 		return p
 	}
 	adopted, err := adoptionsOf(ctx, db, &db.was, p)
-	if err != nil || slices.Equal(p.Definition.Adopted, adopted) && p.Import().Equal(db.was.Import) {
+	sameKeys := reflect.DeepEqual(p.Definition.KeptKeys, db.was.KeptKeys)
+	if err != nil || sameKeys && slices.Equal(p.Definition.Adopted, adopted) && p.Import().Equal(db.was.Import) {
 		return p
 	}
-	typed, err := p.WithImport(db.was.Import, adopted)
+	typed, err := p.WithStored(&db.was, adopted)
 	if err != nil {
 		return p
 	}

@@ -39,6 +39,8 @@ type File struct {
 	Adopted []Adopted
 	// Merged is nil unless the file follows the views of a database.
 	Merged *Merged
+	// OmittedSinks has the names and the options of the sinks that Merged leaves out.
+	OmittedSinks []*Query
 	// Definitions has an entry for each view and sink, by name.
 	Definitions map[string]Definition
 	// ViewOptions has an entry for each plain or materialized view, by name.
@@ -115,6 +117,7 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.ViewOptions = map[string][]Option{}
 	r.Merged = merged
+	r.readOmittedSinks()
 	r.readLocale()
 	if locale != nil {
 		r.Locale = *locale

@@ -36,6 +36,8 @@ type Merged struct {
 	declaring  map[subject][]*mergedStatement
 	text       strings.Builder
 	written    []*mergedStatement // in the order of text
+
+	omittedSinks int // the number of statements that writeOmittedSinks has added
 }
 
 // mergedStatement is a statement of the file or of the import.
@@ -80,6 +82,7 @@ func (src Source) parse() (_ *parse.File, merged *Merged, _ []*parse.Error) {
 		return own, nil, errs
 	}
 	merged = merge(own, src.Import)
+	merged.writeOmittedSinks()
 	whole, errs := parse.Script(src.Name, []byte(merged.text.String()))
 	whole.Origin = merged.position
 	return whole, merged, append(errs, merged.check()...)
@@ -155,10 +158,14 @@ func (m *Merged) write(all ...*mergedStatement) {
 		return
 	}
 	for _, s := range all {
-		s.offset = m.text.Len()
-		m.text.WriteString(s.text + "\n;\n")
-		m.written = append(m.written, s)
+		m.appendText(s)
 	}
+}
+
+func (m *Merged) appendText(s *mergedStatement) {
+	s.offset = m.text.Len()
+	m.text.WriteString(s.text + "\n;\n")
+	m.written = append(m.written, s)
 }
 
 // obstacleOf says why a statement is left out, or returns "".

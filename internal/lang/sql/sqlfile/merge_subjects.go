@@ -95,7 +95,7 @@ func readsOf(statement *ast.Node) (names []string) {
 
 // optionOf returns an option of a table or a sink as it is written, or "".
 func optionOf(n *ast.Node, name string) string {
-	for _, o := range slices.Concat(n.GetCreateStmt().GetOptions(), n.GetCreateTableAsStmt().GetInto().GetOptions()) {
+	for _, o := range optionsOf(n) {
 		if def := o.GetDefElem(); def.GetDefname() == name && def.Defnamespace == "" {
 			unquoted := strings.Join(parse.Names(def.Arg.GetTypeName().GetNames()), ".")
 			return cmp.Or(def.Arg.GetString_().GetSval(), unquoted)
@@ -118,6 +118,7 @@ func readsOtherConnector(s *mergedStatement, namesakes []*mergedStatement) bool 
 func (m *Merged) IsSink(name string) bool {
 	all := m.declaring[subject{aRelation, name}]
 	return slices.ContainsFunc(all, func(s *mergedStatement) bool {
-		return optionOf(s.node, "connector") != "" && !isSourceTable(s, all)
+		isTable := s.node.GetCreateStmt() != nil || s.node.GetCreateTableAsStmt().GetObjtype() == ast.ObjectType_OBJECT_TABLE
+		return isTable && len(optionsOf(s.node)) > 0 && !isSourceTable(s, all)
 	})
 }
