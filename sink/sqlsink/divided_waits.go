@@ -24,14 +24,6 @@ const lockNotAvailable = "55P03"
 var remedyPool = phrase.Of("if a pooler such as PgBouncer is in between, give its pool at least cluster.slots + 1 connections "+
 	"for each sink with %s, or remove that setting; otherwise check the load of the server", bySlots)
 
-// limitLockWaits applies slotLockWait to the rest of a divided sink's transaction.
-func (s *Sink) limitLockWaits(ctx context.Context, tx *transaction) error {
-	if !s.cfg.Divided {
-		return nil
-	}
-	return tx.exec(ctx, fmt.Sprintf("SET LOCAL lock_timeout = %d", slotLockWait.Milliseconds()))
-}
-
 // limitBegin bounds the wait of a divided sink for BEGIN, which a pooler holds back until a connection is free.
 func (s *Sink) limitBegin(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !s.cfg.Divided {

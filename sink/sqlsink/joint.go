@@ -52,6 +52,8 @@ func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 		return sinkport.SameRows
 	case o.shape.identity == s.shape.identity, s.refersTo(o), o.refersTo(s.Sink):
 		return sinkport.Tied
+	case o.shape.identity == "" && o.cfg.Table == s.cfg.Table: // the table has been created since o looked for it
+		return sinkport.Tied
 	}
 	return sinkport.Unrelated
 }

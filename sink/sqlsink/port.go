@@ -8,10 +8,12 @@ type port = sinkport.Port
 type abilities struct{ *Sink }
 
 var (
-	_ sinkport.Formed    = abilities{}
-	_ sinkport.Rekeyer   = abilities{}
-	_ sinkport.Rehearser = abilities{}
-	_ sinkport.Readable  = abilities{}
-	_ sinkport.Typed     = abilities{}
-	_ sinkport.Joiner    = abilities{}
+	_ sinkport.Formed      = abilities{}
+	_ sinkport.Rekeyer     = abilities{}
+	_ sinkport.Rehearser   = abilities{}
+	_ sinkport.Readable    = abilities{}
+	_ sinkport.Typed       = abilities{}
+	_ sinkport.Locator     = abilities{}
+	_ sinkport.LockLimiter = abilities{}
+	_ sinkport.Joiner      = abilities{}
 )

@@ -93,6 +93,11 @@ func (s *Sink) setUpIn(ctx context.Context, tx *transaction) (*setup, error) {
 	if err := s.dialect.Lock(ctx, tx, s.cfg.progressName()+" setup", s.cfg.Timeout*2/3); err != nil {
 		return nil, err
 	}
+	if s.lockWait > 0 {
+		if err := s.limitLockWaits(ctx, tx); err != nil {
+			return nil, err
+		}
+	}
 	fit, err := s.fitTable(ctx, tx)
 	if err != nil {
 		return nil, err

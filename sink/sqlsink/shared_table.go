@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Sinks that delete rows in one table must write in one transaction. Their settings do not show which sinks those are,
@@ -27,6 +28,10 @@ func (s *Sink) identifyDatabase(ctx context.Context) error {
 	if s.met || s.cfg.Dialect != nil || !slices.ContainsFunc(slices.Concat(s.earlier, s.later), elsewhere) {
 		return nil
 	}
+	return s.readReached(ctx)
+}
+
+func (s *Sink) readReached(ctx context.Context) error {
 	if s.cfg.URL != "" {
 		return s.db.QueryRowContext(ctx, reachedQuery).Scan(&s.reached.database, &s.reached.session)
 	}
@@ -35,6 +40,39 @@ func (s *Sink) identifyDatabase(ctx context.Context) error {
 		s.reached.database, err = filepath.EvalSymlinks(path)
 	}
 	return err
+}
+
+// Locate implements sinkport.Locator.
+func (s abilities) Locate(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failure("identifying the table", s.locate(ctx))
+}
+
+// locate identifies the sink's database, its table and the tables that this refers to. It does not lock the table.
+func (s *Sink) locate(ctx context.Context) (err error) {
+	if s.cfg.noFile() {
+		return nil
+	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
+	found := shape{identity: strings.ToLower(s.cfg.bareTable())}
+	switch d := s.dialect.(type) {
+	case cataloged:
+		err = d.constraints(ctx, s.db, &s.cfg, &found)
+	case sqlite:
+		found.parents, err = d.parents(ctx, s.db, &s.cfg)
+	}
+	if err != nil {
+		return err
+	}
+	s.shape.identity = found.identity
+	s.shape.parents = found.parents
+	s.identity.Store(&found.identity)
+	if s.cfg.Dialect != nil {
+		return nil
+	}
+	return s.readReached(ctx)
 }
 
 // hasDatabaseOf reports whether two claimed sinks write to one database. For other dialects, it assumes so.

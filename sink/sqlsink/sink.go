@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
@@ -34,6 +35,7 @@ type Sink struct {
 	correction phrase.Phrase // the remedy to report if form is outdated
 	former     sinkport.Form // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
+	lockWait   time.Duration // see sinkport.LockLimiter; zero without a limit
 
 	// These change only during the first claims of the pipeline's sinks: see shared_table.go.
 	connection string // equal for the sinks that can use each other's connection
@@ -107,6 +109,9 @@ func (s *Sink) failure(op string, err error) error {
 	if err == nil {
 		return nil
 	}
+	if s.exceedsLockWait(err) {
+		return s.lockedError(op, err)
+	}
 	if e := s.explainWait(op, err); e != nil {
 		return e
 	}
@@ -155,11 +160,10 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	defer s.mu.Unlock()
 	s.drop()
 	p, err := s.claim(ctx, epoch)
-	if err != nil && batch.KindOf(err) == batch.Permanent && s.shape.identity == "" && !s.cfg.noFile() {
+	mayBeHeld := err != nil && (batch.KindOf(err) == batch.Permanent || errors.Is(err, sinkport.ErrLocked))
+	if mayBeHeld && s.shape.identity == "" {
 		// The run may put this sink on hold, and must then know which other sinks are tied to its table.
-		partial, _ := s.loadShape(ctx, s.db) // the claim's error is the one to report
-		s.shape.identity = partial.identity
-		s.shape.parents = partial.parents
+		_ = s.locate(ctx) // the claim's error is the one to report
 	}
 	return p, s.withGrants(ctx, err)
 }
@@ -167,6 +171,9 @@ func (s *Sink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, error) {
 	ctx, cancel := s.limit(ctx)
 	defer cancel()
+	if err := s.checkUnlocked(ctx, epoch); err != nil {
+		return sink.Progress{}, err
+	}
 	reserves, err := s.needsReservation(ctx, s.db) // before the setup can alter the table of another pipeline
 	if err != nil {
 		return sink.Progress{}, s.failure("claim", err)

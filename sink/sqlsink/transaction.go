@@ -15,6 +15,8 @@ type transaction struct {
 	*sql.Tx
 	limit time.Duration
 	stop  context.CancelFunc
+	// lockWait is the limit that limitLockWaits has set, or zero.
+	lockWait time.Duration
 	// unchecked is set if a deferred constraint can still fail the commit.
 	unchecked bool
 	// reinserts is set while rows are deleted only to be written again.

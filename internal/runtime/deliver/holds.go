@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
@@ -29,6 +30,20 @@ func NeedsRepair(err error) bool {
 	return false
 }
 
+// isUnwritable reports whether an error says that a destination needs repair or is locked.
+func isUnwritable(err error) bool { return NeedsRepair(err) || errors.Is(err, sinkport.ErrLocked) }
+
+// lockWait is how long a batch waits for a lock in the destination of a sink that can be held. It exceeds PostgreSQL's
+// default deadlock_timeout, after which the server cancels an autovacuum that is in the way.
+const lockWait = 1500 * time.Millisecond
+
+// limitLockWaits applies lockWait to a sink, if the run can hold it.
+func (c *Targets) limitLockWaits(t *target) {
+	if limiter, ok := sinkport.As[sinkport.LockLimiter](t.Sink); ok && c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) {
+		limiter.LimitLockWaits(lockWait)
+	}
+}
+
 // FollowsSchema reports whether a pipeline has follow_schema, under which a fault of a destination holds its sink.
 func FollowsSchema(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.Received != nil && s.Received.Table.Follows })
@@ -49,7 +64,7 @@ func (c *Targets) Untouched(ctx context.Context, txid batch.Txid, res *compute.R
 	for i, t := range c.sinks {
 		if !t.claimed {
 			// The fault that has failed the delivery, such as a missing table, may fail the claim too.
-			if err := t.claim(ctx, c.epoch); err != nil && (t.inDoubt || !NeedsRepair(err)) {
+			if err := t.claim(ctx, c.epoch); err != nil && (t.inDoubt || !isUnwritable(err)) {
 				return false, err
 			}
 		}

@@ -125,13 +125,18 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 		t.recall(head.Given[i], c.epoch)
 		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.
 		canWait := c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) && head.Txid > 0 && t.progress.Epoch > 0
+		if canWait { // any other sink needs this claim, however long it takes
+			c.limitLockWaits(t)
+		}
 		if err := t.claim(ctx, c.epoch); err != nil {
-			if !canWait || !NeedsRepair(err) {
+			if !canWait || !isUnwritable(err) {
 				return err
 			}
-			c.cfg.Logger.Warn("starting without a sink whose destination needs repair", "sink", t.name, "error", err)
+			c.cfg.Logger.Warn("starting without a sink whose destination needs repair or is locked",
+				"sink", t.name, "error", err)
 			t.found(t.progress)
 		}
+		c.limitLockWaits(t)
 		if canWait && t.progress.Txid == 0 {
 			continue
 		}

@@ -53,7 +53,8 @@ type Config struct {
 	// Store returns the local store. It is called for each use, because a store can be reopened.
 	Store  func() Store
 	Logger hclog.Logger
-	// HoldsBroken says that the run holds a sink whose destination needs repair, and so can start without it.
+	// HoldsBroken says that the run holds a sink whose destination needs repair or is locked, and so
+	// can start without it.
 	HoldsBroken bool
 }
 
@@ -64,6 +65,7 @@ type Targets struct {
 	epoch   batch.Epoch
 	sinks   []*target // indexed like Plan.Sinks
 	outside []*table  // indexed like Plan.ExternalStates, unless Options.Without leaves one out
+	omitted []*target // see locateOmitted; they are closed
 	rekeys  bool
 	first   []string // see PutFirst
 	failed  string   // see Failed
@@ -124,6 +126,9 @@ func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Sn
 		return err
 	}
 	if err := c.claimSinks(ctx, head, snap); err != nil {
+		return err
+	}
+	if err := c.locateOmitted(ctx); err != nil {
 		return err
 	}
 	return c.claimTables(ctx, head, snap, foreign)

@@ -152,11 +152,12 @@ func (c *Targets) HasUnclaimed() bool {
 }
 
 // Ties lists, for each claimed sink, the others that write to its table or to one that a foreign key connects with it.
+// The others include the sinks that an import has left out.
 func (c *Targets) Ties() map[string][]string {
 	ties := map[string][]string{}
 	for _, t := range c.sinks {
 		joiner, ok := sinkport.As[sinkport.Joiner](t.Sink)
-		for _, other := range c.sinks {
+		for _, other := range slices.Concat(c.sinks, c.omitted) {
 			if ok && other != t && joiner.Relation(other.Sink) != sinkport.Unrelated {
 				ties[t.name] = append(ties[t.name], other.name)
 			}

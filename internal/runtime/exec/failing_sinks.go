@@ -103,9 +103,9 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 }
 
 // isHeldByFailure reports whether a sink, or one that is tied to it, must be held after a batch because its query
-// fails, is suspended or has an outlived plan.
+// fails, is suspended, lacks a view or has an outlived plan.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
-	return slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
+	return h.now().LacksView(sink) || slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
 		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil || after.Suspended.Of(tied) != nil
 	})
 }
@@ -130,8 +130,8 @@ func (x *Executor) checkFailingSinks(res *compute.Result) (err error) {
 	return err
 }
 
-// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails or has an
-// outlived plan.
+// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails, lacks a
+// view or has an outlived plan.
 func (x *Executor) FailingSink(ctx context.Context) error {
 	if err := x.planner.loadFailures(ctx); err != nil {
 		return x.located(err, 0)
@@ -144,6 +144,12 @@ func (x *Executor) FailingSink(ctx context.Context) error {
 		if failed := x.planner.holds.failureOf(s.Name, &head.Carry); failed != nil {
 			return x.located(failingSinkError(s.Name, failed), 0)
 		}
+	}
+	if omitted := omittedSinks(x.plan); len(omitted) > 0 {
+		sink := slices.Min(slices.Collect(maps.Keys(omitted))) // order: a minimum
+		return x.located(batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
+			fmt.Errorf("sink %s is held, because %s", sink, omitted[sink]),
+			"restore what it reads, correct its statement, or remove it from the file"), 0)
 	}
 	return nil
 }

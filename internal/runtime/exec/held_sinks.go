@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"maps"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
@@ -66,6 +67,7 @@ func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error
 			h.failures[s.Name] = states
 		}
 	}
+	h.step(omittedSinks(p.plan))
 	head, _ := p.line.state()
 	if head.Txid == 0 || len(h.sinks) == 0 {
 		return nil
@@ -87,6 +89,29 @@ func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error
 		h.step(lifecycle.Planned{Txid: head.Txid, Held: names})
 	}
 	return nil
+}
+
+// omittedSinks returns the sinks that an import has left out of a plan, with the causes.
+func omittedSinks(p *plan.Plan) lifecycle.Lacking {
+	causes := lifecycle.Lacking{}
+	if p.Import() == nil {
+		return causes
+	}
+	for _, r := range p.Outline.Relations {
+		if r.Held != "" {
+			causes[r.Name] = r.Held
+		}
+	}
+	return causes
+}
+
+// HoldUnavailable holds the sinks whose views the database has withdrawn, from the next batch on. causes is keyed by
+// sink, and replaces that of the previous call. The executor must be open.
+func (x *Executor) HoldUnavailable(causes map[string]string) {
+	all := omittedSinks(x.plan)
+	maps.Copy(all, causes)
+	x.planner.holds.step(all)
+	x.Wake()
 }
 
 // updateTies passes the current ties between sinks to the state machine. They can change when a table that was missing

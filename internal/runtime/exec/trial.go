@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
@@ -52,6 +53,8 @@ func faultOf(sink string, failure error) lifecycle.Fault {
 		return lifecycle.OfRows
 	case errors.Is(failure, deliver.ErrEmptied):
 		return lifecycle.OfLostRows
+	case errors.Is(failure, sinkport.ErrLocked):
+		return lifecycle.OfLock
 	case sink != "" && deliver.NeedsRepair(failure):
 		return lifecycle.OfDestination
 	}
@@ -152,7 +155,9 @@ func (x *Executor) deliveryFailed(ctx context.Context, f *flight, sink string, f
 	}
 	x.line.forgetRecords()
 	targets.Withdrawn()
-	targets.Suspect(sink)
+	if faultOf(sink, failure) != lifecycle.OfLock {
+		targets.Suspect(sink)
+	}
 	x.avoid(f, sink, x.located(failure, txid))
 	return x.runAgain(txid, coordinator.ErrWithdrawn)
 }

@@ -16,6 +16,8 @@ const (
 	Outlived
 	Refused
 	Broken
+	Locked
+	Unavailable
 	TableAdded
 	TablePaused
 	TableSuspended
@@ -26,10 +28,14 @@ const (
 )
 
 func (c Cause) String() string {
+	if c.Kind == Unavailable { // the import has worded it
+		return c.Detail
+	}
 	text := [...]string{
 		Outlived:       "its stored plan is out of date until you rebuild it",
 		Refused:        "its destination refuses a row",
 		Broken:         "its destination needs repair",
+		Locked:         "its destination is locked",
 		TableAdded:     "table " + c.Subject + " has been added and is still being read",
 		TablePaused:    "the added table " + c.Subject + " is paused",
 		TableSuspended: "table " + c.Subject + " is suspended",

@@ -38,6 +38,9 @@ type (
 	Dropped struct{ Txid batch.Txid }
 	// Rehearsing names the sinks whose next version a reload is trying. It replaces the previous list.
 	Rehearsing []string
+	// Lacking says why each of some sinks lacks a view that it reads, or no longer fits it. It replaces the previous
+	// map. A sink need not be among Sinks.All, because a plan leaves it out once its view has gone.
+	Lacking map[string]string
 	// Tying replaces Sink.Ties of all sinks, by name.
 	Tying map[string][]string
 )

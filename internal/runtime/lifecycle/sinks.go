@@ -13,6 +13,8 @@ import (
 const (
 	firstPause = 2 * time.Second
 	maxPause   = 5 * time.Minute
+	// A lock ends without a repair, so the sink is retried more often.
+	maxLockPause = 15 * time.Second
 )
 
 // Sink describes a sink that can be held.
@@ -41,6 +43,7 @@ type Sinks struct {
 
 	states    map[string]state // by the name of a sink or a table; their names never collide
 	rehearsed []string
+	lacking   Lacking
 	dropped   batch.Txid
 }
 
@@ -74,12 +77,13 @@ const (
 	OfRows                     // a query or a destination refuses some of the rows
 	OfDestination              // the destination cannot take valid rows, for example because it lacks a partition
 	OfLostRows                 // the destination lacks what the sink has written before a hold
+	OfLock                     // another session has locked the destination
 )
 
 // CanAvoid reports whether a failed batch is planned again without some rows. sink is the one that has failed, or "".
 func (m Sinks) CanAvoid(b Batch, sink string, fault Fault) bool {
 	if slices.Contains(b.Sinks, sink) {
-		return fault == OfRows || fault == OfLostRows || fault == OfDestination && m.Trials == EveryBatch
+		return fault == OfRows || fault == OfLostRows || fault != OfRun && m.Trials == EveryBatch
 	}
 	return fault == OfRows && len(b.Tables) > 0
 }
@@ -110,13 +114,19 @@ func (ev Tick) apply(m *Sinks) []Action {
 
 func (ev Planning) apply(m *Sinks) (actions []Action) {
 	causes := map[string]Cause{}
+	hold := func(sink string, cause Cause) {
+		causes[sink] = cause
+		for _, tied := range m.Group(sink) {
+			causes[tied] = cmp.Or(causes[tied], Cause{Kind: Tied, Subject: sink})
+		}
+	}
 	for _, sink := range m.All {
 		if cause := m.ownCause(sink, ev); cause.Kind != None {
-			causes[sink.Name] = cause
-			for _, tied := range m.Group(sink.Name) {
-				causes[tied] = cmp.Or(causes[tied], Cause{Kind: Tied, Subject: sink.Name})
-			}
+			hold(sink.Name, cause)
 		}
+	}
+	for _, sink := range slices.Sorted(maps.Keys(m.lacking)) {
+		hold(sink, Cause{Kind: Unavailable, Detail: m.lacking[sink]})
 	}
 	for _, sink := range m.All {
 		was, is := m.states[sink.Name].hold, causes[sink.Name]
@@ -168,17 +178,21 @@ func (ev Committed) apply(m *Sinks) []Action {
 }
 
 func (ev Failed) apply(m *Sinks) (actions []Action) {
+	longest := maxPause
 	kind, names := TablePaused, ev.Batch.Tables
 	if slices.Contains(ev.Batch.Sinks, ev.Sink) {
 		kind, names = Refused, []string{ev.Sink}
 		if ev.Fault == OfDestination || ev.Fault == OfLostRows {
 			kind = Broken
+		} else if ev.Fault == OfLock {
+			kind = Locked
+			longest = maxLockPause
 		}
 	}
 	for _, name := range names {
 		s := m.states[name]
 		s.refusal = Cause{Kind: kind, Subject: name, Detail: ev.Detail}
-		s.pause = min(max(2*s.pause, firstPause), maxPause)
+		s.pause = min(max(2*s.pause, firstPause), longest)
 		s.retry = ev.Now.Add(s.pause)
 		m.states[name] = s
 		actions = append(actions, Action{Name: name, Cause: s.refusal, RetryIn: s.pause})
@@ -198,6 +212,11 @@ func (ev Foreseen) apply(m *Sinks) []Action {
 
 func (ev Rehearsing) apply(m *Sinks) []Action {
 	m.rehearsed = ev
+	return nil
+}
+
+func (ev Lacking) apply(m *Sinks) []Action {
+	m.lacking = ev
 	return nil
 }
 
@@ -235,6 +254,16 @@ func (m Sinks) Group(name string) []string {
 		}
 	}
 	return group
+}
+
+// LacksView reports whether the last Lacking event names a sink, or one that is tied to it.
+func (m Sinks) LacksView(name string) bool {
+	for sink := range m.lacking { // order: any one decides
+		if slices.Contains(m.Group(sink), name) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsHeld reports whether the next batch holds a sink.

@@ -39,7 +39,9 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 		if err != nil {
 			return err
 		}
-		if m.rehearsed {
+		// The run holds a sink that it has claimed before if the table cannot be altered, or is locked.
+		isClaimed := r.change.Was.Sink(edit.Sink.Name) != nil
+		if m.rehearsed || isClaimed && r.onlyImports(edit.Sink.Name) {
 			continue
 		}
 		opened, err := edit.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
@@ -71,6 +73,14 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 	return nil
 }
 
+// onlyImports reports whether a sink can be held, and changes only because the database's views have. Nobody could undo
+// such a change after a refusal, so its rows are not tried. If they fail, the run holds the sink.
+func (r *resolution) onlyImports(sinkName string) bool {
+	was, is := r.change.Was.Import, r.change.Is.Import
+	def := r.change.Is.Sink(sinkName)
+	return was != nil && is != nil && was.File == is.File && !was.Equal(is) && def != nil && def.State != ""
+}
+
 // replacedSinks names the running sinks that the change fills again. It omits sinks that the change removes. Those must
 // not be held, because the switch could remove them before they have received the withheld rows.
 func (r *resolution) replacedSinks() (names []string) {
@@ -87,7 +97,7 @@ func (r *resolution) replacedSinks() (names []string) {
 func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, error) {
 	was, is := r.change.Was.Sink(name), r.change.Is.Sink(name)
 	// At a takeover, a refusal would end one replica after the other. If the rows fail, the run holds the sink instead.
-	if is == nil || m.takesOver || r.awaitsInput(name) || f.Suspended.Has(is.State) {
+	if is == nil || m.takesOver || r.onlyImports(name) || r.awaitsInput(name) || f.Suspended.Has(is.State) {
 		return is != nil, nil
 	}
 	for _, failures := range failing.OfSink(&r.change.Is, *is) {
