@@ -25,6 +25,7 @@ import (
 const (
 	addedFile    = "file" // a table that an edit has added
 	addedRecords = 4
+	omittedSink  = "omitted" // the plan lacks it, and it is tied to the first sink
 )
 
 var databaseTables = []string{"a", "b", "c"}
@@ -54,6 +55,7 @@ type simWorld struct {
 	logs             map[string][]simRecord
 	head             simBatch
 	refuses, failing map[string]bool // by sink; refuses also has addedFile
+	lacking          lifecycle.Lacking
 
 	sinks     lifecycle.Sinks
 	tables    lifecycle.Tables
@@ -83,6 +85,7 @@ func newSimWorld(t *testing.T, seed uint64) *simWorld {
 		}
 		w.declared = append(w.declared, s)
 	}
+	w.declared[0].Ties = append(w.declared[0].Ties, omittedSink)
 	w.crash()
 	return w
 }
@@ -129,6 +132,7 @@ func (w *simWorld) stored(name string) *lifecycle.Table {
 func (w *simWorld) crash() {
 	w.sinks = lifecycle.Sinks{All: w.declared, Trials: lifecycle.EveryBatch}
 	w.step(lifecycle.Planned{Txid: w.head.Txid, Held: w.head.Held})
+	w.step(w.lacking)
 	w.tables = lifecycle.Tables{}
 	for _, name := range databaseTables {
 		w.tables.All = append(w.tables.All, w.stored(name))
@@ -212,13 +216,15 @@ func (w *simWorld) checkHolds(b simBatch) {
 		incomplete := slices.ContainsFunc(s.Tables, func(table string) bool { return w.isIncomplete(table, b) })
 		fails := w.head.failing[s.Name] || w.foreseen[s.Name] > w.head.Txid
 		sinceRefusal := w.now.Sub(w.refusedAt[s.Name])
-		if incomplete || fails || slices.Contains(w.rehearsed, s.Name) || sinceRefusal < 2*time.Second {
+		lacksView := w.lacking[s.Name] != "" || w.lacking[omittedSink] != "" && slices.Contains(s.Ties, omittedSink)
+		if incomplete || fails || lacksView || slices.Contains(w.rehearsed, s.Name) || sinceRefusal < 2*time.Second {
 			must[w.group[s.Name]] = true
 		}
 		if sinceRefusal < 5*time.Minute {
 			may[w.group[s.Name]] = true
 		}
 	}
+	w.require(!slices.Contains(b.Held, omittedSink), "the batch names a sink that its plan lacks")
 	for name, group := range w.group {
 		held := slices.Contains(b.Held, name)
 		w.require(held || !must[group], "3: %s has a cause, and is not held", name)
@@ -318,11 +324,19 @@ func (w *simWorld) rehearse(sinks ...string) {
 	w.step(lifecycle.Rehearsing(sinks))
 }
 
+func (w *simWorld) dropViewsOf(sinks ...string) {
+	w.lacking = lifecycle.Lacking{}
+	for _, name := range sinks {
+		w.lacking[name] = "its view has gone"
+	}
+	w.step(w.lacking)
+}
+
 func (w *simWorld) disturb() {
 	table := w.tables.All[w.rnd.IntN(len(w.tables.All))]
 	sink := w.declared[w.rnd.IntN(len(w.declared))].Name
 	begins := w.rnd.IntN(3) == 0
-	switch w.rnd.IntN(24) {
+	switch w.rnd.IntN(25) {
 	case 0:
 		w.crash()
 	case 1:
@@ -350,6 +364,8 @@ func (w *simWorld) disturb() {
 		w.copyTable(table)
 	case 15, 16, 17, 18:
 		w.plan()
+	case 19:
+		w.dropViewsOf([]string{omittedSink, sink}[:w.rnd.IntN(3)]...)
 	default:
 		w.finish()
 	}
@@ -360,6 +376,7 @@ func (w *simWorld) heal() {
 	clear(w.refuses)
 	clear(w.failing)
 	w.rehearse()
+	w.dropViewsOf()
 	for _, t := range w.tables.All {
 		if w.suspension(t.Name, t.Whole) != nil {
 			w.suspend(t, receiver.Resync)

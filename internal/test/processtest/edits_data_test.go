@@ -4,6 +4,7 @@ package processtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -49,6 +50,11 @@ const (
 const tablePartitions = 2
 
 func newDataset(t *testing.T, kafka *testenv.KafkaServer, database string) *dataset {
+	return newDatasetIn(t, kafka, database, "")
+}
+
+// newDatasetIn puts the tables into a given schema. By default they get one that is named after the pipeline.
+func newDatasetIn(t *testing.T, kafka *testenv.KafkaServer, database, schema string) *dataset {
 	d := &dataset{
 		t: t, name: strings.ReplaceAll(testenv.Unique("edits"), "-", "_"), kafka: kafka,
 		tables: map[string]transport{}, destinations: map[string]*destination{},
@@ -56,7 +62,8 @@ func newDataset(t *testing.T, kafka *testenv.KafkaServer, database string) *data
 	u, err := url.Parse(database)
 	d.must(err)
 	parameters := u.Query()
-	parameters.Set("search_path", d.name)
+	schema = cmp.Or(schema, d.name)
+	parameters.Set("search_path", schema)
 	u.RawQuery = parameters.Encode()
 	d.url = u.String()
 	d.db, err = pgx.Connect(t.Context(), d.url)
@@ -64,7 +71,7 @@ func newDataset(t *testing.T, kafka *testenv.KafkaServer, database string) *data
 	d.client, err = kgo.NewClient(kgo.SeedBrokers(kafka.Brokers()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	d.must(err)
 	t.Cleanup(d.close)
-	d.exec("SET jit = off; CREATE SCHEMA " + d.name)
+	d.exec("SET jit = off; CREATE SCHEMA IF NOT EXISTS " + schema)
 	return d
 }
 

@@ -14,6 +14,7 @@ import (
 // sqlFile is one version of a pipeline.
 type sqlFile struct {
 	settings   string
+	follows    bool        // it follows the views of the database
 	failViews  bool        // on_bad_record is fail_view
 	migration  string      // the settings that declare one
 	migrations int         // how many have been declared so far
@@ -39,6 +40,8 @@ type statement struct {
 	query   shape    // with the names of its inputs
 	reads   []string // those names, and NAME.w if it reads that column
 	index   string   // the columns of a view's index, if it has one
+
+	imported bool // only the database declares it
 }
 
 // shape is a query over the inputs $a and $b. $v stands for a column of $a, and $n for a small number.
@@ -86,6 +89,9 @@ func (st *statement) selectText() string {
 }
 
 func (st *statement) String() string {
+	if st.imported {
+		return st.importedText()
+	}
 	switch st.kind {
 	case tableStatement:
 		columns := "id bigint NOT NULL, k bigint NOT NULL, v bigint"
@@ -101,12 +107,15 @@ func (st *statement) String() string {
 	case plainViewStatement:
 		return fmt.Sprintf("CREATE VIEW %s AS %s;\n", st.name, st.selectText())
 	default:
-		text := fmt.Sprintf("CREATE MATERIALIZED VIEW %s AS %s;\n", st.name, st.selectText())
-		if st.index != "" {
-			text += fmt.Sprintf("CREATE INDEX %s_index ON %[1]s (%s);\n", st.name, st.index)
-		}
-		return text
+		return fmt.Sprintf("CREATE MATERIALIZED VIEW %s AS %s;\n", st.name, st.selectText()) + st.indexText()
 	}
+}
+
+func (st *statement) indexText() string {
+	if st.index == "" {
+		return ""
+	}
+	return fmt.Sprintf("CREATE INDEX %s_index ON %[1]s (%s);\n", st.name, st.index)
 }
 
 func (f *sqlFile) String() string {
@@ -154,7 +163,7 @@ func (f *sqlFile) inputsOf(name string) (inputs []*statement) {
 		if st.name == name {
 			break
 		}
-		if st.kind != sinkStatement && !st.canFail() {
+		if st.kind != sinkStatement && !st.canFail() && (st.imported || !f.importsView(name)) {
 			inputs = append(inputs, st)
 		}
 	}

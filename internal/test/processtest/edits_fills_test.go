@@ -80,6 +80,7 @@ func (s *scenario) reloadTwice(edited *sqlFile) error {
 	s.setQuery(detour, &extra, s.anyInput(detour, ""))
 	detour.statements = append(detour.statements, extra)
 	s.t.Logf("the first reload also has %s", &extra)
+	s.expectMixturesOf(detour)
 	first := s.beginReload(detour)
 	s.perhapsWrite()
 	err := s.refusalOf(s.replicas[0], "reload", edited)
@@ -129,7 +130,7 @@ func (s *scenario) killTakeover(edited *sqlFile) error {
 
 // noteTruths remembers the rows that each sink's query has now, in the running version and in the one being applied.
 func (s *scenario) noteTruths() {
-	for _, f := range []*sqlFile{s.file, s.applying} {
+	for _, f := range append([]*sqlFile{s.file, s.applying}, s.passing...) {
 		if f == nil {
 			continue
 		}

@@ -40,13 +40,16 @@ var (
 
 // emptyFile returns a file with only the settings.
 func (s *scenario) emptyFile() *sqlFile {
-	f := &sqlFile{failViews: s.oneIn(2)}
+	f := &sqlFile{failViews: s.oneIn(2), follows: s.follows}
 	set := func(name string, value any) { f.settings += fmt.Sprintf("SET %s = '%v';\n", name, value) }
 	set("pipeline", s.data.name)
 	set("connections.kafka.brokers", s.data.kafka.Addr)
 	set("connections.postgres.url", s.data.url)
 	set("batch.retries.max", "1s")
 	f.settings += "SET migration.auto = true;\n"
+	if f.follows {
+		f.settings += followSettings
+	}
 	if f.failViews {
 		set("on_bad_record", "fail_view")
 	}
@@ -131,6 +134,8 @@ func (s *scenario) addTable(f *sqlFile) string {
 	if name != "" {
 		st := s.data.declaration(name)
 		st.wide = s.oneIn(3)
+		st.imported = f.follows
+		st.keyed = st.keyed && !f.follows // readers cannot see it
 		f.statements = slices.Insert(f.statements, 0, st)
 	}
 	return name
@@ -173,6 +178,10 @@ func (s *scenario) addViewOf(f *sqlFile, input string) {
 	st := statement{kind: viewStatement, name: s.unusedName(f, viewNames), wide: s.oneIn(3)}
 	if st.name == "" || input == "" {
 		return
+	}
+	st.imported = f.importsView(st.name)
+	if st.imported && input == declaredView {
+		input = s.anyInput(f, st.name)
 	}
 	if f.all(viewStatement) != nil && s.oneIn(6) {
 		st.kind = plainViewStatement

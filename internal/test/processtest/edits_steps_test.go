@@ -40,7 +40,7 @@ func (s *scenario) createTables() {
 	transports := []transport{changeEvents, appendedEvents}
 	if s.mode != onCluster {
 		transports = append(transports, replication, replication)
-		if s.oneIn(3) { // then every row that a sink gets can be checked
+		if s.follows || s.oneIn(3) { // then every row that a sink gets can be checked
 			transports = []transport{replication}
 		}
 	}
@@ -122,6 +122,9 @@ func (s *scenario) editMethods() []editMethod {
 func (s *scenario) edit() {
 	kinds, edited := s.nextEdit()
 	by := pick(s.rng, s.editMethods())
+	if s.follows {
+		by, edited = s.withDeployment(by, edited)
+	}
 	s.t.Logf("%s, by %s:\n%s", strings.Join(kinds, "; "), by.name, s.file.diff(edited))
 	err := s.applyBy(func(f *sqlFile) error { return by.apply(s, f) }, edited)
 	for _, kind := range kinds {
@@ -136,7 +139,10 @@ func (s *scenario) edit() {
 
 func (s *scenario) applyBy(apply func(*sqlFile) error, edited *sqlFile) error {
 	s.applying = edited
-	defer func() { s.applying = nil }()
+	defer func() {
+		s.applying = nil
+		s.passing = nil
+	}()
 	s.noteTruths()
 	return apply(edited)
 }

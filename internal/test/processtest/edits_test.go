@@ -40,8 +40,7 @@ func TestRandomEdits(t *testing.T) {
 	}
 	kafka := testenv.Kafka(t)
 	database := testenv.Postgres(t).Database(t, testenv.CollationC)
-	edits := &tally{applied: map[string]int{}, refused: map[string]int{}, reads: map[string]int{}}
-	t.Cleanup(func() { edits.report(t) })
+	edits := newTally(t)
 	for _, seed := range testenv.Seeds(t, seeds) {
 		m := modes[seed%uint64(len(modes))]
 		t.Run(fmt.Sprintf("%s-%d", m, seed), func(t *testing.T) {
@@ -63,10 +62,13 @@ type scenario struct {
 	edits *tally
 	// sharesJoins makes most queries join the same table by the same key.
 	sharesJoins bool
+	// follows makes the pipeline import its tables and most of its views: see edits_followed_test.go.
+	follows bool
 
-	file     *sqlFile // the version that runs
-	applying *sqlFile // the version of the edit in progress, or nil
-	detours  int      // see reloadTwice
+	file     *sqlFile   // the version that runs
+	applying *sqlFile   // the version of the edit in progress, or nil
+	passing  []*sqlFile // the other versions that may run during that edit
+	detours  int        // see reloadTwice
 	replicas []*replica
 	replayer *replica // has replayed the batches of this version; nil if none has yet
 	watch    *watch   // of the current step; nil between steps
@@ -83,6 +85,9 @@ func (s *scenario) run() {
 	s.createTables()
 	s.file = s.firstFile()
 	s.t.Logf("the first version:\n%s", s.file)
+	if s.follows {
+		s.data.exec(dropViews + s.file.createViews())
+	}
 	s.deploy()
 	s.check()
 	for range *editSteps - 1 {
@@ -130,6 +135,13 @@ type tally struct {
 	mu               sync.Mutex
 	applied, refused map[string]int
 	reads            map[string]int // the answers that have been checked during steps, by reader
+}
+
+// newTally returns a tally that reports when the test ends.
+func newTally(t *testing.T) *tally {
+	c := &tally{applied: map[string]int{}, refused: map[string]int{}, reads: map[string]int{}}
+	t.Cleanup(func() { c.report(t) })
+	return c
 }
 
 // addRead accepts nil.
