@@ -35,7 +35,8 @@ def value(db: Connection, query: LiteralString) -> Any:  # noqa: ANN401
 def output_of(*command: str | Path, env: dict[str, str] | None = None) -> str:
     done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise Wrong(f"{Path(command[0]).name} exited with {done.returncode}: {done.stderr.strip()[-2000:]}")
+        report = done.stderr or done.stdout
+        raise Wrong(f"{Path(command[0]).name} exited with {done.returncode}: {report.strip()[-2000:]}")
     return done.stdout.strip()
 
 

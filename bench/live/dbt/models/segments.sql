@@ -1,0 +1,3 @@
+{{ config(materialized='table') }}
+
+SELECT id, upper(region) AS region, spent FROM public.customers
