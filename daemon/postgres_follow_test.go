@@ -460,8 +460,6 @@ func TestPostgresRecordsOfHiddenTablesAreWithheld(t *testing.T) {
 	f.lacks(records.String(), "secret")
 
 	const refusal = "_rejected cannot be read"
-	_, body := f.process.get("/api/v1/rejected")
-	f.tells(body, refusal)
 	_, _, errs := f.command("query", "_rejected")
 	f.tells(errs, refusal)
 	f.withholds("_rejected", "_rejected")

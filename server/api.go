@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
@@ -89,6 +91,12 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	s.writeJSON(w, http.StatusOK, s.currentStatus(r.Context()))
 }
 
+// viewReporter is a Backend that reads the status of its views from the store. Its metrics have that status too.
+type viewReporter interface {
+	prometheus.Collector
+	ImpairedViews(ctx context.Context) []ViewStatus
+}
+
 func (s *Server) currentStatus(ctx context.Context) Status {
 	st := s.backend.Status(ctx)
 	st.Listen = s.addr
@@ -97,6 +105,9 @@ func (s *Server) currentStatus(ctx context.Context) Status {
 	}
 	if r, ok := s.backend.(Reloader); ok { // probes skip this, because it reads the disk
 		st.File = r.File()
+	}
+	if v, ok := s.backend.(viewReporter); ok {
+		st.ImpairedViews = v.ImpairedViews(ctx)
 	}
 	if st.InFlight == nil {
 		st.InFlight = []InFlight{}

@@ -118,6 +118,9 @@ type Status struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// FailedViews lists the views that cannot be read. The pipeline is ready nevertheless.
 	FailedViews []FailedView `json:"failed_views,omitempty"`
+	// ImpairedViews lists the views and sinks of a pipeline in SQL whose status in tridentd.views is neither current nor
+	// unknown.
+	ImpairedViews []ViewStatus `json:"impaired_views,omitempty"`
 	// Slow lists the batch and the fill that have run for ten seconds or more.
 	Slow []SlowWork `json:"slow,omitempty"`
 
@@ -158,6 +161,13 @@ type FailedView struct {
 	Rows  int64  `json:"rows"`  // how many rows fail, at least
 	Row   string `json:"row"`   // identifies the first of them
 	Cause string `json:"cause"` // why it fails
+}
+
+// ViewStatus is the status that a view or a sink has in tridentd.views.
+type ViewStatus struct {
+	Name   string `json:"name"`
+	Status string `json:"status"` // such as failed, suspended or held
+	Cause  string `json:"cause,omitempty"`
 }
 
 // SinkStatus describes the output of one sink up to the last committed batch.

@@ -422,6 +422,7 @@ paths:
   /api/v1/rejected:
     get:
       summary: A page of the state _rejected, by source, topic, partition and offset
+      description: The key, value and cause of a row from beneath followed views are withheld.
       x-role: reader
       parameters:
         - {$ref: "#/components/parameters/kind"}
@@ -833,6 +834,16 @@ components:
               rows_emitted: {type: integer}
               spilled_bytes: {type: integer, description: By all steps so far}
               message: {type: string, description: "All this in one line, with the key that has the most rows"}
+        impaired_views:
+          description: The views and sinks in SQL whose status in tridentd.views is neither current nor unknown
+          type: array
+          items:
+            type: object
+            required: [name, status]
+            properties:
+              name: {type: string}
+              status: {type: string, description: "Such as failed, suspended or held"}
+              cause: {type: string}
         failed_views:
           description: The views that cannot be read, because their query fails on a row. Reading one gives 409.
           type: array

@@ -96,6 +96,9 @@ func New(cfg Config) (s *Server, err error) {
 	s.reads, s.endReads = context.WithCancelCause(context.Background())
 	s.own = prometheus.NewRegistry()
 	s.own.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if v, ok := cfg.Backend.(viewReporter); ok {
+		s.own.MustRegister(v)
+	}
 	all := prometheus.Gatherers{s.own}
 	if cfg.Metrics != nil {
 		all = append(all, cfg.Metrics)

@@ -114,6 +114,16 @@ groups:
           summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read, because it fails on a row."
           runbook: runbook.md#tridentdviewfailed
 
+      - alert: TridentdViewUnavailable
+        expr: |
+          max by (namespace, job, pipeline, view) (tridentd_view_status{status="failed"})
+            unless max by (namespace, job, pipeline, view) (tridentd_view_failing_rows)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "View {{ $labels.view }} of pipeline {{ $labels.pipeline }} cannot be read; tridentd.views has the cause."
+          runbook: runbook.md#tridentdviewunavailable
+
       - alert: TridentdViewSuspended
         expr: max by (namespace, job, pipeline, view) (tridentd_view_suspended) > 0
         for: 1m

@@ -220,6 +220,22 @@ tests:
           - {labels: '{alertname="TridentdViewFailed", pipeline="p", view="prices"}', value: 1}
       - {expr: *firing, eval_time: 13m, exp_samples: []}
 
+  - name: a migration makes a view unsupported, while another fails on a row
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_view_status{pipeline="p", instance="a", view="sales", status="current"}', values: 1x4 stale _x5 1x5}
+      - {series: 'tridentd_view_status{pipeline="p", instance="a", view="sales", status="failed"}', values: _x5 1x5 stale}
+      - {series: 'tridentd_view_status{pipeline="p", instance="a", view="prices", status="failed"}', values: _x5 1x5 stale}
+      - {series: 'tridentd_view_failing_rows{pipeline="p", instance="a", view="prices"}', values: _x5 2x5 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="TridentdViewFailed", pipeline="p", view="prices"}', value: 1}
+          - {labels: '{alertname="TridentdViewUnavailable", pipeline="p", view="sales"}', value: 1}
+      - {expr: *firing, eval_time: 13m, exp_samples: []}
+
   - name: a view is suspended and heals
     interval: 1m
     input_series:

@@ -149,6 +149,18 @@ test("a failed view is a warning that names its row", () => {
   assert.equal(health.detail, "prices: table orders, key 7: division by zero (and 2 other rows)");
 });
 
+test("a pipeline is not healthy while tridentd.views has a view or a sink that is not current", () => {
+  for (const [status, title] of [
+    ["failed", "1 view cannot be read"],
+    ["suspended", "1 view cannot be read"],
+    ["held", "No rows are written to 1 sink"],
+    ["stale", "1 view may differ from the sources"],
+  ] as const) {
+    const health = healthOf({ ...running, impaired_views: [{ name: "sales", status, cause: "why" }] }, []);
+    assert.deepEqual([health.tone, health.title, health.detail], ["warn", title, "sales: why"]);
+  }
+});
+
 test("a daemon that no longer answers is described by its last status", () => {
   const last_error = {
     kind: "transient",

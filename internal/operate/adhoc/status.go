@@ -178,15 +178,33 @@ func (c *Catalog) stateSubjects() (all []subject) {
 	return all
 }
 
-// row returns the values of statusColumns up to the cause. A size that cannot be read is null, so that the status still
-// shows.
-func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.Value {
+// Views implements query.SQL.
+func (e *Engine) Views(ctx context.Context, snap *pebblestate.Snapshot) (all []query.ViewStatus, _ error) {
+	c, err := e.Catalog(snap)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range c.viewSubjects(e.answers) {
+		status, _ := s.status(ctx, snap)
+		all = append(all, status)
+	}
+	return all, context.Cause(ctx)
+}
+
+func (s *subject) status(ctx context.Context, snap *pebblestate.Snapshot) (query.ViewStatus, staleness.Measure) {
 	reader := staleness.FromContext(ctx)
 	m := reader.Report.Measure(s.sources, reader.At)
 	condition, cause := s.trouble(ctx, reader.Report, snap)
 	if drifts := reader.Report.Drift.ByView[s.name]; condition == "" && len(drifts) > 0 {
 		condition, cause = staleness.Drifted, strings.Join(drifts, "; ")
 	}
+	return query.ViewStatus{Name: s.name, Status: cmp.Or(condition, m.Condition()), Cause: cmp.Or(cause, m.Cause)}, m
+}
+
+// row returns the values of statusColumns up to the cause. A size that cannot be read is null, so that the status still
+// shows.
+func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.Value {
+	status, m := s.status(ctx, snap)
 	var age, rows, bytes value.Value
 	if m.Known {
 		age = intervalOf(m.Age)
@@ -199,9 +217,9 @@ func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.V
 			}
 		}
 	}
-	status := string(cmp.Or(condition, m.Condition()))
 	return []value.Value{
-		value.StringOf(s.name), textOrNull(s.kind), value.StringOf(status), age, rows, bytes, textOrNull(cmp.Or(cause, m.Cause)),
+		value.StringOf(s.name), textOrNull(s.kind), value.StringOf(string(status.Status)), age, rows, bytes,
+		textOrNull(status.Cause),
 	}
 }
 

@@ -41,6 +41,7 @@ type Backend struct {
 	relayed   *relayed
 	sampler   *sampler
 	sizes     sizes
+	views     viewStatuses
 	budget    *quota.Pool
 	verifier  verifier
 	stopped   atomic.Bool                   // ServeStopped has been called

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,6 +92,12 @@ func TestRemedyForViewFailed(t *testing.T) {
 	status := get[server.Status](w, "status")
 	w.equal("the failed views", status.FailedViews, []server.FailedView{
 		{Name: "prices", Rows: 1, Row: "table orders, key 7", Cause: "amount / quantity: division by zero"},
+	})
+	w.await("the view is impaired", func() bool {
+		views := get[server.Status](w, "status").ImpairedViews
+		return slices.ContainsFunc(views, func(v server.ViewStatus) bool {
+			return v.Name == "prices" && v.Status == "failed" && strings.Contains(v.Cause, message)
+		})
 	})
 	w.equal("ready", status.Ready, true)
 	w.equal("the number of failed views", w.metric("tridentd_views_failed"), 1)

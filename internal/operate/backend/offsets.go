@@ -111,6 +111,7 @@ func (b *Backend) Findings(ctx context.Context) []server.Finding {
 	all := []server.Finding{}
 	t := b.target()
 	status := b.Status(ctx)
+	status.ImpairedViews = b.ImpairedViews(ctx)
 	found := datadir.ExamineRunning(ctx, t, &status, doctorTimeout)
 	if status.Ready && t.Plan.IsSQL() {
 		gains, err := run.Gains(ctx, b.h.Supervisor())

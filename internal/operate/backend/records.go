@@ -17,6 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
@@ -124,10 +126,15 @@ func (b *Backend) Rejected(
 ) (server.RejectedRows, error) {
 	out := server.RejectedRows{Rows: []server.RejectedRow{}}
 	sel := server.Selection{State: compute.RejectedState, Cursor: cursor}
-	err := b.withView(ctx, (*version).findStored, sel, func(v view) (err error) {
+	var answers *query.Answers
+	find := func(v *version, ctx context.Context, snap *pebblestate.Snapshot, _ string) (*query.Table, error) {
+		answers = v.answers
+		return v.findRejected(ctx, snap)
+	}
+	err := b.withView(ctx, find, sel, func(v view) (err error) {
 		out.Txid = v.table.Txid()
 		out.Next, err = v.page(ctx, limit, func(_ []byte, row []value.Value) int {
-			r := rejectedRow(row)
+			r := withoutHidden(answers, rejectedRow(row))
 			if kind != "" && r.Kind != kind {
 				return 0
 			}
@@ -136,7 +143,38 @@ func (b *Backend) Rejected(
 		})
 		return err
 	})
+	if errors.Is(err, errNothingRead) {
+		return out, nil
+	}
 	return out, err
+}
+
+var errNothingRead = errors.New("the pipeline has not read any table")
+
+// findRejected returns the state _rejected even if readers must not see it. Its rows have to pass withoutHidden.
+func (v *version) findRejected(ctx context.Context, snap *pebblestate.Snapshot) (*query.Table, error) {
+	if !v.answers.Hides(compute.RejectedState) {
+		return v.findStored(ctx, snap, compute.RejectedState)
+	}
+	all, err := v.answers.Tables(snap)
+	for _, t := range all {
+		if t.Schema.Name == compute.RejectedState {
+			return t, err
+		}
+	}
+	return nil, cmp.Or(err, errNothingRead)
+}
+
+// withoutHidden leaves only the location of a row that may come from beneath imported views. Its cause can quote its values.
+func withoutHidden(a *query.Answers, r server.RejectedRow) server.RejectedRow {
+	ofVisibleTable := r.Topic != "" && !a.Hides(r.Source)
+	if ofVisibleTable || !a.Hides(compute.RejectedState) {
+		return r
+	}
+	r.Key = nil
+	r.Value = nil
+	r.Cause = "withheld, because readers do not see the rows beneath followed views; send them to dead letters to inspect them"
+	return r
 }
 
 // rejectedRow converts a row of compute.RejectedSchema.

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -25,7 +26,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	descs := make(chan *prometheus.Desc, 100)
-	for _, c := range []prometheus.Collector{engine.NewMetrics("words", nil), newLagGauge("words")} {
+	for _, c := range []prometheus.Collector{engine.NewMetrics("words", nil), newLagGauge("words"), new(backend.Backend)} {
 		c.Describe(descs)
 	}
 	close(descs)

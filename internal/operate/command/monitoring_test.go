@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -67,6 +68,7 @@ func TestMonitoringUsesExistingMetrics(t *testing.T) {
 	go func() {
 		defer close(descs)
 		engine.NewMetrics("p", nil).Describe(descs)
+		new(backend.Backend).Describe(descs)
 		newLagGauge("p").Describe(descs)
 		collectors.NewGoCollector().Describe(descs)
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}).Describe(descs)

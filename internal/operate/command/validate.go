@@ -1,26 +1,32 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
 func validateCommand(a *app) *cobra.Command {
 	var format string
+	var database bool
 	cmd := &cobra.Command{
 		Use:   "validate FILE",
 		Short: "Check a pipeline's file, and describe it; nothing is started",
 		Long: "validate checks a pipeline and prints what it declares, what it keeps for how long, and what can grow.\n" +
-			"It starts nothing and contacts no server; tridentd doctor checks the servers.",
-		RunE: func(_ *cobra.Command, args []string) error {
+			"It starts nothing and contacts no server; tridentd doctor checks the servers.\n\n" +
+			"With --database, it instead checks the views that the file follows, and exits with status 1 if one cannot be\n" +
+			"followed. That only reads the database's catalog and needs no replication, so it can run on a test database in CI.",
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
 			}
@@ -29,6 +35,8 @@ func validateCommand(a *app) *cobra.Command {
 				return err
 			}
 			switch {
+			case database:
+				return validateFollowed(cmd.Context(), a.out, t.Plan, format)
 			case format != FormatTable:
 				return explainRows(a.out, t.Plan, format)
 			case a.words() != nil:
@@ -38,8 +46,25 @@ func validateCommand(a *app) *cobra.Command {
 		},
 	}
 	FormatFlag(cmd, &format)
+	cmd.Flags().BoolVar(&database, "database", false, "check that each matching view of the file's database can be followed")
 	a.internalsFlag(cmd)
 	return cmd
+}
+
+// followedTimeout bounds the reading of a database's views, which waits for migrations that hold locks.
+const followedTimeout = time.Minute
+
+func validateFollowed(ctx context.Context, w io.Writer, pl *plan.Plan, format string) error {
+	ctx, cancel := context.WithTimeout(ctx, followedTimeout)
+	defer cancel()
+	findings, err := datadir.CheckFollowed(ctx, pl)
+	if err != nil {
+		return err
+	}
+	if err := printFindings(w, format, findings); err != nil {
+		return err
+	}
+	return verdict(findings)
 }
 
 // section is one part of what validate prints.

@@ -23,6 +23,9 @@ func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Fin
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	findings, s := examine(ctx, t, timeout, checkStore)
+	if !s.running {
+		findings = append(findings, viewFindings(refusedViews(t.Plan))...)
+	}
 	isReadable := s.positions != nil && (s.ready || !s.running)
 	if !t.Plan.IsSQL() || !isReadable || ctx.Err() != nil {
 		return findings

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -22,6 +23,15 @@ type SQL interface {
 	WithAnswers(a *Answers) SQL
 	// Advice returns a line for each missing index that queries have repeatedly needed.
 	Advice() []string
+	// Views returns the statuses in tridentd.views, for the staleness.Reader of ctx. It waits for no other query.
+	Views(ctx context.Context, snap *pebblestate.Snapshot) ([]ViewStatus, error)
+}
+
+// ViewStatus is the status of a view or a sink.
+type ViewStatus struct {
+	Name   string
+	Status staleness.Condition
+	Cause  string
 }
 
 // SQLRequest is one ad hoc query.
@@ -94,6 +104,10 @@ type withoutSQL struct{}
 func (s withoutSQL) WithAnswers(*Answers) SQL { return s }
 
 func (withoutSQL) Advice() []string { return nil }
+
+func (withoutSQL) Views(context.Context, *pebblestate.Snapshot) ([]ViewStatus, error) {
+	return nil, nil
+}
 
 func (withoutSQL) Answer(context.Context, SQLRequest, RowWriter) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", errors.New("this program was built without SQL"),

@@ -97,9 +97,10 @@ export function healthOf(status: Status, samples: Sample[]): Health {
   }
   if (status.role === "standby" && !status.cluster?.master_status) {
     const detail = `This is a worker. The master, ${status.cluster?.master}, shows whether the cluster keeps up.`;
-    return failedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
+    return impairedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
-  return loading(status) ?? stall(status, samples) ?? failedViews(status) ?? pace(samples);
+  const own = loading(status) ?? stall(status, samples) ?? impairedViews(status) ?? pace(samples);
+  return own.tone === "ok" ? (lateViews(status) ?? own) : own;
 }
 
 /** What is known about a daemon that no longer answers. `ended` says that `last` is the status with which it closed. */
@@ -147,6 +148,32 @@ function loading({ databases = [] }: Status): Health | undefined {
   const lines = databases.flatMap((d) => (d.loading ? [sentence(d.loading)] : []));
   if (lines.length === 0) return undefined;
   return { tone: "info", label: "Loading", title: "Loading tables", detail: lines.join("\n"), see: "offsets" };
+}
+
+type ViewStatus = NonNullable<Status["impaired_views"]>[number];
+
+/** The views and sinks that have one of some statuses in tridentd.views. */
+export const viewsThatAre = ({ impaired_views = [] }: Status, ...statuses: string[]): ViewStatus[] =>
+  impaired_views.filter((view) => statuses.includes(view.status));
+
+function warningOf(views: ViewStatus[], label: string, title: string): Health | undefined {
+  if (views.length === 0) return undefined;
+  const lines = views.slice(0, MAX_REASONS).map(({ name, status, cause }) => `${name}: ${cause ?? status}`);
+  if (views.length > MAX_REASONS) lines.push(`And ${integer(views.length - MAX_REASONS)} more.`);
+  return { tone: "warn", label, title, detail: lines.join("\n"), see: "pipeline" };
+}
+
+function impairedViews(status: Status): Health | undefined {
+  const failed = viewsThatAre(status, "failed", "suspended");
+  const allFailOnRows = failed.every(({ name }) => status.failed_views?.some((view) => view.name === name));
+  if (!allFailOnRows) return warningOf(failed, "View failed", `${plural(failed.length, "view")} cannot be read`);
+  const held = viewsThatAre(status, "held");
+  return failedViews(status) ?? warningOf(held, "Sink held", `No rows are written to ${plural(held.length, "sink")}`);
+}
+
+function lateViews(status: Status): Health | undefined {
+  const late = viewsThatAre(status, "stale", "loading", "drifted");
+  return warningOf(late, "Not current", `${plural(late.length, "view")} may differ from the sources`);
 }
 
 function failedViews({ failed_views: views = [] }: Status): Health | undefined {

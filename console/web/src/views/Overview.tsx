@@ -102,7 +102,7 @@ function Problems({ status }: { status: Status }) {
           ),
       )}
       {status.warnings?.map((warning) => (
-        <Notice key={warning} tone="warn" title="Records may be misread">
+        <Notice key={warning} tone="warn" title="Warning">
           {sentence(warning)}
         </Notice>
       ))}

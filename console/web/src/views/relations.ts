@@ -1,5 +1,6 @@
 import type { Relation, Status } from "../api/schema";
 import { perSecond } from "../lib/format";
+import { viewsThatAre } from "../lib/health";
 import type { Usage } from "../lib/usage";
 import { about } from "../ui/figure";
 import type { IconName } from "../ui/Icon";
@@ -25,8 +26,8 @@ const CONNECTORS = new Map([
 
 export const connectorName = (connector = ""): string => CONNECTORS.get(connector) ?? connector;
 
-export const hasFailed = (name: string, { failed_views = [] }: Status): boolean =>
-  failed_views.some((view) => view.name === name);
+export const hasFailed = (name: string, status: Status): boolean =>
+  [...(status.failed_views ?? []), ...viewsThatAre(status, "failed", "suspended")].some((view) => view.name === name);
 
 /** Whether its share of time is known. It is not on a standby, and a plain view has none. */
 export const isTimed = ({ stages }: Usage): boolean => stages.some((stage) => stage.node.stats);
