@@ -2,11 +2,13 @@ package plan
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
 
@@ -31,12 +33,17 @@ type Import struct {
 	Refused map[string]string `json:"refused,omitempty"`
 	// Omitted says why a statement does not fit the others, by a digest of its text.
 	Omitted map[string]string `json:"omitted,omitempty"`
-	// Held says why a sink of the file cannot take the rows of the new views, by its name.
+	// Held says why a sink of the file cannot take the rows of the new views, or why a view is not filled, by its name.
 	Held map[string]string `json:"held,omitempty"`
 	// Written says what each sink of the file wrote before this import, by its name. It outlasts a hold.
 	Written map[string]WrittenColumns `json:"written,omitempty"`
 	// Replaced names the views whose definitions are known to be out of date. See Plan.ReplacedBy.
 	Replaced []string `json:"replaced,omitempty"`
+	// Deferred names the views whose changes a later import applies, because others have overtaken their fill. Each has
+	// its previous statement and digest, or else is Held and has no digest.
+	Deferred []string `json:"deferred,omitempty"`
+	// Dropped names the views that the database has dropped, and that are still maintained in case they return.
+	Dropped []string `json:"dropped,omitempty"`
 	// Partial says that the run still has to replace it: a sink is to be tried again, or Statements are out of date.
 	Partial bool `json:"partial,omitempty"`
 	// NoSpareTable is false in the imports of release b338e9e1. If no view reads a table, their plan reads one anyway,
@@ -62,6 +69,9 @@ func (i *Import) normalized() *Import {
 	return &c
 }
 
+// Clone returns a copy whose Relations, Refused, Omitted and Held can be modified.
+func (i *Import) Clone() *Import { return i.normalized() }
+
 // Withdrawing returns a copy that also refuses the views which a later import refuses or lacks. It needs no fill.
 func (i *Import) Withdrawing(later *Import) *Import {
 	c := i.normalized()
@@ -79,7 +89,7 @@ func (i *Import) Withdrawing(later *Import) *Import {
 // Covers reports whether a later import for the same file adds or changes no table or view.
 func (i *Import) Covers(later *Import) bool {
 	for name, digest := range later.Relations { // order: any one decides
-		if i.Relations[name] != digest || i.Refused[name] != "" {
+		if i.Relations[name] != digest || i.Refused[name] != "" && later.Refused[name] == "" {
 			return false
 		}
 	}
@@ -100,12 +110,13 @@ func (i *Import) Failing(later *Import, cause string) *Import {
 	return c
 }
 
-// Holding returns a copy of i in which the named sinks are held for the given cause. The copy is Partial.
-func (i *Import) Holding(sinks []string, cause string) *Import {
+// Holding returns a copy of i that leaves out the named sinks and views for the given cause. The copy is Partial if the
+// file declares one of them.
+func (i *Import) Holding(names []string, cause string) *Import {
 	c := i.normalized()
-	c.Partial = true
-	for _, name := range sinks {
+	for _, name := range names {
 		c.Held[name] = cause
+		c.Partial = c.Partial || i.Relations[name] == ""
 	}
 	return c
 }
@@ -122,6 +133,13 @@ type FollowedViews struct {
 	Open func() ViewSource
 	// Blame returns entries for Import.Omitted, given the error of Plan.WithImport.
 	Blame func(*Import, error) map[string]string
+	// Keep returns found with the statements that have has for some dropped views.
+	Keep func(have, found *Import, dropped []string) *Import
+	// Inputs returns the tables and views beneath each view of an import, including indirect ones.
+	Inputs func(*Import) map[string][]string
+	// Revert returns the statements of found, but with those of have for some views. ok is false if these views could
+	// then mean something else, because what they use has changed.
+	Revert func(have, found *Import, views []string) (statements string, ok bool)
 }
 
 // ViewSource reads the definitions of a database. It is not safe for concurrent use.
@@ -169,6 +187,36 @@ func (p *Plan) Importing(i *Import) (*Plan, error) {
 	i = q.Import().normalized()
 	maps.Copy(i.Held, narrowed)
 	return p.withFitting(i)
+}
+
+// WithFile compiles another version of the file of p, with an import that was read for that version. It omits only the
+// statements that p would omit too, so a mistake in the edit is an error.
+func (p *Plan) WithFile(file *Plan, i *Import) (*Plan, error) {
+	was, err := p.Importing(i)
+	if err != nil {
+		return nil, err
+	}
+	is, err := file.retyped(was.Import(), was.Definition.Adopted, p.Definition.SinkKeys)
+	if err != nil || len(was.Import().Held)+len(was.Import().Omitted) == 0 {
+		return is, err
+	}
+	return is.Importing(i) // the edit may have corrected them
+}
+
+// CheckServer returns an error if some definitions come from a different server, or an earlier timeline, than the plan's
+// import. Otherwise a wrong URL would remove every view.
+func (p *Plan) CheckServer(found *Import) error {
+	have := p.Import()
+	if have == nil || p.Following.Views.AnyServer || len(p.Sources) == 0 {
+		return nil
+	}
+	if found.Server == have.Server && found.Timeline >= have.Timeline {
+		return nil
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "import",
+		fmt.Errorf("the views are from %s on timeline %d, and the URL leads to %s on timeline %d",
+			have.Server, have.Timeline, found.Server, found.Timeline),
+		"correct the URL; if the database has moved, resync its tables")
 }
 
 // withFitting compiles the pipeline with an import, and without the statements that do not fit the others.

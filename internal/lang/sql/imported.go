@@ -77,6 +77,8 @@ func (s *script) describeImport(pl *plan.Plan) {
 		Every: cmp.Or(s.followed.Database.Poll, pgsource.DefaultPoll), AnyServer: s.followed.Database.Resync,
 		Open:   func() plan.ViewSource { return s.importer(s.followed) },
 		Blame:  s.blame,
+		Inputs: sqlfile.ViewInputs,
+		Revert: sqlfile.RevertViews,
 		Server: s.followed.Database,
 	}
 	o := pl.Outline

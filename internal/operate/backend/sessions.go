@@ -31,8 +31,8 @@ func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 func (b *Backend) CatchUp(ctx context.Context) error { return run.CatchUp(ctx, b.h.Supervisor()) }
 
 // AwaitViews waits until the views that are followed have the database's definitions.
-func (b *Backend) AwaitViews(ctx context.Context) error {
-	return run.AwaitImport(ctx, b.h.Supervisor())
+func (b *Backend) AwaitViews(ctx context.Context, needed func(outdated []string) []string) error {
+	return run.AwaitImport(ctx, b.h.Supervisor(), needed)
 }
 
 // AwaitSources is CatchUp for a caller that has called AwaitViews.

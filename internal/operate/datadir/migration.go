@@ -14,6 +14,9 @@ import (
 func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
 	o.Automatic = true
 	err = t.withLedger(ctx, func(db *pebblestate.DB) (err error) {
+		if err := t.reimport(ctx, db); err != nil {
+			return err
+		}
 		m, err = migrate.Preview(ctx, t.toMigrate(), db, o)
 		return err
 	})
@@ -32,6 +35,11 @@ func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Resul
 		return m, err
 	}
 	o.Automatic = true
+	if t.Plan.Following.Views != nil {
+		if err := t.withLedger(ctx, func(db *pebblestate.DB) error { return t.reimport(ctx, db) }); err != nil {
+			return m, err
+		}
+	}
 	if t.Plan.IsSQL() && t.Plan.Cluster == nil && !o.Decides() {
 		if m, done, err := t.migrateInPlace(ctx, o); done || err != nil {
 			return m, err
@@ -76,6 +84,15 @@ func (t *Target) migrateInPlace(ctx context.Context, o migrate.Options) (m migra
 	}
 	m, err = migrate.InPlace(ctx, t.toMigrate(), db, o)
 	return m, true, err
+}
+
+// reimport gives an edited file the current definitions of the views that it follows.
+func (t *Target) reimport(ctx context.Context, db *pebblestate.DB) error {
+	p, err := migrate.Reimport(ctx, t.Plan, db)
+	if err == nil {
+		t.Plan = p
+	}
+	return err
 }
 
 func (t *Target) toMigrate() *migrate.Target {

@@ -39,7 +39,7 @@ func (c *command) size() int64 {
 func (s *session) commandsOf(ctx context.Context, text string, given []sqlfunc.Type) ([]*command, error) {
 	plan := s.cachedPlan(text, given)
 	if plan != nil && s.awaitsViews() {
-		if err := s.awaitViews(ctx); err != nil {
+		if err := s.awaitViews(ctx, &command{plan: plan}); err != nil {
 			return nil, err
 		}
 		plan = s.cachedPlan(text, given)

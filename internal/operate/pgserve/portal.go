@@ -267,8 +267,16 @@ func (s *session) begin(ctx context.Context, p *portal, limit int64) (done bool,
 
 // planned returns the view that a command reads, after giving the command its plan.
 func (s *session) planned(ctx context.Context, c *command, args []sqlfunc.Value) (*view, error) {
+	v, err := s.tryToPlan(ctx, c, args)
+	if s.findsNewView(ctx, c, err) {
+		return s.tryToPlan(ctx, c, args)
+	}
+	return v, err
+}
+
+func (s *session) tryToPlan(ctx context.Context, c *command, args []sqlfunc.Value) (*view, error) {
 	ownView := s.tx.view == nil
-	v, err := s.look(ctx)
+	v, err := s.look(ctx, c)
 	if err != nil {
 		return nil, err
 	}

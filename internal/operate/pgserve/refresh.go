@@ -33,7 +33,7 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 			err = delay.Sleep(ctx, refreshInterval)
 		case !caughtUp: // which may also correct a failing row
 			caughtUp = true
-			err = s.server.pipeline.CatchUp(ctx)
+			err = s.catchUpFor(ctx, n.Relation)
 		default:
 			return unreadable
 		}
@@ -41,6 +41,15 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 			return err
 		}
 	}
+}
+
+// catchUpFor waits for the current definition of a view, and for all that the sources hold.
+func (s *session) catchUpFor(ctx context.Context, name *ast.RangeVar) error {
+	err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string { return namedBy(name, outdated) })
+	if err != nil {
+		return err
+	}
+	return s.server.pipeline.AwaitSources(ctx)
 }
 
 // checkView finds a materialized view as of the last commit. unreadable is the error that a query of it would get.

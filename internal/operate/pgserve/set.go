@@ -123,7 +123,7 @@ func shownColumns(name string) []adhoc.Column {
 
 func (s *session) beginShow(ctx context.Context, p *portal, name string) error {
 	if canonicalName(name) == "tridentd.txid" {
-		v, err := s.look(ctx)
+		v, err := s.look(ctx, nil)
 		if err != nil {
 			return err
 		}

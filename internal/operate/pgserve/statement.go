@@ -111,20 +111,29 @@ func (s *session) binder(c *command, v *view) *sqlexpr.Binder {
 	return b
 }
 
+// bindQuery gives a command the plan of its query.
+func (s *session) bindQuery(ctx context.Context, c *command) error {
+	if err := s.awaitViews(ctx, c); err != nil {
+		return err
+	}
+	v, err := s.peek()
+	if err != nil {
+		return err
+	}
+	defer v.release()
+	return s.prepare(ctx, c, v)
+}
+
 // analyze finds the parameters and the results of a statement. c is its command.
 func (s *session) analyze(ctx context.Context, st *statement, c *command) error {
 	var inferred []sqlfunc.Type
 	if c != nil {
 		if c.plan == nil && c.query() != nil {
-			if err := s.awaitViews(ctx); err != nil {
-				return err
+			err := s.bindQuery(ctx, c)
+			if s.findsNewView(ctx, c, err) {
+				err = s.bindQuery(ctx, c)
 			}
-			v, err := s.peek()
 			if err != nil {
-				return err
-			}
-			defer v.release()
-			if err := s.prepare(ctx, c, v); err != nil {
 				return err
 			}
 		}

@@ -61,14 +61,14 @@ var errLostSnapshot = failure(pgerror.SerializationFailure,
 	"the snapshot has been released, because the store was closed").
 	withHint("run the transaction again")
 
-// look returns the view whose rows a statement reads. The caller releases it.
-func (s *session) look(ctx context.Context) (*view, error) {
+// look returns the view whose rows a statement reads. The caller releases it. c is nil if it reads no rows.
+func (s *session) look(ctx context.Context, c *command) (*view, error) {
 	if s.tx.lost {
 		return nil, errLostSnapshot
 	}
 	var known freshness
 	if s.tx.view == nil {
-		if err := s.awaitWrites(ctx); err != nil {
+		if err := s.awaitWrites(ctx, c); err != nil {
 			return nil, err
 		}
 		known = s.freshness(ctx)
@@ -88,14 +88,14 @@ func (s *session) look(ctx context.Context) (*view, error) {
 }
 
 // awaitWrites applies tridentd.read_after.
-func (s *session) awaitWrites(ctx context.Context) (err error) {
+func (s *session) awaitWrites(ctx context.Context, c *command) (err error) {
 	after := s.settings.readAfter
 	if after == (readAfter{}) {
 		return nil
 	}
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
-	if err := s.awaitViews(ctx); err != nil {
+	if err := s.awaitViews(ctx, c); err != nil {
 		return err
 	}
 	if after.now {
@@ -104,31 +104,6 @@ func (s *session) awaitWrites(ctx context.Context) (err error) {
 		err = s.server.pipeline.WaitFor(ctx, after.txid)
 	}
 	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
-
-// awaitsViews reports whether a query must wait until the pipeline has the current definitions of the database views
-// that it follows. That applies if tridentd.read_after is now, and the transaction has no snapshot yet. One wait
-// serves all messages that had arrived before it.
-func (s *session) awaitsViews() bool {
-	return s.settings.readAfter.now && s.tx.view == nil && s.viewsAwaited != s.arrivals.bytes.Load()
-}
-
-// awaitViews waits for the current definitions of the followed views, if awaitsViews is true. Unlike awaitWrites, it
-// must run before the query is bound.
-func (s *session) awaitViews(ctx context.Context) error {
-	if !s.awaitsViews() {
-		return nil
-	}
-	ctx, cancel := s.limitReadAfter(ctx)
-	defer cancel()
-	arrived := s.arrivals.bytes.Load()
-	err := s.server.pipeline.AwaitViews(ctx)
-	if err == nil {
-		s.viewsAwaited = arrived
-	} else if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err

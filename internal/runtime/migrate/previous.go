@@ -76,7 +76,7 @@ func keepsQueries(was, is *plan.Definition) bool {
 
 // compileStored compiles the script of db with the settings of p. It fails unless that gives the stored pipeline.
 func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script plan.Script) (*plan.Plan, error) {
-	previous, err := definition.CompileScript(p, script)
+	previous, err := definition.CompileScript(p.AsWritten(), script)
 	if err != nil {
 		return nil, err
 	}

@@ -131,16 +131,16 @@ func (f *filling) newGuard() *runaway.Guard {
 	}
 }
 
-// patienceWith implements runaway.Fill.Patience. The first round of a new view may take any time, and so may a rebuild
-// that the user has asked for. Later rounds get the normal timeouts, because they must keep up with the batches, and
-// batches wait for the last round.
+// patienceWith implements runaway.Fill.Patience. The first round of a view that the user has added or rebuilt may take
+// any time. Later rounds get the normal timeouts, because they must keep up with the batches, and batches wait for the
+// last round.
 func (f *filling) patienceWith(x *plan.Internal) float64 {
 	switch {
 	case f.rounds > 0:
 		return 1
 	case f.o.healing != nil:
 		return f.o.healing.Patience
-	case f.isRetry(x.Serves):
+	case f.isRetry(x.Serves), f.isImport(x.Serves):
 		return 1
 	}
 	return 0
@@ -159,12 +159,20 @@ func (f *filling) isRetry(relations []string) bool {
 	})
 }
 
+// isImport reports whether a running pipeline has taken one of the given views from its database, without a review.
+func (f *filling) isImport(relations []string) bool {
+	return f.o.reloading && slices.ContainsFunc(relations, func(name string) bool {
+		r := f.Plan.Outline.Relation(name)
+		return r != nil && r.Imported
+	})
+}
+
 // canDoWithout reports whether the migration should take effect although an operator runs away.
 func (f *filling) canDoWithout(culprit *runaway.Error) bool {
 	if h := f.o.healing; h != nil { // it must still heal some view
 		return len(culprit.Relations()) < len(f.Plan.Outline.InternalOf(h.Operator).Serves)
 	}
-	return f.rounds > 0 || f.isRetry(culprit.Relations())
+	return f.rounds > 0 || f.isRetry(culprit.Relations()) || f.isImport(culprit.Relations())
 }
 
 // suspendedRows yields the rows of runaway.State.

@@ -36,6 +36,7 @@ type Answers struct {
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
 
+	outline    *plan.Outline // see Gate.outlineOf
 	outlived   definition.Outlived
 	incomplete []string      // see plan.Definition.IncompleteViews
 	replicas   []*replicated // the replicated tables of both plan and stored

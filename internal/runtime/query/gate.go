@@ -28,6 +28,8 @@ type GateOptions struct {
 	Refusal func() error
 	// Importing is set by a run whose pipeline has a later plan.Import than the store.
 	Importing bool
+	// Withdrawn says why a view or a sink is no longer available, by its name, before the store has recorded that.
+	Withdrawn map[string]string
 }
 
 // opened is the result of At for all snapshots of one pebblestate.LayoutOf.
@@ -108,6 +110,7 @@ func (g *Gate) answersOf(v definition.Version) *Answers {
 	if a.plan == nil {
 		a.plan = new(plan.Plan)
 	}
+	a.outline = g.outlineOf(a.plan)
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)
 	a.totals = sync.OnceValue(func() map[string][]*total { return totalsByView(a.plan) })
 	return a

@@ -1,6 +1,34 @@
 package query
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// outlineOf returns the outline of a plan as readers see it. It refuses the withdrawn relations. It lacks the views that
+// have no rows because their fill is deferred, so that they count as Pending.
+func (g *Gate) outlineOf(p *plan.Plan) *plan.Outline {
+	if p.Import() == nil || len(g.options.Withdrawn)+len(p.Import().Deferred) == 0 {
+		return p.Outline
+	}
+	o := &plan.Outline{File: p.Outline.File, Internals: p.Outline.Internals, Settings: p.Outline.Settings}
+	for _, r := range p.Outline.Relations {
+		if cause := g.options.Withdrawn[r.Name]; cause != "" {
+			r = new(*r)
+			r.Refused = true
+			r.Unreadable = "is not available: " + cause
+			r.Remedy = "it returns by itself once the cause is gone"
+			if r.Kind == plan.KindSink {
+				r.Held = cause
+			}
+		} else if g.options.Importing && r.Refused && slices.Contains(p.Import().Deferred, r.Name) {
+			continue
+		}
+		o.Relations = append(o.Relations, r)
+	}
+	return o
+}
 
 // Hides reports whether readers must not see a state or a view. Under imported views, the tables, the operators and
 // _rejected have rows and columns that the views leave out.

@@ -41,7 +41,8 @@ type Pipeline interface {
 	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
 	CatchUp(ctx context.Context) error
 	// AwaitViews is the part of CatchUp that waits for the definitions of views that come from a database.
-	AwaitViews(ctx context.Context) error
+	// While some relations are outdated, it calls needed, which returns those of them to wait for.
+	AwaitViews(ctx context.Context, needed func(outdated []string) []string) error
 	// AwaitSources is the rest of CatchUp.
 	AwaitSources(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.

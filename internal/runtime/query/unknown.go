@@ -17,7 +17,7 @@ import (
 )
 
 // Outline returns the plan's outline, or nil if the pipeline is not in SQL.
-func (a *Answers) Outline() *plan.Outline { return a.plan.Outline }
+func (a *Answers) Outline() *plan.Outline { return a.outline }
 
 // Speller returns the Speller for the plan's language.
 func (a *Answers) Speller() phrase.Speller { return a.plan.Speller() }
@@ -31,7 +31,7 @@ func IsInternal(roles plan.Roles, name string) bool {
 // unknown returns the error for a name that no state has. have lists the states and streams that can be read.
 func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.Schema) error {
 	var msg, remedy string
-	if a.plan.Outline != nil {
+	if a.outline != nil {
 		msg, remedy = a.unknownInSQL(name, len(have) > 0)
 	} else {
 		roles, err := rolesIn(storeOf(snap), have...)
@@ -44,7 +44,7 @@ func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.
 }
 
 func (a *Answers) unknownInSQL(name string, hasRun bool) (msg, advice string) {
-	o := a.plan.Outline
+	o := a.outline
 	switch r := o.Relation(name); {
 	case r == nil:
 	case r.Unreadable != "":

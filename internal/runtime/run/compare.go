@@ -36,6 +36,10 @@ func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 
 // examineTakeover is examine for a process that waits. It also checks the tables and sinks that p adds or changes.
 func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+	p, err := migrate.Reimport(ctx, p, db)
+	if err != nil {
+		return err
+	}
 	if _, err := examine(ctx, db, p); err != nil {
 		return err
 	}
@@ -49,6 +53,14 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) erro
 // would refuse the store. Unlike examine, it is for the process that holds the store: no other process will finish a
 // recorded batch, so the error also says what to do about one.
 func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
+	if p, err = migrate.Reimport(ctx, p, db); err != nil {
+		return false, err
+	}
+	return compare(ctx, db, p)
+}
+
+// compare is Compare for the result of migrate.Reimport.
+func compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
 	migrates, err = examine(ctx, db, p)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
 		*e = *phrase.AdviseAlso(e, phrase.Of("a batch is recorded but not committed, so first run the previous version "+

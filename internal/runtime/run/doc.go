@@ -14,7 +14,7 @@
 //	health      run       the role, the current term and the reason why no batch runs
 //	shutdown    run       the requests to stop
 //	version     run       the current plan, which a reload replaces
-//	reloads     run       the reload that waits for the term
+//	reloads     run       the switch that waits for the term; package reconcile decides what to change
 //	feed        run       the watchers of committed changes
 //	readers     run       those who are notified when the store opens and closes
 //	stateSizes  run       recent estimates of the states' disk space

@@ -10,13 +10,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/state"
 )
 
 // watchEmptyStore returns a watcher that has room for two keys of the size that publishKey writes.
 func watchEmptyStore(t *testing.T) *Watcher {
 	s := &Supervisor{store: newStore(&Config{Plan: &plan.Plan{Name: "p"}, Dir: t.TempDir()}, hclog.NewNullLogger())}
-	s.reloads = newReloads()
+	s.changes = reconcile.New(hclog.NewNullLogger(), false)
 	s.version.Store(s.newVersion(&plan.Plan{Name: "p"}))
 	if _, err := s.store.open(t.Context()); err != nil {
 		t.Fatal(err)

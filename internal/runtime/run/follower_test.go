@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -52,7 +53,7 @@ func newStandby(t *testing.T, onRead func() error) *Supervisor {
 	s := &Supervisor{
 		cfg: Config{Plan: &plan.Plan{Name: "p", RunSettings: plan.RunSettings{Journal: &plan.Journal{}}}, Dir: t.TempDir(), Standby: true},
 		log: hclog.NewNullLogger(), health: newHealth(Standby), progress: newProgress(), shutdown: newShutdown(),
-		trimmer: &trimmer{}, reloads: newReloads(), imports: newImports(),
+		trimmer: &trimmer{}, reloads: newReloads(), changes: reconcile.New(hclog.NewNullLogger(), true),
 	}
 	s.version.Store(s.newVersion(s.cfg.Plan))
 	s.notices = notice.New(notice.Config{Plan: s.cfg.Plan, Logger: s.log, Now: time.Now})

@@ -79,7 +79,7 @@ func AwaitSources(ctx context.Context, s *Supervisor) error {
 
 // catchUp implements CatchUp. It calls findEnds to get the end offsets of the sources.
 func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
-	if err := AwaitImport(ctx, f.s); err != nil {
+	if err := AwaitImport(ctx, f.s, nil); err != nil {
 		return err
 	}
 	return f.awaitSources(ctx, findEnds)

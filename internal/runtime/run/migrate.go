@@ -50,19 +50,19 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if err := s.member.gatherForMigration(ctx, db); err != nil {
 			return err
 		}
-		own, err := t.startingPlan(ctx, db)
+		own, ownEdit, err := t.startingPlan(ctx, db)
 		if err != nil {
 			return err
 		}
-		migrates, err := Compare(ctx, db, own)
+		migrates, err := compare(ctx, db, own)
 		if batch.CodeOf(err) == batch.CodePlanChanged && !migrates && hasRecorded(ctx, db) {
 			return nil // the executor refuses the recorded batch, which has to be dealt with before any migration
 		}
 		if err != nil {
 			return err
 		}
-		if own == s.cfg.Plan { // otherwise the changes come from the database's views
-			if err := t.warnOfUnorderedChange(ctx, db); err != nil {
+		if ownEdit { // otherwise the changes come from the database's views
+			if err := t.warnOfUnorderedChange(ctx, db, own); err != nil {
 				return err
 			}
 		}
@@ -72,8 +72,8 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 				return err
 			}
 		}
-		if mayDefer && own == s.cfg.Plan {
-			previous = t.previousVersion(ctx, db)
+		if mayDefer && ownEdit {
+			previous = t.previousVersion(ctx, db, own)
 		}
 		if migrates && previous == nil {
 			return t.migrate(ctx, db, own)

@@ -54,7 +54,7 @@ func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
 	case c.ended:
 		return false, cmp.Or[error](c.result.err, errNoSources)
 	case st.exec != nil:
-		return s.reloads.starting.Load().hasLeftPrevious(st.plan)
+		return s.starting.Load().hasLeftPrevious(st.plan)
 	case s.member != nil:
 		return c.role == Standby && s.followsOwnVersion(ctx) == nil, nil
 	case s.StandingBy():
@@ -67,8 +67,8 @@ func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
 
 // hasLeftPrevious reports whether the running plan is no longer the previous version. It returns the reload's error if
 // the reload has failed permanently. r may be nil.
-func (r *startingReload) hasLeftPrevious(running *plan.Plan) (bool, error) {
-	if r == nil || !r.isPrevious(running) {
+func (r *starting) hasLeftPrevious(running *plan.Plan) (bool, error) {
+	if !r.isPrevious(running) {
 		return true, nil
 	}
 	if failure := r.failure.Load(); failure != nil {

@@ -2,12 +2,12 @@ package run
 
 import (
 	"context"
-	"errors"
+	"sync"
 	"sync/atomic"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -15,47 +15,25 @@ import (
 // version. This keeps the stored views advancing during a start or a takeover. The process is not ready until its own
 // version runs.
 
-// startingReload is the reload from the stored version to the process's own version.
-type startingReload struct {
+// starting describes a term that runs the previous version.
+type starting struct {
 	own, previous *plan.Plan
-	cancel        context.CancelCauseFunc
-
-	rivals    atomic.Int32                       // the reloads of other versions that are under way
-	interrupt atomic.Pointer[context.CancelFunc] // ends the current attempt; nil before the first
-	failure   atomic.Pointer[error]              // set if the reload has been given up
+	failure       atomic.Pointer[error] // set if own has been given up
 }
 
-var errReplaced = errors.New("another version of the file has been reloaded")
-
-// giveWayTo interrupts the starting reload in favour of a reload to p, unless p is the same version. After resume is
-// called, the starting reload begins again if p was refused. r may be nil.
-func (r *startingReload) giveWayTo(p *plan.Plan) (resume func()) {
-	if r == nil || p.Following.Views == nil && p.Sum() == r.own.AsWritten().Sum() {
-		return func() {}
-	}
-	r.rivals.Add(1)
-	if interrupt := r.interrupt.Load(); interrupt != nil {
-		(*interrupt)()
-	}
-	return func() { r.rivals.Add(-1) }
-}
-
-// hasSwitched reports whether any reload has replaced the previous version.
-func (r *startingReload) hasSwitched(s *Supervisor) bool { return !r.isPrevious(PlanOf(s)) }
-
-// isPrevious reports whether p is the previous version, with any adopted types.
-func (r *startingReload) isPrevious(p *plan.Plan) bool {
-	return p.AsWritten() == r.previous.AsWritten()
+// isPrevious reports whether p is the previous version, with any adopted types and any import. r may be nil.
+func (r *starting) isPrevious(p *plan.Plan) bool {
+	return r != nil && p.AsWritten() == r.previous.AsWritten()
 }
 
 // previousVersion returns the stored version that the term should run first, or nil if the term should begin with its
 // own version.
-func (t *term) previousVersion(ctx context.Context, db *pebblestate.DB) *plan.Plan {
+func (t *term) previousVersion(ctx context.Context, db *pebblestate.DB, own *plan.Plan) *plan.Plan {
 	s := t.s
 	if s.cfg.UntilCaughtUp {
 		return nil
 	}
-	previous, err := migrate.Previous(ctx, s.cfg.Plan, db, s.cfg.Standby)
+	previous, err := migrate.Previous(ctx, own, db, s.cfg.Standby)
 	if err != nil {
 		s.log.Info("no batch runs until the store has been changed", "reason", err)
 	}
@@ -86,14 +64,13 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 			return err
 		}
 	}
-	defer t.serveAdoptions(leased)()
-	return t.connectAndReload(ctx, leased)
+	return t.connectAndReload(ctx, leased, nil)
 }
 
 // commitRecorded commits the recorded batches, and then prepares the store again: see definition.HealAfterRecorded. It
 // returns false if the term ends.
 func (t *term) commitRecorded(ctx, leased context.Context) (ok bool, _ error) {
-	if err := t.connectAndReload(ctx, leased); err != nil || t.isEnding(leased) {
+	if err := t.connectAndReload(ctx, leased, nil); err != nil || t.isEnding(leased) {
 		return false, err
 	}
 	t.forgetRunner()
@@ -120,115 +97,60 @@ func (t *term) forgetRunner() {
 // replaced that version. If none has, it restores the run's own plan before it returns.
 func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan) (switched bool, _ error) {
 	s := t.s
-	filling, cancel := context.WithCancelCause(leased)
-	r := &startingReload{own: PlanOf(s), previous: previous, cancel: cancel}
-	s.reloads.starting.Store(r)
+	s.starting.Store(&starting{own: PlanOf(s), previous: previous})
 	s.use(s.newVersion(previous))
 	s.health.update(func(c *condition) { c.tentative = true })
 	s.log.Info("applying the automatic migration; the previous version runs meanwhile")
-	s.showMigration(automaticMigration, "opening the previous version")
+	progress := func(text string) { s.showMigration(automaticMigration, text) }
+	progress("opening the previous version")
+	stopLogging := sync.OnceFunc(logMigration(s.health, s.log))
+	defer stopLogging()
+	defer s.health.update(func(c *condition) { c.migrating = "" })
 
-	over, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		t.reloadOwn(filling, r, over)
-	}()
-	stopAdopting := t.serveAdoptions(leased)
-	err := t.connectAndReload(ctx, leased)
-	stopAdopting()
-	cancel(errStoreClosing)
-	close(over)
-	<-done
-	s.reloads.starting.Store(nil)
-	if r.hasSwitched(s) {
+	err := t.connectAndReload(ctx, leased, &reconcile.Start{
+		File: s.cfg.Plan, Progress: progress,
+		Retrying: func(err error) {
+			s.observers.Failed(err)
+			s.log.Error(automaticMigration+" failed; trying again", "error", err)
+			progress("trying again after an error: " + s.cfg.Plan.Speller().Error(err).Error())
+		},
+		Done: func(result reconcile.Result, err error) {
+			stopLogging()
+			t.endMigration(result, err)
+		},
+	})
+	r := s.starting.Swap(nil)
+	if !r.isPrevious(PlanOf(s)) {
 		return true, err
 	}
 	s.use(s.newVersion(r.own))
 	return false, err
 }
 
-// reloadOwn carries out a startingReload. Like any migration at a start, it is retried.
-// over is closed when the term takes no more requests.
-func (t *term) reloadOwn(ctx context.Context, r *startingReload, over <-chan struct{}) {
+// endMigration takes the outcome of the change to the process's own version. A failure normally ends the term. If the
+// process was started as a standby, every other standby would fail in turn, and no version would be left running. In
+// that case the previous version continues, and the process stays unready.
+func (t *term) endMigration(result reconcile.Result, err error) {
 	s := t.s
-	defer s.health.update(func(c *condition) { c.migrating = "" })
-	defer logMigration(s.health, s.log)()
-	for t.get().exec == nil && s.health.get().retrying.err == nil {
-		if !expires(stalledPoll, ctx.Done()) {
-			return
+	if err == nil {
+		for _, change := range result.Changes {
+			s.log.Info(change)
 		}
-	}
-	var result Reloaded
-	ok, err := s.retrier(t.abandoned).do(ctx, automaticMigration, outageRetryMax, func(ctx context.Context) (err error) {
-		result, err = r.outlastRivals(ctx, s, over)
-		if err != nil && ctx.Err() != nil {
-			return ctx.Err() // whatever has interrupted it reports that
+		if result.Txid != 0 {
+			s.log.Info(automaticMigration+" is applied", "txid", uint64(result.Txid))
 		}
-		return err
-	})
-	if err != nil && ctx.Err() == nil {
-		r.failure.Store(&err)
-		t.failMigration(ctx, err)
-	}
-	if !ok {
+		s.starting.Store(nil)
+		s.health.update(func(c *condition) { c.migrating = "" })
 		return
 	}
-	for _, change := range result.Changes {
-		s.log.Info(change)
-	}
-	s.log.Info(automaticMigration+" is applied", "txid", uint64(result.Txid))
-}
-
-// failMigration handles a permanent failure of the starting reload. Normally it ends the term. If the process was
-// started as a standby, every other standby would fail in turn, and no version would be left running. In that case the
-// previous version continues, and the process stays unready until ctx ends.
-func (t *term) failMigration(ctx context.Context, err error) {
-	s := t.s
+	s.starting.Load().failure.Store(new(err))
 	if !s.cfg.Standby {
 		t.abandon(err)
 		return
 	}
 	const failed = automaticMigration + " has failed, and the previous version continues"
+	s.observers.Failed(err)
 	err = s.cfg.Plan.Speller().Error(err)
 	s.log.Error(failed, "error", err, "remedy", "roll out a corrected file, or roll back")
 	s.health.update(func(c *condition) { c.migrating = failed + ": " + err.Error() })
-	<-ctx.Done()
-}
-
-// outlastRivals attempts the reload, and starts again each time that giveWayTo interrupts it.
-func (r *startingReload) outlastRivals(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
-	for {
-		current, interrupt := context.WithCancel(ctx)
-		r.interrupt.Store(&interrupt)
-		result, err := r.attempt(current, s, over)
-		gaveWay := current.Err() != nil && ctx.Err() == nil
-		interrupt()
-		if err == nil || !gaveWay {
-			return result, err
-		}
-	}
-}
-
-func (r *startingReload) attempt(ctx context.Context, s *Supervisor, over <-chan struct{}) (Reloaded, error) {
-	defer s.reloads.healing.yield()()
-	// The holder of the turn may wait for a term that has stopped taking requests.
-	for r.rivals.Load() > 0 || !s.reloads.turn.TryLock() {
-		if !expires(stalledPoll, ctx.Done()) {
-			return Reloaded{}, ctx.Err()
-		}
-	}
-	defer s.reloads.turn.Unlock()
-	if r.hasSwitched(s) {
-		r.cancel(errReplaced)
-		return Reloaded{}, ctx.Err()
-	}
-	own, err := withAdoptedTypes(ctx, s, s.cfg.Plan)
-	if err != nil {
-		return Reloaded{}, err
-	}
-	result, err := reloadInTurn(ctx, s, own, func(text string) { s.showMigration(automaticMigration, text) }, over)
-	if errors.Is(err, errInterrupted) { // the store has been reopened
-		err = batch.NewError(batch.Transient, batch.CodeUnavailable, "migrate", errInterrupted, "")
-	}
-	return result, err
 }

@@ -16,22 +16,13 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
-	"github.com/tridentd/tridentd/internal/runtime/monitor"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// A reload gives a run another plan within its term. Reload fills the new states while batches run. The term then drains
-// its runner, closes sources, sinks and mirrors, switches the store, and opens them again. The store stays open, so
-// readers notice only that Read returns another plan from some txid on.
-
-// Reloaded describes a reload that has taken effect.
-type Reloaded struct {
-	// The txid of its ledger entry; 0 if the pipeline computes the same as before, or has not committed yet.
-	Txid    batch.Txid
-	Changes []string // one line for each change
-	// Stalled is why the new plan's sources or sinks could not be opened at the first attempt. The run keeps trying.
-	Stalled error
-}
+// A reload gives a run another plan within its term, when package reconcile asks for that. It fills the new states while
+// batches run. The term then drains its runner, closes sources, sinks and mirrors, switches the store, and opens them
+// again. The store stays open, so readers notice only that Read returns another plan from some txid on.
 
 // needsRestart lists the settings that a reload cannot change, because the lock, the store, the memory budget and the
 // schedule of savepoints outlive it.
@@ -95,7 +86,13 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 		return errCannotReload("the pipeline has stopped, or is stopping", "start it again")
 	case len(restart) > 0:
 		return errCannotReload("a change of "+strings.Join(restart, ", ")+" needs a restart", "undo that change, or restart the pipeline")
+	case p.Following.Views != nil && PlanOf(s).Import() != nil: // it is checked when it has its import
+		return nil
 	}
+	return s.checkStore(ctx, p)
+}
+
+func (s *Supervisor) checkStore(ctx context.Context, p *plan.Plan) error {
 	_, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, migrate.CheckReload(ctx, p, db) })
 	return err
 }
@@ -103,66 +100,27 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 // Reload makes a run continue with the plan p, which has passed CheckReload, and waits for that. It calls progress,
 // which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
 // it has ended. If ctx ends before the switch, the error is its cause. Concurrent calls take turns.
-func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (Reloaded, error) {
-	resume := s.reloads.starting.Load().giveWayTo(p)
-	defer resume()
-	defer s.reloads.healing.yield()()
-	stopDropping := s.dropSlowBatches(ctx, p) // the reload that holds the lock may wait for the same batch
-	s.reloads.turn.Lock()
-	stopDropping()
-	defer s.reloads.turn.Unlock()
-	p, err := withAdoptedTypes(ctx, s, p)
-	if err != nil {
-		return Reloaded{}, err
-	}
-	if p, err = keepingDeclared(ctx, s, p); err != nil {
-		return Reloaded{}, err
-	}
-	refusals := newRefusals(PlanOf(s), p)
-	result, err := reloadInTurn(ctx, s, p, progress, s.Done())
-	for _, text := range refusals {
-		result.Changes = append(result.Changes, "warning: "+text)
-	}
-	return result, err
-}
-
-// reloadInTurn is Reload for a caller that holds s.reloads.turn. over is closed when no term will take its request.
-func reloadInTurn(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string), over <-chan struct{}) (Reloaded, error) {
-	defer s.dropSlowBatches(ctx, p)()
-	return newReloadWork(ctx, s, p, progress).run(s, over)
-}
-
-func newReloadWork(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) *reloadWork {
-	w := new(reloadWork)
+func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (reconcile.Result, error) {
+	stopDropping := sync.OnceFunc(s.dropSlowBatches(ctx, p)) // an earlier change may wait for the same batch
+	defer stopDropping()
 	report := func(text string) {
-		s.log.Debug("reloading", "step", text)
+		stopDropping()
 		progress(text)
 	}
-	w.ctx, w.cancel = context.WithCancelCause(monitor.With(ctx, &s.monitor))
-	w.reload.Run = migrate.Run{
-		Plan: p, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
-		Reconnected: reconnectedSinks(PlanOf(s), p), TakesOver: s.cfg.Standby,
-	}
-	return w
-}
-
-// run fills the new states, and then has the term switch to the new plan. The caller holds s.reloads.turn.
-func (w *reloadWork) run(s *Supervisor, over <-chan struct{}) (Reloaded, error) {
-	defer s.store.filling.Store(nil)
-	defer w.stop()
-	for {
-		if err := w.fill(s); err != nil {
-			return Reloaded{}, err
+	for !isClosed(s.Done()) && !isClosed(s.shutdown.draining.c) {
+		result, err := s.changes.Reload(ctx, p, report, s.Done())
+		if result.Stopped && s.Wait() != nil {
+			return result, fmt.Errorf("the change has taken effect, but the new version has stopped: %w", s.Wait())
 		}
-		result, err := requestSwitch(s, w, over)
-		if !errors.Is(err, migrate.ErrFillAgain) {
+		if !errors.Is(err, reconcile.ErrStopped) { // otherwise the term may continue with another version
 			return result, err
 		}
 	}
+	return reconcile.Result{}, cmp.Or(s.health.get().result.err, errCannotReload("the pipeline has stopped, or is stopping", "start it again"))
 }
 
 // requestSwitch has the term switch to the plan of a reload, and waits until its batches run again.
-func requestSwitch(s *Supervisor, w *reloadWork, over <-chan struct{}) (Reloaded, error) {
+func requestSwitch(s *Supervisor, w *reloadWork, over <-chan struct{}) (reconcile.Result, error) {
 	progress := w.reload.Progress
 	progress("waiting for the batches in flight")
 	r := &reloadRequest{plan: w.reload.Plan, work: w, decided: make(chan struct{}), resumed: newEvent()}
@@ -173,18 +131,16 @@ func requestSwitch(s *Supervisor, w *reloadWork, over <-chan struct{}) (Reloaded
 	}
 	if !isClosed(r.decided) {
 		s.reloads.take()
-		return Reloaded{}, cmp.Or(s.health.get().result.err, errCannotReload("the pipeline has stopped", "start it again"))
+		return reconcile.Result{}, reconcile.ErrStopped
 	}
 	progress("opening the sources and sinks")
 	for r.result.Stalled == nil && expires(stalledPoll, r.resumed.c) && !isClosed(over) {
 		r.result.Stalled = s.health.get().retrying.err
 	}
 	if r.err != nil {
-		return Reloaded{}, r.err
+		return reconcile.Result{}, r.err
 	}
-	if !isClosed(r.resumed.c) && isClosed(s.Done()) && s.Wait() != nil {
-		return r.result, fmt.Errorf("the change has taken effect, but the new version has stopped: %w", s.Wait())
-	}
+	r.result.Stopped = !isClosed(r.resumed.c) && isClosed(over)
 	return r.result, nil
 }
 
@@ -197,21 +153,17 @@ type reloadRequest struct {
 	work *reloadWork
 
 	decided chan struct{} // closed when result and err are set
-	result  Reloaded
+	result  reconcile.Result
 	err     error
 	resumed *event // fires when batches run again
 }
 
 // reloads passes requests to the term.
 type reloads struct {
-	turn    sync.Mutex  // held by Reload
 	slowing atomic.Bool // no batch may begin, so that a fill catches up
 	// dropped is the executor whose slow batch a reload has dropped, or nil. That executor must not begin another
 	// batch.
 	dropped atomic.Pointer[exec.Executor]
-	// starting is nil unless the term has begun with the previous version.
-	starting atomic.Pointer[startingReload]
-	healing  healControl
 
 	mu      sync.Mutex // guards the fields below; a leaf
 	waiting *reloadRequest
@@ -261,10 +213,10 @@ func (q *reloads) resumed() {
 	q.taken = nil
 }
 
-// connectAndReload calls connect, and again after each reload, until the term ends.
-func (t *term) connectAndReload(ctx, leased context.Context) error {
+// connectAndReload calls connect, and again after each reload, until the term ends. start may be nil.
+func (t *term) connectAndReload(ctx, leased context.Context, start *reconcile.Start) error {
 	s := t.s
-	defer t.healViews(leased)()
+	defer t.serveChanges(leased, start)()
 	for {
 		t.retrier.reloading = s.reloads.signal()
 		if err := t.connect(ctx, leased); err != nil || t.isEnding(leased) {
@@ -328,7 +280,8 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		return true, nil
 	}
 	s.use(next)
-	s.health.update(func(c *condition) { c.tentative = false })
+	tentative := s.starting.Load().isPrevious(r.plan)
+	s.health.update(func(c *condition) { c.tentative = tentative })
 	r.result.Changes = result.Changes
 	for _, text := range result.Warnings {
 		r.result.Changes = append(r.result.Changes, "warning: "+text)

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,16 +12,14 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // errStoreClosing is why a fill ends when its store is closed or reopened.
 var errStoreClosing = errors.New("the store is being closed")
 
-// errInterrupted is the error that the caller of Reload gets in place of errStoreClosing.
-var errInterrupted = errors.New("the pipeline is stopping, or is reopening its store")
-
-// reloadWork is the migration of one reload. The goroutine that calls Reload runs the fill, and the term's goroutine
+// reloadWork is the migration of one reload. The goroutine that calls Apply runs the fill, and the term's goroutine
 // runs the switch. Any code that closes the store must call stop first.
 type reloadWork struct {
 	ctx    context.Context
@@ -28,6 +27,9 @@ type reloadWork struct {
 	// copying cancels the current attempt to fill. It is set only if that attempt copies tables, which requires batches
 	// to run.
 	copying atomic.Pointer[context.CancelCauseFunc]
+
+	isFilling atomic.Bool
+	copies    atomic.Pointer[[]migrate.Copy] // those of the current attempt to fill, or nil
 
 	mu     sync.Mutex // held while the migration works
 	reload migrate.Reload
@@ -51,12 +53,14 @@ func (w *reloadWork) fill(s *Supervisor) (err error) {
 	defer w.mu.Unlock()
 	x := s.health.get().term.get().exec
 	if x == nil && w.reload.Healing != nil { // batches must never wait for a whole try
-		return errInterrupted
+		return reconcile.ErrStoreClosed
 	}
 	if x == nil {
 		return nil
 	}
 	s.store.filling.Store(w)
+	w.isFilling.Store(true)
+	defer w.isFilling.Store(false)
 	if w.reload.DB, err = s.store.current(); err != nil {
 		return err
 	}
@@ -69,6 +73,12 @@ func (w *reloadWork) fill(s *Supervisor) (err error) {
 		}
 		w.reload.Close()
 	}
+}
+
+// isStalled reports whether a copy waits for a transaction in its database before it can begin.
+func (w *reloadWork) isStalled() bool {
+	copies := w.copies.Load()
+	return copies != nil && slices.ContainsFunc(*copies, func(c migrate.Copy) bool { return c.Status().Blocked != "" })
 }
 
 // stopCopying interrupts a fill that copies tables, which then starts again without copying. w may be nil.
@@ -100,7 +110,7 @@ func (w *reloadWork) explain(err error) error {
 	case err == nil || cause == nil:
 		return err
 	case errors.Is(cause, errStoreClosing):
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload", errInterrupted, "reload it when it runs again")
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "reload", reconcile.ErrStoreClosed, "reload it when it runs again")
 	default:
 		return cause
 	}
@@ -135,6 +145,7 @@ func (b runningBatches) Age() time.Duration {
 func (b runningBatches) Copy(ctx context.Context, p *plan.Plan, outdated []string) (copies []migrate.Copy, _ error) {
 	b.work.copying.Store(&b.cancel) // before the check below, so that no drop is missed
 	defer func() {
+		b.work.copies.Store(new(copies))
 		if len(copies) == 0 {
 			b.work.copying.Store(nil)
 		}

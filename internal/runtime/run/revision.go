@@ -12,9 +12,8 @@ import (
 
 // warnOfUnorderedChange warns if a standby's takeover changes the stored pipeline, and no revision shows that the
 // standby has the newer version. It may be a process with the old file, which undoes a rollout.
-func (t *term) warnOfUnorderedChange(ctx context.Context, db *pebblestate.DB) error {
+func (t *term) warnOfUnorderedChange(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
 	s := t.s
-	p := s.cfg.Plan
 	if !s.cfg.Standby || t.get().warnings != nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -48,7 +50,9 @@ type Supervisor struct {
 
 	version   atomic.Pointer[version]
 	reloads   *reloads
-	imports   *imports
+	changes   *reconcile.Controller
+	starting  atomic.Pointer[starting] // nil unless a term runs the previous version
+	holding   sync.Mutex               // orders the calls of holdWithdrawn
 	freshness *freshness
 	conns     reuse.Pool // the connections through which a standby queries the sources
 	drift     driftCache
@@ -60,8 +64,9 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
-		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(), imports: newImports(),
+		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
 	}
+	s.changes = reconcile.New(s.log, cfg.Standby || cfg.Plan.Journal != nil)
 	s.version.Store(s.newVersion(cfg.Plan))
 	s.freshness = newFreshness(s)
 	role := Sole
@@ -187,7 +192,7 @@ func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
 
 // serve runs the pipeline, under its lock if it has one.
 func (s *Supervisor) serve(ctx context.Context) error {
-	defer func() { go s.imports.close() }() // in the background, because a reader may still hold imports.turn
+	defer func() { go s.changes.Close() }() // in the background, because a reader may still use its connection
 	// Cancellation must leave time for the batches in flight, so it becomes a drain and is not passed on.
 	defer context.AfterFunc(ctx, s.Drain)()
 	work, cancel := context.WithCancel(monitor.With(context.WithoutCancel(ctx), &s.monitor))

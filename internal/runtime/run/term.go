@@ -36,7 +36,6 @@ type term struct {
 	master    *cluster.Master // the open executor's master, or nil without a cluster. Only the term's goroutine uses it
 	zones     *zoneWatch      // watches the time zones of the open executor
 	retrier   retrier
-	adoptions *adoptions
 	connected bool          // an executor has been open. Only the term's goroutine uses it.
 	compacts  bool          // the store is to be compacted before it closes: see compact.go. Only the term's goroutine uses it.
 	abandoned chan struct{} // closed by abandon
@@ -89,7 +88,6 @@ func (t *term) update(f func(*termState)) termState {
 // runTerm runs one term on the open store, and closes the store. lease is nil without a lock.
 func (s *Supervisor) runTerm(ctx context.Context, lease txstate.Lease) (err error) {
 	t := &term{s: s, lease: lease, abandoned: make(chan struct{}), finished: make(chan struct{})}
-	t.adoptions = newAdoptions()
 	t.retrier = s.retrier(t.abandoned)
 	s.health.update(func(c *condition) { c.term = t })
 	// leased ends when the lease is lost. Everything that writes for the pipeline uses it, so nothing is written then.
@@ -182,6 +180,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		st.gates = g
 		st.reloading = false
 	})
+	s.holdWithdrawn()
 	s.observers.Resumed(snap.Txid)
 	s.log.Info("running", "txid", uint64(snap.Txid), "epoch", uint64(snap.Epoch), "data", s.cfg.Dir)
 	s.reloads.resumed()
@@ -218,7 +217,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	if s.member == nil { // in a cluster, the slots do the work
 		cfg.Monitor = &s.monitor
 	}
-	cfg.Adopter = t.adoptions.begin(PlanOf(s))
+	cfg.Adopter = s.changes.Adopter(PlanOf(s))
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}

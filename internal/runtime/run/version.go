@@ -1,20 +1,24 @@
 package run
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // version is the plan of a run, with the gate of its readers. It is immutable.
 type version struct {
-	plan *plan.Plan
-	gate *query.Gate
+	plan    *plan.Plan
+	gate    *query.Gate
+	outlook reconcile.Outlook // what gate knows of the wanted version
 	// next is set while a reload changes the store. Snapshots from txid nextFrom on belong to next, because no batch
 	// can commit with that txid in the meantime. Readers use next directly, so gate need not compile the new version
 	// again.
@@ -25,11 +29,39 @@ type version struct {
 // newVersion returns the version for a plan. If p is the previous version that a term runs at its start, the readers'
 // gate is still created for the process's own plan.
 func (s *Supervisor) newVersion(p *plan.Plan) *version {
-	own := p
-	if r := s.reloads.starting.Load(); r != nil && r.isPrevious(p) {
+	outlook := s.changes.Outlook(p)
+	own := cmp.Or(outlook.Importing, p)
+	options := query.GateOptions{Importing: outlook.Importing != nil, Withdrawn: outlook.Withdrawn}
+	if r := s.starting.Load(); r.isPrevious(p) && !options.Importing {
 		own = r.own
 	}
-	return &version{plan: p, gate: query.NewGate(own, query.GateOptions{})}
+	return &version{plan: p, gate: query.NewGate(own, options), outlook: outlook}
+}
+
+// showOutlook tells readers what is known of the wanted version, unless a switch is in progress. It returns what they know.
+func (s *Supervisor) showOutlook() reconcile.Outlook {
+	for {
+		v := s.version.Load()
+		if v.next != nil || v.outlook.Equal(s.changes.Outlook(v.plan)) {
+			return v.outlook
+		}
+		if s.version.CompareAndSwap(v, s.newVersion(v.plan)) {
+			s.holdWithdrawn()
+		}
+	}
+}
+
+// holdWithdrawn holds the sinks of the views that the database has withdrawn, until a switch leaves them out.
+func (s *Supervisor) holdWithdrawn() {
+	s.holding.Lock()
+	defer s.holding.Unlock()
+	st := s.health.get().term.get()
+	if st.exec == nil || st.plan.Import() == nil {
+		return
+	}
+	causes := s.changes.Outlook(st.plan).Withdrawn
+	maps.DeleteFunc(causes, func(name, _ string) bool { return st.plan.Definition.Sink(name) == nil })
+	st.exec.HoldUnavailable(causes)
 }
 
 // use makes a version the current one.

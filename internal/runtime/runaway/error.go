@@ -80,3 +80,17 @@ func NameView(p *plan.Plan, err error) error {
 	}
 	return phrase.AdviseAlso(&named, phrase.Plain("with SET view_timeout = '30s', a continuous run suspends only this query"))
 }
+
+// Blamed names the views and sinks of a plan whose operator has run away or exceeded the memory limit, if err says so.
+func Blamed(p *plan.Plan, err error) []string {
+	var operator string
+	if e, ok := errors.AsType[*Error](err); ok {
+		operator = e.Operator
+	} else if cause, ok := errors.AsType[*tooLarge](err); ok {
+		operator = cause.operator
+	}
+	if x := p.Outline.InternalOf(operator); x != nil && !isTable(p, x) {
+		return x.Serves
+	}
+	return nil
+}

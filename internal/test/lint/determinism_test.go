@@ -25,7 +25,7 @@ var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate/"}
 var exempt = []string{
 	// These deal with processes and the operating system, not with results.
 	"internal/base/fswatch", "internal/base/malloc", "internal/base/platform", "internal/base/scratch",
-	"internal/runtime/cluster", "internal/runtime/notice", "internal/runtime/run",
+	"internal/runtime/cluster", "internal/runtime/notice", "internal/runtime/reconcile", "internal/runtime/run",
 
 	"internal/base/keytable", // its hashes are seeded, and its order is that of insertion
 	"internal/op/optest",     // generates test input

@@ -1,0 +1,166 @@
+//go:build realsql && unix
+
+package daemon_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/server"
+)
+
+// This file checks that one change of a running pipeline stops no other.
+
+const createTwins = "CREATE VIEW reports.twins AS " + twinRows
+
+func (f *following) hasStatus(view, status string) {
+	f.t.Helper()
+	f.answers("SELECT status FROM tridentd.views WHERE name = '"+view+"'", false, status)
+}
+
+// blockCopies keeps a table from being published, and so from being copied, until release is called.
+func (f *following) blockCopies(table string) (release func()) {
+	locker := f.session()
+	f.valueOn(locker, "BEGIN; LOCK "+table+" IN SHARE UPDATE EXCLUSIVE MODE; SELECT 1")
+	return func() { f.valueOn(locker, "COMMIT; SELECT 1") }
+}
+
+func TestPostgresChangesOvertakeABlockedCopy(t *testing.T) {
+	t.Parallel()
+	f := followReports(replicatedOn(t, ownLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f.serve()
+	f.equalOn(f.job, "reports.counted")
+	writer := f.execOn()
+	writer("BEGIN; INSERT INTO more VALUES (1)") // a copy waits for it
+	f.sql(`ALTER TABLE orders ADD note text; CREATE VIEW reports.more AS TABLE more;
+		CREATE OR REPLACE VIEW reports.counted AS SELECT count(*) AS n FROM more`)
+	f.hasStatus("reports.more", "loading")
+	f.deploys("UPDATE orders SET amount = amount + 1", "reports.revenue")
+	f.deploys("CREATE VIEW reports.above AS TABLE reports.more; CREATE VIEW reports.top AS SELECT max(amount) FROM orders", "reports.top")
+	f.hasStatus("reports.more", "loading")
+	f.answers("TABLE reports.counted", false, "has its previous definition")
+	f.sql("DROP VIEW reports.top")
+	f.withholds("reports.top", "reports.top")
+
+	t.Log("a reload and a kill leave the blocked views pending")
+	f.addView("lowest", "SELECT min(total) AS low FROM reports.revenue")
+	f.does("reload")
+	f.kill()
+	f.serve()
+	f.deploys("UPDATE orders SET amount = amount + 1", "reports.revenue")
+	writer("COMMIT")
+	f.equalOn(f.job, "reports.more", "reports.above", "reports.counted")
+	f.does("replay", "--verify")
+}
+
+func TestPostgresReloadExcludesAViewThatIsBeingFilled(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f.serve()
+	defer f.blockCopies("more")()
+	f.sql("CREATE VIEW reports.more AS TABLE more")
+	f.hasStatus("reports.more", "loading")
+	f.sql("DROP VIEW reports.counted")
+	f.withholds("reports.counted", "dropped")
+	f.replaceInFile("'reports.*'", "'reports.revenue'")
+	f.does("reload")
+	f.answers("SELECT '<' || string_agg(name, ',') || '>' FROM tridentd.views", false, "<reports.revenue>")
+}
+
+func TestPostgresImportedViewRunsAwayAlone(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, "SELECT"+createCallers+";"+addBlankPhones), checkSoon)
+	f.replaceInFile("'30s'", "'100ms'")
+	f.launch(anyPostgresPort) // before any view exists
+	f.until("it runs", func() bool { return strings.Contains(f.process.errs.String(), "running") })
+	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
+	f.deploys(createReports, "reports.revenue")
+	f.deploys(tripleTax+";"+createTwins+"; CREATE VIEW reports.pairs AS SELECT count(*) FROM reports.twins", "reports.revenue")
+	f.withholds("reports.twins", "is suspended")
+	f.withholds("reports.pairs", "is suspended")
+	f.deploys(removeBlankPhones, "reports.revenue")
+	f.does("reload") // the pauses grow on a slow machine
+	f.answers("TABLE reports.pairs", false, "count")
+	f.equalOn(f.job, "reports.twins", "reports.pairs")
+}
+
+func TestPostgresImportedViewExceedsTheMemoryAlone(t *testing.T) {
+	t.Parallel()
+	if !testenv.Full() {
+		t.Skip("it exhausts the memory limit several times, and is part of scripts/test --full")
+	}
+	for name, timeout := range map[string]string{"with a timeout": "SET view_timeout = '1h';", "without one": ""} {
+		t.Run(name, func(t *testing.T) {
+			f := followReports(newReplicated(t, createReports+createCallers+";"+addBlankPhones), checkSoon+"SET memory_limit = '64MiB';")
+			f.replaceInFile("SET view_timeout = '30s';", timeout)
+			f.serve()
+			f.deploys(tripleTax+`; CREATE VIEW reports.long AS
+				SELECT phone, length(string_agg(repeat(id::text, 200), '')) AS n FROM callers GROUP BY phone`, "reports.revenue")
+			f.withholds("reports.long", "memory")
+			f.deploys("CREATE OR REPLACE VIEW paid AS TABLE orders;"+removeBlankPhones, "reports.revenue")
+			f.answers("TABLE reports.long", false, "phone")
+			f.equalOn(f.job, "reports.long")
+		})
+	}
+}
+
+func TestPostgresAdoptsATypeDuringAnUnrelatedFill(t *testing.T) {
+	t.Parallel()
+	f := newFollowing(t, checkSoon)
+	f.launch()
+	f.heals()
+	f.sql("CREATE TABLE " + paymentsTable)
+	release := f.blockCopies("payments")
+	f.add("CREATE TABLE " + paymentsTable + ` WITH (connector = 'postgres', table = 'payments');
+		CREATE MATERIALIZED VIEW late AS SELECT count(*) AS found FROM payments;`)
+	reloaded := make(chan string, 1)
+	go func() {
+		_, out, errs := f.command("reload")
+		reloaded <- out + errs
+	}()
+	f.await("the fill waits", func(st *server.Status) bool { return strings.Contains(st.File.Warning(), "waiting for the copy") })
+	f.heals("ALTER TABLE orders ALTER n TYPE bigint", "UPDATE orders SET n = 5000000000 WHERE id = 2")
+	release()
+	f.tells(<-reloaded, "view late")
+	f.answers("TABLE late", false, "found")
+	f.heals()
+}
+
+func TestPostgresFileAndDatabaseChangeWhileStopped(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkSoon)
+	f.run(0)
+	for _, c := range []struct {
+		was, is, read string
+		migrates      bool
+	}{
+		{was: "amount", is: "price", read: "price"},
+		{was: "price", is: "cost", read: "id"},
+		{was: "cost", is: "charge", read: "charge", migrates: true},
+	} {
+		query := "SELECT '<' || sum(" + c.read + ") || '>' AS n FROM orders"
+		f.sql("ALTER TABLE orders RENAME "+c.was+" TO "+c.is, "UPDATE orders SET "+c.is+" = id + "+c.is)
+		f.add("CREATE MATERIALIZED VIEW with_" + c.is + " AS " + query + ";")
+		if c.migrates {
+			f.does("migrate")
+		}
+		f.serve()
+		f.answers("TABLE with_"+c.is, false, f.sql(query))
+		f.equalOn(f.job, "reports.revenue", "reports.counted")
+		f.shutDown()
+	}
+}
+
+func TestPostgresUnknownNameLooksForNewViews(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkNever)
+	f.serve()
+	f.equalOn(f.job, "reports.counted")
+	f.sql("CREATE VIEW reports.top AS SELECT max(customer) FROM orders")
+	c := f.job.session()
+	f.until("a plain read finds the view", func() bool { // nothing else checks the database
+		var top string
+		return c.QueryRow(t.Context(), "TABLE reports.top").Scan(&top) == nil && top == "c2"
+	})
+}

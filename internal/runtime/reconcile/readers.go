@@ -1,0 +1,128 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Outlook is what readers and sinks know of the wanted version before it runs.
+type Outlook struct {
+	// Importing is the plan whose views are being filled, or nil.
+	Importing *plan.Plan
+	// Withdrawn says why a view or a sink is no longer available, by its name.
+	Withdrawn map[string]string
+}
+
+// Equal reports whether two outlooks are the same.
+func (o Outlook) Equal(other Outlook) bool {
+	return o.Importing == other.Importing && maps.Equal(o.Withdrawn, other.Withdrawn)
+}
+
+// Outlook returns the outlook while the plan p runs.
+func (c *Controller) Outlook(p *plan.Plan) (o Outlook) {
+	r := c.imports.views.current(p)
+	if r == nil || IsCurrent(p, r.found) {
+		return o
+	}
+	if next := c.imports.filling.Load(); next != nil && next != p && next.AsWritten() == r.file {
+		o.Importing = next
+	}
+	o.Withdrawn = map[string]string{}
+	o.withdraw(p, r.found)
+	if o.Importing != nil {
+		o.withdraw(o.Importing, r.found)
+	}
+	return o
+}
+
+// withdraw adds the views of a plan that the database refuses or lacks, and all that the file declares above them.
+func (o Outlook) withdraw(p *plan.Plan, found *plan.Import) {
+	refused := p.Import().Withdrawing(found).Refused
+	for _, r := range p.Outline.Relations { // each follows those that it reads
+		if r.Imported && !r.Refused && refused[r.Name] != "" {
+			o.Withdrawn[r.Name] = refused[r.Name]
+		}
+		for _, name := range r.Reads {
+			if cause := o.Withdrawn[name]; cause != "" && !r.Imported {
+				o.Withdrawn[r.Name] = "it reads " + name + ", which is not available: " + cause
+			}
+		}
+	}
+}
+
+// IsCurrent reports whether all readers of a plan get what some definitions imply.
+func IsCurrent(p *plan.Plan, found *plan.Import) bool {
+	have := p.Import()
+	return have != nil && have.Digest == found.Digest && len(have.Deferred) == 0
+}
+
+// Outdated names the relations whose readers may get another answer once a plan has imported some definitions.
+func Outdated(p *plan.Plan, found *plan.Import) []string {
+	have := p.Import()
+	names := slices.Clone(have.Deferred)
+	if have.Digest != found.Digest {
+		for _, listed := range []map[string]string{have.Relations, found.Relations, found.Refused} {
+			for name := range listed { // order: withReaders sorts them
+				differs := have.Relations[name] != found.Relations[name] || have.Refused[name] != found.Refused[name]
+				if differs || slices.Contains(have.Views, name) != slices.Contains(found.Views, name) {
+					names = append(names, name)
+				}
+			}
+		}
+	}
+	for _, r := range p.Outline.Relations {
+		isLeftOut := r.Refused && have.Refused[r.Name] == "" && have.Held[r.Name] == "" // so its inputs are unknown
+		if isLeftOut || !r.Imported && have.File != found.File {
+			names = append(names, r.Name)
+		}
+	}
+	return withReaders(p, names)
+}
+
+// demand says that a reader waits for some definitions.
+type demand struct {
+	digest string
+	names  []string
+}
+
+// Demand makes the definitions found due, because a reader waits for the named relations. The reader repeats the call.
+func (c *Controller) Demand(found *plan.Import, names []string) {
+	last := c.imports.demand.Swap(&demand{digest: found.Digest, names: names})
+	if last == nil || last.digest != found.Digest || c.imports.views.trouble.Load() != nil {
+		c.imports.views.due.send()
+	}
+	c.woken.send()
+}
+
+// ImportTrouble returns why the database's views are not followed at present, or nil.
+func (c *Controller) ImportTrouble() error {
+	if err := cmp.Or(c.imports.views.trouble.Load(), c.imports.trouble.Load()); err != nil {
+		return fmt.Errorf("%s: %w", NotFollowing, *err)
+	}
+	return nil
+}
+
+// Refusals returns a message for each view and sink that an import has left out of a plan.
+func Refusals(p *plan.Plan) (all []string) {
+	if p.Import() == nil {
+		return nil
+	}
+	for _, r := range p.Outline.Relations {
+		if r.Held != "" {
+			all = append(all, "sink "+r.Name+" is held, because "+r.Held)
+		} else if r.Refused && !slices.Contains(p.Import().Deferred, r.Name) {
+			all = append(all, r.Name+" "+r.Unreadable)
+		}
+	}
+	return all
+}
+
+// NewRefusals returns the Refusals of a plan that its predecessor lacks.
+func NewRefusals(was, is *plan.Plan) []string {
+	known := Refusals(was)
+	return slices.DeleteFunc(Refusals(is), func(text string) bool { return slices.Contains(known, text) })
+}

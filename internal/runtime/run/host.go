@@ -1,0 +1,99 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/runtime/monitor"
+	"github.com/tridentd/tridentd/internal/runtime/reconcile"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// host implements reconcile.Host for a term.
+type host struct {
+	s    *Supervisor
+	over chan struct{} // closed when the term switches no more
+}
+
+// serveChanges runs the controller until stop is called. start may be nil.
+func (t *term) serveChanges(ctx context.Context, start *reconcile.Start) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	h := host{s: t.s, over: make(chan struct{})}
+	options := reconcile.Options{Start: start, Bounded: t.s.cfg.UntilCaughtUp || t.onlyRecorded}
+	var serving sync.WaitGroup
+	serving.Go(func() { t.s.changes.Serve(ctx, h, options) })
+	return func() {
+		cancel()
+		close(h.over)
+		serving.Wait()
+		t.s.showOutlook()
+	}
+}
+
+func (h host) Running() reconcile.Running { return h.s.running() }
+
+func (s *Supervisor) running() reconcile.Running {
+	c := s.health.get()
+	r := reconcile.Running{Plan: PlanOf(s), Exec: c.term.get().exec, Paused: s.paused.Load()}
+	r.Opening = r.Exec == nil && c.retrying.err == nil
+	switch w := s.store.filling.Load(); {
+	case w == nil || !w.isFilling.Load():
+	case w.isStalled():
+		r.Phase = lifecycle.Stalled
+	default:
+		r.Phase = lifecycle.Filling
+	}
+	return r
+}
+
+func (h host) Apply(ctx context.Context, step reconcile.Step) (reconcile.Result, error) {
+	s := h.s
+	if step.Healing == nil {
+		defer s.dropSlowBatches(ctx, step.Plan)()
+	}
+	if step.Plan.Following.Written != nil && step.Healing == nil { // the file alone has been checked before
+		if err := s.checkStore(ctx, step.Plan); err != nil {
+			return reconcile.Result{}, err
+		}
+	}
+	report := func(text string) {
+		s.log.Debug("reloading", "step", text)
+		if step.Progress != nil {
+			step.Progress(text)
+		}
+	}
+	w := new(reloadWork)
+	w.ctx, w.cancel = context.WithCancelCause(monitor.With(ctx, &s.monitor))
+	w.reload.Healing = step.Healing
+	w.reload.Run = migrate.Run{
+		Plan: step.Plan, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
+		Reconnected: reconnectedSinks(PlanOf(s), step.Plan), TakesOver: s.cfg.Standby,
+	}
+	defer s.store.filling.Store(nil)
+	defer w.stop()
+	for {
+		if err := w.fill(s); err != nil {
+			return reconcile.Result{}, err
+		}
+		result, err := requestSwitch(s, w, h.over)
+		if !errors.Is(err, migrate.ErrFillAgain) {
+			return result, err
+		}
+	}
+}
+
+func (h host) WithStoredTypes(ctx context.Context, p *plan.Plan) (*plan.Plan, error) {
+	if p.Following.Retype == nil {
+		return p, nil
+	}
+	return read(h.s.store, func(db *pebblestate.DB) (*plan.Plan, error) { return definition.TypesOn(ctx, db, p) })
+}
+
+func (h host) CatchUp(ctx context.Context) error { return AwaitSources(ctx, h.s) }
+
+func (h host) ShowOutlook() { h.s.showOutlook() }
