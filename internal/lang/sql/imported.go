@@ -51,6 +51,7 @@ func (s *script) readFollowed(d *decl.Declaration, env func(string) (string, boo
 		})
 	}
 	s.followed = f
+	s.failsOnlyViews = !slices.ContainsFunc(d.Sources, func(source *decl.Source) bool { return !source.FailsViews })
 	for _, pattern := range f.Patterns {
 		if !pgsource.IsPattern(pattern) || strings.Contains(pattern, ",") {
 			s.Add(views.At, "write it as 'revenue', or as a list such as 'reports.*', 'daily_*'",
@@ -81,6 +82,9 @@ func (s *script) describeImport(pl *plan.Plan) {
 		Revert: sqlfile.RevertViews,
 		Server: s.followed.Database,
 	}
+	if s.failsOnlyViews { // otherwise a dropped view could stop the run, or reject rows
+		pl.Following.Views.Keep = m.KeepViews
+	}
 	o := pl.Outline
 	for _, r := range o.Relations {
 		if !m.Declares(r.Name) && !slices.Contains(m.Import.Views, r.Name) {
@@ -96,7 +100,9 @@ func (s *script) describeImport(pl *plan.Plan) {
 			o.Relations = append(o.Relations, &plan.Relation{Name: name, Kind: plan.KindView})
 		}
 		r := o.Relations[at]
-		r.Refused = true
+		isDropped := !m.Declares(name) && slices.Contains(m.Import.Dropped, name)
+		r.Refused = !isDropped
+		r.Hidden = r.Hidden || isDropped
 		r.Unreadable = "is not available: " + m.Unavailable[name]
 		if m.IsSink(name) {
 			r.Kind = plan.KindSink

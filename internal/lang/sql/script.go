@@ -88,6 +88,8 @@ type script struct {
 	// These are for a file that follows the views of a database.
 	importer Importer
 	followed Followed
+	// failsOnlyViews says that it follows views, and that all its tables have the policy fail_view.
+	failsOnlyViews bool
 
 	// Bind sets these.
 	binder    *pipeline.Binder

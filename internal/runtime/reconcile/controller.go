@@ -58,6 +58,9 @@ type Running struct {
 	Opening bool
 	Paused  bool
 	Phase   lifecycle.Phase // that of Host.Apply
+
+	Slow        bool     // a batch spends a long time in its queries
+	FailedViews []string // those that have a failing row
 }
 
 // Step asks for one switch.

@@ -16,11 +16,14 @@ type difference struct {
 	inputs map[string][]string // see plan.FollowedViews.Inputs
 	// withdrawal is have with the views marked that found refuses, lacks or replaces. It is nil if they are marked already.
 	withdrawal *plan.Import
+	// wanted is found, with as many of the dropped views in kept as can continue unchanged.
+	wanted *plan.Import
+	kept   []string
 }
 
 func differenceOf(running *plan.Plan, found *plan.Import) difference {
 	have := running.Import()
-	d := difference{running: running, have: have, found: found}
+	d := difference{running: running, have: have, found: found, wanted: found}
 	for _, name := range slices.Sorted(maps.Keys(found.Relations)) {
 		if have.Relations[name] != found.Relations[name] || have.Held[name] != "" {
 			d.views = append(d.views, name)
@@ -41,7 +44,9 @@ func differenceOf(running *plan.Plan, found *plan.Import) difference {
 
 func (d difference) withdraw() *plan.Import {
 	interim := d.have.Withdrawing(d.found)
-	interim.Replaced = d.running.ReplacedBy(d.found)
+	interim.Replaced = slices.DeleteFunc(d.running.ReplacedBy(d.found), func(name string) bool {
+		return slices.Contains(d.have.Dropped, name)
+	})
 	if maps.Equal(interim.Refused, d.have.Refused) && slices.Equal(interim.Replaced, d.have.Replaced) {
 		return nil
 	}
@@ -66,7 +71,7 @@ func (d difference) hasFailed(view string) bool {
 // without returns the import that applies all of found but the changes of some views. Those that have failed stay so.
 // The others are deferred, with the views above them, as far as that makes no working view unreadable.
 func (d difference) without(views []string) *plan.Import {
-	i := d.found.Clone()
+	i := d.wanted.Clone()
 	isPending := func(name string) bool {
 		return slices.Contains(views, name) && slices.Contains(d.views, name) && !d.hasFailed(name)
 	}

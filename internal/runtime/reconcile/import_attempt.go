@@ -35,6 +35,10 @@ func (a *importAttempt) run(ctx context.Context) error {
 		return err
 	case now.Digest != a.found.Digest: // a copy fails if the next migration alters its table
 		return errOvertaken
+	case len(wanted.Dropped) > 0: // no view is blamed while a dropped one may be the cause
+		a.keep(nil)
+		a.tried = nil
+		return a.run(ctx)
 	}
 	if err := a.applyRest(ctx, wanted, failure); err != nil && a.isAlone && ctx.Err() == nil {
 		a.importer.trouble.Store(&err)

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,7 @@ type importer struct {
 
 	// The loop owns these fields.
 	difference difference
+	dropped    lifecycle.DroppedViews
 	differing  time.Time    // since when definitions have been waiting for an attempt; zero if none are
 	applying   *plan.Import // the definitions of the running attempt, or nil
 	separated  string       // the digest of the definitions whose remainder must not wait for their views
@@ -51,15 +53,16 @@ func (m *importer) changes(running Running) (all []lifecycle.Change) {
 	if m.difference.running != running.Plan || m.difference.found != r.found {
 		m.difference = differenceOf(running.Plan, r.found)
 	}
+	m.difference.keep(m.keptViews(running, r.found))
 	d := m.difference
 	isAwaited := m.takeDemand()
 	remainder := m.remainder(running, isAwaited)
-	isDue := m.hasSettled(r) || isAwaited || remainder.Priority == lifecycle.Repair
+	isDue := m.hasSettled(r) || isAwaited || remainder.Priority == lifecycle.Repair || d.discards()
 	remainder.Waits = !isDue || running.Opening || m.views.trouble.Load() != nil
 	if d.withdrawal != nil {
 		all = append(all, m.withdrawal(running))
 	}
-	if d.have.Digest != d.found.Digest || d.have.Partial || !d.have.NoSpareTable {
+	if d.have.Digest != d.found.Digest || d.have.Partial || !d.have.NoSpareTable || d.discards() {
 		all = append(all, remainder)
 	}
 	for _, view := range d.views {
@@ -113,13 +116,13 @@ func (m *importer) hasSettled(r *reading) bool {
 func (m *importer) remainder(running Running, isAwaited bool) lifecycle.Change {
 	d := m.difference
 	c := lifecycle.Change{Priority: lifecycle.Ordinary, Incidental: true}
-	c.ChangeID = lifecycle.ChangeID{Kind: lifecycle.Import, Version: d.found.Digest}
+	c.ChangeID = lifecycle.ChangeID{Kind: lifecycle.Import, Version: fmt.Sprint(d.found.Digest, d.wanted.Dropped)}
 	if m.separated == d.found.Digest {
 		c.Name = "(separated)"
 	}
 	onlyRemoves := d.have.Covers(d.found) || m.applying != nil && m.applying.Covers(d.found)
 	switch {
-	case d.repairsTable(running):
+	case d.repairsTable(running), running.Slow && d.discards():
 		c.Priority = lifecycle.Repair
 	case onlyRemoves && !isAwaited && len(d.have.Held) == len(d.have.Deferred):
 		c.Priority = lifecycle.Background

@@ -43,7 +43,8 @@ func (c *Controller) Outlook(p *plan.Plan) (o Outlook) {
 func (o Outlook) withdraw(p *plan.Plan, found *plan.Import) {
 	refused := p.Import().Withdrawing(found).Refused
 	for _, r := range p.Outline.Relations { // each follows those that it reads
-		if r.Imported && !r.Refused && refused[r.Name] != "" {
+		isUnreadable := r.Refused || slices.Contains(p.Import().Dropped, r.Name)
+		if r.Imported && !isUnreadable && refused[r.Name] != "" {
 			o.Withdrawn[r.Name] = refused[r.Name]
 		}
 		for _, name := range r.Reads {

@@ -41,6 +41,11 @@ func (s *Supervisor) running() reconcile.Running {
 	c := s.health.get()
 	r := reconcile.Running{Plan: PlanOf(s), Exec: c.term.get().exec, Paused: s.paused.Load()}
 	r.Opening = r.Exec == nil && c.retrying.err == nil
+	slow := s.slowBatch()
+	r.Slow = slow != nil && slow.hasCulprit()
+	for _, view := range s.failedViews.get() {
+		r.FailedViews = append(r.FailedViews, view.Name)
+	}
 	switch w := s.store.filling.Load(); {
 	case w == nil || !w.isFilling.Load():
 	case w.isStalled():
