@@ -94,7 +94,11 @@ func (b *Backend) askStaleness(ctx context.Context) (staleness.Report, error) {
 // probeStaleness finds out that a standby is current, by catching up with the sources.
 func (b *Backend) probeStaleness(ctx context.Context) (staleness.Report, error) {
 	asked := time.Now()
-	if err := b.CatchUp(ctx); err != nil {
+	noView := func([]string) []string { return nil } // the fill of a view makes no source stale
+	if err := b.AwaitViews(ctx, noView); err != nil {
+		return staleness.Report{}, err
+	}
+	if err := b.AwaitSources(ctx); err != nil {
 		return staleness.Report{}, err
 	}
 	report := staleness.Report{Sources: map[string]staleness.Source{}}

@@ -125,7 +125,8 @@ func (db *pinned) mismatches(ctx context.Context, p *plan.Plan) map[string]pland
 
 // compile returns the stored version, or nil if the options and functions of own do not reproduce it.
 func (db *pinned) compile(ctx context.Context, own *plan.Plan) *plan.Plan {
-	if own.Versions.Compile == nil || db.was.Script == nil {
+	lacksScript := db.was.Script == nil && db.was.Import == nil // a file that follows views may have only settings
+	if own.Versions.Compile == nil || lacksScript {
 		return nil
 	}
 	p, err := CompileScript(own, db.was.Script)

@@ -40,7 +40,7 @@ func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver b
 	if !takesOver && slices.ContainsFunc(p.Sources, rejectsRows) && !keepsQueries(was, is) {
 		return nil, errors.New("a query that has been changed or removed could reject rows of the input since the stop")
 	}
-	if was.Script == nil {
+	if was.Script == nil && was.Import == nil { // a file that follows views may have only settings
 		return nil, errors.New("the store does not have the statements of the previous version")
 	}
 	if err := CheckTakeover(ctx, p, db); err != nil {

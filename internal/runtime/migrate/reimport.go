@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -54,10 +55,22 @@ func Reimport(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*plan.Plan
 	if err != nil {
 		return nil, err
 	}
-	if p, err = was.WithFile(file, found); err != nil {
+	if p, err = was.WithFile(file, KeepFailures(was.Import(), found)); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", err, "correct the file")
 	}
 	return p, nil
+}
+
+// KeepFailures returns found without the views and sinks that have failed in an earlier import, so that they do not fail
+// an edit of the file. The run tries them again afterwards.
+func KeepFailures(have, found *plan.Import) *plan.Import {
+	for name, cause := range have.Held { // order: it fills a map
+		isRetried := have.Partial || have.Relations[name] != ""
+		if isRetried && have.Relations[name] == found.Relations[name] && !slices.Contains(have.Deferred, name) {
+			found = found.Holding([]string{name}, cause)
+		}
+	}
+	return found
 }
 
 // storedVersion compiles the statements and the import of a store with the settings of a file.

@@ -179,14 +179,7 @@ func compileEdit(ctx context.Context, host Host, running, file *plan.Plan, pendi
 		return p, nil
 	}
 	wanted := differenceOf(running, found).without(pending)
-	if have := running.Import(); have.Partial {
-		for name, cause := range have.Held { // order: it fills a map
-			if r := running.Outline.Relation(name); r != nil && !r.Imported { // a later import tries it again
-				wanted = wanted.Holding([]string{name}, cause)
-			}
-		}
-	}
-	p, err := running.WithFile(file, wanted)
+	p, err := running.WithFile(file, migrate.KeepFailures(running.Import(), wanted))
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload", err, "correct the file")
 	}

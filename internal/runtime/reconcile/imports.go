@@ -31,6 +31,8 @@ type importer struct {
 	filling atomic.Pointer[plan.Plan] // see Outlook.Importing
 	trouble atomic.Pointer[error]     // why the last attempt has changed nothing, or nil
 
+	withdrawn atomic.Pointer[map[string]string] // the last Outlook.Withdrawn, or nil
+
 	// The loop owns these fields.
 	difference difference
 	dropped    lifecycle.DroppedViews

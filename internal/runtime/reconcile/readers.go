@@ -25,23 +25,37 @@ func (o Outlook) Equal(other Outlook) bool {
 // Outlook returns the outlook while the plan p runs.
 func (c *Controller) Outlook(p *plan.Plan) (o Outlook) {
 	r := c.imports.views.current(p)
-	if r == nil || IsCurrent(p, r.found) {
+	if r == nil {
+		return c.outlookAfterEdit(p)
+	}
+	if IsCurrent(p, r.found) {
+		c.imports.withdrawn.Store(nil)
 		return o
 	}
 	if next := c.imports.filling.Load(); next != nil && next != p && next.AsWritten() == r.file {
 		o.Importing = next
 	}
 	o.Withdrawn = map[string]string{}
-	o.withdraw(p, r.found)
+	o.withdraw(p, p.Import().Withdrawing(r.found).Refused)
 	if o.Importing != nil {
-		o.withdraw(o.Importing, r.found)
+		o.withdraw(o.Importing, o.Importing.Import().Withdrawing(r.found).Refused)
+	}
+	c.imports.withdrawn.Store(new(maps.Clone(o.Withdrawn)))
+	return o
+}
+
+// outlookAfterEdit keeps the views that were withdrawn during the fill of an edit so, until its file has a reading.
+func (c *Controller) outlookAfterEdit(p *plan.Plan) (o Outlook) {
+	earlier := c.imports.withdrawn.Load()
+	if earlier != nil && p.Import() != nil && c.imports.views.accepted.Load() != nil {
+		o.Withdrawn = map[string]string{}
+		o.withdraw(p, *earlier)
 	}
 	return o
 }
 
-// withdraw adds the views of a plan that the database refuses or lacks, and all that the file declares above them.
-func (o Outlook) withdraw(p *plan.Plan, found *plan.Import) {
-	refused := p.Import().Withdrawing(found).Refused
+// withdraw adds the imported views of a plan that are refused, and all that the file declares above them.
+func (o Outlook) withdraw(p *plan.Plan, refused map[string]string) {
 	for _, r := range p.Outline.Relations { // each follows those that it reads
 		isUnreadable := r.Refused || slices.Contains(p.Import().Dropped, r.Name)
 		if r.Imported && !isUnreadable && refused[r.Name] != "" {
@@ -66,10 +80,13 @@ func Outdated(p *plan.Plan, found *plan.Import) []string {
 	have := p.Import()
 	names := slices.Clone(have.Deferred)
 	if have.Digest != found.Digest {
+		if have.File != found.File { // other patterns may show or hide a view
+			isInBoth := func(name string) bool { return slices.Contains(have.Views, name) && slices.Contains(found.Views, name) }
+			names = append(names, slices.DeleteFunc(slices.Concat(have.Views, found.Views), isInBoth)...)
+		}
 		for _, listed := range []map[string]string{have.Relations, found.Relations, found.Refused} {
 			for name := range listed { // order: withReaders sorts them
-				differs := have.Relations[name] != found.Relations[name] || have.Refused[name] != found.Refused[name]
-				if differs || slices.Contains(have.Views, name) != slices.Contains(found.Views, name) {
+				if have.Relations[name] != found.Relations[name] || have.Refused[name] != found.Refused[name] {
 					names = append(names, name)
 				}
 			}
