@@ -177,12 +177,23 @@ func readsAny(views map[relname.Name]*SchemaView, name relname.Name, targets map
 	return false
 }
 
-// withCalled adds what the functions of n need, and those that they call.
+// withCalled adds what the functions of n need, and those that they call. A function that is found by a word in another
+// may never be called, so its relations count only as mentioned.
 func (s *Schema) withCalled(n Needs) Needs {
 	for done := 0; done < len(n.Functions); done++ {
 		if f := s.Function(n.Functions[done]); f != nil {
 			n.Add(f.Needs)
-			n.Add(s.namedIn(f.Body))
+		}
+	}
+	recorded := len(n.Functions)
+	for done := 0; done < len(n.Functions); done++ {
+		f := s.Function(n.Functions[done])
+		if f == nil {
+			continue
+		}
+		n.Add(s.namedIn(f.Body))
+		if done >= recorded {
+			n.Add(Needs{Functions: f.Needs.Functions, Types: f.Needs.Types, Mentions: f.Needs.Relations()})
 		}
 	}
 	return n

@@ -25,6 +25,9 @@ CREATE FUNCTION correlated() RETURNS text LANGUAGE sql AS 'SELECT (SELECT secret
 CREATE FUNCTION argument(users int = 1, parent int = 2) RETURNS int LANGUAGE sql AS 'SELECT users + parent';
 CREATE FUNCTION common() RETURNS int LANGUAGE sql AS 'WITH users AS (SELECT 1 AS names) SELECT names FROM users';
 CREATE FUNCTION early() RETURNS int LANGUAGE sql AS 'SELECT 1 AS over_early';
+CREATE TABLE keyless (n int);
+CREATE FUNCTION inside.total() RETURNS bigint RETURN (SELECT count(*) FROM keyless);
+CREATE FUNCTION aliased() RETURNS int LANGUAGE sql AS 'SELECT 1 AS total';
 CREATE FUNCTION inside.typed() RETURNS SETOF auth.users LANGUAGE sql AS $$SELECT 1, 'c'$$;
 CREATE VIEW reports.typed AS SELECT * FROM inside.typed();
 
