@@ -257,7 +257,7 @@ func TestPostgresFollowedViewsWithoutTheirDatabase(t *testing.T) {
 	want := f.sql(query)
 	f.server.Stop(t)
 	_, report, notes := f.command("validate")
-	f.tells(report+notes, "Only a run can check")
+	f.tells(report+notes, "validate with --database")
 	f.launch(anyPostgresPort)
 	f.await("it serves", func(st *server.Status) bool { return st.Postgres != nil })
 	f.answers(query, false, want)

@@ -62,8 +62,8 @@ func (s *script) readFollowed(d *decl.Declaration, env func(string) (string, boo
 		s.Add(views.At, "use standbys instead", "a cluster cannot follow the views of a database")
 	}
 	if s.content.Merged.Import == nil {
-		d.Notes = append(d.Notes, "the views "+strings.Join(f.Patterns, ", ")+" come from the database. Only a run can "+
-			"check them, and the file's own tables, views, indexes and sinks")
+		d.Notes = append(d.Notes, "the views "+strings.Join(f.Patterns, ", ")+" come from the database. To check them, "+
+			"and the file's own tables, views, indexes and sinks, run tridentd validate with --database")
 	}
 }
 
