@@ -93,7 +93,7 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 		return err
 	}
 	stored, _, err := db.Plan(ctx)
-	if err != nil || s.firstSeen.CompareAndSwap(nil, &storedVersion{applied, stored.Sum}) {
+	if err != nil || s.firstSeen.CompareAndSwap(nil, &storedVersion{applied, stored}) {
 		return err
 	}
 	first, own := s.firstSeen.Load(), s.cfg.Plan.Migration
@@ -109,7 +109,15 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 			return superseded("applied the migration " + name)
 		}
 	}
-	if !s.cfg.Plan.AutoMigration || stored.Sum == first.plan {
+	if !s.cfg.Plan.AutoMigration || stored.Sum == first.plan.Sum {
+		return nil
+	}
+	followed, err := definition.OnlyFollowed(first.plan, stored)
+	if err != nil {
+		return err
+	}
+	if followed { // a deployment often migrates the database while the previous version still leads
+		s.firstSeen.Store(&storedVersion{first.migrations, stored})
 		return nil
 	}
 	differs, err := definition.Differs(ctx, db, s.cfg.Plan)
@@ -122,7 +130,7 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 // storedVersion identifies the version of the pipeline that a store has.
 type storedVersion struct {
 	migrations map[string]string // the migrations that have been applied
-	plan       uint64
+	plan       pebblestate.Plan
 }
 
 // comparison keeps a waiting process informed about whether its pipeline could take over. It is for one goroutine.

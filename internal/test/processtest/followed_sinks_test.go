@@ -233,3 +233,18 @@ func TestLockedTableHoldsOnlyItsSink(t *testing.T) {
 	s.awaitSame("SELECT id, amount FROM locked", query)
 	s.checkReplay()
 }
+
+func TestStandbyWithANewSinkOutlastsAnImport(t *testing.T) {
+	t.Parallel()
+	s := shopOn(t, testenv.Postgres(t), "")
+	s.mode = withStandby
+	s.deployText(followSettings + "SET ledger.postgres.lease = '60s';")
+	s.catchUp("DELETE FROM orders WHERE id = 1")
+	leader := s.leader()
+	standby := s.replicas[1-slices.Index(s.replicas, leader)]
+	s.stop(standby)
+	s.must(s.start(standby, &sqlFile{settings: s.file.settings + tableSink("total", "total", "TABLE v_total")}))
+	s.catchUp("CREATE OR REPLACE VIEW v_total AS SELECT sum(amount + 1) FROM orders")
+	s.stop(leader)
+	s.awaitSame("SELECT sum FROM total", "TABLE v_total")
+}
