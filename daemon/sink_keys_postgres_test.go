@@ -150,7 +150,7 @@ func TestPostgresLooksUpTheRowsOfAForeignTable(t *testing.T) {
 	}
 }
 
-func TestPostgresSinkIsHeldWhenItsViewGainsAKey(t *testing.T) {
+func TestPostgresSinkContinuesWhenItsViewGainsAKey(t *testing.T) {
 	t.Parallel()
 	f := followReports(newReplicated(t, createReports+"CREATE VIEW reports.s AS SELECT amount FROM orders"), checkSoon+
 		"CREATE TABLE copied WITH (connector = 'postgres', table = 'copied', create_table = true) AS TABLE reports.s;")
@@ -158,9 +158,9 @@ func TestPostgresSinkIsHeldWhenItsViewGainsAKey(t *testing.T) {
 	f.untilTrue("SELECT to_regclass('copied') IS NOT NULL")
 	f.untilTrue("SELECT count(*) = 30 FROM copied")
 	f.deploys("CREATE OR REPLACE VIEW reports.s AS SELECT amount, id FROM orders WHERE id <= 20", "reports.s")
-	f.tells(f.does("status"), "sink copied is held", "key = 'tridentd_key'")
-	f.answers("SELECT status FROM tridentd.views WHERE kind = 'sink'", false, "held")
+	f.untilTrue("SELECT count(*) = 20 AND sum(amount) = 210 FROM copied")
 	f.replaceInFile("create_table = true", "create_table = true, key = 'tridentd_key'")
 	f.does("reload")
-	f.untilTrue("SELECT count(*) = 20 AND sum(amount) = 210 FROM copied")
+	f.sql("DELETE FROM orders WHERE id > 10")
+	f.untilTrue("SELECT count(tridentd_key) = 10 AND sum(id) = 55 FROM copied")
 }

@@ -77,6 +77,7 @@ func (s *scenario) compareViews(r *replica, readAfter string) (txid string, _ er
 		return "", err
 	}
 	defer conn.Close(ctx)
+	txid = readAfter
 	for _, query := range s.file.queries() {
 		if _, err := conn.Exec(ctx, "SET tridentd.read_after = '"+readAfter+"'"); err != nil {
 			return "", err
@@ -91,15 +92,18 @@ func (s *scenario) compareViews(r *replica, readAfter string) (txid string, _ er
 		if !slices.Equal(got, want) {
 			s.t.Fatalf("%s: %s\n got %q\nwant %q", r.name, query, got, want)
 		}
-		if readAfter == "now" { // the sources have nothing newer for the other queries
+		if readAfter == "now" {
 			shown, err := rowsOf(ctx, conn, "SHOW tridentd.txid")
 			if err != nil {
 				return "", err
 			}
-			readAfter = shown[0]
+			txid = shown[0]
+		}
+		if !s.follows { // the sources have nothing newer for the other queries, but each waits for its own import
+			readAfter = txid
 		}
 	}
-	return readAfter, nil
+	return txid, nil
 }
 
 const divisionByZero = "division by zero"

@@ -160,17 +160,18 @@ func TestSinksOfFollowedViewsKeepTheirKeys(t *testing.T) {
 	}
 	delivers("amount")
 
-	s.catchUp(`ALTER TABLE orders ALTER region SET NOT NULL, ALTER shop DROP NOT NULL, ALTER amount DROP NOT NULL;
+	s.data.exec(`ALTER TABLE orders ALTER region SET NOT NULL, ALTER shop DROP NOT NULL, ALTER amount DROP NOT NULL;
 		CREATE OR REPLACE VIEW v_lines AS SELECT amount, id FROM orders`)
 	delivers("amount, id")
 	s.catchUp("DELETE FROM orders WHERE id = 1")
 	delivers("amount, id")
 
-	s.catchUp("DROP VIEW v_regions; INSERT INTO orders VALUES (5, NULL, 'east', NULL)")
+	s.data.exec("DROP VIEW v_regions; INSERT INTO orders VALUES (5, NULL, 'east', NULL)")
 	s.awaitCause("shops", "the key (shop) is null")
+	s.awaitCause("regions", "it reads v_regions")
 	s.awaitCause("amounts", "the key (id) is null")
 	s.crash()
-	s.catchUp(createRegions + `UPDATE orders SET shop = 'b', amount = 50 WHERE id = 5;
+	s.data.exec(createRegions + `UPDATE orders SET shop = 'b', amount = 50 WHERE id = 5;
 		CREATE OR REPLACE VIEW v_shops AS SELECT shop, sum(amount) FROM orders GROUP BY shop, region`)
 	s.awaitCause("shops", "the key (shop) is not unique")
 	s.catchUp("DELETE FROM orders WHERE id = 2")
