@@ -85,8 +85,10 @@ func TestClosingBesideACompaction(t *testing.T) {
 			random, value := rand.NewChaCha8([32]byte{}), make([]byte, 6<<20)
 			for txid := range batch.Txid(8) {
 				_, _ = random.Read(value) // it never fails
-				s := setOf("s", o.Shards, set(fmt.Sprint(txid), string(value)))
-				mustCommit(t, db, commitOf(txid+1, s))
+				s := setOf("s", o.Shards, set("key", fmt.Sprint(txid)), set(fmt.Sprint(txid), string(value)))
+				c := commitOf(txid+1, s)
+				c.Keep = true // a compaction of the ledger, which may come first, then writes several tables too
+				mustCommit(t, db, c)
 				m.apply(s)
 			}
 			<-begun

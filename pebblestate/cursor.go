@@ -51,6 +51,7 @@ func (c *Cursor) Close() error {
 	stats := iteratorOf(c).Stats()
 	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ForwardSeekCount[pebble.InternalIterCall]))
 	c.snap.db.rowStore().upkeep.NoteReads(int64(stats.ReverseSeekCount[pebble.InternalIterCall]))
+	noteScan(c.snap.db, c.table.prefix, iteratorOf(c))
 	return c.snap.db.closed(c.it, nil)
 }
 

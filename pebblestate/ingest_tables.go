@@ -27,6 +27,7 @@ type stagedTables struct {
 	w           sstable.RawWriter // writes the last file in paths; nil between tables
 	keys, bytes int64
 	deleted     []byte // the end of the table's last range deletion
+	inLedger    bool   // the last key precedes the rows, which begin a new table: see splitAtRows
 }
 
 // write adds the operations, and closes the last SSTable even after an error.
@@ -37,7 +38,9 @@ func (t *stagedTables) write(operations stream) (err error) {
 
 func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error {
 	full := t.keys >= t.db.opts.tableKeys || t.bytes >= streamTableBytes
-	if full && bytes.Compare(key, t.deleted) >= 0 {
+	firstRow := t.inLedger && !precedesRows(key)
+	t.inLedger = precedesRows(key)
+	if (full || firstRow) && bytes.Compare(key, t.deleted) >= 0 {
 		if err := t.endTable(); err != nil {
 			return err
 		}

@@ -235,6 +235,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 	p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	p.Experimental.ReadSamplingMultiplier = -1
 	p.Experimental.TombstoneDenseCompactionThreshold = -1
+	p.Experimental.SpanPolicyFunc = splitAtRows
 	p.Local.ReadaheadConfig = readahead()
 	p.TargetFileSizes[0] = 4 << 20
 	for i := range p.Levels {

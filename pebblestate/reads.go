@@ -75,5 +75,6 @@ func ReadStored(s *Snapshot, name string, position []byte, take func(key, value 
 			break
 		}
 	}
+	noteScan(s.db, t.prefix, it)
 	return next, s.db.closed(it, s.db.failedRead(cmp.Or(err, it.Error())))
 }

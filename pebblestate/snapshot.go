@@ -104,7 +104,7 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 		if t == nil {
 			return
 		}
-		m := merge{ctx: ctx, snap: rowSnapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
+		m := merge{ctx: ctx, db: s.db, snap: rowSnapshotOf(s.v), prefix: t.prefix, from: from, to: to, shards: s.db.format.Shards}
 		m.held = new(int)
 		m.rowsAhead = aheadMax
 		m.bytesAhead = aheadBytes
@@ -170,10 +170,12 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 			buf := append(append(make([]byte, 0, len(k)+len(it.Value())), k...), it.Value()...)
 			value, err := s.db.whole(s.v, t, buf[len(k):])
 			if !yield(Row{Key: buf[:len(k):len(k)], Value: value}, err) || err != nil {
+				noteScan(s.db, t.prefix, it)
 				_ = it.Close() // the caller has what it wanted
 				return
 			}
 		}
+		noteScan(s.db, t.prefix, it)
 		if err := s.db.closed(it, s.db.failedRead(it.Error())); err != nil {
 			yield(Row{}, err)
 		}
@@ -185,6 +187,7 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 // but not its value, so that a large value is not held before it is needed.
 type merge struct {
 	ctx      context.Context
+	db       *DB
 	snap     *pebble.Snapshot
 	it       *pebble.Iterator // nil while it is detached
 	prefix   []byte
@@ -252,6 +255,7 @@ func (m *merge) detach() error {
 		return nil
 	}
 	m.it = nil
+	noteScan(m.db, m.prefix, it)
 	return it.Close()
 }
 
@@ -261,7 +265,11 @@ func (m *merge) open() error {
 			return err
 		}
 		c := &cursor{shard: shard, ahead: aheadMin}
-		m.it.SeekGE(m.at(shard, m.from))
+		// The last fetch may have reached the first row already. A seek would step over the same deleted rows again.
+		arrived := len(m.from) == 0 && m.it.Valid() && m.shardOfIter() >= shard
+		if !arrived {
+			m.it.SeekGE(m.at(shard, m.from))
+		}
 		if !m.it.Valid() {
 			if err := m.it.Error(); err != nil {
 				return err

@@ -4,15 +4,21 @@ import (
 	"context"
 	"errors"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 )
 
 // startUpkeep starts adapting the store to a pipeline that has caught up. See package upkeep.
 func (db *DB) startUpkeep() {
+	layout := upkeep.Layout{
+		Commit: keyCommitted, LastEntry: []byte{kindRecorded}, FirstRow: []byte{kindRow},
+		BaseLevelBytes: db.opts.baseLevelBytes, MaxLevel0: l0FileThreshold, MaxDepth: min(l0Threshold, db.opts.MaxSublevels) / 2,
+	}
 	upkeep.Start(db.upkeep, upkeep.Store{
 		Pebble:       pebbleOf(db),
-		Layout:       upkeep.Layout{FirstRow: []byte{kindRow}, BaseLevelBytes: db.opts.baseLevelBytes, MaxLevel0: l0FileThreshold},
+		Layout:       layout,
 		CacheSize:    &db.cacheSize,
 		Logger:       db.opts.Logger,
 		Guard:        db.background,
@@ -20,6 +26,27 @@ func (db *DB) startUpkeep() {
 		ShardsWanted: db.residency.TakeWanted,
 		LoadShards:   db.loadShards,
 	})
+}
+
+// splitAtRows makes flushes and compactions end a table before the first row, so that rows can be compacted without
+// rewriting the ledger.
+func splitAtRows(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if precedesRows(start) {
+		end = []byte{kindRow}
+	}
+	return pebble.SpanPolicy{}, end, nil
+}
+
+func precedesRows(key []byte) bool { return len(key) == 0 || key[0] < kindRow }
+
+// noteScan reports to the upkeep how many obsolete entries an iterator has stepped over in the state with the given
+// prefix. It is called before the iterator is closed.
+func noteScan(db *DB, prefix []byte, it *pebble.Iterator) {
+	const asked, done = pebble.InterfaceCall, pebble.InternalIterCall
+	s := it.Stats()
+	steps := s.ForwardStepCount[done] + s.ReverseStepCount[done]
+	needed := s.ForwardStepCount[asked] + s.ReverseStepCount[asked] + s.ForwardSeekCount[asked] + s.ReverseSeekCount[asked]
+	db.rowStore().upkeep.NoteObsolete(prefix, int64(steps-needed))
 }
 
 // NoteBacklog notifies the database whether the batch that is planned as txid is part of a backlog. A database starts

@@ -3,10 +3,12 @@ package pebblestate
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
@@ -48,11 +50,23 @@ func (l *loaded) load(batches, size int, backlog bool) {
 	}
 }
 
-// depth returns that of level 0 once the database has nothing left to do.
-func (l *loaded) depth() int32 {
+// depth returns that of the rows in level 0 once the database has nothing left to do.
+func (l *loaded) depth() int {
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	return pebbleOf(l.DB).Metrics().Levels[0].Sublevels
+	return l.rowTablesInLevel0()
+}
+
+func (l *loaded) rowTablesInLevel0() int {
+	return len(slices.DeleteFunc(l.tables()[0], func(t pebble.SSTableInfo) bool { return precedesRows(t.Largest.UserKey) }))
+}
+
+func (l *loaded) tables() [][]pebble.SSTableInfo {
+	levels, err := pebbleOf(l.DB).SSTables()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return levels
 }
 
 func TestTheEndOfABacklogCompacts(t *testing.T) {
@@ -139,8 +153,8 @@ func TestCompactForReadsLeavesTheLowerLevelsAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := pebbleOf(l.DB).Metrics()
-		if m.Levels[0].Sublevels != 0 {
-			t.Fatalf("level 0 is %d deep", m.Levels[0].Sublevels)
+		if depth := l.rowTablesInLevel0(); depth != 0 {
+			t.Fatalf("level 0 is %d deep", depth)
 		}
 		return m.Levels[len(m.Levels)-1].TableBytesCompacted
 	}

@@ -1,8 +1,9 @@
 // Package upkeep adapts a store to a pipeline that has caught up (ADR 0042).
 //
 // Pebble's own thresholds suit a backlog: level 0 grows deep, so that each row is rewritten only a few times. The
-// upkeep compacts level 0 when the savings for reads exceed the cost. It also makes shards resident, and lets the
-// caches grow. It runs only after SSTables have changed, reads have added up, or a backlog has ended.
+// upkeep compacts the rows of level 0, or a state that is full of deleted rows, when the savings for reads exceed the
+// cost. It also makes shards resident, and lets the caches grow. It runs only after SSTables have changed, reads have
+// added up, or a backlog has ended.
 package upkeep
 
 import (
@@ -25,6 +26,14 @@ const loadPause = 100 * time.Millisecond
 // effect.
 const backlogMarkup = 4
 
+// priceOf returns what reads must have wasted before a compaction with the given cost starts.
+func priceOf(cost int64, caughtUp bool) int64 {
+	if caughtUp {
+		return cost
+	}
+	return cost * backlogMarkup
+}
+
 // endless is Upkeep.backlogEnd while the end is not known.
 const endless = math.MaxUint64
 
@@ -42,6 +51,8 @@ type Upkeep struct {
 	// wasted is the extra cost of reads due to the depth of level 0, since it was last compacted. A compaction is
 	// worthwhile when wasted reaches due. excess is the current shape.excess.
 	wasted, due, excess atomic.Int64
+
+	scans scanWaste
 
 	running atomic.Int64                       // the number of running compactions
 	begun   atomic.Pointer[context.CancelFunc] // called when a compaction begins

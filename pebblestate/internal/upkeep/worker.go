@@ -56,6 +56,9 @@ func (w *worker) run(ctx context.Context) error {
 			grace, graceAfter = time.After(BacklogGrace), end
 		}
 		caughtUp := graceAfter != endless && grace == nil
+		if err := w.compactScanned(ctx, caughtUp); err != nil {
+			return err
+		}
 		size, busy, err := w.compactIfPaid(ctx, caughtUp)
 		if err != nil {
 			return err
@@ -86,14 +89,12 @@ func (w *worker) run(ctx context.Context) error {
 // compactIfPaid starts a compaction of level 0 if that costs less than it saves. It returns the size of all tables,
 // and whether a compaction runs.
 func (w *worker) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, busy bool, _ error) {
-	s, busy, err := w.survey()
+	tables, busy, err := w.survey()
 	if err != nil {
 		return 0, false, err
 	}
-	due := s.cost
-	if !caughtUp {
-		due *= backlogMarkup
-	}
+	s := shapeOf(tables, w.store.Layout)
+	due := priceOf(s.cost, caughtUp)
 	w.due.Store(due)
 	if w.excess.Swap(s.excess) > s.excess { // level 0 has been compacted
 		w.wasted.Store(0)
@@ -114,12 +115,12 @@ const (
 	surveyDelay    = time.Millisecond // it doubles each time
 )
 
-// survey returns the shape of the SSTables, and whether a compaction is changing it. The end of that compaction wakes
+// survey returns the SSTables by level, and whether a compaction is changing them. The end of that compaction wakes
 // the upkeep.
-func (w *worker) survey() (_ shape, busy bool, _ error) {
+func (w *worker) survey() (_ [][]pebble.SSTableInfo, busy bool, _ error) {
 	type result struct {
-		shape shape
-		busy  bool
+		levels [][]pebble.SSTableInfo
+		busy   bool
 	}
 	found := make(chan result, 1) // Guard may return before its function does
 	err := w.store.Guard(func() error {
@@ -128,19 +129,19 @@ func (w *worker) survey() (_ shape, busy bool, _ error) {
 			time.Sleep(surveyDelay << i)
 			busy = w.running.Load() > 0
 		}
-		// List the SSTables last. If busy is false, the shape then includes the result of every earlier compaction.
+		// List the SSTables last. If busy is false, they then include the result of every earlier compaction.
 		levels, err := w.store.Pebble.SSTables()
 		if err != nil {
 			return err
 		}
-		found <- result{shapeOf(levels, w.store.Layout), busy}
+		found <- result{levels, busy}
 		return nil
 	})
 	if err != nil {
-		return shape{}, false, err
+		return nil, false, err
 	}
 	r := <-found
-	return r.shape, r.busy, nil
+	return r.levels, r.busy, nil
 }
 
 // CallsForCompaction reports whether a compaction runs or is due.
@@ -158,7 +159,8 @@ func (w *worker) compactLevel0(ctx context.Context) error {
 	defer begun()
 	w.begun.Store(&begun)
 	defer w.begun.Store(nil)
-	err := w.store.Guard(func() error { return w.store.Pebble.Compact(untilBegun, []byte{0}, []byte{0xff}, false) })
+	rows := w.store.Layout.rows()
+	err := w.store.Guard(func() error { return w.store.Pebble.Compact(untilBegun, rows.first, rows.last, false) })
 	if errors.Is(err, context.Canceled) {
 		return ctx.Err()
 	}
