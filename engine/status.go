@@ -153,10 +153,12 @@ type MirrorFailures = run.MirrorFailures
 
 // LedgerStatus describes the ledger as of the last retention pass. There is a pass every few seconds.
 //
-//	First   batch.Txid  the first entry
-//	Base    batch.Txid  the txid after which the earliest replay can start; 0 while nothing is trimmed
-//	Bytes   int64       the size of entries and kept changes in SSTables
-//	HeldFor string      the savepoint that keeps entries beyond the retention limits; empty if there is none
+//	First       batch.Txid  the first entry
+//	Base        batch.Txid  the txid after which the earliest replay can start; 0 while nothing is trimmed
+//	Bytes       int64       the size of entries and kept changes in SSTables
+//	HeldFor     string      the savepoint that keeps entries beyond the retention limits; empty if there is none
+//	ReplayFrom  batch.Txid  the first batch that this version can replay without a savepoint; 0 if that is unknown
+//	ReplaySince time.Time   the commit time at which that replay starts
 type LedgerStatus = run.LedgerStatus
 
 // SavepointStatus describes the scheduled savepoints of a run.

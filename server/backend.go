@@ -234,6 +234,10 @@ type LedgerStatus struct {
 	Bytes int64      `json:"bytes"` // of entries and kept changes, on disk
 	// HeldFor is the savepoint that keeps the ledger beyond its retention limits.
 	HeldFor string `json:"held_for,omitempty"`
+	// ReplayFrom is the first batch that this version of the pipeline can replay without a savepoint, and ReplaySince
+	// is the commit time at which that replay starts. Both are absent if they are unknown.
+	ReplayFrom  batch.Txid `json:"replay_from_txid,omitempty"`
+	ReplaySince time.Time  `json:"replay_since,omitzero"`
 }
 
 // ErrorStatus describes a failure.

@@ -801,7 +801,13 @@ components:
         ledger:
           type: object
           required: [first_txid, base_txid, bytes]
-          properties: {first_txid: {type: integer}, base_txid: {type: integer}, bytes: {type: integer}, held_for: {type: string}}
+          properties:
+            first_txid: {type: integer}
+            base_txid: {type: integer}
+            bytes: {type: integer}
+            held_for: {type: string}
+            replay_from_txid: {type: integer, description: The first batch that this version can replay without a savepoint}
+            replay_since: {type: string, format: date-time}
         rejected:
           description: The rows that this process has rejected, the most frequent cause first
           type: array

@@ -71,7 +71,10 @@ func StatusOf(s engine.Status) server.Status {
 		}
 	}
 	if l := s.Ledger; l != nil {
-		st.Ledger = &server.LedgerStatus{First: l.First, Base: l.Base, Bytes: l.Bytes, HeldFor: l.HeldFor}
+		st.Ledger = &server.LedgerStatus{
+			First: l.First, Base: l.Base, Bytes: l.Bytes, HeldFor: l.HeldFor,
+			ReplayFrom: l.ReplayFrom, ReplaySince: l.ReplaySince.UTC(),
+		}
 	}
 	if s.Failure != nil {
 		st.LastError = server.ErrorStatusOf(s.Failure, s.FailureSince)

@@ -157,6 +157,10 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 	}
 	if l := st.Ledger; format == FormatTable && l != nil {
 		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
+		if l.ReplayFrom > 0 {
+			age := max(time.Since(l.ReplaySince), 0).Round(time.Second)
+			fmt.Fprintf(w, "  a replay reaches back %s, to txid %d (%s)\n", age, l.ReplayFrom, l.ReplaySince.Format(time.RFC3339))
+		}
 		if l.HeldFor != "" {
 			fmt.Fprintf(w, "  retention limit exceeded for savepoint %s\n", l.HeldFor)
 		}

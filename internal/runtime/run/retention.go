@@ -130,11 +130,15 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 		}
 	}
 	seen := LedgerStatus{First: v.first, HeldFor: heldFor}
-	for _, txid := range begin {
-		if v.first > 1 && txid >= stale {
-			seen.Base = txid
-			break
-		}
+	begin = slices.DeleteFunc(begin, func(txid batch.Txid) bool { return txid < stale })
+	if v.first == 1 {
+		begin = slices.Insert(begin, 0, 0)
+	}
+	if len(begin) > 0 {
+		seen.Base = begin[0]
+	}
+	if seen.ReplayFrom, seen.ReplaySince, err = v.reach(begin); err != nil {
+		return errors.Join(unknown, err)
 	}
 	if seen.Bytes, err = db.LedgerBytes(v.first); err == nil {
 		r.seen = seen
@@ -265,8 +269,36 @@ func (v *ledgerView) search(from batch.Txid, in func(batch.Txid) (bool, error)) 
 func (v *ledgerView) hasChangedPlan() bool {
 	first, err := v.entry(v.first)
 	last, lerr := v.entry(v.last)
-	return err == nil && lerr == nil && first.Plan != last.Plan && first.Plan != 0 && last.Plan != 0
+	return err == nil && lerr == nil && plansDiffer(first, last)
 }
+
+// reach returns the first batch that the latest plan can replay, and the time at which that replay starts. starts has
+// the txids after which a replay can begin, in ascending order. A replay does not cross a change of the plan.
+func (v *ledgerView) reach(starts []batch.Txid) (from batch.Txid, since time.Time, _ error) {
+	last, err := v.entry(v.last)
+	if err != nil {
+		return 0, since, err
+	}
+	for _, txid := range slices.Backward(starts) {
+		start, err := v.entry(max(txid, 1))
+		if err != nil {
+			return 0, since, err
+		}
+		next, err := v.entry(min(txid+1, v.last))
+		if err != nil || plansDiffer(next, last) {
+			return from, since, err
+		}
+		from = txid + 1
+		since = start.Committed
+		if len(start.Migrated) > 0 || plansDiffer(start, last) {
+			break
+		}
+	}
+	return from, since, nil
+}
+
+// plansDiffer reports whether two entries are known to have different plans.
+func plansDiffer(a, b txstate.Entry) bool { return a.Plan != b.Plan && a.Plan != 0 && b.Plan != 0 }
 
 func (v *ledgerView) committed(txid batch.Txid) (time.Time, error) {
 	e, err := v.entry(txid)

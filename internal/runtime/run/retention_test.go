@@ -29,6 +29,9 @@ type ledgerWorld struct {
 	txid batch.Txid
 	rows int      // per batch
 	held holdings // looks into no place unless a test names one
+
+	times   []time.Time // of the commits
+	changed batch.Txid  // the txid of a migration, or 0
 }
 
 func newLedgerWorld(t testing.TB, l plan.Ledger) *ledgerWorld {
@@ -69,6 +72,10 @@ func (w *ledgerWorld) commit(n int, each time.Duration) {
 				Txid: w.txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Attempts: 1, Time: w.now, Committed: w.now, Seed: uint64(w.txid) * 0x9E3779B97F4A7C15,
 				Chain: uint64(w.txid) * 0xC2B2AE3D27D4EB4F, Build: "test", States: []txstate.StateDigest{{State: "counts", Writes: set.Writes, Digest: uint64(w.txid) * 0x165667B19E3779F9}},
 			}
+			w.times = append(w.times, w.now)
+			if w.txid == w.changed {
+				e.Migrated = []string{"rebuild counts"}
+			}
 			for p := range int32(4) {
 				e.Ranges = append(e.Ranges, txstate.RangeEntry{
 					Range: batch.Range{Partition: batch.Partition{Source: "orders", Topic: "orders", Number: p}, Start: int64(w.txid) * 100, End: int64(w.txid)*100 + 100, Identity: "HkRdLDu1RMq2gXjNqTLhBw"},
@@ -108,8 +115,28 @@ func (w *ledgerWorld) pass() {
 		seen.Base = bases[0].Txid
 	}
 	seen.Bytes = w.r.seen.Bytes
+	if seen.First == 1 || seen.Base > 0 {
+		start := max(seen.Base, w.changed)
+		seen.ReplayFrom = start + 1
+		seen.ReplaySince = w.times[max(start, 1)-1]
+	}
 	if err != nil || w.r.seen != seen || seen.Bytes < 0 {
 		w.t.Errorf("the status is %+v, %v; the store's %+v", w.r.seen, err, seen)
+	}
+}
+
+func TestAReplayReachesBackToTheLastMigration(t *testing.T) {
+	w := newLedgerWorld(t, plan.Ledger{})
+	w.changed = 5
+	w.commit(5, time.Hour)
+	migrated := w.now
+	if _, err := w.db.MakeBase(t.Context(), w.now); err != nil {
+		t.Fatal(err)
+	}
+	w.commit(3, time.Hour)
+	w.pass()
+	if got := w.r.seen; got.First != 1 || got.ReplayFrom != 6 || !got.ReplaySince.Equal(migrated) {
+		t.Errorf("the status is %+v, want a replay from txid 6 at %s", got, migrated)
 	}
 }
 

@@ -123,6 +123,9 @@ type LedgerStatus struct {
 	Base    batch.Txid // the txid after which the earliest replay can start
 	Bytes   int64
 	HeldFor string // the savepoint that keeps entries beyond the retention limits
+
+	ReplayFrom  batch.Txid // the first batch that the current plan can replay; 0 if that is unknown
+	ReplaySince time.Time  // the commit time at which that replay starts
 }
 
 // SavepointStatus describes the scheduled savepoints of a run.
