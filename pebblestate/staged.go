@@ -123,9 +123,9 @@ func syncStaged(db *DB, w *write) error {
 	switch {
 	case err != nil:
 	case w.rows != nil:
-		err = ingestInHost(h, w.rows.cut())
+		err = ingestInHost(h, w.rows.cut(), 1)
 	case w.stream != nil && h.host.journal == nil:
-		err = ingestInHost(h, w.stream.sections)
+		err = ingestInHost(h, w.stream.sections, 2) // the fill computes nothing meanwhile
 	case w.stream != nil:
 		err = logInHost(h, w.stream.emit)
 	}
@@ -176,8 +176,8 @@ func addOperation(b *pebble.Batch, kind pebble.InternalKeyKind, key, value []byt
 }
 
 // ingestInHost builds SSTables without blocking the host's commits, and then ingests them into the host.
-func ingestInHost(h *hosting, rows sections) error {
-	cores := max(runtime.GOMAXPROCS(0)/2, 1) // the others are for the host's batches
+func ingestInHost(h *hosting, rows sections, minCores int) error {
+	cores := max(runtime.GOMAXPROCS(0)/2, minCores) // the others are for the host's batches
 	paths, err := buildTables(h.host, rows, random(), cores)
 	if err != nil {
 		return h.host.failedWrite(err)

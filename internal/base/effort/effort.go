@@ -81,6 +81,8 @@ type Disk interface {
 type Tally struct {
 	mu     sync.Mutex // guards stages and their fields; no other lock is taken under it
 	stages []*stage   // in ascending order
+
+	pause func() // see WithPause; may be nil
 }
 
 // stage is the part of a Tally for one stage.
@@ -107,7 +109,16 @@ type tallyKey struct{}
 
 // With returns a context in which meters count for t.
 func With(ctx context.Context, t *Tally) context.Context {
+	t.pause, _ = ctx.Value(pauseKey{}).(func())
 	return context.WithValue(ctx, tallyKey{}, t)
+}
+
+type pauseKey struct{}
+
+// WithPause returns a context for work in the background. If With is applied to it, the tally's meters call pause every
+// few hundred rows. pause may wait, and must be safe for concurrent use.
+func WithPause(ctx context.Context, pause func()) context.Context {
+	return context.WithValue(ctx, pauseKey{}, pause)
 }
 
 // Usage returns the usage of the stages that have begun, in ascending order.

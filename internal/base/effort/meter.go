@@ -11,6 +11,8 @@ const (
 	checkRows = 32
 	// reportRows is the number of rows after which a meter takes the tally's lock.
 	reportRows = 4096
+	// pauseChecks is the number of checks after which a meter calls the function of WithPause.
+	pauseChecks = 16
 )
 
 // Meter counts the work of one goroutine on one stage. Examine, Expand, Emit, Tick and Check may end that work: see the package
@@ -23,6 +25,7 @@ type Meter struct {
 	tally    *Tally // nil if the context has none
 	stage    *stage
 	reported rows
+	checks   int
 
 	key       []byte
 	inKey     bool
@@ -181,6 +184,10 @@ func (m *Meter) Check() {
 		m.tally.mu.Lock()
 		m.report()
 		m.tally.mu.Unlock()
+	}
+	m.checks++
+	if m.checks%pauseChecks == 0 && m.tally != nil && m.tally.pause != nil {
+		m.tally.pause()
 	}
 }
 

@@ -13,7 +13,8 @@ const minLoadBytes = 64 << 10
 
 // emptyIndexes returns the plan.TaskContext.WasEmpty of the tasks after an exchange. The store must have all shards.
 func (s *Stages) emptyIndexes(in *shardInput) func(name string) bool {
-	if in.spilled == nil && deltaBytes(in.deltas) < minLoadBytes {
+	mayScan := in.job.Txid == 1 && in.exchange.IsLookup() // in a fill, one delta can stand for a whole table
+	if !mayScan && in.spilled == nil && deltaBytes(in.deltas) < minLoadBytes {
 		return nil
 	}
 	var mu sync.Mutex // guards known; held during reads of the store

@@ -18,13 +18,14 @@ import (
 
 // feeder runs records through a plan into a staged store, with one batch for each piece.
 type feeder struct {
-	env      *Env
-	db       *pebblestate.DB
-	x        *exec.Executor
-	queues   []*queue   // indexed like the plan's sources
-	last     batch.Txid // the txid of the last piece
-	rejected int64      // the number of rejected rows in all pieces
-	meter    *meter     // counts the rows of the pieces that have been written; may be nil
+	env       *Env
+	db        *pebblestate.DB
+	x         *exec.Executor
+	queues    []*queue   // indexed like the plan's sources
+	last      batch.Txid // the txid of the last piece
+	rejected  int64      // the number of rejected rows in all pieces
+	meter     *meter     // counts the rows of the pieces that have been written; may be nil
+	hasStored bool       // a commit has begun
 
 	// limit is the number of rows at which a piece ends. It is adjusted to the speed of the pieces whose txid is
 	// greater than probed.
@@ -43,15 +44,19 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 		return nil, err
 	}
 	f := &feeder{env: env, db: db, data: []byte{}, limit: pieceRows}
+	parts := 0
+	if gainsFromLoad(p) {
+		parts = maxParts
+	}
 	byID := map[string]*queue{}
 	for _, s := range p.Sources {
-		byID[s.ID] = newQueue(s.ID)
+		byID[s.ID] = newQueue(s.ID, parts)
 		f.queues = append(f.queues, byID[s.ID])
 	}
 	cfg := exec.Config{
-		Plan: p, PlanSum: p.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(), Procs: env.Procs,
+		Plan: p, PlanSum: p.Sum(), Build: exec.Build(), DB: db, Shards: db.Shards(), Procs: env.procs(),
 		Now:       time.Now, // clock: no result depends on it
-		Hooks:     exec.Hooks{OnCommit: f.committed},
+		Hooks:     exec.Hooks{OnStore: f.storing, OnCommit: f.committed},
 		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return byID[id], nil }, Clocks: clocks},
 	}
 	env.Memory.Bound(&cfg)
@@ -73,6 +78,12 @@ const (
 
 // probe resets the size of pieces to probeRows. It is called before rows of another kind, which may take much longer.
 func (f *feeder) probe() { f.limit, f.probed = probeRows, f.last+1 }
+
+// storing is called before each commit.
+func (f *feeder) storing() (done func()) {
+	f.hasStored = true
+	return func() {}
+}
 
 // committed is called for each piece, in the goroutine of run.
 func (f *feeder) committed(e *txstate.Entry) {
@@ -106,7 +117,7 @@ func (f *feeder) run(ctx context.Context, at time.Time, always bool, read func(m
 			yield(f.cut(at), err)
 		}
 	}
-	_, err := f.x.DriveWith(ctx, pieces, exec.DriveOptions{Pending: piecesInFlight})
+	_, err := f.x.DriveWith(f.env.Yielder.pacing(ctx), pieces, exec.DriveOptions{Pending: piecesInFlight})
 	f.data = []byte{}
 	return err
 }
@@ -156,8 +167,12 @@ type queue struct {
 	pieces map[int64]*batch.Chunk // by their first offsets
 }
 
-func newQueue(id string) *queue {
+// newQueue returns a queue with a partition for its pieces, and one for each part that a scan may have.
+func newQueue(id string, parts int) *queue {
 	empty := memsource.New(id)
+	for part := range parts {
+		empty.Part(batch.Partition{Source: id, Topic: id, Number: partitionOf(part)})
+	}
 	start := empty.Part(batch.Partition{Source: id, Topic: id}).Start
 	return &queue{Emitter: empty.Open(), start: start, pieces: map[int64]*batch.Chunk{}}
 }
@@ -174,6 +189,9 @@ func (q *queue) cut() batch.Range {
 
 // Read implements emitter.Emitter.
 func (q *queue) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+	if r.Partition != q.start.Partition {
+		return yield(recordOfPart(r.Number))
+	}
 	q.mu.Lock()
 	piece := q.pieces[r.Start]
 	q.mu.Unlock()

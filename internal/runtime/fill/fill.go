@@ -2,6 +2,7 @@ package fill
 
 import (
 	"context"
+	"runtime"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -12,9 +13,18 @@ import (
 type Env struct {
 	Host     *pebblestate.DB // the pipeline's store
 	Memory   exec.Budget
-	Procs    int               // limits the tasks that run at once; 0 means one for each core
+	Procs    int               // the cores that the fill may keep busy; 0 means all
 	Progress func(text string) // describes the current work
 	Yielder  *Yielder          // nil unless batches run
+}
+
+// procs returns how many tasks may run at once if they yield to the batches. A fill that left one of two cores idle would
+// take twice as long.
+func (e *Env) procs() int {
+	if e.Procs == 0 {
+		return 0
+	}
+	return max(e.Procs, min(runtime.GOMAXPROCS(0), 2))
 }
 
 // Stage returns an empty staged store. The caller closes it.
@@ -44,6 +54,7 @@ type meter struct {
 	report         func(text string)
 	subject        string
 	done, expected int64
+	joining        bool // a load has read all rows
 }
 
 // add counts the rows of a piece. A nil meter ignores them.
@@ -56,6 +67,18 @@ func (m *meter) add(rows int64) {
 
 func (m *meter) show() { m.report("filling " + m.subject + ": " + RowsDone(m.done, m.expected)) }
 
+// showLoad reports the progress of a load, unless that has hardly changed.
+func (m *meter) showLoad(read int64, ended bool) {
+	switch {
+	case m.joining:
+	case ended:
+		m.joining = true
+		m.report("filling " + m.subject + ": joining " + humanize.Count(read, "row", "rows"))
+	case read-m.done >= min(pieceRows, m.done+1):
+		m.add(read - m.done)
+	}
+}
+
 // RowsDone formats progress, as in "10 of about 50 rows". It omits the estimate once done has reached it.
 func RowsDone(done, expected int64) string {
 	if expected <= done {
@@ -66,18 +89,23 @@ func RowsDone(done, expected int64) string {
 
 // expect adds an estimate of the number of rows in a state.
 func (m *meter) expect(ctx context.Context, snap *pebblestate.Snapshot, name string) error {
+	rows, err := estimateRows(ctx, snap, name)
+	m.expected += rows
+	return err
+}
+
+func estimateRows(ctx context.Context, snap *pebblestate.Snapshot, name string) (rows int64, _ error) {
 	size, err := snap.Size(ctx, name)
 	if err != nil || size.Keys >= 0 {
-		m.expected += size.Keys
-		return err
+		return size.Keys, err
 	}
 	// The store has no quick estimate for a state this large. Count the rows of one shard and extrapolate, which is
 	// cheap compared with the fill.
 	for _, err := range snap.ScanShard(ctx, name, 0, nil, nil) {
 		if err != nil {
-			return err
+			return 0, err
 		}
-		m.expected += int64(snap.Shards())
+		rows += int64(snap.Shards())
 	}
-	return nil
+	return rows, nil
 }

@@ -2,8 +2,10 @@ package fill
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -16,13 +18,15 @@ type Operators struct {
 	plan      *plan.Plan
 	subject   string
 	clocks    map[string]int64
-	followers []*follower // one for each store
+	followers []*follower             // one for each store
+	scans     atomic.Pointer[[]*scan] // set during a load
 }
 
 // NewOperators returns the step for a plan. inputOf locates the state of each of its sources. subject names what is
-// filled in progress messages.
+// filled in progress messages. The step modifies the plan.
 func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, inputOf func(state string) Input) (_ *Operators, err error) {
 	o := &Operators{plan: p, subject: subject, clocks: map[string]int64{}}
+	readScansInStages(p, &o.scans)
 	if o.feeder, err = newFeeder(ctx, env, p, o.clocks); err != nil {
 		return nil, err
 	}
@@ -68,10 +72,16 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 	first := o.feeder.last == 0
 	o.feeder.meter = nil
 	if first {
-		var err error
-		if o.feeder.meter, err = o.newMeter(ctx); err != nil {
+		m, err := o.newMeter(ctx)
+		if err != nil {
 			return err
 		}
+		if gainsFromLoad(o.plan) {
+			if err := o.load(ctx, at, *m); !errors.Is(err, errNeedsPieces) {
+				return err
+			}
+		}
+		o.feeder.meter = m
 	}
 	// A batch without records still creates the rows of totals, and fires timers.
 	return o.feeder.run(ctx, at, first || len(clocks) > 0, func(mayCut func() error) error {
@@ -102,9 +112,14 @@ func (o *Operators) newMeter(ctx context.Context) (*meter, error) {
 	return m, nil
 }
 
+// sourceOf returns the index of an input among the plan's sources.
+func (o *Operators) sourceOf(in *Input) int {
+	return slices.IndexFunc(o.plan.Sources, func(s *plan.Source) bool { return s.Results == in.results })
+}
+
 // adder returns the function that adds the changes of an input to the current piece.
 func (o *Operators) adder(in *Input, mayCut func() error) takeChange {
-	source := slices.IndexFunc(o.plan.Sources, func(s *plan.Source) bool { return s.Results == in.results })
+	source := o.sourceOf(in)
 	retracted, inserted := []byte{plan.ResultRetracted}, []byte{plan.ResultInserted}
 	return func(key, was, is []byte) error {
 		if was != nil {

@@ -17,8 +17,10 @@ const (
 	tolerableRound = 250 * time.Millisecond
 	// maxSlowdown limits how often the time of the batches is halved. The rounds may be long for another reason.
 	maxSlowdown = 3
-	// turn is how long batches run between two pauses while they are slowed down.
+	// turn is how long batches may begin between two pauses while they are slowed down.
 	turn = 50 * time.Millisecond
+	// maxPause limits one such pause, and the wait for the batches in flight before it.
+	maxPause = 5 * time.Second
 )
 
 // CatchUp runs rounds for as long as they get shorter. If they stay long, it slows the batches down, by calling block with
@@ -27,7 +29,7 @@ func CatchUp(env *Env, round func() error, block func(bool)) error {
 	previous, slowdown := time.Duration(math.MaxInt64), 0
 	for {
 		began := time.Now() // clock: no result depends on the number of rounds
-		stop := slowDown(slowdown, block)
+		stop := slowDown(slowdown, block, env.Yielder.batchAge)
 		err := round()
 		stop()
 		took := time.Since(began) // clock: likewise
@@ -39,6 +41,7 @@ func CatchUp(env *Env, round func() error, block func(bool)) error {
 			return nil
 		default:
 			slowdown++
+			env.Yielder.insist()
 		}
 		previous = took
 		if slowdown > 0 {
@@ -49,14 +52,19 @@ func CatchUp(env *Env, round func() error, block func(bool)) error {
 	}
 }
 
-// slowDown lets the batches run for one of every 2^level turns, until stop is called.
-func slowDown(level int, block func(bool)) (stop func()) {
+// slowDown lets the batches run for 1/2^level of the time, until stop is called. A pause begins only when the batches in
+// flight have ended, and grows with their duration. Otherwise long batches would run through it.
+func slowDown(level int, block func(bool), batchAge func() time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var blocking sync.WaitGroup
 	blocking.Go(func() {
 		for level > 0 && delay.Sleep(ctx, turn) == nil {
 			block(true)
-			_ = delay.Sleep(ctx, turn<<level-turn) // the loop checks ctx
+			ran := turn
+			for ran < maxPause && batchAge() > 0 && delay.Sleep(ctx, turn) == nil {
+				ran += turn
+			}
+			_ = delay.Sleep(ctx, min(ran<<level-ran, maxPause)) // the loop checks ctx
 			block(false)
 		}
 	})

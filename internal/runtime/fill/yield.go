@@ -1,10 +1,18 @@
 package fill
 
-import "time"
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
+)
 
 // A fill reads, computes and causes compactions at the same time, and goroutines have no priorities. On few cores, each
 // of a batch's many short stages then waits to be scheduled, and the delay makes the next batch larger. So the fill
-// stops reading while a batch is late.
+// regularly lets other goroutines run, and stops while a batch is late.
 
 const (
 	// lateBatch is the age at which a batch in flight is late.
@@ -18,25 +26,71 @@ const (
 	maxCredit   = 2 * time.Second
 )
 
-// Yielder makes a fill wait for late batches. It is for one goroutine.
+// Yielder makes a fill wait for late batches. A nil Yielder never waits.
 type Yielder struct {
 	// BatchAge returns the age of the oldest batch in flight, or 0 if there is none.
 	BatchAge func() time.Duration
 
-	rows    int
-	resumed time.Time
-	credit  time.Duration
+	rows   int         // only the goroutine that reads the pieces uses it
+	urgent atomic.Bool // the fill is not catching up, and no longer yields
+
+	mu              sync.Mutex // guards the rest; held while waiting, so that all goroutines of the fill wait together
+	resumed         time.Time
+	credit          time.Duration
+	keepsCoresUntil time.Time
 }
 
-// row is called for each row that the fill reads. A nil Yielder never waits.
+// row is called for each row of a piece.
 func (y *Yielder) row() {
 	if y == nil {
 		return
 	}
 	y.rows++
-	if y.rows%yieldRows != 0 {
+	if y.rows%yieldRows == 0 {
+		y.yield()
+	}
+}
+
+// pacing returns a context in which the fill's own batches yield.
+func (y *Yielder) pacing(ctx context.Context) context.Context {
+	if y == nil {
+		return ctx
+	}
+	return effort.WithPause(ctx, y.yield)
+}
+
+// batchAge is BatchAge, or 0 for a nil Yielder.
+func (y *Yielder) batchAge() time.Duration {
+	if y == nil {
+		return 0
+	}
+	return y.BatchAge()
+}
+
+// insist ends all yielding.
+func (y *Yielder) insist() {
+	if y != nil {
+		y.urgent.Store(true)
+	}
+}
+
+// yield is safe for concurrent use.
+func (y *Yielder) yield() {
+	if y.urgent.Load() || !y.awaitBatches() {
 		return
 	}
+	began := time.Now() // clock: no result depends on the schedule
+	runtime.Gosched()
+	now := time.Now() // clock: likewise
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.keepsCoresUntil = now.Add(now.Sub(began)) // otherwise busy goroutines would starve the fill
+}
+
+// awaitBatches waits while a batch is late and the credit lasts. It reports whether other goroutines are due a turn.
+func (y *Yielder) awaitBatches() bool {
+	y.mu.Lock()
+	defer y.mu.Unlock()
 	began := time.Now() // clock: no result depends on when rows are read
 	if !y.resumed.IsZero() {
 		y.credit = min(y.credit+began.Sub(y.resumed)/workPerWait, maxCredit)
@@ -47,4 +101,5 @@ func (y *Yielder) row() {
 		y.resumed = time.Now() // clock: likewise
 	}
 	y.credit -= y.resumed.Sub(began)
+	return y.resumed.After(y.keepsCoresUntil)
 }

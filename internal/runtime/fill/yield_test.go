@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
 func TestAFillWaitsForLateBatchesWithinItsShare(t *testing.T) {
@@ -33,3 +35,33 @@ func TestAFillWaitsForLateBatchesWithinItsShare(t *testing.T) {
 		})
 	}
 }
+
+func TestTheStagesOfAFillYieldUntilItFallsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const work = time.Second
+		y := &Yielder{BatchAge: func() time.Duration { return lateBatch }}
+		var waited []time.Duration
+		round := func() error {
+			began := time.Now()
+			defer func() { waited = append(waited, time.Since(began)-work) }()
+			var m effort.Meter
+			return m.Run(effort.With(y.pacing(t.Context()), new(effort.Tally)), 0, noDisk{}, func() error {
+				for range work / time.Millisecond {
+					time.Sleep(time.Millisecond)
+					m.Examine(100)
+				}
+				return nil
+			})
+		}
+		if err := CatchUp(&Env{Yielder: y, Progress: func(string) {}}, round, func(bool) {}); err != nil {
+			t.Fatal(err)
+		}
+		if waited[0] < work/workPerWait*9/10 || waited[len(waited)-1] != 0 {
+			t.Errorf("the rounds have waited for %v", waited)
+		}
+	})
+}
+
+type noDisk struct{}
+
+func (noDisk) Written() int64 { return 0 }

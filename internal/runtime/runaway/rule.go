@@ -81,8 +81,8 @@ func (g *Guard) sum(w *monitor.Work, usage []effort.Usage) *totals {
 	t := &totals{input: map[string]int64{}, worked: map[string]time.Duration{}, spilled: map[string]int64{}}
 	for _, u := range usage {
 		e := w.Exchange(u.Stage)
-		if e == nil { // SQL has no persists
-			t.records += u.Records
+		t.records += u.Records // a fill also reads stored rows in exchanges
+		if e == nil {          // SQL has no persists
 			t.input[w.Plan.Sources[u.Stage].ID] = u.Records
 			continue
 		}

@@ -1,0 +1,124 @@
+package fill
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// In pieces, a join writes tables that all overlap, and then seeks in them for each row of its other side. So the first
+// round of a join is one batch, like the load of a database (ADR 0038): it sorts both sides, and writes each row once.
+//
+// That needs temporary space for all intermediate results. If they turn out too large, the round starts again in pieces.
+
+const (
+	// loadPoll is how often a load checks the free disk space, and reports its progress.
+	loadPoll = 50 * time.Millisecond
+	// A load may spill 1/loadDiskShare of the free space. That leaves room for its results, and stays below the limit for
+	// a runaway view.
+	loadDiskShare = 4
+)
+
+// errNeedsPieces means that a load has ended without writing anything, and that smaller batches may succeed.
+var errNeedsPieces = errors.New("the rows do not fit in one batch")
+
+// gainsFromLoad reports whether a plan has a join.
+func gainsFromLoad(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
+		return e.Process() != nil && e.Process().Index != nil && e.Process().IndexOnly
+	})
+}
+
+// load runs the first round as one batch.
+func (o *Operators) load(ctx context.Context, at time.Time, m meter) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	scans := make([]*scan, len(o.plan.Sources))
+	for _, f := range o.followers {
+		for i := range f.inputs {
+			s, err := newScan(ctx, f.is, &f.inputs[i])
+			if err != nil {
+				return err
+			}
+			scans[o.sourceOf(s.in)] = s
+		}
+	}
+	o.scans.Store(&scans)
+	defer o.scans.Store(nil)
+
+	host := o.feeder.env.Host
+	free := Stores.FreeBytes(host)
+	done := make(chan error)
+	go func() { done <- o.feeder.runScans(ctx, at, scans) }()
+	poll := time.NewTicker(loadPoll) // clock: no result depends on it
+	defer poll.Stop()
+	for {
+		select {
+		case err := <-done:
+			if err == nil {
+				m.done, _ = progressOf(scans)
+				m.show()
+			}
+			return err
+		case <-poll.C:
+		}
+		if Stores.FreeBytes(host) < free-free/loadDiskShare {
+			cancel(errNeedsPieces) // a commit that has begun ignores it
+		}
+		m.showLoad(progressOf(scans))
+	}
+}
+
+// runScans runs the first batch, with one task for each part of each scan. scans is indexed like the plan's sources, and
+// has nil for those that are skipped.
+func (f *feeder) runScans(ctx context.Context, at time.Time, scans []*scan) error {
+	e := txstate.Entry{Txid: 1, Attempt: batch.Attempt{Epoch: f.x.Epoch(), N: 1}, Time: at}
+	for i, s := range scans {
+		if s == nil {
+			continue
+		}
+		for part := range s.parts {
+			start := f.queues[i].start
+			start.Number = partitionOf(part)
+			e.Joined = append(e.Joined, start)
+			r := batch.Range{Partition: start.Partition, End: 1, LeaderEpoch: batch.NoEpoch}
+			e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: r})
+		}
+	}
+	only := func(yield func(txstate.Entry, error) bool) { yield(e, nil) }
+	_, err := f.x.DriveWith(f.env.Yielder.pacing(ctx), only, exec.DriveOptions{Pending: 1})
+	code := batch.CodeOf(err)
+	switch {
+	case err == nil:
+		f.last = e.Txid
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil: // before the commit has written anything
+		return context.Cause(ctx)
+	case !f.hasStored && (code == batch.CodeBatchTooLarge || code == batch.CodeStoreFull):
+		return errNeedsPieces
+	}
+	return err
+}
+
+// readScansInStages makes the stage after each source of a plan read the parts of a scan.
+func readScansInStages(p *plan.Plan, scans *atomic.Pointer[[]*scan]) {
+	sourceOf := map[string]int{}
+	for i, s := range p.Sources {
+		sourceOf[s.Results.Name] = i
+	}
+	for _, e := range p.Exchanges {
+		source, isInput := sourceOf[e.Name]
+		if !isInput || !e.IsLookup() {
+			continue
+		}
+		next := e.Next
+		current := func() *scan { return (*scans.Load())[source] }
+		e.Next = func() plan.StageTask { return &scanningStage{StageTask: next(), scan: current} }
+	}
+}

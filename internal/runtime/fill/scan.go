@@ -1,0 +1,162 @@
+package fill
+
+import (
+	"context"
+	"math/bits"
+	"slices"
+	"sync/atomic"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/effort"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// The records of a load are not rows, which would all spill before the first step has dropped any column. Each record
+// names a part of an input, and the stage that receives it reads that part from the snapshot.
+
+const (
+	// maxParts limits the parts of one input.
+	maxParts = 32
+	// partMark begins a record that names a part. It differs from plan.ResultInserted and plan.ResultRetracted.
+	partMark = 0xff
+	// chunkBytes is how much a stage reads before it passes the rows on.
+	chunkBytes = 24 << 10
+)
+
+// partitionOf returns the number of the partition whose only record names a part. Partition 0 has the pieces.
+func partitionOf(part int) int32 { return int32(part + 1) }
+
+// recordOfPart returns the record of such a partition.
+func recordOfPart(partition int32) *batch.Chunk {
+	return &batch.Chunk{Records: []batch.Record{{Value: []byte{partMark, byte(partition - 1)}}}}
+}
+
+// scan reads all rows of an input in parts, which may be read concurrently and more than once.
+type scan struct {
+	ctx   context.Context
+	snap  *pebblestate.Snapshot
+	in    *Input
+	parts []partProgress
+}
+
+type partProgress struct {
+	rows  atomic.Int64
+	ended atomic.Bool
+}
+
+func newScan(ctx context.Context, snap *pebblestate.Snapshot, in *Input) (*scan, error) {
+	parts := 1
+	if !in.enumerates() {
+		rows, err := estimateRows(ctx, snap, in.State)
+		if err != nil {
+			return nil, err
+		}
+		// The number must not depend on the machine, because the order of rows can affect a sum of floats.
+		parts = min(1+bits.Len64(uint64(rows)), maxParts)
+	}
+	return &scan{ctx: ctx, snap: snap, in: in, parts: make([]partProgress, parts)}, nil
+}
+
+// read passes the rows of a part to take as inserts.
+func (s *scan) read(part int, take takeChange) error {
+	take = converting(s.in.Convert, take)
+	if s.in.enumerates() {
+		return query.EachResult(s.ctx, s.snap, s.in.results, query.ResultKeys{ByShard: true}, func(key, row []byte) error {
+			return take(key, nil, row)
+		})
+	}
+	shards, parts := s.snap.Shards(), len(s.parts)
+	for shard := part * shards / parts; shard < (part+1)*shards/parts; shard++ {
+		for row, err := range s.snap.ScanShard(s.ctx, s.in.State, shard, nil, nil) {
+			if err == nil {
+				err = take(row.Key, nil, row.Value)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// progressOf returns how many rows some scans have read, and whether those are all. A scan may be nil.
+func progressOf(scans []*scan) (rows int64, ended bool) {
+	ended = true
+	for _, s := range scans {
+		if s == nil {
+			continue
+		}
+		for i := range s.parts {
+			ended = ended && s.parts[i].ended.Load()
+			rows += s.parts[i].rows.Load()
+		}
+	}
+	return rows, ended
+}
+
+// scanningStage replaces each record that names a part with the rows of that part.
+type scanningStage struct {
+	plan.StageTask
+	scan  func() *scan
+	meter *effort.Meter
+
+	// These hold the rows that have been read, but not passed on.
+	data []byte
+	rows []pebblestate.Row
+}
+
+// Begin implements plan.StageTask.
+func (s *scanningStage) Begin(tc *plan.TaskContext) error {
+	s.meter = tc.Meter
+	return s.StageTask.Begin(tc)
+}
+
+// Row implements plan.StageTask.
+func (s *scanningStage) Row(key, record []byte) error {
+	if record[0] != partMark {
+		return s.StageTask.Row(key, record)
+	}
+	part := int(record[1])
+	progress := &s.scan().parts[part]
+	progress.rows.Store(0)
+	err := s.scan().read(part, func(key, _, row []byte) error {
+		s.add(key, row)
+		if len(s.data) < chunkBytes {
+			return nil
+		}
+		return s.flush(progress)
+	})
+	if err != nil {
+		return err
+	}
+	defer progress.ended.Store(true)
+	return s.flush(progress)
+}
+
+func (s *scanningStage) add(key, row []byte) {
+	start := len(s.data)
+	s.data = append(s.data, key...)
+	s.data = append(s.data, plan.ResultInserted)
+	s.data = append(s.data, row...)
+	both := slices.Clip(s.data[start:])
+	s.rows = append(s.rows, pebblestate.Row{Key: slices.Clip(both[:len(key)]), Value: both[len(key):]})
+}
+
+// flush passes the rows on. It returns a cancellation as an error, so that the scan closes its iterator.
+func (s *scanningStage) flush(progress *partProgress) error {
+	rows := s.rows
+	s.rows = s.rows[:0]
+	s.data = make([]byte, 0, chunkBytes+chunkBytes/8) // the stage may still refer to the old rows
+	defer progress.rows.Add(int64(len(rows)))
+	return s.meter.Catch(func() error {
+		for _, row := range rows {
+			s.meter.Read(1)
+			if err := s.StageTask.Row(row.Key, row.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
