@@ -5,6 +5,7 @@ import argparse
 import contextlib
 import json
 import shutil
+import statistics
 import subprocess
 import tempfile
 from pathlib import Path
@@ -20,6 +21,7 @@ from query import TRIDENTD, SQLQuery, compare_rows
 SETTLED = 0.3  # seconds without work after which a phase is over
 PAUSE = 0.01  # seconds after each transaction, so that neither engine gains from processor caches that are still warm
 LOAD_STEP = 10_000  # events in each step of dbsp's load
+DBSP_MODES = ["memory", "storage", "checkpoints"]
 
 
 class Transaction(NamedTuple):
@@ -27,6 +29,10 @@ class Transaction(NamedTuple):
 
     table: str
     events: list[bytes]
+
+    def append_to(self, data: changes.Database) -> None:
+        with data.path(self.table).open("ab") as file:
+            file.write(b"".join(self.events))
 
 
 class Phase(NamedTuple):
@@ -61,30 +67,38 @@ class Workload:
         return Phase([transaction for _, transaction in sorted(placed)], self.results())
 
 
-class Tridentd:
-    """The query as a materialized view. The debug log tells of commits, which costs less than requests would."""
+class Figures(NamedTuple):
+    """The CPU seconds and the peak memory of one run."""
 
-    def __init__(self, query: SQLQuery, stack: contextlib.ExitStack) -> None:
-        log = query.directory / "log"
-        command = [*query.command(), "--log-level", "debug"]
-        self.process = stack.enter_context(Daemon(command, query.environment(), log))
-        self.log = stack.enter_context(log.open())
+    load: float
+    alone: float  # for a single event
+    in_batch: float  # for an event in a batch
+    peak: float  # MiB
+
+    def cells(self) -> str:
+        return f"{self.load:.2f} | {self.alone * 1e6:,.0f} | {self.in_batch * 1e6:.1f} | {self.peak:,.0f}"
+
+
+class Tridentd:
+    """The query as a materialized view."""
+
+    def __init__(self, query: SQLQuery, stack: contextlib.ExitStack, binary: str) -> None:
+        self.query = query
+        self.process = stack.enter_context(Daemon(query.command(binary), query.environment(), query.directory / "log"))
 
     def load(self, counts: dict[str, int]) -> None:
-        self.await_commits(sum(counts.values()))
+        self.process.wait_until_committed({self.query.data.path(table): count for table, count in counts.items()})
 
     def apply(self, transaction: Transaction) -> None:
-        self.await_commits(len(transaction.events))
+        before = self.txid()
+        transaction.append_to(self.query.data)
+        while self.txid() == before:
+            self.process.sleep(0.001)
 
-    def await_commits(self, records: int) -> None:
-        while records > 0:
-            line = self.log.readline()
-            while not line.endswith("\n"):
-                self.process.sleep(0.001)
-                line += self.log.readline()
-            entry = json.loads(line)
-            if entry["@message"] == "committed":
-                records -= entry["records"]
+    def txid(self) -> int:
+        """Reads the last txid from the store's floor file. A request or a debug log would cost the process CPU time."""
+        (floor,) = self.query.directory.glob("store/*/floor")
+        return int.from_bytes(floor.read_bytes()[:8])
 
     def rows(self) -> list[Row]:
         return self.process.get("sql?q=select+*+from+result")
@@ -95,6 +109,7 @@ class Dbsp:
 
     def __init__(self, query: SQLQuery, stack: contextlib.ExitStack, mode: str) -> None:
         self.mode = mode
+        self.data = query.data
         command = [query.args.peer, query.name, query.data.directory]
         if mode != "memory":
             command.append(query.directory / "store")
@@ -120,6 +135,7 @@ class Dbsp:
             self.ask("checkpoint")
 
     def apply(self, transaction: Transaction) -> None:
+        transaction.append_to(self.data)
         self.ask(f"apply {transaction.table} {len(transaction.events)}")
         if self.mode == "checkpoints":
             self.ask("checkpoint")
@@ -137,8 +153,6 @@ def run_phase(engine: Tridentd | Dbsp, query: SQLQuery, phase: Phase) -> float:
     transactions = [transaction for transaction in phase.transactions if transaction.table in query.tables]
     start = engine.process.cpu()
     for transaction in transactions:
-        with query.data.path(transaction.table).open("ab") as file:
-            file.write(b"".join(transaction.events))
         engine.apply(transaction)
         engine.process.sleep(PAUSE)
     engine.process.wait_until_idle(SETTLED)
@@ -147,14 +161,15 @@ def run_phase(engine: Tridentd | Dbsp, query: SQLQuery, phase: Phase) -> float:
     return spent / sum(len(transaction.events) for transaction in transactions)
 
 
-def measure(query: SQLQuery, mode: str, workload: Workload) -> str:
-    """Runs the workload in a new process, and returns the cells of its figures."""
+def measure(query: SQLQuery, mode: str, workload: Workload) -> Figures:
+    """Runs the workload in a new process."""
     workload.snapshot.rewind(query.tables)
     store = query.directory / "store"
     store.mkdir()
     with contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, store)
-        engine = Tridentd(query, stack) if mode == "tridentd" else Dbsp(query, stack, mode)
+        binary = {"tridentd": TRIDENTD, "baseline": query.args.baseline}.get(mode)
+        engine = Tridentd(query, stack, binary) if binary else Dbsp(query, stack, mode)
         engine.load({table: workload.snapshot.snapshot_lines[table] for table in query.tables})
         engine.process.wait_until_idle(SETTLED)
         load = engine.process.cpu()
@@ -163,7 +178,19 @@ def measure(query: SQLQuery, mode: str, workload: Workload) -> str:
         run_phase(engine, query, workload.warm_up)
         in_batch = run_phase(engine, query, workload.batches)
         alone = run_phase(engine, query, workload.singles)
-        return f"{load:.2f} | {alone * 1e6:,.0f} | {in_batch * 1e6:.1f} | {engine.process.peak():,.0f}"
+        return Figures(load, alone, in_batch, engine.process.peak())
+
+
+def alternate(query: SQLQuery, workload: Workload) -> dict[str, Figures]:
+    """Runs the modes in turn, and returns the median figures of each."""
+    runs: dict[str, list[Figures]] = {mode: [] for mode in query.args.modes}
+    for _ in range(query.args.runs):
+        for mode, figures in runs.items():
+            try:
+                figures.append(measure(query, mode, workload))
+            except Wrong as error:
+                raise SystemExit(f"{query.name} in mode {mode} is WRONG: {error}") from None
+    return {mode: Figures(*map(statistics.median, zip(*figures, strict=True))) for mode, figures in runs.items()}
 
 
 def compare(args: argparse.Namespace, work: Path) -> None:
@@ -172,27 +199,40 @@ def compare(args: argparse.Namespace, work: Path) -> None:
     workload = Workload(data, queries)
     print("| query | engine | load, s | a single event, µs | an event in a batch, µs | peak MiB |")
     print("|---|---|---|---|---|---|")
+    ratios = []
     for number, query in zip(args.queries, queries, strict=True):
-        for mode in args.modes:
-            engine = mode if mode == "tridentd" else f"dbsp, {mode}"
-            try:
-                print(f"| Q{number} | {engine} | {measure(query, mode, workload)} |", flush=True)
-            except Wrong as error:
-                raise SystemExit(f"Q{number} in {engine} is WRONG: {error}") from None
+        medians = alternate(query, workload)
+        for mode, figures in medians.items():
+            engine = f"dbsp, {mode}" if mode in DBSP_MODES else mode
+            print(f"| Q{number} | {engine} | {figures.cells()} |", flush=True)
+        if args.baseline:
+            ratios.append([new / old for new, old in zip(medians["tridentd"], medians["baseline"], strict=True)])
+    if ratios:
+        means = " | ".join(f"{statistics.geometric_mean(column):.2f}" for column in zip(*ratios, strict=True))
+        print(f"| geometric mean | tridentd / baseline | {means} |")
 
 
 def main() -> None:
     queries = [3, 9, 18]
-    modes = ["tridentd", "memory", "storage", "checkpoints"]
+    modes = ["tridentd", *DBSP_MODES]
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("peer", help="the program built from bench/peers/dbsp")
+    parser.add_argument("peer", nargs="?", help="the program built from bench/peers/dbsp (default: run only tridentd)")
     parser.add_argument("--scale", type=float, default=0.1, help="TPC-H scale factor (%(default)s)")
     parser.add_argument("--queries", nargs="+", type=int, choices=queries, default=queries)
-    parser.add_argument("--modes", nargs="+", choices=modes, default=modes)
+    parser.add_argument("--modes", nargs="+", choices=modes)
+    parser.add_argument("--baseline", help="another tridentd binary to compare with")
+    parser.add_argument("--runs", type=int, default=1, help="report the median of this many alternating runs")
     parser.set_defaults(memory_limit=None)
     args = parser.parse_args()
-    for program in (TRIDENTD, args.peer, "tpchgen-cli"):
-        if not shutil.which(program):
+    args.modes = args.modes or (modes if args.peer else ["tridentd"])
+    if not args.peer and set(args.modes) & set(DBSP_MODES):
+        parser.error("the modes of dbsp need the peer")
+    if args.runs < 1:
+        parser.error("--runs must be at least 1")
+    if args.baseline:
+        args.modes = ["baseline", "tridentd", *(mode for mode in args.modes if mode in DBSP_MODES)]
+    for program in (TRIDENTD, args.peer, args.baseline, "tpchgen-cli"):
+        if program and not shutil.which(program):
             parser.error(f"{program} was not found: see bench/README.md")
     with tempfile.TemporaryDirectory(prefix="tpch-") as work:
         compare(args, Path(work))
