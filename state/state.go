@@ -134,8 +134,14 @@ func IsIndexKey(key []byte) bool { return len(key) > 3 && key[0] == IndexMark }
 // ShardOf returns the shard of a key. It is part of the storage format: xxhash64 with seed 0, modulo the number of
 // shards. The key of a row of an index names its shard.
 func ShardOf(key []byte, shards int) int {
+	var n uint64
 	if IsIndexKey(key) {
-		return (int(key[1])<<8 | int(key[2])) % shards
+		n = uint64(key[1])<<8 | uint64(key[2])
+	} else {
+		n = xxhash.Sum64(key)
 	}
-	return int(xxhash.Sum64(key) % uint64(shards))
+	if shards > 0 && shards&(shards-1) == 0 { // a division can take longer than the hash
+		return int(n & uint64(shards-1))
+	}
+	return int(n % uint64(shards))
 }

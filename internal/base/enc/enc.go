@@ -121,6 +121,10 @@ func (r *Reader) Fail(format string, args ...any) {
 
 // Uvarint reads what AppendUvarint wrote.
 func (r *Reader) Uvarint() uint64 {
+	if b := r.b; len(b) > 0 && b[0] < 0x80 {
+		r.b = b[1:]
+		return uint64(b[0])
+	}
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
 		r.Fail("no unsigned varint")
@@ -132,6 +136,10 @@ func (r *Reader) Uvarint() uint64 {
 
 // Varint reads what AppendVarint wrote.
 func (r *Reader) Varint() int64 {
+	if b := r.b; len(b) > 0 && b[0] < 0x80 {
+		r.b = b[1:]
+		return int64(b[0]>>1) ^ -int64(b[0]&1)
+	}
 	// A time since 1972 takes nine bytes. Operators read one for each row, so they are decoded without a loop.
 	const more = 0x8080808080808080
 	if b := r.b; len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&more == more {
