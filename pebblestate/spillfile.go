@@ -20,6 +20,8 @@ const (
 	spillCheckBytes = 512 << 10
 	// slowRemovalBytes is the file size from which the system takes tens of milliseconds to free all files of a batch.
 	slowRemovalBytes = 256 << 20 / spill.MaxFiles
+	// minSparseBytes is the file size from which freeing parts of it is worth the system calls.
+	minSparseBytes = 8 << 20
 )
 
 // SpillFile is a temporary file for data that a batch cannot keep in memory. Where the system allows, it is unlinked as
@@ -32,7 +34,10 @@ type SpillFile struct {
 	checked int64 // the file size up to which the free space has been checked
 }
 
-var _ io.ReaderAt = (*SpillFile)(nil)
+var (
+	_ io.ReaderAt      = (*SpillFile)(nil)
+	_ spill.SparseFile = (*SpillFile)(nil)
+)
 
 // NewSpillFile creates an empty file on the device of the database. It stays usable after the database is closed.
 func (db *DB) NewSpillFile() (*SpillFile, error) {
@@ -78,6 +83,14 @@ func (f *SpillFile) Write(b []byte) (int, error) {
 
 // ReadAt implements io.ReaderAt.
 func (f *SpillFile) ReadAt(b []byte, offset int64) (int, error) { return f.file.ReadAt(b, offset) }
+
+// Free says that a range will not be read again. A large file returns its disk space at once, if the system supports
+// that. Free must not be concurrent with Write or Close.
+func (f *SpillFile) Free(offset, size int64) {
+	if fd := f.file.Fd(); fd != vfs.InvalidFd && f.written >= minSparseBytes {
+		_ = platform.PunchHole(fd, offset, size) // otherwise Close returns the space
+	}
+}
 
 // Close removes the file. A large one is freed in the background, so that the next batch need not wait, unless that batch
 // may need the space of all such files.

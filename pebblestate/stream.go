@@ -59,6 +59,12 @@ func buildStream(db *DB, c Commit, states map[string]*table, limit int64) (*writ
 		return nil, err
 	}
 	rows := &streamedRows{sections: cutCommit(db, &c, states), size: size}
+	for _, s := range c.Sets {
+		if spilled := disposableWrites(db, &c, s); spilled != nil {
+			writes, size := spilled.Size()
+			rows.disposable += size + writes*opBytes
+		}
+	}
 	return &write{b: w.b, stream: rows, commits: []Commit{c}, committed: last, states: states}, nil
 }
 
@@ -66,6 +72,18 @@ func buildStream(db *DB, c Commit, states map[string]*table, limit int64) (*writ
 type streamedRows struct {
 	sections
 	size int64
+	// disposable is the part of size that is freed while the tables are built. Room for it is checked shard by shard.
+	disposable int64
+}
+
+// disposableWrites returns the spilled writes of a set if building their tables is their last use, and otherwise nil.
+// Kept changes, a journal and the watches of fills read them too. REQUIRES: db.writing is held.
+func disposableWrites(db *DB, c *Commit, s *state.WriteSet) *spill.Writes {
+	spilled, ok := s.Spilled.(*spill.Writes)
+	if !ok || !spilled.Disposable || c.Keep || db.journal != nil || len(db.watches) > 0 {
+		return nil
+	}
+	return spilled
 }
 
 func cutCommit(db *DB, c *Commit, states map[string]*table) (all sections) {
@@ -78,24 +96,35 @@ func cutCommit(db *DB, c *Commit, states map[string]*table) (all sections) {
 	}
 	byPrefix := func(a, b *state.WriteSet) int { return bytes.Compare(states[a.State].prefix, states[b.State].prefix) }
 	for _, s := range slices.SortedFunc(slices.Values(c.Sets), byPrefix) {
-		all = append(all, cutSet(db, s, states[s.State], c.held)...)
+		all = append(all, cutSet(db, c, s, states[s.State])...)
 	}
 	return all
 }
 
-func cutSet(db *DB, s *state.WriteSet, t *table, held shardSet) sections {
+func cutSet(db *DB, c *Commit, s *state.WriteSet, t *table) sections {
 	if len(s.Shards) != db.format.Shards {
 		panic(fmt.Sprintf("pebblestate: a write set of state %s has %d shards, the database %d", s.State, len(s.Shards), db.format.Shards))
 	}
+	held := c.held
 	dropped := droppedSpans(s)
+	disposable := disposableWrites(db, c, s)
 	return cutState(db, volumeOf(s), func(from, to int, emit emitFunc) error {
 		for shard := from; shard < to; shard++ {
 			drops := dropped
 			if shard < held.first || (shard-held.first)%max(held.step, 1) != 0 {
 				drops = nil
 			}
+			disposes := disposable != nil && len(disposable.Runs(shard)) > 0
+			if disposes {
+				if err := checkFree(&db.opts, disposable.ShardBytes(shard)); err != nil {
+					return err
+				}
+			}
 			if err := emitShard(s, shard, appendShard(slices.Clone(t.prefix), shard), drops, emit); err != nil {
 				return err
+			}
+			if disposes {
+				disposable.FreeShard(shard)
 			}
 		}
 		return nil
@@ -163,7 +192,7 @@ func emitShard(s *state.WriteSet, shard int, prefix []byte, drops []state.Span, 
 func syncStream(db *DB, w *write) error {
 	size := int64(w.b.Len()) + w.stream.size
 	if db.journal == nil {
-		if err := db.writable(size); err != nil {
+		if err := db.writable(size - w.stream.disposable); err != nil {
 			return err
 		}
 		return ingestAt(db, w.b, w.stream.sections, noMark)

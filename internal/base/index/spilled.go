@@ -20,6 +20,9 @@ type layer struct {
 // Bind makes the index spill its writes to a space when memory is short.
 func (x *Index) Bind(space *spill.Space) { x.account = space.Account() }
 
+// Space returns that space, or nil.
+func (x *Index) Space() *spill.Space { return x.account.Space() }
+
 // Ceiling returns the spill.Limits.Ceiling of that space.
 func (x *Index) Ceiling() int64 { return x.account.Space().Ceiling() }
 
@@ -78,9 +81,16 @@ func (p *pending) takeLayers(space *spill.Space, shard int) *spill.Run {
 
 // loadNewest gives a part the layers that Index.Newest has for the selected shard.
 func (r *Rows) loadNewest() {
-	r.pending.layers = r.pending.layers[:0]
-	for _, run := range r.index.Newest.Runs(r.index.shard) {
-		r.pending.layers = append(r.pending.layers, layer{run, run.Seeker(r.index.shard)})
+	shard := r.index.shard
+	previous := r.pending.layers
+	r.pending.layers = previous[:0]
+	for i, run := range r.index.Newest.Runs(shard) {
+		seeker := new(spill.Seeker)
+		if i < len(previous) {
+			seeker = previous[i].Seeker
+		}
+		seeker.Reset(run, shard)
+		r.pending.layers = append(r.pending.layers, layer{run, seeker})
 	}
 }
 
@@ -125,7 +135,7 @@ func size(r *spill.Run) int64 {
 }
 
 // mergeLayers writes one write for each key of some layers, which are oldest first. If final is set, it leaves out those that
-// add nothing.
+// add nothing. It frees the layers.
 func mergeLayers(space *spill.Space, layers []layer, shard int, final bool) *spill.Writer {
 	runs := make([]*spill.Run, len(layers))
 	for i, l := range layers {
@@ -142,6 +152,7 @@ func mergeLayers(space *spill.Space, layers []layer, shard int, final bool) *spi
 			out.Add(shard, spill.WriteEntry(w))
 		}
 	}
+	spill.Free(runs...)
 	return out
 }
 

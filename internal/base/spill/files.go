@@ -17,13 +17,16 @@ const (
 	MaxFiles = 8
 	// An offset in a space is the index of the file, followed by this many bits for the position in it.
 	positionBits = 56
+	positionMask = 1<<positionBits - 1
 )
 
 // file is one of the files of a space.
 type file struct {
-	writing sync.Mutex // held while the file is created, extended or closed
+	writing sync.Mutex // held while the file is created, extended, freed or closed
 	File               // nil until the first write
 	size    int64
+	// partlyFree has the number of free bytes in each page that also has bytes in use.
+	partlyFree map[int64]int64
 }
 
 // lockFile locks the first file that is not busy, or else waits for one. It returns its index.
@@ -73,7 +76,7 @@ func (s *Space) readAt(b []byte, offset int64) error {
 		return err
 	}
 	f := &s.files[offset>>positionBits]
-	position := offset & (1<<positionBits - 1)
+	position := offset & positionMask
 	if n, err := f.ReadAt(b, position); n < len(b) {
 		return s.fail(err)
 	}

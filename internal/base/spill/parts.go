@@ -23,6 +23,7 @@ type runWindow struct {
 func (s *Space) NewPartReader(runs []*Run) *PartReader {
 	p := &PartReader{ahead: int64(min(s.Piece()/max(len(runs), 1), maxBlock))}
 	for _, r := range runs {
+		r.assertNotFreed()
 		p.runs = append(p.runs, runWindow{Run: r})
 	}
 	return p

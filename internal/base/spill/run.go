@@ -36,6 +36,8 @@ type Run struct {
 	// a short prefix of the later block's first key, because whole keys can take a good part of the run's size.
 	firsts, lasts  [][]byte
 	entries, bytes int64
+	unwritten      bool // a write may have failed, and the offsets of its blocks then belong to other runs
+	freed          bool
 }
 
 type block struct {
@@ -48,6 +50,7 @@ func (r *Run) Size() (entries, bytes int64) { return r.entries, r.bytes }
 
 // span returns the indices of a part's blocks.
 func (r *Run) span(part int) (from, to int) {
+	r.assertNotFreed()
 	from = sort.Search(len(r.blocks), func(i int) bool { return int(r.blocks[i].part) >= part })
 	return from, from + sort.Search(len(r.blocks)-from, func(i int) bool { return int(r.blocks[from+i].part) > part })
 }
@@ -60,6 +63,7 @@ func (r *Run) Has(part int) bool {
 
 // Parts lists the parts that have entries, in ascending order.
 func (r *Run) Parts() (parts []int) {
+	r.assertNotFreed()
 	for i, b := range r.blocks {
 		if i == 0 || b.part != r.blocks[i-1].part {
 			parts = append(parts, int(b.part))
@@ -185,11 +189,18 @@ func (w *Writer) Add(part int, e Entry) {
 		}
 		w.run.firsts = append(w.run.firsts, first)
 	}
-	buf := binary.AppendUvarint(append(w.buf, e.Tag), uint64(len(e.Key)))
-	buf = binary.AppendUvarint(buf, uint64(len(e.Value)))
-	w.last = [2]int{len(buf), len(buf) + len(e.Key)}
-	w.buf = append(append(buf, e.Key...), e.Value...)
-	w.run.entries, w.run.bytes = w.run.entries+1, w.run.bytes+int64(len(e.Key)+len(e.Value))
+	// Appending to the field itself stores only its length, which needs no write barrier.
+	if len(e.Key)|len(e.Value) < 0x80 {
+		w.buf = append(w.buf, e.Tag, byte(len(e.Key)), byte(len(e.Value)))
+	} else {
+		w.buf = binary.AppendUvarint(append(w.buf, e.Tag), uint64(len(e.Key)))
+		w.buf = binary.AppendUvarint(w.buf, uint64(len(e.Value)))
+	}
+	w.last = [2]int{len(w.buf), len(w.buf) + len(e.Key)}
+	w.buf = append(w.buf, e.Key...)
+	w.buf = append(w.buf, e.Value...)
+	w.run.entries++
+	w.run.bytes += int64(len(e.Key) + len(e.Value))
 }
 
 // separator returns a copy of the shortest prefix of b that is greater than a. It requires a < b.
@@ -218,6 +229,9 @@ func (w *Writer) writeBlocks() {
 		return
 	}
 	offset := w.run.space.write(w.buf)
+	if w.run.space.Err() != nil {
+		w.run.unwritten = true
+	}
 	for ; w.written < len(w.run.blocks); w.written++ {
 		w.run.blocks[w.written].offset += offset
 	}

@@ -31,6 +31,9 @@ type loadedBlock struct {
 	entries []position
 }
 
+// noBlock is the number of a loadedBlock whose content is obsolete.
+const noBlock = -1
+
 // position locates an entry in loadedBlock.data.
 type position struct{ tag, key, value, end uint32 }
 
@@ -59,6 +62,15 @@ func (r *Run) Seeker(part int) *Seeker {
 	return &Seeker{run: r, from: from, to: to}
 }
 
+// Reset makes s a seeker of another part or run, and keeps its memory. Earlier results become invalid.
+func (s *Seeker) Reset(r *Run, part int) {
+	for _, b := range s.recent {
+		b.number = noBlock
+	}
+	from, to := r.span(part)
+	*s = Seeker{run: r, from: from, to: to, recent: s.recent}
+}
+
 // Seek returns the first write whose key is not less than key, or nil.
 func (s *Seeker) Seek(key []byte) *state.Write {
 	if s.step(key) {
@@ -72,18 +84,26 @@ func (s *Seeker) Seek(key []byte) *state.Write {
 	return nil
 }
 
-// step is the fast path of Seek during a scan. If Seek would return the previous result or the write after it, step
-// moves there and returns true.
+// step is the fast path of Seek for ascending keys. If Seek would return the previous result or a later write of its
+// block, step moves there and returns true. Its cost grows with the logarithm of the distance.
 func (s *Seeker) step(key []byte) bool {
 	if s.last == 0 {
 		return false
 	}
 	b := s.recent[0]
-	for i := s.last; i < min(s.last+2, len(b.entries)); i++ {
-		if bytes.Compare(key, b.key(i)) <= 0 && bytes.Compare(b.key(i-1), key) < 0 {
-			s.last = i
-			return true
+	isBefore := func(i int) bool { return bytes.Compare(b.key(i), key) < 0 }
+	low := s.last
+	for width := 1; low < len(b.entries); width = low - s.last {
+		high := min(low+width, len(b.entries)) - 1
+		if isBefore(high) {
+			low = high + 1
+			continue
 		}
+		if low == s.last {
+			return isBefore(low - 1)
+		}
+		s.last = low + sort.Search(high-low, func(i int) bool { return !isBefore(low + i) })
+		return true
 	}
 	return false
 }

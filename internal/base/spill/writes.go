@@ -3,6 +3,7 @@ package spill
 import (
 	"bytes"
 	"iter"
+	"sync"
 
 	"github.com/tridentd/tridentd/state"
 )
@@ -23,6 +24,9 @@ const WriteBytes = 56
 
 // Writes is a write set on disk. It implements state.Spilled.
 type Writes struct {
+	// Disposable says that only the commit still reads the writes, so it may call FreeShard as it proceeds.
+	Disposable bool
+
 	shards        [][]*Run
 	writes, bytes int64
 }
@@ -48,6 +52,28 @@ func (s *Writes) Include(more *Writes) {
 
 // Runs returns the runs that have writes of a shard.
 func (s *Writes) Runs(shard int) []*Run { return s.shards[shard] }
+
+// ShardBytes returns the size of a shard's writes on disk.
+func (s *Writes) ShardBytes(shard int) (size int64) {
+	for _, r := range s.shards[shard] {
+		from, to := r.span(shard)
+		for _, b := range r.blocks[from:to] {
+			size += int64(b.size)
+		}
+	}
+	return size
+}
+
+// FreeShard frees the runs that have only writes of the given shard. Other shards may be read and freed concurrently.
+func (s *Writes) FreeShard(shard int) {
+	var own []*Run
+	for _, r := range s.shards[shard] {
+		if from, to := r.span(shard); to-from == len(r.blocks) {
+			own = append(own, r)
+		}
+	}
+	Free(own...)
+}
 
 // Size implements state.Spilled.
 func (s *Writes) Size() (writes, bytes int64) { return s.writes, s.bytes }
@@ -96,7 +122,11 @@ func Pieces(runs []*Run, part int) iter.Seq2[[]state.Write, error] {
 // which saves the memory that WriteSet.Pieces allocates for a set on disk.
 func EachWrite(set *state.WriteSet, shard int, take func(state.Write) error) error {
 	if disk, ok := set.Spilled.(*Writes); ok {
-		c := Scan(disk.Runs(shard), shard)
+		runs := disk.Runs(shard)
+		if followEachOther(runs, shard) {
+			return eachWriteInTurn(runs, shard, take)
+		}
+		c := Scan(runs, shard)
 		for c.Next() {
 			if err := take(c.Write()); err != nil {
 				return err
@@ -111,6 +141,46 @@ func EachWrite(set *state.WriteSet, shard int, take func(state.Write) error) err
 		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// followEachOther reports whether a part of indexed runs is in key order if the runs are read one after the other. Each
+// run must have entries in that part.
+func followEachOther(runs []*Run, part int) bool {
+	for i := 1; i < len(runs); i++ {
+		_, end := runs[i-1].span(part)
+		start, _ := runs[i].span(part)
+		if bytes.Compare(runs[i-1].lasts[end-1], runs[i].firsts[start]) >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// windows holds the buffers of eachWriteInTurn, which a commit calls for each shard of each state.
+var windows = sync.Pool{New: func() any { return new([]byte) }}
+
+// eachWriteInTurn is EachWrite for runs that need no merge.
+func eachWriteInTurn(runs []*Run, part int, take func(state.Write) error) error {
+	const readAhead = 4 * maxBlock
+	buffer := windows.Get().(*[]byte)
+	defer windows.Put(buffer)
+	for _, r := range runs {
+		from, to := r.span(part)
+		window := runWindow{Run: &Run{space: r.space, blocks: r.blocks[from:to]}, data: (*buffer)[:0]}
+		for at := range window.blocks {
+			entries, err := window.readBlock(nil, at, readAhead)
+			for len(entries) > 0 && err == nil {
+				var e Entry
+				entries = e.Decode(entries)
+				err = take(e.Write())
+			}
+			if err != nil {
+				return err
+			}
+		}
+		*buffer = window.data
 	}
 	return nil
 }

@@ -94,6 +94,7 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
 		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
 	}
+	cfg.Hooks.ReadsSpilled = c.OnWrites != nil
 	cfg.Overrides.Memo = &in.Answers
 	cfg.Overrides.Sources = c.Open
 	if c.Open == nil {

@@ -54,6 +54,7 @@ func (w *Writes) spilledRows(output *plan.State, shards []shardOutput, n int) *s
 		return nil
 	}
 	if !inOrder || !w.summed {
+		defer spill.Free(runs...)
 		return w.settle(output.Schema.Name, runs, n)
 	}
 	set := &state.WriteSet{State: output.Schema.Name, Shards: make([][]state.Write, n), Digest: sum}

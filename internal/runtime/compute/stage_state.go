@@ -107,6 +107,7 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 		if err := advance(i, func() ([]Task, error) { return runner.RunExchange(ctx, step) }); err != nil {
 			return nil, runaway.Locate(err, s.plan.Exchanges[i])
 		}
+		freeDeltas(step)
 	}
 	exchanged := len(out.tasks)
 	if err := persistsBefore(nil); err != nil {
@@ -123,6 +124,19 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 		return nil, err
 	}
 	return s.assemble(j, prior.Carry, read.Times, out)
+}
+
+// freeDeltas returns the disk space of an exchange's input. The exchange must have finished in its turn, because an
+// early run may be repeated.
+func freeDeltas(step *Step) {
+	if step.Job.Space.Written() == 0 {
+		return
+	}
+	var runs []*spill.Run
+	for _, d := range deltasFor(step.Tasks, step.Number) {
+		runs = append(runs, d.Runs()...)
+	}
+	spill.Free(runs...)
 }
 
 // checkOrder panics if a task has rows for a persist or an exchange that had already run.

@@ -121,4 +121,7 @@ func (g *Shard) SharedKey() (key []byte, found bool) {
 }
 
 // Release forgets the deltas, and keeps the buffers.
-func (g *Shard) Release() { *g = Shard{refs: g.refs[:0], order: g.order[:0]} }
+func (g *Shard) Release() {
+	g.freeSorted()
+	*g = Shard{refs: g.refs[:0], order: g.order[:0]}
+}

@@ -35,6 +35,7 @@ type spilled struct {
 // LoadSpilled fills g with the first piece of a shard's deltas. runs is the result of Runs, and must be the same in all
 // calls until Release. If the deltas are larger than one piece, it sorts them on disk.
 func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) error {
+	g.freeSorted()
 	if g.parts == nil {
 		g.parts = space.NewPartReader(runs)
 	}
@@ -60,6 +61,14 @@ func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) er
 	s.cursor = spill.Merge(s.runs, shard)
 	g.spilled, s.ahead = s, s.cursor.Next()
 	return g.Next()
+}
+
+// freeSorted frees the runs into which the current shard has been sorted, if any.
+func (g *Shard) freeSorted() {
+	if g.spilled != nil {
+		spill.Free(g.spilled.runs...)
+		g.spilled = nil
+	}
 }
 
 // More reports whether another piece follows.

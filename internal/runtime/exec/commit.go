@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -140,8 +141,22 @@ func (c *committer) store(ctx context.Context, batches []pending, commits []pebb
 			return err
 		}
 		commits[i].Input = append(commits[i].Input, answers...)
+		c.markDisposable(b.Sets)
 	}
 	return c.write(func() error { return c.db().Commit(ctx, commits) })
+}
+
+// markDisposable lets the store free spilled writes while it builds tables from them. The targets have read them by now,
+// and a batch whose commit fails is computed again.
+func (c *committer) markDisposable(sets []*state.WriteSet) {
+	if c.cfg.Hooks.ReadsSpilled || c.cfg.replaying() || c.remote != nil {
+		return
+	}
+	for _, set := range sets {
+		if spilled, ok := set.Spilled.(*spill.Writes); ok {
+			spilled.Disposable = true
+		}
+	}
 }
 
 // positionsOf returns the positions of the partitions that a batch admits or moves. joined tracks the partitions that

@@ -112,6 +112,9 @@ type Hooks struct {
 	OnStore func() (done func())
 	// OnWrites is called with the write sets of each committed entry, before OnCommit. It must not retain them.
 	OnWrites func(batch.Txid, []*state.WriteSet)
+	// ReadsSpilled lets OnWrites read the rows of sets that have spilled, as it always may in a replay. Otherwise the
+	// commit frees them as it proceeds.
+	ReadsSpilled bool
 	// OnCommit is called with each committed entry, in txid order.
 	OnCommit func(*txstate.Entry)
 }
