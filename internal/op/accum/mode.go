@@ -12,8 +12,9 @@ import (
 // mode counts a group's entries, and ranks their sort keys by frequency. Its map has two sections, so that the first row
 // always decides the result.
 type mode struct {
-	rows opstate.Map
-	buf  []byte
+	rows     opstate.Map
+	deferred deferredChanges
+	buf      []byte
 }
 
 // The first byte of a row of a mode.
@@ -31,6 +32,7 @@ func newMode(aggfunc.Call) Retracting { return &mode{rows: opstate.Map{Counted: 
 
 func (a *mode) Load(x *index.Index, id int, b []byte) error {
 	a.rows.Open(x, id, b)
+	a.deferred.open(x)
 	return nil
 }
 
@@ -38,15 +40,21 @@ func (a *mode) Add(entry, _ value.Value, retract bool) error {
 	if entry.IsNull() {
 		return nil
 	}
-	weight := weightOf(retract)
-	key := aggfunc.Entry(entry.Bytes()).Key()
+	if a.rows.InTail(a.rowOf(entry.Bytes())) && a.deferred.offer(entry.Bytes(), retract) {
+		return nil
+	}
+	return a.apply(entry.Bytes(), weightOf(retract))
+}
+
+func (a *mode) apply(entry []byte, weight int64) error {
+	key := aggfunc.Entry(entry).Key()
 	var frequency int64
 	for e := range a.rows.WithPrefix(a.rowOf(key)) {
 		frequency += e.Count
 	}
 	a.rank(key, frequency, -1)
 	a.rank(key, frequency+weight, 1)
-	a.rows.Add(a.rowOf(entry.Bytes()), weight)
+	a.rows.Add(a.rowOf(entry), weight)
 	return nil
 }
 
@@ -66,6 +74,7 @@ func (a *mode) rank(key []byte, frequency, weight int64) {
 }
 
 func (a *mode) Result(dst []byte) ([]byte, error) {
+	a.deferred.flush(a)
 	best, found := a.rows.Front()
 	if found && best.Key[0] == rankingRow {
 		best, found = a.rows.AtOrAfter(a.rowOf(best.Key[rankingPrefix:]))
@@ -77,8 +86,12 @@ func (a *mode) Result(dst []byte) ([]byte, error) {
 }
 
 func (a *mode) Save() []byte {
+	a.deferred.flush(a)
 	a.buf = a.rows.Save(a.buf[:0])
 	return a.buf
 }
 
-func (a *mode) Clear() { a.rows.Clear() }
+func (a *mode) Clear() {
+	a.deferred.discard()
+	a.rows.Clear()
+}

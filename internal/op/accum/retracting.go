@@ -235,9 +235,10 @@ func (a *ordered) Clear() {
 
 // distinct counts the distinct values of a group. Equal numbers of different kinds are one value.
 type distinct struct {
-	values opstate.Map
-	n      int64
-	buf    []byte
+	values   opstate.Map
+	n        int64
+	deferred deferredChanges
+	buf      []byte
 }
 
 func (a *distinct) Load(x *index.Index, id int, b []byte) error {
@@ -247,6 +248,7 @@ func (a *distinct) Load(x *index.Index, id int, b []byte) error {
 		a.n = r.Varint()
 	}
 	a.values.Open(x, id, r.Rest())
+	a.deferred.open(x)
 	return r.Err()
 }
 
@@ -255,25 +257,38 @@ func (a *distinct) Add(x, _ value.Value, retract bool) error {
 		return nil
 	}
 	a.buf = value.AppendSortKey(a.buf[:0], x)
-	before, weight := a.values.Count(a.buf), weightOf(retract)
-	switch {
+	if a.values.InTail(a.buf) && a.deferred.offer(a.buf, retract) {
+		return nil
+	}
+	return a.apply(a.buf, weightOf(retract))
+}
+
+func (a *distinct) apply(key []byte, weight int64) error {
+	switch before := a.values.Count(key); {
 	case before+weight < 0:
 		return index.ErrNotInserted
-	case before == 0 || before+weight == 0:
-		a.n += weight
+	case before == 0:
+		a.n++
+	case before+weight == 0:
+		a.n--
 	}
-	a.values.Add(a.buf, weight)
+	a.values.Add(key, weight)
 	return nil
 }
 
-func (a *distinct) Result(dst []byte) ([]byte, error) { return agg.AppendCount(dst, a.n), nil }
+func (a *distinct) Result(dst []byte) ([]byte, error) {
+	a.deferred.flush(a)
+	return agg.AppendCount(dst, a.n), nil
+}
 
 func (a *distinct) Save() []byte {
+	a.deferred.flush(a)
 	a.buf = a.values.Save(enc.AppendVarint(a.buf[:0], a.n))
 	return a.buf
 }
 
 func (a *distinct) Clear() {
+	a.deferred.discard()
 	a.values.Clear()
 	a.n = 0
 }

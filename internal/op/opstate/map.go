@@ -224,7 +224,8 @@ func (m *Map) compare(a, b []byte) int {
 	return m.Order.Compare(a, b)
 }
 
-func (m *Map) inTail(key []byte) bool { return m.bound != nil && m.compare(key, m.bound) >= 0 }
+// InTail reports whether a key belongs to the tail, so that reading it reads the index.
+func (m *Map) InTail(key []byte) bool { return m.bound != nil && m.compare(key, m.bound) >= 0 }
 
 // find returns the position of a key in the head.
 func (m *Map) find(key []byte) (int, bool) {
@@ -251,7 +252,7 @@ func (m *Map) insert(at int, e Entry) {
 
 // Get returns the value of a key.
 func (m *Map) Get(key []byte) (value []byte, ok bool) {
-	if m.inTail(key) {
+	if m.InTail(key) {
 		if value, ok = m.tail.Get(m.rowOf(key)); ok {
 			value = m.copy(value)
 		}
@@ -265,7 +266,7 @@ func (m *Map) Get(key []byte) (value []byte, ok bool) {
 
 // Set sets the value of a key.
 func (m *Map) Set(key, value []byte) {
-	if m.inTail(key) {
+	if m.InTail(key) {
 		m.tail.Set(m.rowOf(key), value)
 	} else if i, found := m.find(key); found {
 		m.head[i].Value = m.copy(value)
@@ -276,7 +277,7 @@ func (m *Map) Set(key, value []byte) {
 
 // Delete removes a key that has a value, if it exists.
 func (m *Map) Delete(key []byte) {
-	if m.inTail(key) {
+	if m.InTail(key) {
 		m.tail.Delete(m.rowOf(key))
 	} else if i, found := m.find(key); found {
 		m.head = slices.Delete(m.head, i, i+1)
@@ -285,7 +286,7 @@ func (m *Map) Delete(key []byte) {
 
 // Count returns the count of a key.
 func (m *Map) Count(key []byte) int64 {
-	if m.inTail(key) {
+	if m.InTail(key) {
 		return m.tail.Weight(m.rowOf(key))
 	}
 	if i, found := m.find(key); found {
@@ -296,7 +297,7 @@ func (m *Map) Count(key []byte) int64 {
 
 // Add adds to the count of a key, and removes the key if that becomes 0. A negative count is an error.
 func (m *Map) Add(key []byte, n int64) {
-	if m.inTail(key) {
+	if m.InTail(key) {
 		m.tail.Add(m.rowOf(key), n)
 		return
 	}
@@ -341,7 +342,7 @@ func (m *Map) DropFrom(start []byte) {
 	for e := range m.scan(from) {
 		m.tail.Delete(m.rowOf(e.Key))
 	}
-	if start == nil || !m.inTail(start) {
+	if start == nil || !m.InTail(start) {
 		m.bound = nil
 	}
 }
@@ -351,7 +352,7 @@ func (m *Map) locate(start []byte) (n int, from []byte) {
 	switch {
 	case start == nil:
 		return 0, m.bound
-	case m.inTail(start):
+	case m.InTail(start):
 		return len(m.head), start
 	}
 	n, _ = m.find(start)
@@ -391,7 +392,7 @@ func (m *Map) scan(from []byte) iter.Seq[Entry] {
 // Before yields, in descending order, the entries whose keys are less than end.
 func (m *Map) Before(end []byte) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		if m.inTail(end) {
+		if m.InTail(end) {
 			for row, value := range m.tail.Backward(m.id, m.startOf(end)) {
 				if !yield(m.entryOf(row, value)) {
 					return
