@@ -55,7 +55,7 @@ func TestPostgresFollowedViewsAdvanceWhileARolloutFills(t *testing.T) {
 	f.advancesOn(next, "during")
 
 	f.valueOn(locker, "COMMIT; SELECT 1")
-	next.awaitReady()
+	next.j.await("its own version runs", func(st *server.Status) bool { return st.Ready })
 	f.advancesOn(next, "after")
 	f.tells(strings.ReplaceAll(rowsAfter(next.j, "now", "mine"), " ", ""), `{"n":2}`)
 	next.j.does("replay", "--verify")

@@ -90,13 +90,14 @@ func TestPostgresImportedViewExceedsTheMemoryAlone(t *testing.T) {
 	if !testenv.Full() {
 		t.Skip("it exhausts the memory limit several times, and is part of scripts/test --full")
 	}
+	const crowd = "; INSERT INTO callers SELECT i, 'none' FROM generate_series(101, 300) i"
 	for name, timeout := range map[string]string{"with a timeout": "SET view_timeout = '1h';", "without one": ""} {
 		t.Run(name, func(t *testing.T) {
-			f := followReports(newReplicated(t, createReports+createCallers+";"+addBlankPhones), checkSoon+"SET memory_limit = '64MiB';")
+			f := followReports(newReplicated(t, createReports+createCallers+crowd), checkSoon+"SET memory_limit = '64MiB';")
 			f.replaceInFile("SET view_timeout = '30s';", timeout)
 			f.serve()
 			f.deploys(tripleTax+`; CREATE VIEW reports.long AS
-				SELECT phone, length(string_agg(repeat(id::text, 200), '')) AS n FROM callers GROUP BY phone`, "reports.revenue")
+				SELECT phone, length(string_agg(repeat(id::text, 30000), '')) AS n FROM callers GROUP BY phone`, "reports.revenue")
 			f.withholds("reports.long", "memory")
 			f.deploys("CREATE OR REPLACE VIEW paid AS TABLE orders;"+removeBlankPhones, "reports.revenue")
 			f.answers("TABLE reports.long", false, "phone")

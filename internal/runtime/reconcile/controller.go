@@ -231,7 +231,7 @@ func (l *loop) end(err error, interrupted bool) {
 	case interrupted, errors.Is(err, errOvertaken):
 		ending = lifecycle.Interrupted
 		err = errOvertaken
-	case isTransient(err):
+	case isOutage(err):
 		ending = lifecycle.Unreachable
 	}
 	l.work.end(err, l.machine.End(time.Now(), ending))
@@ -240,4 +240,10 @@ func (l *loop) end(err error, interrupted bool) {
 
 func isTransient(err error) bool {
 	return batch.KindOf(err) != batch.Permanent || errors.Is(err, ErrStoreClosed)
+}
+
+// isOutage reports whether err is known to come from a server that is unavailable or does not answer.
+func isOutage(err error) bool {
+	e, ok := errors.AsType[*batch.Error](err)
+	return ok && e.Kind == batch.Transient && (e.Code == batch.CodeUnavailable || e.Code == batch.CodeTimeout)
 }

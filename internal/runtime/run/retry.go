@@ -26,12 +26,6 @@ func batchRetry(r plan.Retry) coordinator.Retry {
 	return coordinator.Retry{Min: r.Min, Max: r.Max, Attempts: uint32(r.Attempts), For: r.For}
 }
 
-// isOutage reports whether err is known to come from a server that is unavailable or does not answer.
-func isOutage(err error) bool {
-	e, ok := errors.AsType[*batch.Error](err)
-	return ok && e.Kind == batch.Transient && (e.Code == batch.CodeUnavailable || e.Code == batch.CodeTimeout)
-}
-
 // errDrained is the cause with which retrier.interruptible cancels a context.
 var errDrained = errors.New("the run was told to stop")
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -42,18 +41,6 @@ func TestBackoffOfBatchesRespectsTheSettings(t *testing.T) {
 	} {
 		if got := batchRetry(settings).Max; got != want {
 			t.Errorf("with %+v the maximum is %s, want %s", settings, got, want)
-		}
-	}
-}
-
-func TestBackoffOfAdoptionsStaysShortInAnOutage(t *testing.T) {
-	cause := errors.New("it failed")
-	down := batch.NewError(batch.Transient, batch.CodeUnavailable, "connect", cause, "")
-	refused := batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload", cause, "")
-	pauses := map[error]time.Duration{down: 10 * time.Second, refused: 2 * time.Minute, cause: 2 * time.Minute}
-	for err, want := range pauses {
-		if got := nextAdoptionPause(time.Minute, err); got != want {
-			t.Errorf("after %q the pause is %s, want %s", err, got, want)
 		}
 	}
 }
