@@ -20,7 +20,7 @@ import (
 // overwrite what a read of the new version has cached, so Fill also drops values from a version that is not current.
 type Cache struct {
 	budget *Budget
-	shards []cacheShard
+	shards shardSet
 	queues queues
 	sized  sync.Once
 	// shardBytes is the average size of a shard in tables, when the state was first read.
@@ -84,12 +84,12 @@ type cacheShard struct {
 
 // New returns an empty cache.
 func New(b *Budget, shards int) *Cache {
-	return &Cache{budget: b, shards: make([]cacheShard, shards)}
+	return &Cache{budget: b, shards: shardSet{count: shards}}
 }
 
 // Get returns the cached value of a key. If found is false, the caller reads the store, and passes at to Fill.
 func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64) {
-	s := &c.shards[shard]
+	s := c.shards.get(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.resident {
@@ -118,7 +118,7 @@ func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64)
 // Get, or if current reports that the version that was read is outdated. A positive result asks the caller to scan up
 // to that many keys of the shard, and pass them to FillKeys.
 func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() bool) (scan int) {
-	s := &c.shards[shard]
+	s := c.shards.get(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.commits != at || !current() {
@@ -136,16 +136,16 @@ func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() boo
 // NoteSize records the size of the state on disk, which determines when a key filter is worth building. Only the first
 // call invokes storedBytes.
 func (c *Cache) NoteSize(storedBytes func() int64) {
-	c.sized.Do(func() { c.shardBytes.Store(storedBytes() / int64(len(c.shards))) })
+	c.sized.Do(func() { c.shardBytes.Store(storedBytes() / int64(c.shards.count)) })
 }
 
 // FillKeys builds the shard's key filter from the hashes of all its keys. at and current are as for Fill.
 func (c *Cache) FillKeys(shard int, hashes []uint64, at uint64, current func() bool) {
-	s := &c.shards[shard]
+	s := c.shards.get(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.commits == at && current() {
-		s.keys.build(c.budget, hashes, len(c.shards))
+		s.keys.build(c.budget, hashes, c.shards.count)
 	}
 }
 
@@ -175,7 +175,10 @@ func (c *Cache) Commit(version uint64, set *state.WriteSet) {
 // commitShard applies what a commit has done to a shard: first the dropped key prefixes, then the writes. number is the
 // number of the commit's version.
 func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes []state.Write) {
-	s := &c.shards[shard]
+	s := c.shards.find(shard)
+	if s == nil {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commits++
@@ -218,8 +221,7 @@ func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes [
 // forget empties the cache, as is needed after a commit whose writes have spilled to disk.
 func (c *Cache) forget() {
 	c.queues.forget()
-	for i := range c.shards {
-		s := &c.shards[i]
+	for _, s := range c.shards.all() {
 		s.mu.Lock()
 		s.evict(c.budget.residency)
 		s.forgetValues(c.budget)
@@ -238,8 +240,7 @@ func (s *cacheShard) forgetValues(b *Budget) {
 // Release gives up the share of the budget that the cache of a dropped state has.
 func (c *Cache) Release() {
 	c.forget()
-	for i := range c.shards {
-		s := &c.shards[i]
+	for _, s := range c.shards.all() {
 		s.mu.Lock()
 		if s.read {
 			c.budget.readers.Add(-1)

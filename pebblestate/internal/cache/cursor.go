@@ -37,12 +37,12 @@ func (c *Cursor) lock(shard int) *cacheShard {
 		c.reportMisses()
 		c.shard = shard
 		c.placed = false
-		c.absent = c.cache.budget.residency.limit == 0
+		c.absent = c.cache.budget.residency.limit == 0 || c.cache.shards.find(shard) == nil
 	}
 	if c.absent {
 		return nil
 	}
-	s := &c.cache.shards[shard]
+	s := c.cache.shards.get(shard)
 	s.mu.Lock()
 	if s.resident && s.asOf <= c.version && c.cache.budget.residency.updating.Load() != c.version {
 		return s
@@ -53,10 +53,10 @@ func (c *Cursor) lock(shard int) *cacheShard {
 }
 
 func (c *Cursor) reportMisses() {
-	if c.misses == 0 {
+	if c.misses == 0 || c.cache.budget.residency.limit == 0 {
 		return
 	}
-	s := &c.cache.shards[c.shard]
+	s := c.cache.shards.get(c.shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.resident {

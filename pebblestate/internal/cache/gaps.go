@@ -55,7 +55,10 @@ func WithGap(gaps []Gap, g Gap) []Gap {
 
 // Gaps returns the gaps of a shard in the version with the given txid. The list is never modified.
 func (c *Cache) Gaps(shard int, txid batch.Txid) []Gap {
-	s := &c.shards[shard]
+	s := c.shards.find(shard)
+	if s == nil {
+		return nil
+	}
 	s.mu.Lock()
 	all := s.gaps
 	s.mu.Unlock()
@@ -67,7 +70,7 @@ func (c *Cache) Gaps(shard int, txid batch.Txid) []Gap {
 
 // AddGap keeps a gap, unless a commit has written to the shard's index since the version in which it was found.
 func (c *Cache) AddGap(shard int, g Gap) {
-	s := &c.shards[shard]
+	s := c.shards.get(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.indexed <= g.Since {
@@ -77,11 +80,16 @@ func (c *Cache) AddGap(shard int, g Gap) {
 
 // SplitGaps takes the keys that a batch writes out of the gaps. It must precede the publication of txid.
 func (c *Cache) SplitGaps(set *state.WriteSet, txid batch.Txid) {
+	c.shards.noteCommit(txid)
 	for shard, writes := range set.Shards {
+		s := c.shards.find(shard)
+		if s == nil {
+			continue
+		}
 		if set.Spilled != nil {
-			c.shards[shard].forgetGaps(txid)
+			s.forgetGaps(txid)
 		} else if n := len(writes); n > 0 && state.IsIndexKey(writes[n-1].Key) {
-			c.shards[shard].splitGaps(writes, txid)
+			s.splitGaps(writes, txid)
 		}
 	}
 }

@@ -51,8 +51,7 @@ func (r *Residency) EndCommit() { r.updating.Store(0) }
 
 // EvictResident ends the residency of all shards.
 func (c *Cache) EvictResident() {
-	for i := range c.shards {
-		s := &c.shards[i]
+	for _, s := range c.shards.all() {
 		s.mu.Lock()
 		s.evict(c.budget.residency)
 		s.mu.Unlock()

@@ -72,10 +72,10 @@ func (c *Cache) LoadShards(ctx context.Context, from Stored, interrupted func() 
 		return nil
 	}
 	if c.loadRounds%roundsPerEstimate == 0 {
-		c.averageBytes = from.Bytes() / int64(len(c.shards))
+		c.averageBytes = from.Bytes() / int64(c.shards.count)
 	}
 	c.loadRounds++
-	for shard := range c.shards {
+	for shard := range c.shards.all() {
 		if interrupted() {
 			c.want()
 			return nil
@@ -88,7 +88,7 @@ func (c *Cache) LoadShards(ctx context.Context, from Stored, interrupted func() 
 }
 
 func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
-	s := &c.shards[shard]
+	s := c.shards.get(shard)
 	s.mu.Lock()
 	due, misses := s.isDue(), s.misses
 	s.mu.Unlock()
@@ -121,7 +121,7 @@ func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
 
 // LoadShard makes a shard resident. It reads the shard while commits continue, and then applies those commits.
 func (c *Cache) LoadShard(ctx context.Context, from Stored, shard int) (loaded bool, err error) {
-	s, missed := &c.shards[shard], new(missedWrites)
+	s, missed := c.shards.get(shard), new(missedWrites)
 	s.mu.Lock()
 	s.loading = missed
 	s.mu.Unlock()

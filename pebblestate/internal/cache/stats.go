@@ -15,9 +15,8 @@ type ShardStats struct {
 
 // Stats returns the current statistics.
 func (c *Cache) Stats() Stats {
-	stats := Stats{Shards: make([]ShardStats, len(c.shards))}
-	for i := range c.shards {
-		s := &c.shards[i]
+	stats := Stats{Shards: make([]ShardStats, c.shards.count)}
+	for i, s := range c.shards.all() {
 		s.mu.Lock()
 		stats.Shards[i] = ShardStats{Resident: s.resident, FilterWords: len(s.keys.words), FilterMisses: s.keys.misses}
 		s.mu.Unlock()
