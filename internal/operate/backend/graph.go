@@ -210,24 +210,21 @@ func (g *grapher) addOutput(i int) {
 	from := g.stages[i]
 	now := &g.now.Stages[i]
 	was := &g.was.Stages[i]
-	earlier := slices.Concat(was.Deltas, was.Persisted)
-	for k, deltas := range slices.Concat(now.Deltas, now.Persisted)[:len(g.stages)-len(p.Sources)] { // see Exchange.Helper
-		to := g.stages[len(p.Sources)+k]
-		sent := now.Sent[k]
-		before := was.Sent[k]
-		if to == from || deltas+sent.Rows+sent.Retractions == 0 {
+	for _, sent := range now.Edges {
+		stage := len(p.Sources) + sent.To
+		if stage >= len(g.stages) || g.stages[stage] == from { // see Exchange.Helper
 			continue
 		}
-		combined := g.flow(deltas, earlier[k])
+		to := g.stages[stage]
+		before := was.Edges.To(sent.To)
+		combined := g.flow(sent.Combined, before.Combined)
 		addFlow(&g.node(to).Flow, combined)
 		e := g.connect(from, to, combined)
 		e.Uncombined = cmp.Or(e.Uncombined, new(server.Flow))
 		addFlow(e.Uncombined, g.flow(sent.Rows+sent.Retractions, before.Rows+before.Retractions))
 	}
-	for k, sent := range now.Output {
-		if sent > 0 {
-			g.connect(from, "sink:"+p.Sinks[k].Name, g.flow(sent, was.Output[k]))
-		}
+	for _, sent := range now.Output {
+		g.connect(from, "sink:"+p.Sinks[sent.To].Name, g.flow(sent.Combined, was.Output.To(sent.To).Combined))
 	}
 }
 

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -17,7 +18,7 @@ type Profile struct {
 	Batches, Records, Bytes, Rejected int64
 	Took                              txstate.Durations
 	// Stages has an element for each of Plan.Sources, then of Plan.Exchanges, then of Plan.Persists.
-	Stages []StageProfile
+	Stages []StageTotals
 	// Worked has the time that each stage has taken on all threads together. In a cluster, the time of an exchange is
 	// how long the master has waited for it.
 	Worked []time.Duration
@@ -25,52 +26,75 @@ type Profile struct {
 	Output map[string]int64 // by sink
 }
 
-// StageProfile is the part of a Profile for one source, exchange or persist, with the steps that follow it.
-type StageProfile struct {
+// StageTotals is the part of a Profile for one source, exchange or persist, with the steps that follow it.
+type StageTotals struct {
 	// Took is elapsed time. Sources run concurrently, so the time of the source stage is divided among them in
 	// proportion to the time that their tasks took.
 	Took    time.Duration
 	Records int64 // the records that a source has read
 	Reads   int64 // the number of state reads: see compute.Span
-	// These count what the stage has sent: deltas for each of Plan.Exchanges, records for each of Plan.Sinks, and
-	// groups of rows for each of Plan.Persists.
-	Deltas, Output, Persisted []int64
-	// Sent counts the rows that the stage has sent, before they were combined. It has an element for each of
-	// Plan.Exchanges and then of Plan.Persists.
-	Sent                        []plan.SentRows
+	// Edges has what the stage has sent to exchanges and persists, and Output what it has sent to sinks.
+	Edges, Output               Edges
 	Emitted, Filtered, Rejected int64 // see plan.TaskContext
 }
 
-// NewProfile returns an empty profile. Its stages share their lists, which must not be modified.
-func NewProfile(p *plan.Plan) Profile {
-	none := StageProfile{
-		Deltas: make([]int64, len(p.Exchanges)), Output: make([]int64, len(p.Sinks)), Persisted: make([]int64, len(p.Persists)),
-		Sent: make([]plan.SentRows, len(p.Exchanges)+len(p.Persists)),
+// Edge counts what a stage has sent to one destination.
+type Edge struct {
+	// To is an index in Plan.Exchanges followed by Plan.Persists, or in Plan.Sinks.
+	To int
+	// Combined counts the deltas of an exchange, the groups of rows of a persist, or the records of a sink.
+	Combined int64
+	// Rows and Retractions are the counts before combining. They are zero for a sink.
+	Rows, Retractions int64
+}
+
+// Edges is sorted by Edge.To. It omits the destinations that have received nothing, which in a large plan are nearly all.
+type Edges []Edge
+
+func (all Edges) search(to int) (int, bool) {
+	return slices.BinarySearchFunc(all, to, func(e Edge, to int) int { return cmp.Compare(e.To, to) })
+}
+
+// To returns the counts for a destination.
+func (all Edges) To(to int) Edge {
+	if i, found := all.search(to); found {
+		return all[i]
 	}
-	stages := slices.Repeat([]StageProfile{none}, len(p.Sources)+len(p.Exchanges)+len(p.Persists))
+	return Edge{To: to}
+}
+
+func (all *Edges) add(more Edge) {
+	if more == (Edge{To: more.To}) {
+		return
+	}
+	i, found := all.search(more.To)
+	if !found {
+		*all = slices.Insert(*all, i, more)
+		return
+	}
+	e := &(*all)[i]
+	e.Combined += more.Combined
+	e.Rows += more.Rows
+	e.Retractions += more.Retractions
+}
+
+// NewProfile returns an empty profile.
+func NewProfile(p *plan.Plan) Profile {
+	stages := len(p.Sources) + len(p.Exchanges) + len(p.Persists)
 	return Profile{
-		Plan: p, Stages: stages, Worked: make([]time.Duration, len(stages)),
+		Plan: p, Stages: make([]StageTotals, stages), Worked: make([]time.Duration, stages),
 		Writes: map[string]int64{}, Output: map[string]int64{},
 	}
 }
 
-// Clone returns a copy that shares no list with s.
-func (s StageProfile) Clone() StageProfile {
-	s.Deltas = slices.Clone(s.Deltas)
-	s.Output = slices.Clone(s.Output)
-	s.Persisted = slices.Clone(s.Persisted)
-	s.Sent = slices.Clone(s.Sent)
-	return s
-}
-
 // profiler keeps a Profile. It is safe for concurrent use.
 //
-// The lists of all stages together grow with the square of the plan, and the console keeps many profiles. So the copies
-// share the lists of a stage until a batch runs it.
+// The console takes a copy every second, and keeps many. So the copies share the edges of a stage until a batch runs it.
 type profiler struct {
-	mu    sync.Mutex // guards the fields below; a leaf
-	total Profile
-	owned []bool // for each of total.Stages, whether no copy shares its lists
+	mu     sync.Mutex // guards the fields below; a leaf
+	total  Profile
+	owned  []bool   // for each of total.Stages, whether no copy shares its edges
+	copied *Profile // the last result of Totals, until the next batch
 }
 
 // newProfiler returns a profiler that has counted no batch.
@@ -79,24 +103,30 @@ func newProfiler(p *plan.Plan) *profiler {
 	return &profiler{total: total, owned: make([]bool, len(total.Stages))}
 }
 
-// Totals returns the profile so far. The lists of its stages must not be modified.
+// Totals returns the profile so far. Its lists and maps must not be modified.
 func (pr *profiler) Totals() Profile {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
+	if pr.copied != nil {
+		return *pr.copied
+	}
 	p := pr.total
 	p.Stages = slices.Clone(p.Stages)
 	p.Writes = maps.Clone(p.Writes)
 	p.Output = maps.Clone(p.Output)
 	p.Worked = slices.Clone(p.Worked)
 	clear(pr.owned)
+	pr.copied = &p
 	return p
 }
 
 // stage returns the totals of a stage, to add to them. The caller holds pr.mu.
-func (pr *profiler) stage(i int) *StageProfile {
+func (pr *profiler) stage(i int) *StageTotals {
 	s := &pr.total.Stages[i]
 	if !pr.owned[i] {
-		*s, pr.owned[i] = s.Clone(), true
+		s.Edges = slices.Clone(s.Edges)
+		s.Output = slices.Clone(s.Output)
+		pr.owned[i] = true
 	}
 	return s
 }
@@ -105,6 +135,7 @@ func (pr *profiler) stage(i int) *StageProfile {
 func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entry) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
+	pr.copied = nil
 	t := &pr.total
 	t.Batches++
 	t.Records += e.Counts.Read
@@ -144,26 +175,25 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 	}
 }
 
-func (s *StageProfile) addOutput(p *compute.Program, t compute.Task) {
+func (s *StageTotals) addOutput(p *compute.Program, t compute.Task) {
 	s.Emitted = s.Emitted + t.Rows.Emitted
 	s.Filtered = s.Filtered + t.Filtered
 	s.Rejected = s.Rejected + int64(len(t.Rejected))
 	for _, sent := range t.Rows.Sent {
-		s.Sent[sent.To].Rows += sent.Rows
-		s.Sent[sent.To].Retractions += sent.Retractions
+		s.Edges.add(Edge{To: sent.To, Rows: sent.Rows, Retractions: sent.Retractions})
 	}
 	for _, d := range t.Deltas {
-		s.Deltas[d.To] += int64(d.Len())
+		s.Edges.add(Edge{To: d.To, Combined: int64(d.Len())})
 	}
 	for i, f := range t.Feeds {
-		s.Deltas[i] += int64(f.Deltas)
+		s.Edges.add(Edge{To: i, Combined: int64(f.Deltas)})
 	}
 	for i := range t.Sinks {
-		s.Output[i] += t.RecordsFor(i)
+		s.Output.add(Edge{To: i, Combined: t.RecordsFor(i)})
 	}
 	for i, rows := range t.Persist {
 		if rows != nil {
-			s.Persisted[i]++
+			s.Edges.add(Edge{To: len(p.Plan().Exchanges) + i, Combined: 1})
 		}
 	}
 	if len(t.Rejected) == 0 || p.Plan().DeadLetters == nil {
@@ -172,7 +202,7 @@ func (s *StageProfile) addOutput(p *compute.Program, t compute.Task) {
 	dead := slices.IndexFunc(p.Plan().Sinks, func(k *plan.Sink) bool { return k.Name == plan.DeadLettersSink })
 	for i := range t.Rejected {
 		if p.IsDeadLetter(&t.Rejected[i], t.Policy) {
-			s.Output[dead]++
+			s.Output.add(Edge{To: dead, Combined: 1})
 		}
 	}
 }

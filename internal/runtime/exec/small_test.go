@@ -333,18 +333,28 @@ func TestSmallBatchesBuildNoTasksAndVisitNoOtherViews(t *testing.T) {
 	}
 }
 
+func TestAStageCountsOnlyItsOwnDestinations(t *testing.T) {
+	var edges [2]int
+	for i, others := range []int{1, 20} {
+		edges[i] = len(newStepper(t, goShape(t, others), frozenClock).load().Profile().Stages[0].Edges)
+	}
+	if edges[0] == 0 || edges[1] != edges[0] {
+		t.Errorf("a source has %d edges, and %d with more views of other tables", edges[0], edges[1])
+	}
+}
+
 func TestProfilesShareOnlyTheStagesThatHaveNotRun(t *testing.T) {
 	s := newStepper(t, goShape(t, 3), frozenClock).load()
 	before := s.Profile()
 	const busy, idle = 0, 2 // the sources accounts and other0
-	sent := slices.Clone(before.Stages[busy].Sent)
+	sent := slices.Clone(before.Stages[busy].Edges)
 	s.change()
 	s.step()
 	after := s.Profile()
-	if !slices.Equal(before.Stages[busy].Sent, sent) || slices.Equal(after.Stages[busy].Sent, sent) {
-		t.Errorf("a batch has made %v of %v, and has left %v in the earlier profile", after.Stages[busy].Sent, sent, before.Stages[busy].Sent)
+	if !slices.Equal(before.Stages[busy].Edges, sent) || slices.Equal(after.Stages[busy].Edges, sent) {
+		t.Errorf("a batch has made %v of %v, and has left %v in the earlier profile", after.Stages[busy].Edges, sent, before.Stages[busy].Edges)
 	}
-	if &before.Stages[idle].Sent[0] != &after.Stages[idle].Sent[0] {
+	if &before.Stages[idle].Edges[0] != &after.Stages[idle].Edges[0] {
 		t.Error("the lists of a stage that has not run were copied")
 	}
 }

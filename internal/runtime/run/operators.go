@@ -43,7 +43,14 @@ type Operator struct {
 // OperatorsIn groups the stages of a profile by operator, in their order.
 func OperatorsIn(p exec.Profile) []Operator {
 	all := operatorsOf(p.Plan)
-	sources := len(p.Plan.Sources)
+	received := make([]plan.SentRows, len(p.Stages))
+	for _, s := range p.Stages {
+		for _, e := range s.Edges {
+			to := &received[len(p.Plan.Sources)+e.To]
+			to.Rows += e.Rows
+			to.Retractions += e.Retractions
+		}
+	}
 	for i := range all {
 		op := &all[i]
 		for n := op.First; n <= op.Last; n++ {
@@ -55,11 +62,8 @@ func OperatorsIn(p exec.Profile) []Operator {
 			op.Took += s.Took
 			op.Worked += p.Worked[n]
 			op.Reads += s.Reads
-			for from := 0; n >= sources && from < len(p.Stages); from++ {
-				sent := p.Stages[from].Sent[n-sources]
-				op.RowsIn += sent.Rows
-				op.Retractions += sent.Retractions
-			}
+			op.RowsIn += received[n].Rows
+			op.Retractions += received[n].Retractions
 		}
 		for _, name := range op.States {
 			op.Writes += p.Writes[name]
