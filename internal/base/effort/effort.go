@@ -36,8 +36,8 @@ type Usage struct {
 	// if no key has stood out. Key must not be modified.
 	Key     []byte
 	KeyRows int64
-	// Expanded counts the examined rows that steps have produced from the elements of lists. Expander is the label of
-	// the step that has produced the most rows at once.
+	// Expander is the label of the step that has produced the most rows from the elements of lists. Expanded counts the
+	// rows of that step alone, which are part of Examined.
 	Expanded int64
 	Expander string
 }
@@ -54,18 +54,11 @@ func (u *Usage) Add(part Usage) {
 	if part.KeyRows > u.KeyRows {
 		u.Key, u.KeyRows = part.Key, part.KeyRows
 	}
-	if part.Expanded > u.Expanded {
-		u.Expander = part.Expander
+	if part.Expander == u.Expander {
+		u.Expanded += part.Expanded
+	} else if part.Expanded > u.Expanded {
+		u.Expander, u.Expanded = part.Expander, part.Expanded
 	}
-	u.Expanded += part.Expanded
-}
-
-// ExpandingStep returns Expander if nearly all rows of the stage come from lists, and otherwise "".
-func (u Usage) ExpandingStep() string {
-	if u.Expanded < u.Rows()-u.Rows()/10 {
-		return ""
-	}
-	return u.Expander
 }
 
 // Rows returns the greater of Examined and Emitted. Equal rows are examined once, but emitted one by one.
@@ -87,15 +80,27 @@ type Tally struct {
 
 // stage is the part of a Tally for one stage.
 type stage struct {
-	usage   Usage // excludes the time and the spilled bytes of the current active period
-	widest  int   // the most rows that usage.Expander has made at once
-	meters  int   // the number of meters that are running
-	untimed bool  // see StopClock
+	usage    Usage // excludes the time and the spilled bytes of the current active period
+	expanded expansions
+	meters   int  // the number of meters that are running
+	untimed  bool // see StopClock
 
 	// These record the time and the bytes on disk when the stage last became active.
 	since   time.Duration
 	disk    Disk
 	written int64
+}
+
+// expansions counts the rows that steps have produced from lists, by the label of the step.
+type expansions map[string]int64
+
+// add adds rows to a step, and returns its total.
+func (e *expansions) add(step string, rows int64) int64 {
+	if *e == nil {
+		*e = expansions{}
+	}
+	(*e)[step] += rows
+	return (*e)[step]
 }
 
 var started = time.Now() // clock: no result depends on it

@@ -18,8 +18,9 @@ const (
 // Meter counts the work of one goroutine on one stage. Examine, Expand, Emit, Tick and Check may end that work: see the package
 // comment. They have no effect on a nil Meter, or outside Run.
 type Meter struct {
-	examined, emitted, ticks  counter
-	records, timers, expanded int64 // since the last report
+	examined, emitted, ticks counter
+	records, timers          int64      // since the last report
+	expanded                 expansions // likewise
 
 	ctx      context.Context
 	tally    *Tally // nil if the context has none
@@ -32,9 +33,6 @@ type Meter struct {
 	beforeKey rows
 	topKey    []byte
 	topRows   int64
-
-	expander string
-	widest   int // the most rows that the step named by expander has produced at once
 }
 
 // counter counts down to the next check, so that a row costs one subtraction and one branch.
@@ -137,10 +135,7 @@ func (m *Meter) Expand(step string, n int) {
 	if m == nil {
 		return
 	}
-	m.expanded += int64(n)
-	if n > m.widest {
-		m.expander, m.widest = step, n
-	}
+	m.expanded.add(step, int64(n))
 	m.Examine(n)
 }
 
@@ -199,13 +194,14 @@ func (m *Meter) report() {
 	m.reported = now
 	u.Records += m.records
 	u.Timers += m.timers
-	u.Expanded += m.expanded
 	m.records = 0
 	m.timers = 0
-	m.expanded = 0
-	if m.widest > m.stage.widest {
-		u.Expander, m.stage.widest = m.expander, m.widest
+	for step, rows := range m.expanded { // order: no result depends on it
+		if total := m.stage.expanded.add(step, rows); total > u.Expanded {
+			u.Expander, u.Expanded = step, total
+		}
 	}
+	clear(m.expanded)
 	if m.topRows > u.KeyRows {
 		u.KeyRows = m.topRows
 		if !bytes.Equal(u.Key, m.topKey) {

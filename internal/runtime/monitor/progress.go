@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/effort"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -76,8 +78,33 @@ func Describe(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
 		}
 		text += fmt.Sprintf(" (%s:%d)", o.File, o.Relation(x.Serves[0]).Line)
 	}
-	if step := u.ExpandingStep(); step != "" {
-		return "the expansion of lists in " + step + ", after " + text
+	return text
+}
+
+// Summarize is Describe with the time and the rows of the stage.
+//
+// The stage of a table also runs the steps of its readers up to their first operators, and those are not timed
+// separately. So a view is charged only with the rows that it has produced itself.
+func Summarize(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
+	text := fmt.Sprintf("%s has taken %s, examined %s and emitted %s", Describe(p, o, u),
+		u.Worked.Round(100*time.Millisecond), humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted))
+	if runsReaders(p, o, u.Stage) {
+		text += ", including the filters and expressions of all that reads it"
+	}
+	if u.Expanded > u.Examined/100 {
+		text += fmt.Sprintf("; %s of the examined rows come from lists in %s", humanize.Int(u.Expanded), u.Expander)
 	}
 	return text
+}
+
+// runsReaders reports whether a stage passes the rows of a table to the queries that read it.
+func runsReaders(p *plan.Plan, o *plan.Outline, stage int) bool {
+	table := o.Relation(StageName(p, stage))
+	if table == nil || table.Kind != plan.KindTable {
+		return false
+	}
+	if stage < len(p.Sources) {
+		return !table.Stored
+	}
+	return p.Exchanges[stage-len(p.Sources)].Next != nil
 }

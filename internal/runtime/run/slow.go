@@ -98,18 +98,11 @@ func (w *slowWork) cause() string {
 		text += fmt.Sprint(", behind batch ", w.working)
 	}
 	busiest := w.progress.Busiest()
-	text += ": " + w.describe(busiest)
+	text += ": " + monitor.Summarize(w.plan, w.outline, busiest)
 	if current := w.progress.Current(); !busiest.Active && current.Worked >= longStep {
-		text += "; now " + w.describe(current)
+		text += "; now " + monitor.Summarize(w.plan, w.outline, current)
 	}
 	return fmt.Sprintf("%s; %s MiB spilled to disk", text, humanize.Int(w.spilled()>>20))
-}
-
-// describe names the step of a stage, with its time and its rows.
-func (w *slowWork) describe(u effort.Usage) string {
-	return fmt.Sprintf("%s has taken %s, examined %s and emitted %s",
-		monitor.Describe(w.plan, w.outline, u), u.Worked.Round(100*time.Millisecond),
-		humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted))
 }
 
 // report returns the sample as Status shows it.
