@@ -61,7 +61,7 @@ func (d *Database) SQL() (Written, error) {
 		f.views = append(f.views, f.declareView(v))
 	}
 	f.admitViews(f.views)
-	f.inspectQueries()
+	f.inspectQueries(f.bind())
 	if err := f.updateOutline(); err != nil {
 		return Written{}, err
 	}

@@ -41,7 +41,7 @@ func Validate(text []byte) (*plan.Outline, error) {
 
 // Following writes the short file that follows the views which match some patterns.
 func (d *Database) Following(patterns []string) Written {
-	f := d.forImport(nil)
+	f, _ := d.forImport(nil, nil)
 	var literals []string
 	for _, pattern := range patterns {
 		literals = append(literals, sqldb.Literal(pattern))
@@ -80,7 +80,8 @@ func (d *Database) Following(patterns []string) Written {
 }
 
 // forImport selects the tables and views that can be taken without a review. exposed names what the file itself reads.
-func (d *Database) forImport(exposed []string) *databaseFile {
+// known has the verdicts that an earlier call has returned, if any.
+func (d *Database) forImport(exposed []string, known verdicts) (*databaseFile, verdicts) {
 	f := &databaseFile{Database: new(*d), isImport: true, types: newTypes(d.Schema.Types)}
 	var candidates []*declaredTable
 	for _, t := range d.Schema.Tables {
@@ -92,7 +93,8 @@ func (d *Database) forImport(exposed []string) *databaseFile {
 			candidates = append(candidates, table)
 		}
 	}
-	f.admit(candidates)
+	a := newAdmission(f, known)
+	a.admitTables(candidates)
 	for _, v := range d.Schema.Views {
 		view := f.declareView(v)
 		view.obstacle = cmp.Or(f.obstacleToImport(v), view.obstacle)
@@ -101,9 +103,13 @@ func (d *Database) forImport(exposed []string) *databaseFile {
 		}
 		f.views = append(f.views, view)
 	}
-	f.admitViews(f.views)
-	f.inspectQueries()
-	return f
+	a.admitViews()
+	bound := f.bind()
+	if len(bound.Errors) > 0 && len(known) > 0 { // statements that are valid separately are in conflict
+		return d.forImport(exposed, nil)
+	}
+	f.inspectQueries(bound)
+	return f, a.found
 }
 
 // obstacleToImport returns why a view cannot be imported, beyond the checks of obstacleOf. Its text must be complete,
@@ -150,6 +156,7 @@ type viewSource struct {
 	reading *pgsource.Reading // the last one
 	last    *plan.Import      // the import of that reading
 	checked validations
+	known   verdicts // those of that import
 
 	assumesPublished bool
 }
@@ -210,7 +217,9 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 
 func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 	s.checked.begin()
-	f := (&Database{Name: "imported", Schema: found.Schema, Validate: s.checked.validate}).forImport(s.Reads)
+	d := &Database{Name: "imported", Schema: found.Schema, Validate: s.checked.validate}
+	f, known := d.forImport(s.Reads, s.known)
+	s.known = known
 	views := f.viewsInUse(s.Reads)
 	types := f.types.declarable(found.WantedTypes)
 	i := &plan.Import{
@@ -220,9 +229,8 @@ func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 		Statements: f.statements(f.admitted, views, types...), NoSpareTable: true,
 	}
 	for _, t := range f.tables {
-		t.Rows = 0 // the digests leave the estimates out
 		if slices.Contains(f.admitted, t) {
-			i.Relations[t.String()] = sqlfile.Digest(f.statements([]*declaredTable{t}, nil))
+			i.Relations[t.String()] = f.digestOfTable(t)
 		} else if t.obstacles != nil && slices.Contains(s.Reads, t.String()) {
 			i.Refused[t.String()] = t.obstacles[0]
 		}

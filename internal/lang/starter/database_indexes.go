@@ -58,9 +58,11 @@ func (f *databaseFile) deriveIndexes(queries map[*declaredView]*sqlquery.Query) 
 
 // removeRefusedIndexes removes the indexes that some views cannot have because they are computed on read.
 func (f *databaseFile) removeRefusedIndexes(views []*declaredView) {
-	isComputed := func(v *declaredView) bool { return f.outline.Relation(v.String()).OnRead != "" }
-	for removed := slices.ContainsFunc(views, isComputed); removed; {
-		_, err := f.Validate(f.text(f.admitted, f.admitted, f.moved))
+	isMaintained := func(v *declaredView) bool { return f.outline.Relation(v.String()).OnRead == "" }
+	views = slices.DeleteFunc(slices.Clone(views), isMaintained)
+	part := f.partFor(views)
+	for removed := len(views) > 0; removed; {
+		_, err := f.Validate(part.text(part.admitted, part.admitted, part.views))
 		if err == nil {
 			return
 		}
@@ -73,9 +75,7 @@ func (f *databaseFile) removeRefusedIndexes(views []*declaredView) {
 		}
 	}
 	for _, v := range views { // the problem has no index's line
-		if isComputed(v) {
-			v.indexes = nil
-		}
+		v.indexes = nil
 	}
 }
 

@@ -12,14 +12,21 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
+// bind reads the file with the admitted tables and the moved views, without planning them.
+func (f *databaseFile) bind() *sqlfile.File {
+	if len(f.admitted) == 0 {
+		return new(sqlfile.File)
+	}
+	return sqlfile.Read("", string(f.text(f.admitted, f.admitted, f.moved)), nil, nil)
+}
+
 // inspectQueries finds the differences from the database that only the bound queries of the moved views show. A query
 // includes the views that it reads, so their readers are treated alike. It also derives their indexes.
-func (f *databaseFile) inspectQueries() {
+func (f *databaseFile) inspectQueries(file *sqlfile.File) {
 	defer f.leaveOutUnnamed()
 	if len(f.moved) == 0 {
 		return
 	}
-	file := sqlfile.Read("", string(f.text(f.admitted, f.admitted, f.moved)), nil, nil)
 	queries := map[*declaredView]*sqlquery.Query{}
 	for _, v := range f.moved {
 		q := file.Definitions[v.String()].Bound

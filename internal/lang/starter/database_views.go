@@ -155,7 +155,7 @@ func (f *databaseFile) leaveOutReaders() {
 func blame(views []*declaredView, err error) (found bool) {
 	problems, _ := errors.AsType[diag.Problems](err)
 	for _, v := range views {
-		for _, s := range append([]*statement{&v.statement}, v.indexes...) {
+		for _, s := range v.statements() {
 			i := slices.IndexFunc(problems, s.has)
 			if i >= 0 && v.isStored() && s.obstacle == "" {
 				s.obstacle = firstProblem(problems[i:])
