@@ -2,7 +2,7 @@ package pgsource
 
 import (
 	_ "embed"
-	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -16,12 +16,12 @@ var tableStampQuery string
 
 // stampedTable is a table in the result of catalogQuery.
 type stampedTable struct {
-	Stamp       string           `json:"stamp"`
-	Description *json.RawMessage `json:"description"` // nil if its stamp was sent
+	Stamp       string    `json:"stamp"`
+	Description *relation `json:"description"` // nil if its stamp was sent
 }
 
 // tableDescriptions has the tables of the last catalog as the server has sent them, by their stamps.
-type tableDescriptions map[string]json.RawMessage
+type tableDescriptions map[string]*relation
 
 // stamps returns the argument of catalogQuery.
 func (d tableDescriptions) stamps() string {
@@ -37,13 +37,24 @@ func (d tableDescriptions) update(tables []*stampedTable) ([]*relation, error) {
 			continue
 		}
 		if t.Description != nil {
-			d[t.Stamp] = *t.Description
+			d[t.Stamp] = t.Description
 		}
-		if err := json.Unmarshal(d[t.Stamp], &relations[i]); err != nil {
-			return nil, err
+		if d[t.Stamp] == nil {
+			return nil, errors.New("the description of a table is missing")
 		}
+		relations[i] = d[t.Stamp].clone()
 		current[t.Stamp] = true
 	}
-	maps.DeleteFunc(d, func(stamp string, _ json.RawMessage) bool { return !current[stamp] })
+	maps.DeleteFunc(d, func(stamp string, _ *relation) bool { return !current[stamp] })
 	return relations, nil
+}
+
+// clone copies a description. The caller may replace the copy's columns and parts, but not modify their own lists.
+func (r *relation) clone() *relation {
+	c := *r
+	c.Columns = maps.Clone(r.Columns)
+	c.Types = maps.Clone(r.Types)
+	c.Generations = maps.Clone(r.Generations)
+	c.Parts = slices.Clone(r.Parts)
+	return &c
 }

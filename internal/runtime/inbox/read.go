@@ -87,7 +87,7 @@ func (r *reading) stored(number uint64) ([]byte, error) {
 
 // yieldSegment yields the range's records in an encoded segment, if it has any.
 func (r *reading) yieldSegment(number uint64, data []byte) error {
-	s, err := decodeSegment(data)
+	s, err := decodeParts(data, &r.of.Partition)
 	if err != nil {
 		return r.corrupt(number, err)
 	}

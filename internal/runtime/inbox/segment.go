@@ -65,18 +65,33 @@ func (s *segment) encode() []byte {
 }
 
 // decodeSegment returns a segment whose records refer to data.
-func decodeSegment(data []byte) (s segment, _ error) {
+func decodeSegment(data []byte) (segment, error) { return decodeParts(data, nil) }
+
+// decodeParts is decodeSegment, but keeps only the part of one table unless only is nil. Each table reads a segment
+// by itself, so the parts of the others must cost little.
+func decodeParts(data []byte, only *batch.Partition) (s segment, _ error) {
 	r := enc.NewReader(data)
 	if v := r.Byte(); v != segmentVersion {
 		return s, fmt.Errorf("unknown version %d", v)
 	}
 	s.ending, s.position = ending(r.Byte()), r.Uvarint()
-	s.parts = enc.ReadList(r, func(r *enc.Reader) part {
-		return part{
-			partition: batch.Partition{Source: r.String(), Topic: r.String()}, columns: enc.ReadList(r, (*enc.Reader).String),
-			start: r.Varint(), count: r.Varint(), records: r.Bytes(),
+	for n := r.Count(1); n > 0 && r.Err() == nil; n-- {
+		source, topic := r.Bytes(), r.Bytes()
+		wanted := only == nil || string(source) == only.Source
+		var p part
+		for columns := r.Count(1); columns > 0; columns-- {
+			if name := r.Bytes(); wanted {
+				p.columns = append(p.columns, string(name))
+			}
 		}
-	})
+		p.start = r.Varint()
+		p.count = r.Varint()
+		p.records = r.Bytes()
+		if wanted {
+			p.partition = batch.Partition{Source: string(source), Topic: string(topic)}
+			s.parts = append(s.parts, p)
+		}
+	}
 	return s, r.Done()
 }
 

@@ -112,6 +112,7 @@ func (g *Gate) answersOf(v definition.Version) *Answers {
 	}
 	a.outline = g.outlineOf(a.plan)
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)
+	a.states = sync.OnceValue(func() map[string]bool { return stateNames(a.plan) })
 	a.totals = sync.OnceValue(func() map[string][]*total { return totalsByView(a.plan) })
 	return a
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/state"
 )
 
 // A state that has been removed from the pipeline stays readable until it is dropped. Its readers get a warning.
@@ -104,10 +103,18 @@ func (a *Answers) declares(name string) bool {
 	if a.stored != nil && a.stored.State(name) == nil {
 		return false
 	}
-	isNamed := func(s state.Schema) bool { return s.Name == name }
-	has := func(p *plan.Plan) bool {
-		return len(p.Sources) == 0 || slices.ContainsFunc(compute.SchemasOf(p), isNamed)
-	}
 	isStopped := a.gate.options.Refusal != nil // so the next run has the reader's pipeline
-	return has(a.plan) && (!isStopped || has(a.gate.own.plan))
+	return a.plans(name) && (!isStopped || a.gate.own.plans(name))
+}
+
+// plans reports whether the reader's pipeline has a state, or is not known.
+func (a *Answers) plans(name string) bool { return len(a.plan.Sources) == 0 || a.states()[name] }
+
+// stateNames returns the set of a plan's states.
+func stateNames(p *plan.Plan) map[string]bool {
+	names := map[string]bool{}
+	for _, s := range compute.SchemasOf(p) {
+		names[s.Name] = true
+	}
+	return names
 }
