@@ -121,11 +121,14 @@ func (p *Plan) withInitialSemantics(initial bool) *Plan {
 // withStagesOf returns a copy of p with the tasks and exchanges of another compilation of the pipeline.
 func (p *Plan) withStagesOf(other *Plan) *Plan {
 	exchanges := slices.Clone(other.Exchanges)
+	parallel := make(map[string]int, len(p.Exchanges))
+	for _, e := range slices.Backward(p.Exchanges) {
+		parallel[e.Name] = e.Parallel
+	}
 	for i, e := range exchanges {
-		own := slices.IndexFunc(p.Exchanges, func(own *Exchange) bool { return own.Name == e.Name })
-		if own >= 0 && p.Exchanges[own].Parallel != e.Parallel {
+		if own, known := parallel[e.Name]; known && own != e.Parallel {
 			exchanges[i] = new(*e) // the compiler may share e with other plans
-			exchanges[i].Parallel = p.Exchanges[own].Parallel
+			exchanges[i].Parallel = own
 		}
 	}
 	q := p.WithExchanges(exchanges)
@@ -168,6 +171,8 @@ type FillPlanner interface {
 	Repeatable(state string) []string
 	// States returns a plan that computes the named states, or nil if they need the sources.
 	States(names []string) *Plan
+	// Needs names the sources of the plan that States would return, without building it. ok is false if there is none.
+	Needs(names []string) (stored []string, ok bool)
 	// Tolerant is States for a pipeline that stops at a failing row. The plan instead keeps such rows in failure states
 	// until they are retracted, because its input is incomplete at first. Those states must be empty in the end.
 	Tolerant(names []string) (*Plan, []Tolerated)

@@ -245,10 +245,9 @@ func SourcesOf(paths []Path) []string {
 // SourcesOf returns the sources at which some of the definition's paths begin, sorted. It leaves out ConstantRows, unless
 // that is the name of a source.
 func (d *Definition) SourcesOf(paths []Path) []string {
-	if slices.ContainsFunc(d.Sources, func(s Part) bool { return s.Name == ConstantRows }) {
-		return SourcesOf(paths)
-	}
-	return SourcesOf(slices.DeleteFunc(slices.Clone(paths), func(w Path) bool { return w.Source == ConstantRows }))
+	return slices.DeleteFunc(SourcesOf(paths), func(source string) bool {
+		return source == ConstantRows && !slices.ContainsFunc(d.Sources, func(s Part) bool { return s.Name == source })
+	})
 }
 
 // Define returns a complete copy of Plan.Definition, with all lists sorted. It has an entry for each source, and for
@@ -270,22 +269,31 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	d.Flows = sorting.Sorted(slices.Values(d.Flows), func(a, b Flow) int { return strings.Compare(a.Name, b.Name) })
 	// A program can add states through the plan of a release, which has no roles.
 	d.Roles = d.Roles.Covering(schemas)
-	described := map[string]*StateDefinition{}
+	described := make(map[string]*StateDefinition, len(d.States))
 	for i := range slices.Backward(d.States) {
 		described[d.States[i].Schema.Name] = &d.States[i]
 	}
-	d.States = nil
-	for _, s := range schemas {
-		def := StateDefinition{Schema: s}
+	d.States = slices.Grow([]StateDefinition(nil), len(schemas))
+	for _, s := range sortedByName(schemas) {
+		def := StateDefinition{Schema: *s}
 		if known := described[s.Name]; known != nil {
 			def = *known
-			def.Schema = s
+			def.Schema = *s
 			def.Paths = slices.Clone(def.Paths)
 			sorting.Stable(def.Paths, func(a, b Path) int { return strings.Compare(a.Source, b.Source) })
 			def.Tables = slices.Compact(slices.Sorted(slices.Values(def.Tables)))
 		}
 		d.States = append(d.States, def)
 	}
-	sorting.Sort(d.States, func(a, b StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
 	return d
+}
+
+// sortedByName returns pointers to the schemas, which are far cheaper to sort than their definitions.
+func sortedByName(schemas []state.Schema) []*state.Schema {
+	all := make([]*state.Schema, len(schemas))
+	for i := range schemas {
+		all[i] = &schemas[i]
+	}
+	sorting.Sort(all, func(a, b *state.Schema) int { return strings.Compare(a.Name, b.Name) })
+	return all
 }

@@ -85,7 +85,7 @@ func (all Roles) Declare(name string, id Identity, states []state.Schema) {
 
 // With returns the identities of both. For a name that both have, it takes that of other.
 func (all Roles) With(other Roles) Roles {
-	both := make(Roles, len(all))
+	both := make(Roles, max(len(all), len(other)))
 	maps.Copy(both, all)
 	maps.Copy(both, other)
 	return both

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,19 +79,26 @@ func inferRoles(stored []state.Schema) Roles {
 
 // Covering returns all, with inferred identities for those of the states that it lacks.
 func (all Roles) Covering(states []state.Schema) Roles {
-	unknown := slices.DeleteFunc(slices.Clone(states), func(s state.Schema) bool {
-		_, known := all[s.Name]
-		return known
-	})
+	var unknown []state.Schema
+	for _, s := range states {
+		if _, known := all[s.Name]; !known {
+			unknown = append(unknown, s)
+		}
+	}
+	if unknown == nil && all != nil {
+		return maps.Clone(all)
+	}
 	return inferRoles(unknown).With(all)
 }
 
 // RecoverRoles completes the Roles of a definition that has been read from a store. stored may list further states of
 // that store, which earlier pipelines have left.
 func (d *Definition) RecoverRoles(stored []state.Schema) {
-	stored = slices.Clone(stored)
+	stored = slices.Clip(stored)
 	for _, s := range d.States {
-		stored = append(stored, s.Schema)
+		if _, known := d.Roles[s.Schema.Name]; !known {
+			stored = append(stored, s.Schema)
+		}
 	}
 	d.Roles = d.Roles.Covering(stored)
 }

@@ -257,18 +257,23 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 	return g
 }
 
+// sourcesOf returns the indexes of the sources that feed an operator.
+func (c *cutter) sourcesOf(op rel.Operator, f *rel.Flow) (sources []int) {
+	names := c.Of(op).Sources
+	for i, s := range f.Sources {
+		if slices.Contains(names, s.Source) {
+			sources = append(sources, i)
+		}
+	}
+	return sources
+}
+
 // operator returns a new Operator. The operators that feed it must have been created already.
 func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	x := &Operator{Node: op, Exchange: op.Base(), Index: index}
 	c.operators[op] = x
-	var sources []int
-	for i, s := range f.Sources {
-		if slices.Contains(c.Of(op).Sources, s.Source) {
-			sources = append(sources, i)
-		}
-	}
 	if goesByEventTime(op) {
-		x.TimeSources = sources
+		x.TimeSources = c.sourcesOf(op, f)
 	}
 	x.Retracted, x.NeedsCopy = c.Retracted(op), c.NeedsCopy(op)
 	if x.Retracted {
@@ -306,7 +311,7 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	case *rel.StateLookup:
 		x.In = c.operators[op.In]
 		if op.AsOf() {
-			x.TimeSources, x.AllTimeSources = x.In.TimeSources, sources
+			x.TimeSources, x.AllTimeSources = x.In.TimeSources, c.sourcesOf(op, f)
 		}
 	default:
 	}

@@ -139,7 +139,9 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 
 // planFills lets a migration compute states and copies from the stored states.
 func (p *Pipeline) planFills(pl *plan.Plan) (err error) {
-	pl.FillPlanner = vecop.FillPlanner{Logical: p.Binder.Optimized, Catalog: &p.Binder.Catalog, Functions: p.functions}
+	pl.FillPlanner = vecop.FillPlanner{
+		Logical: p.Binder.Optimized, Stages: p.Binder.Stages, Catalog: &p.Binder.Catalog, Functions: p.functions,
+	}
 	if slices.ContainsFunc(pl.Copies, func(c plan.Copy) bool { return c.Needed == "" }) {
 		if pl.Logical, err = p.Binder.Optimized.Marshal(); err != nil {
 			return fmt.Errorf("encoding the plan for the store: %w", err)

@@ -19,7 +19,8 @@ import (
 
 // FillPlanner implements plan.FillPlanner for the arguments of Compile.
 type FillPlanner struct {
-	Logical   *rel.Plan // without optional copies
+	Logical   *rel.Plan     // without optional copies
+	Stages    *stages.Graph // those of Logical; it is only read
 	Catalog   *catalog.Catalog
 	Functions *scalar.Functions // those that an earlier plan may call
 }
@@ -32,6 +33,15 @@ func (v FillPlanner) States(states []string) *plan.Plan {
 		return nil
 	}
 	return c.computing(g, &d)
+}
+
+// Needs implements plan.FillPlanner.
+func (v FillPlanner) Needs(states []string) (inputs []string, ok bool) {
+	d, ok := fillOf(v.Stages, states)
+	for _, x := range d.Stored {
+		inputs = append(inputs, x.State.Name)
+	}
+	return inputs, ok
 }
 
 // Tolerant implements plan.FillPlanner.
@@ -55,7 +65,7 @@ func (v FillPlanner) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.T
 
 // Repeatable implements plan.FillPlanner. The floats of an aggregate or a window depend on the order of its input.
 func (v FillPlanner) Repeatable(state string) (states []string) {
-	for _, x := range stages.Cut(v.Logical).Operators {
+	for _, x := range v.Stages.Operators {
 		_, joins := x.Node.(*rel.Join)
 		_, tracks := x.Node.(*rel.Track)
 		if !joins && !tracks || x.State == nil || x.State.Name != state {

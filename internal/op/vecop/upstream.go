@@ -22,7 +22,7 @@ func linkExchanges(g *stages.Graph, all []*plan.Exchange, lasts []int) {
 				inputs.SameKey = append(inputs.SameKey, from)
 			}
 		}
-		if slices.Contains(g.Operators, x.In) { // that of a query is in the pipeline
+		if x.In != nil && slices.Contains(g.Operators, x.In) { // that of a query is in the pipeline
 			inputs.Exchanges = append(inputs.Exchanges, lasts[x.In.Index])
 		}
 		if x.Shared != nil {

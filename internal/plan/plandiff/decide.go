@@ -130,8 +130,12 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.renameTypes()
 	r.alterTables()
-	stale := r.emptyReplicas()
-	r.out.Differences = slices.Concat(Compare(r.was, r.is), stale, r.renamedWithOtherRows())
+	differences := Compare(r.was, r.is)
+	stale := r.emptyReplicas(differences)
+	if slices.ContainsFunc(r.out.Alterations, func(a Alteration) bool { return a.Emptied }) { // r.was has changed
+		differences = Compare(r.was, r.is)
+	}
+	r.out.Differences = slices.Concat(differences, stale, r.renamedWithOtherRows())
 	r.left()
 	r.followViews()
 	r.compareSinks()

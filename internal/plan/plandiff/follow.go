@@ -314,6 +314,9 @@ var looksInto = regexp.MustCompile(`^(state_query in |lookup in |lookup )(\S+)`)
 // renamedIn returns a copy of steps in which each lookup of a renamed state has the new name.
 func (r *resolver) renamedIn(steps []string) []string {
 	steps = slices.Clone(steps)
+	if len(r.d.Rename) == 0 {
+		return steps
+	}
 	for i, step := range steps {
 		if m := looksInto.FindStringSubmatch(step); m != nil && r.d.Rename[m[2]] != "" {
 			steps[i] = m[1] + r.d.Rename[m[2]] + step[len(m[0]):]

@@ -144,6 +144,9 @@ func (c *comparison) parts(kind string, was, is []plan.Part) {
 }
 
 func (c *comparison) settings(kind string, was, is *plan.Part) {
+	if slices.EqualFunc(was.Settings, is.Settings, sameSetting) {
+		return
+	}
 	feeds := c.fed(kind, was.Name)
 	for _, name := range namesOf(was.Settings, is.Settings, func(s plan.Setting) string { return s.Name }) {
 		w, i := setting(was, name), setting(is, name)
@@ -427,6 +430,10 @@ func (c *comparison) keepsByPosition(name string) bool {
 func (c *comparison) paths(was, is *plan.StateDefinition) {
 	if len(was.Paths) == 0 || len(is.Paths) == 0 {
 		return // one of the definitions does not record its paths
+	}
+	isSame := func(a, b plan.Path) bool { return a.Source == b.Source && slices.Equal(a.Steps, b.Steps) }
+	if slices.EqualFunc(was.Paths, is.Paths, isSame) {
+		return
 	}
 	d := Difference{Kind: State, Name: is.Schema.Name, Need: Accept, States: []string{is.Schema.Name}}
 	if is.NeedsAllInput {

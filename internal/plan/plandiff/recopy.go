@@ -24,11 +24,7 @@ func (r *Resolution) emptiedStates(is *plan.Definition) []string {
 
 // emptyReplicas empties the tables that need it. In SQL it fills their readers. In other languages a reader may depend on
 // the table's history, so it returns a difference for each, which the user must decide.
-func (r *resolver) emptyReplicas() (stale []Difference) {
-	if len(r.is.Replicas) == 0 {
-		return nil
-	}
-	differences := Compare(r.was, r.is)
+func (r *resolver) emptyReplicas(differences []Difference) (stale []Difference) {
 	for { // filling the readers of one table can concern another
 		i := slices.IndexFunc(r.is.Replicas, func(t plan.Replica) bool { return r.mustEmpty(t, differences) })
 		if i < 0 {

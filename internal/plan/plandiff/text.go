@@ -13,7 +13,7 @@ import (
 
 // namesOf returns the names that occur in a or in b, sorted and without duplicates.
 func namesOf[T any](a, b []T, name func(T) string) []string {
-	var all []string
+	all := make([]string, 0, len(a)+len(b))
 	for _, list := range [][]T{a, b} {
 		for _, v := range list {
 			all = append(all, name(v))
@@ -24,7 +24,11 @@ func namesOf[T any](a, b []T, name func(T) string) []string {
 }
 
 func part(all []plan.Part, name string) *plan.Part {
-	for i := range all {
+	at, found := slices.BinarySearchFunc(all, name, func(p plan.Part, name string) int { return strings.Compare(p.Name, name) })
+	if found {
+		return &all[at]
+	}
+	for i := range all { // a source that returns is appended
 		if all[i].Name == name {
 			return &all[i]
 		}

@@ -49,6 +49,9 @@ func versionText(v plan.StepVersion) string {
 
 // renamedVersions returns a copy of versions with the new names of states and sources.
 func (r *resolver) renamedVersions(versions []plan.StepVersion) []plan.StepVersion {
+	if len(versions) == 0 {
+		return nil
+	}
 	renames := map[plan.VersionKind]map[string]string{plan.VersionOfState: r.d.Rename, plan.VersionOfSource: r.d.Sources}
 	versions = slices.Clone(versions)
 	for i, v := range versions {

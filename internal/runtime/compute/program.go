@@ -116,7 +116,7 @@ func (p *Program) Located(err error, txid batch.Txid) error {
 
 // SchemasOf lists the schemas of all states that a plan keeps, including the engine's own.
 func SchemasOf(p *plan.Plan) []state.Schema {
-	var all []state.Schema
+	all := make([]state.Schema, 0, 2*len(p.Exchanges))
 	windowed, timers := false, false
 	for _, e := range p.Exchanges {
 		for _, st := range StatesOf(e) {

@@ -24,6 +24,9 @@ func capturedTables(all []state.Schema) (tables []state.Schema) {
 			histories[s.Name] = s
 		}
 	}
+	if len(histories) == 0 {
+		return nil
+	}
 	for _, t := range all {
 		if s, ok := histories[plan.RoleHistory.Of(t.Name)]; ok && len(s.Values) == len(t.Key)+len(t.Values) {
 			tables = append(tables, t)
@@ -55,6 +58,9 @@ func captureTask(table state.Schema) task {
 
 // Schemas returns the schemas that a store has after its conversion, given those that it has now.
 func Schemas(stored []state.Schema) []state.Schema {
+	if capturedTables(stored) == nil {
+		return stored
+	}
 	d := plan.Definition{}
 	for _, s := range stored {
 		d.States = append(d.States, plan.StateDefinition{Schema: s})
@@ -69,7 +75,7 @@ func Schemas(stored []state.Schema) []state.Schema {
 
 // Redefine gives a stored definition the states that its store has after the conversion.
 func Redefine(d *plan.Definition) {
-	var schemas []state.Schema
+	schemas := make([]state.Schema, 0, len(d.States))
 	for _, s := range d.States {
 		schemas = append(schemas, s.Schema)
 	}

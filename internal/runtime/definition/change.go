@@ -67,10 +67,8 @@ func (c *Change) addReturningSources(positions []txstate.SavedPosition) {
 		}
 	}
 	for _, s := range c.Plan.Sources {
-		old, _ := stored{definition: c.Was}.Source(s.ID)
-		if old.Name == "" && s.Received == nil && read[s.ID] {
-			now, _ := stored{definition: c.Is}.Source(s.ID)
-			c.Was.Sources = append(c.Was.Sources, now)
+		if s.Received == nil && read[s.ID] && sourceIn(&c.Was, s.ID).Name == "" {
+			c.Was.Sources = append(c.Was.Sources, sourceIn(&c.Is, s.ID))
 		}
 	}
 }
@@ -197,7 +195,7 @@ func FilledFromStored(p *plan.Plan, r *plandiff.Resolution) []string {
 	available := func(name string) bool { return r.Keeps(name) || r.Unread(name) }
 	// An operator that only a new stream feeds cannot be computed from states, but it has no rows yet.
 	for _, states := range [][]string{r.Filled, slices.DeleteFunc(slices.Clone(r.Filled), r.Unread)} {
-		if planFill(p, states, available) != nil {
+		if canFill(p, states, available) {
 			return states
 		}
 	}
@@ -212,13 +210,10 @@ func canFillFromStored(p *plan.Plan, r *plandiff.Resolution) bool {
 	return p.FillPlanner != nil && len(r.Retimed) == 0 && !slices.ContainsFunc(r.Steps, moves)
 }
 
-// planFill returns the plan that computes some states from others that are available, or nil if there is none.
-func planFill(p *plan.Plan, states []string, available func(name string) bool) *plan.Plan {
-	d := p.FillPlanner.States(states)
-	if d == nil || slices.ContainsFunc(d.Sources, func(s *plan.Source) bool { return !available(s.ID) }) {
-		return nil
-	}
-	return d
+// canFill reports whether some states can be computed from others that are available.
+func canFill(p *plan.Plan, states []string, available func(name string) bool) bool {
+	inputs, ok := p.FillPlanner.Needs(states)
+	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !available(name) })
 }
 
 // NeedsInput reports whether a migration has to read the sources again.

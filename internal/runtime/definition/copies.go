@@ -47,9 +47,11 @@ func Schemas(db Reader) ([]state.Schema, error) {
 
 // Holds returns a function that reports whether one of the schemas has the given name.
 func Holds(stored []state.Schema) func(name string) bool {
-	return func(name string) bool {
-		return slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == name })
+	names := make(map[string]bool, len(stored))
+	for _, s := range stored {
+		names[s.Name] = true
 	}
+	return func(name string) bool { return names[name] }
 }
 
 // checkCopies returns an error if a stored operator has no copy of its input and can no longer recompute its

@@ -197,12 +197,12 @@ func (s stored) Schema(name string) (state.Schema, bool) {
 }
 
 func (s stored) Source(id string) (_ plan.Part, feeds bool) {
-	i := slices.IndexFunc(s.definition.Sources, func(p plan.Part) bool { return p.Name == id })
-	if i < 0 {
-		return plan.Part{}, false
+	source := sourceIn(&s.definition, id)
+	if source.Name == "" {
+		return source, false
 	}
-	return s.definition.Sources[i], slices.ContainsFunc(s.definition.States, func(d plan.StateDefinition) bool {
-		return slices.Contains(s.definition.SourcesOf(d.Paths), id)
+	return source, slices.ContainsFunc(s.definition.States, func(d plan.StateDefinition) bool {
+		return slices.ContainsFunc(d.Paths, func(p plan.Path) bool { return p.Source == id })
 	})
 }
 
@@ -231,4 +231,14 @@ func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
 		}
 	}
 	return names
+}
+
+// sourceIn returns a source of a definition, or the zero value.
+func sourceIn(d *plan.Definition, id string) plan.Part {
+	for _, s := range d.Sources {
+		if s.Name == id {
+			return s
+		}
+	}
+	return plan.Part{}
 }

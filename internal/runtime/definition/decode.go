@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"context"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -34,6 +35,19 @@ func decodeShared(stored []byte) (*plan.Definition, error) {
 	return &last.definition, nil
 }
 
+// storedShared is decodeShared for the definition of a store. It is empty if the store has none.
+func storedShared(ctx context.Context, db Reader) (*plan.Definition, error) {
+	p, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return new(plan.Definition), err
+	}
+	d, err := decodeShared(p.Definition)
+	if err != nil {
+		return nil, undecodable(p.Sum, err)
+	}
+	return d, nil
+}
+
 // Decode reads a stored definition. It describes the states as they are after conversion to the current format. The
 // caller may modify the result, except for the elements of its states' Joins and the bytes of its encoded plans.
 func Decode(stored []byte) (plan.Definition, error) {
@@ -43,17 +57,32 @@ func Decode(stored []byte) (plan.Definition, error) {
 	}
 	d := *shared
 	d.States = nil
+	d.Roles = nil
 	unshare(reflect.ValueOf(&d).Elem())
+	d.Roles = shared.Roles // RecoverRoles copies them
 	d.States = slices.Clone(shared.States)
 	for i := range d.States {
-		s := &d.States[i]
-		s.Joins = nil
-		unshare(reflect.ValueOf(s).Elem())
-		s.Joins = shared.States[i].Joins
+		unshareState(&d.States[i])
 	}
 	convert.Redefine(&d)
 	d.RecoverRoles(nil)
 	return d, nil
+}
+
+// unshareState is unshare for all of a state but its Joins. States are most of a definition, so it avoids reflection.
+func unshareState(s *plan.StateDefinition) {
+	s.Schema.Key = slices.Clone(s.Schema.Key)
+	s.Schema.Values = slices.Clone(s.Schema.Values)
+	if s.Schema.Window != nil {
+		s.Schema.Window = new(*s.Schema.Window)
+	}
+	s.Paths = slices.Clone(s.Paths)
+	for i := range s.Paths {
+		s.Paths[i].Steps = slices.Clone(s.Paths[i].Steps)
+	}
+	s.Tables = slices.Clone(s.Tables)
+	s.Versions = slices.Clone(s.Versions)
+	s.Cells = slices.Clone(s.Cells)
 }
 
 // unshare replaces the slices, maps and pointers in a value that was decoded from JSON with copies.
@@ -61,8 +90,8 @@ func unshare(v reflect.Value) {
 	switch kind := v.Kind(); {
 	case !v.CanSet(), v.Type() == reflect.TypeFor[json.RawMessage]():
 	case kind == reflect.Struct:
-		for _, field := range v.Fields() {
-			unshare(field)
+		for i := range v.NumField() {
+			unshare(v.Field(i))
 		}
 	case kind == reflect.Pointer && !v.IsNil():
 		v.Set(unshared(v.Elem()).Addr())

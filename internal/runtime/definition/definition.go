@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -87,7 +88,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Import = was.Import
 	d.KeptKeys = was.KeptKeys
 	for i, source := range d.Sources {
-		old, _ := stored{definition: was}.Source(source.Name)
+		old := sourceIn(&was, source.Name)
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
 		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
 	}
@@ -253,13 +254,16 @@ func describeStep(s *plandiff.Step) string {
 // newSchemas returns the schemas that the next commit must store: new and changed ones. It refuses a change to one of
 // the engine's own states.
 func newSchemas(p *plan.Plan, stored []state.Schema) (changed []state.Schema, _ error) {
-	have := make(map[string]string, len(stored))
+	have := make(map[string]state.Schema, len(stored))
 	for _, s := range stored {
-		have[s.Name] = schemaText(s)
+		have[s.Name] = s
 	}
 	for _, s := range compute.SchemasOf(p) {
-		was, ok := have[s.Name]
-		now := schemaText(s)
+		old, ok := have[s.Name]
+		if ok && reflect.DeepEqual(old, s) {
+			continue
+		}
+		was, now := schemaText(old), schemaText(s)
 		if ok && was != now && plan.IsEngineState(s.Name) {
 			return nil, batch.NewError(batch.Permanent, batch.CodeStoreForeign, "open",
 				phrase.Errorf("%s was kept as %s, this build keeps it as %s", phrase.State(s.Name), was, now), "use the build that wrote it, or restore a savepoint of this one")

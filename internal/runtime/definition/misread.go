@@ -199,7 +199,9 @@ func (c *Change) TableCorrection(r *plandiff.Resolution) *TableCorrection {
 	if len(others) == 0 {
 		return way
 	}
-	way.Rest = planFill(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) })
+	if canFill(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) }) {
+		way.Rest = c.Plan.FillPlanner.States(others)
+	}
 	if way.Rest == nil {
 		return nil
 	}

@@ -103,7 +103,7 @@ func fillsFromTables(p *plan.Plan, o plan.OutlivedPlan) bool {
 			states = append(states, s.Schema.Name)
 		}
 	}
-	return planFill(p, states, func(name string) bool { return plandiff.IsTable(&d, name) }) != nil
+	return canFill(p, states, func(name string) bool { return plandiff.IsTable(&d, name) })
 }
 
 // stateOfQuery returns the state with the rows of a view or a sink, or nil.

@@ -25,13 +25,9 @@ func (c *Change) RolesAfter(stays func(name string) bool) plan.Roles {
 // RecordedRoles returns the identities that a store has recorded. There are none in a store of d8447103 or earlier. The
 // caller must not modify them.
 func RecordedRoles(ctx context.Context, db Reader) (plan.Roles, error) {
-	p, known, err := db.Plan(ctx)
-	if err != nil || !known {
-		return nil, err
-	}
-	d, err := decodeShared(p.Definition)
+	d, err := storedShared(ctx, db)
 	if err != nil {
-		return nil, undecodable(p.Sum, err)
+		return nil, err
 	}
 	return d.Roles, nil
 }

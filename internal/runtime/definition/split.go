@@ -73,6 +73,9 @@ func (c *Change) SplitAfter(r *plandiff.Resolution) (split []string) {
 
 // WarnOfSplit logs the migration that corrects the results which p computes from split states. p is a result of PlanOn.
 func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) error {
+	if was, err := storedShared(ctx, db); err != nil || len(was.Split) == 0 {
+		return err
+	}
 	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
 		return err

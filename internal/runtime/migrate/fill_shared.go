@@ -19,6 +19,10 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 	if !f.running || !f.Plan.IsSQL() {
 		return nil, nil
 	}
+	needed, _ := f.Plan.FillPlanner.Needs(filled)
+	if !slices.ContainsFunc(needed, func(name string) bool { return f.Plan.FillPlanner.Repeatable(name) != nil }) {
+		return nil, nil
+	}
 	seen := map[string]bool{}
 	for inputs := f.Plan.FillPlanner.States(filled).Sources; len(inputs) > 0; {
 		in := inputs[0]

@@ -150,18 +150,26 @@ func (m *migration) refuseConversion(r *resolution) error {
 // addCompatibleSteps adds what a start would do without a migration: it lists those steps, and creates the new states.
 func (m *migration) addCompatibleSteps(e *Edits, r *resolution) error {
 	e.Did = slices.Insert(e.Did, 0, plandiff.LedgerStep{Action: plandiff.ActionInPlace})
-	continuing, err := definition.CopiesOn(m.db, m.Plan) // a new operator may need a copy from its beginning on
-	if err != nil {
-		return err
-	}
-	schemas := compute.SchemasOf(continuing)
+	var begun []string
 	for _, s := range r.Steps {
 		ofCompanion := s.Kind == plandiff.State && r.Roles.IsCompanion(s.Name)
 		if s.ByItself() && !ofCompanion && !slices.Contains(e.Did, s.Ledger()) {
 			e.Did = append(e.Did, s.Ledger())
 		}
-		begins := s.Action == plandiff.ActionBegin && s.Difference.Kind == plandiff.State
-		if i := slices.IndexFunc(schemas, func(o state.Schema) bool { return o.Name == s.Name }); begins && i >= 0 {
+		if s.Action == plandiff.ActionBegin && s.Difference.Kind == plandiff.State {
+			begun = append(begun, s.Name)
+		}
+	}
+	if len(begun) == 0 { // CopiesOn may compile the whole pipeline
+		return nil
+	}
+	continuing, err := definition.CopiesOn(m.db, m.Plan) // a new operator may need a copy from its beginning on
+	if err != nil {
+		return err
+	}
+	schemas := compute.SchemasOf(continuing)
+	for _, name := range begun {
+		if i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name }); i >= 0 {
 			e.Begin = append(e.Begin, schemas[i])
 		}
 	}

@@ -60,9 +60,10 @@ func (r *run) withFirstCopies(ctx context.Context) (*plan.Plan, error) {
 	imported := func(name string) bool {
 		return first != nil && first.Imported != "" && slices.ContainsFunc(first.States, func(s txstate.StateDigest) bool { return s.State == name })
 	}
+	holds := definition.Holds(stored)
 	var names []string
 	for _, c := range r.plan.Copies {
-		if r.allCopies || definition.Holds(stored)(c.Schema.Name) || slices.ContainsFunc(c.Producers, imported) {
+		if r.allCopies || holds(c.Schema.Name) || slices.ContainsFunc(c.Producers, imported) {
 			names = append(names, c.Schema.Name)
 		}
 	}

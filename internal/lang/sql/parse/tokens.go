@@ -3,6 +3,7 @@ package parse
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -75,6 +76,7 @@ func scan(text string) (all []token, err error) {
 	if err := proto.Unmarshal(encoded, &result); err != nil {
 		return nil, err
 	}
+	all = slices.Grow(all, len(result.Tokens))
 	for _, t := range result.Tokens {
 		if t.Token != ast.Token_SQL_COMMENT && t.Token != ast.Token_C_COMMENT {
 			start, end := int(t.Start), int(max(t.End, t.Start))

@@ -86,10 +86,11 @@ func relocate(raw *ast.RawStmt, base int) (ok bool) {
 			return false
 		}
 		seen[v.Interface()] = true
-		if _, located := reflect.TypeAssert[interface{ GetLocation() int32 }](v); !located {
+		i := fieldsOf(v.Type().Elem()).location
+		if i < 0 {
 			return true
 		}
-		if at := v.Elem().FieldByName("Location"); at.IsValid() && at.CanInt() && at.Int() > 0 {
+		if at := v.Elem().Field(i); at.Int() > 0 {
 			at.SetInt(at.Int() + int64(base))
 		}
 		return true
@@ -111,26 +112,39 @@ func eachStruct(v reflect.Value, depth int, visit func(pointer reflect.Value, de
 			return
 		}
 		node := v.Elem()
-		for _, i := range childFields(node.Type()) {
+		for _, i := range fieldsOf(node.Type()).children {
 			eachStruct(node.Field(i), depth+1, visit)
 		}
 	}
 }
 
-// childFieldsByType caches childFields, because reflection is slow to describe a field.
-var childFieldsByType sync.Map
+// nodeFields has the indexes of some fields of a struct in a tree.
+type nodeFields struct {
+	children []int // those that can hold other nodes
+	location int   // -1 if there is none
+}
 
-// childFields returns the indexes of the fields of a struct that can hold other nodes.
-func childFields(t reflect.Type) (all []int) {
-	if known, ok := childFieldsByType.Load(t); ok {
-		return known.([]int)
+// fieldsByType caches findFields, because reflection is slow to describe a field.
+var fieldsByType sync.Map
+
+func fieldsOf(t reflect.Type) *nodeFields {
+	known, ok := fieldsByType.Load(t)
+	if !ok {
+		known, _ = fieldsByType.LoadOrStore(t, findFields(t))
 	}
+	return known.(*nodeFields)
+}
+
+func findFields(t reflect.Type) *nodeFields {
+	all := &nodeFields{location: -1}
 	for field := range t.Fields() {
-		kind := field.Type.Kind()
-		if field.IsExported() && (kind == reflect.Interface || kind == reflect.Slice || kind == reflect.Pointer) {
-			all = append(all, field.Index[0])
+		switch kind := field.Type.Kind(); {
+		case !field.IsExported():
+		case kind == reflect.Interface, kind == reflect.Slice, kind == reflect.Pointer:
+			all.children = append(all.children, field.Index[0])
+		case kind == reflect.Int32 && field.Name == "Location":
+			all.location = field.Index[0]
 		}
 	}
-	childFieldsByType.Store(t, all)
 	return all
 }
