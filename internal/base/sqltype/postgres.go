@@ -1,6 +1,9 @@
 package sqltype
 
-import "fmt"
+import (
+	"fmt"
+	"sync"
+)
 
 // This file describes types as PostgreSQL's catalog and protocol do.
 
@@ -113,16 +116,25 @@ func (t Type) Modifier() int32 {
 
 // OfOID returns a built-in type. It drops a modifier that a Type cannot hold, such as a negative scale.
 func OfOID(oid uint32, modifier int32) (Type, bool) {
-	for name, pair := range oids { // order: one name has the OID
-		if pair[0] == oid || pair[1] == oid {
-			t, _ := BuiltIn(name)
-			t = withModifier(t, int(modifier))
-			t.Array = pair[1] == oid
-			return t, true
-		}
+	name, known := namesByOID()[oid]
+	if !known {
+		return Type{}, false
 	}
-	return Type{}, false
+	t, _ := BuiltIn(name)
+	t = withModifier(t, int(modifier))
+	t.Array = oids[name][1] == oid
+	return t, true
 }
+
+// namesByOID is the inverse of oids.
+var namesByOID = sync.OnceValue(func() map[uint32]string {
+	names := map[uint32]string{}
+	for name, pair := range oids { // order: one name has each OID
+		names[pair[0]] = name
+		names[pair[1]] = name
+	}
+	return names
+})
 
 func withModifier(t Type, modifier int) Type {
 	precision, scale := (modifier-headerSize)>>16, (modifier-headerSize)&0xffff

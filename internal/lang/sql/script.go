@@ -191,6 +191,10 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	}
 	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })
 	for _, q := range s.queries {
+		if q.Bound != nil { // these maps have an entry for each earlier view, and planTree sets them again
+			q.Bound.IDs.Frozen = nil
+			q.Bound.IDs.Hints = nil
+		}
 		if q.isStopped() {
 			s.stopped = append(s.stopped, q)
 		}

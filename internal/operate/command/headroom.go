@@ -18,8 +18,8 @@ const (
 	minGCPercent = 25
 	// headroomPerScanned is the least headroom for each byte that a collection scans.
 	headroomPerScanned = 4
-	// maxScanHeadroom limits that, but not to less than the scanned bytes. A reload holds several plans at once.
-	maxScanHeadroom = 256 << 20
+	// That is limited to half of the live heap, within these bounds, but not to less than the scanned bytes.
+	minScanLimit, maxScanLimit = 128 << 20, 256 << 20
 	// Go's smallest heap goal is GOGC percent of this, whatever the live size.
 	smallestHeap = 4 << 20
 )
@@ -29,7 +29,8 @@ func gcPercent(live, scanned uint64) int {
 	live = max(live, smallestHeap)
 	headroom := min(max(live, minHeadroom), maxHeadroom)
 	scanned = min(scanned, live)
-	headroom = max(headroom, scanned, min(headroomPerScanned*scanned, maxScanHeadroom))
+	scanLimit := min(max(live/2, minScanLimit), maxScanLimit)
+	headroom = max(headroom, scanned, min(headroomPerScanned*scanned, scanLimit))
 	return int(max(100*headroom/live, minGCPercent))
 }
 

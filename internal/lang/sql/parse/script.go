@@ -17,6 +17,9 @@ const maxLookalikes = 100
 
 // withoutPsql returns a text in which spaces replace the commands of psql and the rows of COPY, and counts the commands.
 func withoutPsql(text string) (_ string, commands int) {
+	if !strings.Contains(text, `\`) { // each psqlPart has one
+		return text, 0
+	}
 	var b strings.Builder
 	done, lookalikes := 0, 0
 	for _, m := range psqlPart.FindAllStringSubmatchIndex(text, -1) {

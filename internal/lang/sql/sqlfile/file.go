@@ -141,6 +141,15 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 	r.Declarations.Routines = r.routines
 	r.Declarations.Overrides = r.overrides
 	r.countCalled()
+	// The plan keeps the trees, of which column definitions are the largest part. Only divide could read those again,
+	// and for a merged file it has other trees.
+	if merged != nil {
+		for _, s := range parsed.Statements {
+			if table := s.Stmt.GetCreateStmt(); table != nil {
+				table.TableElts = nil
+			}
+		}
+	}
 	return r.File
 }
 

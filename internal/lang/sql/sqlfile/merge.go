@@ -42,7 +42,7 @@ type Merged struct {
 
 // mergedStatement is a statement of the file or of the import.
 type mergedStatement struct {
-	node     *ast.Node
+	node     *ast.Node // nil for an imported statement once it is merged, to save memory
 	text     string
 	imported bool
 	subject  subject
@@ -125,6 +125,11 @@ func merge(own *parse.File, i *plan.Import) *Merged {
 			m.write(s)
 		} else {
 			m.declare(s.subject)
+		}
+	}
+	for _, s := range m.statements {
+		if s.imported {
+			s.node = nil
 		}
 	}
 	return m
