@@ -16,6 +16,9 @@ import (
 // readsBeforeProbes is how many point reads a version serves with Pebble's Get, which costs less than a new iterator.
 const readsBeforeProbes = 16
 
+// maxProbedStates is the most states for which a version keeps iterators. Each iterator takes about 15 KiB.
+const maxProbedStates = 256
+
 // minFilterCache is the least Options.CacheBytes with which probes check Bloom filters. Pebble divides its cache into at
 // least four parts, and a filter that does not stay in its part is read from disk for each key. See streamTableKeys.
 const minFilterCache = 4 << 20
@@ -59,6 +62,7 @@ func probe(v *version, t *table, shard int, key []byte, filtered bool) (value []
 	idle, discards := p.take(t, shard)
 	it, reused := idle.(*pebble.Iterator)
 	if !reused {
+		closeProbes(p.makeRoom(t))
 		options := pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix), UseL6Filters: true}
 		if it, err = rowSnapshotOf(v).NewIter(&options); err != nil {
 			return nil, false, err
@@ -103,6 +107,20 @@ func (p *probes) take(t *table, shard int) (it io.Closer, discards int) {
 	return idle[last].it, p.discards
 }
 
+// makeRoom removes and returns the idle iterators of some other state, if t would be one state too many.
+func (p *probes) makeRoom(t *table) []idleProbe {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, known := p.idle[t.id]; known || len(p.idle) < maxProbedStates {
+		return nil
+	}
+	for id, idle := range p.idle { // order: any will do
+		delete(p.idle, id)
+		return idle
+	}
+	return nil
+}
+
 // put keeps an iterator, unless discard has been called since take.
 func (p *probes) put(t *table, it idleProbe, discards int) bool {
 	p.mu.Lock()
@@ -125,8 +143,12 @@ func (p *probes) discard() {
 	p.idle, p.discards = nil, p.discards+1
 	p.mu.Unlock()
 	for _, ofState := range idle { // order: they are independent
-		for _, probe := range ofState {
-			_ = probe.it.Close() // probe has reported its errors
-		}
+		closeProbes(ofState)
+	}
+}
+
+func closeProbes(idle []idleProbe) {
+	for _, probe := range idle {
+		_ = probe.it.Close() // probe has reported its errors
 	}
 }

@@ -74,3 +74,17 @@ func TestALargeValueIsCachedOnceItIsRead(t *testing.T) {
 		}
 	}
 }
+
+func TestAVersionKeepsProbesOfFewStates(t *testing.T) {
+	var p probes
+	const states = 3 * maxProbedStates
+	removed := 0
+	for id := range uint64(states) {
+		of := &table{id: id}
+		removed += len(p.makeRoom(of))
+		p.put(of, idleProbe{}, 0)
+	}
+	if len(p.idle) != maxProbedStates || removed != states-maxProbedStates {
+		t.Errorf("%d iterators are kept, and %d were returned for closing", len(p.idle), removed)
+	}
+}

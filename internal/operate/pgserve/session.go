@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -53,7 +54,7 @@ type session struct {
 	created    int  // the number of portals so far
 	snapshots  int  // that are held
 	skipping   bool // a message of the extended protocol has failed, so those before the next Sync are ignored
-	binding    binding
+	binding    weak.Pointer[binding]
 	txid       batch.Txid // that the last query has read
 	warned     []string   // see warnAbout
 	// viewsAwaited is how many bytes had arrived from the client before the last successful awaitViews.

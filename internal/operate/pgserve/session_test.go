@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -203,6 +204,23 @@ func TestSessionsFollowAReload(t *testing.T) {
 	c.expectResult("BindComplete&{}; ERROR 0A000; ready I")
 	held.expect("SELECT max(n) FROM revenue", counted(firstOrders/3, "T"))
 	held.expect(listed, counted(1, "T"))
+}
+
+func TestAnIdleSessionKeepsNoEarlierVersion(t *testing.T) {
+	w := newWorld(t)
+	s := w.serve(nil)
+	idle, active := connect(t, s.url()), connect(t, s.url())
+	const query = "SELECT max(n) FROM revenue"
+	idle.expect("PREPARE most AS "+query+"; EXECUTE most", "PREPARE; "+counted(firstOrders/3, "I"))
+	earlier := weak.Make(s.catalog.Load())
+
+	w.reload(shopFile + "CREATE VIEW added AS SELECT 1;")
+	active.expect(query, counted(firstOrders/3, "I"))
+	w.await("the earlier catalog is collected", func() bool {
+		runtime.GC()
+		return earlier.Value() == nil
+	})
+	idle.expect("EXECUTE most", counted(firstOrders/3, "I"))
 }
 
 func expectRefusal(t *testing.T, url, want string) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"strconv"
 	"time"
+	"weak"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
@@ -143,7 +144,8 @@ func (s *session) releaseSnapshots() {
 	}
 }
 
-// binding is the environment of a session's queries, with what it was made from.
+// binding is the environment of a session's queries, with what it was made from. A session refers to it weakly:
+// otherwise each idle connection would keep the whole version of the pipeline that it has read last.
 type binding struct {
 	env     *adhoc.Env
 	catalog *pgcatalog.Catalog
@@ -155,10 +157,12 @@ func (s *session) environment(v *view) *adhoc.Env {
 	o := pgcatalog.Options{Path: s.settings.path, Locale: s.settings.locale, ISOIntervals: s.settings.isoIntervals}
 	o.Locale.Collation = v.catalog.Source.Locale.Collation // a reload can change it
 	o.Locale.LibcCase = v.catalog.Source.Locale.LibcCase
-	if s.binding.catalog != v.catalog || !s.binding.options.Equal(o) {
-		s.binding = binding{v.catalog.Env(s.activity.Client, o, catalogSession{s}), v.catalog, o}
+	b := s.binding.Value()
+	if b == nil || b.catalog != v.catalog || !b.options.Equal(o) {
+		b = &binding{v.catalog.Env(s.activity.Client, o, catalogSession{s}), v.catalog, o}
+		s.binding = weak.Make(b)
 	}
-	return s.binding.env
+	return b.env
 }
 
 // collation returns the value of lc_collate.

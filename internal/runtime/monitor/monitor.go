@@ -78,10 +78,14 @@ func (m *Monitor) End(w *Work) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.running = slices.DeleteFunc(m.running, func(other *Work) bool { return other == w })
-	if w.Fill || time.Since(w.Began) < minKept { // clock: no result depends on it
+	if w.Fill {
 		return
 	}
+	// The work of a replaced plan would keep that whole plan in memory.
 	m.ended = slices.DeleteFunc(m.ended, func(other *Work) bool { return other.Plan != w.Plan })
+	if time.Since(w.Began) < minKept { // clock: no result depends on it
+		return
+	}
 	m.ended = append(m.ended, w)
 	m.ended = slices.Delete(m.ended, 0, max(len(m.ended)-maxKept, 0))
 }

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/effort"
@@ -45,4 +46,22 @@ func TestAViewIsChargedOnlyWithItsOwnRows(t *testing.T) {
 	if got := Summarize(p, outline, u); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+}
+
+func TestAQuickBatchEndsTheRecordOfAnEarlierPlan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m Monitor
+		slow, quick := &Work{Plan: new(plan.Plan), Txid: 1}, &Work{Plan: new(plan.Plan), Txid: 2}
+		m.Begin(t.Context(), slow)
+		time.Sleep(minKept)
+		m.End(slow)
+		if m.Longest(1, 0) != slow {
+			t.Fatal("the slow batch is not kept")
+		}
+		m.Begin(t.Context(), quick)
+		m.End(quick)
+		if m.Longest(1, 0) != nil {
+			t.Error("the batch of the earlier plan is still kept")
+		}
+	})
 }
