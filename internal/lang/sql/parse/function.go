@@ -62,7 +62,7 @@ func parseAt(text string, base int) (all []*ast.Node, _ *Error) {
 		return nil, errs[0]
 	}
 	for _, raw := range parsed.Statements {
-		relocate(raw, base) // parse has checked the depth
+		relocate(raw, base, 0) // parse has checked the depth
 		all = append(all, raw.Stmt)
 	}
 	return all, nil

@@ -77,15 +77,18 @@ func equal(a, b reflect.Value) bool {
 }
 
 // relocate adds base to the locations in a statement. It returns false if the tree is deeper than maxTreeDepth.
-func relocate(raw *ast.RawStmt, base int) (ok bool) {
+// size estimates the number of its structs.
+func relocate(raw *ast.RawStmt, base, size int) (ok bool) {
 	ok = true
-	seen := map[any]bool{} // the parser shares some subtrees
+	seen := make(map[any]struct{}, size) // the parser shares some subtrees
 	eachStruct(reflect.ValueOf(raw), 0, func(v reflect.Value, depth int) bool {
 		// A level of the tree is a Node, the wrapper of its variant, and the variant.
-		if ok = ok && depth <= 3*maxTreeDepth; !ok || seen[v.Interface()] {
+		ok = ok && depth <= 3*maxTreeDepth
+		before := len(seen)
+		seen[v.Interface()] = struct{}{}
+		if !ok || len(seen) == before {
 			return false
 		}
-		seen[v.Interface()] = true
 		i := fieldsOf(v.Type().Elem()).location
 		if i < 0 {
 			return true

@@ -195,9 +195,13 @@ func (r *reader) defaultKeyName(t *Table) string {
 		name := strings.ToValidUTF8(table.Name[:min(len(table.Name), maxIdentifier-len(suffix))], "") + suffix
 		hasName := func(rel *sqlquery.Relation) bool {
 			other := r.tableOf[rel]
-			return other != nil && other.Key != nil && other.keyName == name
+			if other == nil || other.Key == nil || other.keyName != name {
+				return false
+			}
+			owner, _ := relname.Parse(rel.Name)
+			return owner.Schema == table.Schema
 		}
-		if !slices.ContainsFunc(r.relationsIn(table.Schema), hasName) {
+		if !slices.ContainsFunc(r.catalog, hasName) {
 			return name
 		}
 	}
