@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -26,20 +27,12 @@ type version struct {
 // versions holds the two latest versions, because readers use both while a reload takes effect.
 type versions struct {
 	creating sync.Mutex
-	latest   atomic.Pointer[[2]*version] // the newest first; the other one may be nil
+	latest   atomic.Pointer[version]
+	previous weak.Pointer[version] // guarded by creating; it must not keep a replaced plan in memory
 }
 
-// find returns the version that a belongs to, or nil if it is not one of the two latest.
-func (vs *versions) find(a *query.Answers) *version {
-	if latest := vs.latest.Load(); latest != nil {
-		for _, v := range latest {
-			if v != nil && v.answers == a {
-				return v
-			}
-		}
-	}
-	return nil
-}
+// isOf reports whether v is the version of some answers. It is false for nil.
+func (v *version) isOf(a *query.Answers) bool { return v != nil && v.answers == a }
 
 // current returns the version that the store has or, while that is closed, the run's own. It is for work that reads no
 // snapshot.
@@ -69,27 +62,29 @@ const replayShare = 8
 
 func (b *Backend) versionOf(a *query.Answers) *version {
 	vs, h := &b.versions, b.h
-	if v := vs.find(a); v != nil {
+	if v := vs.latest.Load(); v.isOf(a) {
 		return v
 	}
 	vs.creating.Lock()
 	defer vs.creating.Unlock()
-	if v := vs.find(a); v != nil {
-		return v
+	latest := vs.latest.Load()
+	for _, v := range []*version{latest, vs.previous.Value()} {
+		if v.isOf(a) {
+			return v
+		}
 	}
 	small := *a.Plan()
 	small.Memory = max(h.MemoryLimit()/replayShare, engine.MinMemoryLimit)
 	replays := b.targetOf(&small)
 	replays.MemoryLimit = small.Memory
 	v := &version{replays: replays, answers: a, queries: datadir.NewQueries(a.Plan()), catalog: catalogOf(a.Outline())}
-	var previous *version
-	if latest := vs.latest.Load(); latest != nil {
-		previous = latest[0]
-		v.sql = previous.sql.WithAnswers(v.answers) // the limits of queries are those of the process
+	if latest != nil {
+		v.sql = latest.sql.WithAnswers(v.answers) // the limits of queries are those of the process
 	} else {
 		v.sql = b.newSQL(v.answers)
 	}
-	vs.latest.Store(&[2]*version{v, previous})
+	vs.previous = weak.Make(latest)
+	vs.latest.Store(v)
 	return v
 }
 
@@ -100,7 +95,7 @@ func (b *Backend) targetOf(p *plan.Plan) *datadir.Target {
 // advice returns the advice about the current version's queries.
 func (b *Backend) advice() []string {
 	latest := b.versions.latest.Load()
-	if latest == nil || latest[0].sql.Advice() == nil { // the usual status needs no snapshot
+	if latest == nil || latest.sql.Advice() == nil { // the usual status needs no snapshot
 		return nil
 	}
 	return b.current().sql.Advice()

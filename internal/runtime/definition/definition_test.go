@@ -16,9 +16,7 @@ import (
 // fromTable is a plan.FillPlanner that computes all states from the table t.
 type fromTable struct{ plan.FillPlanner }
 
-func (fromTable) States([]string) *plan.Plan {
-	return &plan.Plan{Computation: plan.Computation{Sources: []*plan.Source{{ID: "t"}}}}
-}
+func (fromTable) Needs([]string) ([]string, bool) { return []string{"t"}, true }
 
 func (fromTable) Inputs(json.RawMessage, []string) ([]string, bool) { return []string{"t"}, true }
 
