@@ -136,6 +136,9 @@ func TestSinksAreHeldWithOneWhoseViewHasGone(t *testing.T) {
 }
 
 func TestSinksOfFollowedViewsKeepTheirKeys(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("its many imports take minutes on a busy machine")
+	}
 	t.Parallel()
 	const createRegions = "CREATE VIEW v_regions AS SELECT region, sum(amount) FROM orders GROUP BY 1;"
 	s := shopOn(t, testenv.Postgres(t), createRegions+`
