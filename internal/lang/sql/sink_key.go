@@ -12,7 +12,7 @@ import (
 
 // A table can replace a row in one seek only by a unique key without nulls. If the plan of a sink into a database shows
 // no such key, its query is bound again with steps that add one, or that check the user's. Those steps are part of the
-// query, so delivery and edits need to know nothing of them. All other sinks keep their plans.
+// query, so delivery and edits need to know nothing of them. The key of a Kafka sink is checked in the same way.
 
 // planWithKey is script.plan, and gives a sink the key that it lacks. An unchanged sink keeps the key of its stored
 // plan.
@@ -123,7 +123,18 @@ func (s *script) planWithGivenKey(q *query, key *algebra.SinkKey, chosen []plan.
 func (q *query) checksKey() bool { return q.sinkKey != nil && q.sinkKey.Kind == algebra.CheckedKey }
 
 // canCheckKey reports whether a sink may have a key that its plan does not prove.
-func (q *query) canCheckKey() bool { return q.upsertsIntoDatabase() || q.keptKey != nil }
+func (q *query) canCheckKey() bool {
+	return q.upsertsIntoDatabase() || q.namesKeyOfTopic() || q.keptKey != nil
+}
+
+// namesKeyOfTopic reports whether a sink upserts into Kafka by a key of the user's. No key is added for a topic.
+func (q *query) namesKeyOfTopic() bool {
+	if !q.sink {
+		return false
+	}
+	connector, key, upserts := q.keyOptions()
+	return upserts && connector == "kafka" && key != nil && !slices.Equal(key, []string{sqlquery.AddedKey})
+}
 
 func (q *query) upsertsIntoDatabase() bool {
 	if !q.sink {

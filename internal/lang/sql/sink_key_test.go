@@ -92,6 +92,30 @@ CREATE TABLE result %s WITH (connector = 'sqlite', path = 'out.db', table = 't' 
 	}
 }
 
+func TestATopicCanHaveAKeyThatIsNotProven(t *testing.T) {
+	const file = `SET connections.kafka.brokers = 'localhost:9092';
+CREATE TABLE sales (id int PRIMARY KEY, city text, n int) WITH (connector = 'file', paths = 'a', format = 'json');
+CREATE TABLE result WITH (connector = 'kafka', topic = 't', key = '%s') AS SELECT * FROM sales`
+	for key, want := range map[string]string{
+		"id": "proven", "city": "checked", "city, n": "checked", "upper(city)": "refused", "tridentd_key": "refused",
+	} {
+		p, err := sql.Parse("p.sql", fmt.Appendf(nil, file, key), pipeline.Options{Dir: t.TempDir()})
+		if err != nil || want == "refused" {
+			if want != "refused" || !strings.Contains(fmt.Sprint(err), "not known to identify") {
+				t.Errorf("key %s: got the error %v", key, err)
+			}
+			continue
+		}
+		compiled, err := p.Compile()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := strings.Join(compiled.Lines, "\n"); strings.Contains(text, "is not unique") != (want == "checked") {
+			t.Errorf("key %s is not %s:\n%s", key, want, text)
+		}
+	}
+}
+
 func TestSinksWithAnAddedKeyCannotShareATable(t *testing.T) {
 	const file = `
 CREATE TABLE sales (id int PRIMARY KEY, n int) WITH (connector = 'file', paths = 'a', format = 'json');
