@@ -204,9 +204,12 @@ type Age int
 
 // The ages of plans. A new plan has the age zero.
 const (
+	// BeforeLists is release b338e9e1, which stores a document with each of its elements, and bounds only the first of
+	// several joins within a time.
+	BeforeLists Age = iota + 1
 	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
 	// only by primary keys.
-	BeforeSeeks Age = iota + 1
+	BeforeSeeks
 	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, refuses the margins of
 	// the range of times, and tracks failures without their codes.
 	BeforeOrderedConditions

@@ -14,7 +14,7 @@ type KnownKeys struct {
 // WithKeysOf returns n with the keys of a tree that has the same rows. A rewrite uses it where it would hide those keys.
 // They are held by a Project without columns, so the tree must not be pruned afterwards.
 func (n *Node) WithKeysOf(original *Node) *Node {
-	known := original.knownKeys()
+	known := original.KnownKeys()
 	if len(known.All) == 0 {
 		return n
 	}
@@ -23,7 +23,7 @@ func (n *Node) WithKeysOf(original *Node) *Node {
 
 // WithDependency is like WithKeysOf, for the fact that the columns from determine the columns to.
 func (n *Node) WithDependency(from, to []ID) *Node {
-	known := n.knownKeys()
+	known := n.KnownKeys()
 	known.From, known.To = from, to
 	return &Node{Op: Project, In: []*Node{n}, Known: known}
 }
@@ -31,10 +31,11 @@ func (n *Node) WithDependency(from, to []ID) *Node {
 // WithConstants is like WithKeysOf, and adds columns of the original that a rewrite has found to be constant. They do not
 // count as constants, because that would remove them from the key of a view.
 func (n *Node) WithConstants(original *Node, into []Column, values []*scalar.Expr) *Node {
-	return &Node{Op: Project, In: []*Node{n}, Into: into, Exprs: values, Known: original.knownKeys()}
+	return &Node{Op: Project, In: []*Node{n}, Into: into, Exprs: values, Known: original.KnownKeys()}
 }
 
-func (n *Node) knownKeys() *KnownKeys {
+// KnownKeys returns the keys of the node's rows.
+func (n *Node) KnownKeys() *KnownKeys {
 	return &KnownKeys{All: n.factsOf(false).keys, Unfiltered: n.factsOf(true).keys}
 }
 

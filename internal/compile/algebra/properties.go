@@ -187,6 +187,9 @@ const maxKeys = 4
 // columns, it reports whether there is at most one row.
 func (n *Node) Unique(columns ...ID) bool { return n.facts().covers(columns) }
 
+// Determines reports whether rows that agree on the columns from are known to agree on the columns to.
+func (n *Node) Determines(from, to []ID) bool { return n.facts().determinedBy(from)(to) }
+
 func (f *facts) covers(columns []ID) bool {
 	if len(f.keys) == 0 {
 		return false
@@ -280,6 +283,9 @@ func (n *Node) deriveFacts(unfiltered bool) *facts {
 		}
 		for i, e := range n.Exprs {
 			f.addEquality(n.Into[i].Ref(), e, n.Has)
+			if sqlfunc.IsSurrogate(e) { // it also determines its operand
+				f.addEquality(n.Into[i].Ref(), e.Args[0], n.Has)
+			}
 		}
 	case Unnest:
 		f.keys = product(f.keys, [][]ID{{n.Into[len(n.Into)-1].ID}})

@@ -37,11 +37,19 @@ func closeJoin(n *node) {
 			notNull = append(notNull, sqlfunc.NotNull(n.In[1].Ref(right)))
 		}
 	}
-	if n.Between == nil || n.NullsMatch {
+	if n.Between != nil {
+		letNullsMatch(n, notNull)
+	}
+}
+
+// letNullsMatch prepares a join for the operator of interval joins, whose null keys always match. The conditions, which
+// read the right side, keep out those that must not.
+func letNullsMatch(n *node, notNull []*expr) {
+	if n.NullsMatch {
 		return
 	}
 	n.NullsMatch = true
-	if n.Kind == algebra.Full { // the null keys of an interval join always match
+	if n.Kind == algebra.Full {
 		n.Exprs = slices.Concat(notNull, n.Exprs)
 	} else {
 		n.In[1] = algebra.Where(n.In[1], notNull...)
@@ -108,20 +116,29 @@ func lagOf(n *node, c id) (l lag, ok bool) {
 // maxLag keeps the sums of lags from overflowing.
 const maxLag = maxShift / 4
 
-// lagAfterJoin is lagOf for an interval join. A pair has the later of its two times, and a row without a match has the
-// last time at which it could have had one.
+// lagAfterJoin is lagOf for an interval join.
 func lagAfterJoin(n *node, c id) (l lag, ok bool) {
-	earliest, latest := n.Between[0], n.Between[1]
 	switch {
 	case n.In[0].Has(c) && n.Kind != algebra.Full:
 		l, ok = lagOf(n.In[0], c)
+		return l.after(n, 0), ok
 	case n.Kind == algebra.Inner:
-		earliest, latest = -latest, -earliest
 		l, ok = lagOf(n.In[1], c)
+		return l.after(n, 1), ok
+	}
+	return lag{}, false
+}
+
+// after returns the lag that a column of one side has in the results of an interval join. A pair has the later of its
+// two times, and a row without a match has the last time at which it could have had one.
+func (l lag) after(join *node, side int) lag {
+	earliest, latest := join.Between[0], join.Between[1]
+	if side == 1 {
+		earliest, latest = -latest, -earliest
 	}
 	least := max(earliest, 0)
-	if n.Kind != algebra.Inner {
+	if join.Kind != algebra.Inner {
 		least = min(least, latest)
 	}
-	return lag{l.least + least, l.most + max(latest, 0)}, ok
+	return lag{l.least + least, l.most + max(latest, 0)}
 }

@@ -96,6 +96,9 @@ func (w *costWalk) visit(n *node, above surroundings) {
 		above.reducer = n
 	default:
 	}
+	if slices.ContainsFunc(n.Exprs, avoidsCopiesOfList) {
+		w.found.Shortcuts++
+	}
 	for _, c := range n.Calls {
 		w.call(n, c, above.root)
 	}

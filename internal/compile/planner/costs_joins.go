@@ -10,6 +10,9 @@ import (
 // join assesses a Join.
 func (w *costWalk) join(n *node, above surroundings) {
 	w.found.Shortcuts += n.Seeks
+	if n.Between != nil {
+		w.found.Shortcuts++
+	}
 	at, isSelfJoin := offsetOfJoin(n)
 	c := Cost{At: at, Inputs: inputNames(n), Keyed: len(n.Columns[0]) > 0}
 	if hasKeyFrom(n, 0, numbersRows) || hasKeyFrom(n, 1, numbersRows) {

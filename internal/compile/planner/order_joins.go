@@ -54,6 +54,9 @@ func orderJoinsIn(n *node, columns *algebra.Columns, age algebra.Age, hints alge
 	}
 	g.hinted = newHinted(hints)
 	g.guessSizes()
+	if age < algebra.BeforeLists && !columns.Once {
+		g.timeLimits = g.findTimeLimits()
+	}
 	if shares {
 		g.pair(first, second).take()
 	}
@@ -76,6 +79,7 @@ type joinGraph struct {
 	attachments []*node   // joins that are not inner; their left inputs are ignored
 	equal       [][]*expr // sets of columns that must all be equal; within a part they already are
 	conditions  []*expr   // the others that have not been applied yet
+	timeLimits  timeLimits
 	*hinted
 }
 
@@ -184,7 +188,9 @@ func (g *joinGraph) best() (best move) {
 	}
 	for j := range g.parts {
 		for i := range j {
-			consider(g.pair(i, j))
+			if !g.timeLimits.postpones(g.parts[i].node, g.parts[j].node) {
+				consider(g.pair(i, j))
+			}
 		}
 	}
 	for k, a := range g.attachments {

@@ -29,6 +29,7 @@ type Rule struct {
 // Rules lists the rules in the order in which they are applied.
 var Rules = []Rule{
 	{"prune_columns", pruneColumns},
+	{"fold_lists", foldLists},
 	{"shorten_lists", shortenLists},
 	{"expand_ordinality", expandOrdinality},
 	{"push_filters", pushFilters},
@@ -47,11 +48,13 @@ var Rules = []Rule{
 	{"order_joins", orderJoins},
 	{"seek_alternatives", seekAlternatives},
 	{"choose_join_keys", chooseJoinKeys},
+	{"chain_intervals", chainIntervals},
 	{"close_keys", closeKeys},
 	{"order_conditions", orderConditions},
 	{"seek_nearest", seekNearest},
 	{"complete_bounds", completeBounds},
 	{"seek_ranges", seekRanges},
+	{"narrow_elements", narrowElements},
 }
 
 // MaxNodes limits the size of a tree. Unnesting copies subtrees, so a short query could otherwise take very long.

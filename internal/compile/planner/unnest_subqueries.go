@@ -78,6 +78,10 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 		return d.attach(kind, left, right, on)
 	}
 	switch correlated := right.Reads(left); {
+	case !correlated && u.looksUpElements(kind, left, right, on):
+		return algebra.NewJoin(kind, left, right, on...)
+	case !correlated && u.looksUpElements(kind, right, left, on):
+		return algebra.NewJoin(kind, right, left, on...)
 	case correlated, kind == algebra.Inner && isConstant(right):
 	case kind == algebra.Inner && isConstant(left):
 		left, right = right, left
@@ -94,6 +98,16 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 		right = readingOneSide(left, right)
 	}
 	return newDomain(u, kind, left, right).attach(kind, left, right, on)
+}
+
+// looksUpElements reports whether an inner join finds rows by the elements of an enclosing query's list. It must stay a
+// join: as a step of those rows, the Unnest would need all their pairs with the enclosing rows.
+func (u unnester) looksUpElements(kind algebra.Kind, elements, rows *node, on []*expr) bool {
+	if kind != algebra.Inner || u.age >= algebra.BeforeLists {
+		return false
+	}
+	isOuterList := isConstant(elements) && len(elements.Free()) > 0 && elements.Contains(unnestsList)
+	return isOuterList && !isConstant(rows) && len(equalitiesOf(on, elements, rows)) > 0
 }
 
 // joinIndependent joins a right side that does not read the left side, on the conditions that have been lifted out of it

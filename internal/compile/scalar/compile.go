@@ -24,6 +24,9 @@ type columns struct {
 	slot     func(ColumnID) int // outside any lambda
 	outer    *columns           // within a lambda
 	captured []int              // the enclosing index of each column after the first
+
+	sharesInvariants bool  // the lambda is a Select or a Where
+	reads            []int // each result of index that is in captured
 }
 
 // index returns the position of a Column or of the Element that is depth levels further out.
@@ -38,7 +41,9 @@ func (c *columns) index(e *Expr, depth int) int {
 	if !slices.Contains(c.captured, outer) {
 		c.captured = append(c.captured, outer)
 	}
-	return 1 + slices.Index(c.captured, outer)
+	i := 1 + slices.Index(c.captured, outer)
+	c.reads = append(c.reads, i)
+	return i
 }
 
 func newKernel(e *Expr, in *columns) kernel {
@@ -48,7 +53,7 @@ func newKernel(e *Expr, in *columns) kernel {
 	t, n := e.Type.Type, len(e.Args)
 	args := make([]kernel, n)
 	for i, a := range e.Args {
-		args[i] = newKernel(a, in)
+		args[i] = newOperandKernel(a, e, in)
 	}
 	switch e.Op {
 	case Column, Element:

@@ -60,7 +60,7 @@ func (c *Cost) of(e *Expr, size func(ColumnID) float64, elements []float64) floa
 		list := c.of(e.Args[0], size, elements)
 		result := body.of(e.Args[1], size, append(slices.Clip(elements), list))
 		c.built(list, body.Memory+4*value.Size)
-		if e.Name != "map" {
+		if e.Name != "map" && e.Name != Select {
 			result = 1
 		}
 		return min(list*max(result, 1), MaxMemory)

@@ -43,7 +43,8 @@ const (
 	// Apply calls Func. If that is not deterministic, N numbers the call within its expression, which selects its random
 	// numbers. If it has a Definition, Name is a parameter of its loop.
 	Apply Op = "apply"
-	// Lambda applies Name (filter, map, any or all) to list, body. Each element counts as N values towards MaxMemory.
+	// Lambda applies Name (filter, map, any, all, Select or Where) to list, body. Each element counts as N values
+	// towards MaxMemory.
 	Lambda  Op = "lambda"
 	Element Op = "element" // the element of the Lambda that is N levels further out than the innermost one
 	// Parameter is Context.Parameters[N]. Only ad hoc queries have one, so it is never stored.

@@ -36,16 +36,17 @@ func (b *Builder) Lambda(s Source, name string, list *Expr, weight int, body fun
 }
 
 func newLambdaKernel(e *Expr, in *columns) kernel {
-	inner := &columns{outer: in}
+	inner := &columns{outer: in, sharesInvariants: e.Name == Select || e.Name == Where}
 	k := &lambdaKernel{
-		list: newKernel(e.Args[0], in), body: newKernel(e.Args[1], inner), t: e.Type.Type, rowSize: value.Size * e.N,
+		list: newOperandKernel(e.Args[0], e, in), body: newOperandKernel(e.Args[1], nil, inner),
+		t: e.Type.Type, rowSize: value.Size * e.N,
 		finish: (*lambdaKernel).quantify, all: e.Name == "all",
 	}
 	k.captured = inner.captured
 	switch e.Name {
-	case "filter":
+	case "filter", Where:
 		k.finish = (*lambdaKernel).keep
-	case "map":
+	case "map", Select:
 		k.finish = (*lambdaKernel).collect
 	}
 	for range 1 + len(k.captured) {

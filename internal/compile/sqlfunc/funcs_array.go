@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
@@ -16,11 +17,12 @@ type list = []value.Value
 
 var (
 	arrayOf   = helper("array(any) any[]", withNulls(func(args list) (list, error) { return args, nil }))
-	elementAt = helper("element(any[],int4) any?", fn2(func(a list, i int64) (value.Value, error) {
-		if i < 1 || i > int64(len(a)) {
+	elementAt = helper("element(any[],int4) any?", rows(func(args []*vec.Column, r int32) (value.Value, error) {
+		array, i := args[0].List[r], args[1].Int[r]
+		if i < 1 || i > int64(array.Len) {
 			return value.Value{}, nil
 		}
-		return a[i-1], nil
+		return args[0].Elems.Value(int(array.Start) + int(i) - 1), nil
 	}))
 	sliceOf = helper("slice(any[],int4,int4) any[]", fn3(func(a list, from, to int64) (list, error) {
 		from, to = max(from, 1), min(to, int64(len(a)))

@@ -23,16 +23,8 @@ var (
 )
 
 func init() {
-	define("->(jsonb,text) jsonb?", fn2(func(j jsonb, name string) (jsonb, error) {
-		member, ok := j.Member(name)
-		return member, nullUnless(ok)
-	}))
-	define("->(jsonb,int4) jsonb?", fn2(func(j jsonb, i int64) (jsonb, error) {
-		if j.Kind() == "object" {
-			return "", errNull
-		}
-		return elementOfJSON(asElements(j), i)
-	}))
+	define("->(jsonb,text) jsonb?", onSplitDocument((*splitDocument).member))
+	define("->(jsonb,int4) jsonb?", onSplitDocument((*splitDocument).element))
 	define("#>(jsonb,text[]) jsonb?", costly2(followPath))
 	for _, form := range [][2]string{{"->", "text"}, {"->", "int4"}, {"#>", "text[]"}} {
 		rewrite(form[0]+">(jsonb,"+form[1]+") text", func(args []Value) (Value, error) { return unquoted(must(Call(form[0], args...))), nil })

@@ -109,19 +109,39 @@ func TestChangedHintsRefillNothing(t *testing.T) {
 }
 
 func TestPlansBeforeSeeksAreKept(t *testing.T) {
-	for _, query := range []string{
+	requirePlansAreKept(t, algebra.BeforeSeeks, []string{
 		"SELECT t.id, p.id AS person, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.id",
 		"SELECT t.id, p.id AS person, tenant FROM tickets t LEFT JOIN people p ON p.email IN (t.email, t.sku)",
 		"SELECT t.id, sku FROM tickets t WHERE EXISTS (SELECT FROM people p WHERE p.email IN (t.email, t.sku))",
 		"SELECT p.id, l.* FROM people p, LATERAL (SELECT sku, min(sku) OVER () FROM goods WHERE tenant = p.id LIMIT 1) l",
 		"SELECT id, sum(tenant) OVER (ORDER BY id ROWS BETWEEN 3 PRECEDING AND 0 FOLLOWING) FROM people",
 		tenantQuery + " WHERE t.id > 5",
-	} {
+	})
+}
+
+func TestPlansBeforeListsAreKept(t *testing.T) {
+	const words = " string_to_table(t.email, '.') w "
+	requirePlansAreKept(t, algebra.BeforeLists, []string{
+		"SELECT id, (SELECT max(w) FROM" + words + ") FROM tickets t",
+		"SELECT id, w FROM tickets t LEFT JOIN" + words + "ON true",
+		"SELECT id, l.* FROM tickets t, LATERAL (SELECT w, count(*) FROM" + words + "GROUP BY w) l",
+		"SELECT id, (SELECT max(p.id) FROM" + words + "JOIN people p ON p.email = w) FROM tickets t",
+		"SELECT id, email, count(w) FROM tickets t," + words + "GROUP BY id",
+		"SELECT email, count(w) AS id FROM tickets t," + words + "GROUP BY email",
+		"SELECT id, l.*, sku FROM tickets t, LATERAL (SELECT DISTINCT ON (length(w)) w FROM" + words + ") l",
+		"SELECT id, a, b, count(w) FROM (SELECT id, email::text[] AS a, sku::text[] AS b FROM tickets) t, unnest(a) w GROUP BY 1, 2, 3",
+	})
+}
+
+// requirePlansAreKept checks queries whose plans have changed since an age.
+func requirePlansAreKept(t *testing.T, age algebra.Age, queries []string) {
+	t.Helper()
+	for _, query := range queries {
 		file := tenantTables + "CREATE MATERIALIZED VIEW v AS " + query + ";"
 		bindings := slices.Collect(sqlfile.Read("p.sql", file, nil, nil).Views[0].Bound.Bindings)
 		old := bindings[len(bindings)-1]
 		s := &script{ages: map[string]algebra.Age{}}
-		root, err := s.planTree(old.Root, old.IDs, algebra.BeforeSeeks, nil)
+		root, err := s.planTree(old.Root, old.IDs, age, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

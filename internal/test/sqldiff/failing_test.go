@@ -105,6 +105,11 @@ var failingQueries = []string{
 	"SELECT id, 12 / (x - lag(x) OVER (ORDER BY id)) AS r FROM b",
 	"SELECT id, 12 / x AS r FROM (SELECT id, x FROM b ORDER BY id DESC LIMIT 2) top",
 	"SELECT id, 12 / (n - 7) AS r FROM b, generate_series(id, id + x / 2) n",
+	"SELECT id, (SELECT sum(12 / (n - 7)) FROM generate_series(id, id + x / 2) n) AS r FROM b",
+	"SELECT id, (SELECT sum(n + 12 / (x + id - 3)) FROM generate_series(1, x) n) AS r FROM b",
+	"SELECT d.id, jsonb_array_length(j -> 'l') AS r FROM (SELECT id, jsonb_build_object('n', x, 'l', " +
+		"CASE WHEN x + id = 4 THEN '0' ELSE '[0]'::jsonb END) AS j FROM b) d, generate_series(1, (j ->> 'n')::int) i " +
+		"JOIN a ON a.id = i",
 	// The rules of a time zone make the next operator keep a copy of its input.
 	"SELECT id, 12 / (extract(second FROM at AT TIME ZONE 'Europe/Oslo')::integer + id - 22) AS r FROM a",
 	"SELECT extract(hour FROM at AT TIME ZONE 'Europe/Oslo')::integer AS h, sum(12 / (x + id - 3)) AS r FROM a GROUP BY 1",

@@ -41,3 +41,28 @@ ORDER BY window_start, l.at, r.at DESC;
 SELECT window_start, count(*), max(r.s), min(w.n) FROM (SELECT k, window_start, window_end, count(*) AS n FROM t, tumble(at, interval '1 minute') GROUP BY 1, 2, 3) l
 LEFT JOIN (SELECT k, window_start, window_end, max(s) AS s FROM u, tumble(at, interval '1 minute') GROUP BY 1, 2, 3) r USING (k, window_start)
 JOIN (SELECT window_start, count(*) AS n FROM u, tumble(at, interval '1 minute') GROUP BY 1) w USING (window_start) GROUP BY 1;
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM t
+LEFT JOIN u ON u.k = t.k AND u.at BETWEEN t.at + interval '0 seconds' AND t.at + interval '60 seconds'
+LEFT JOIN t z ON z.k = t.k AND z.at BETWEEN t.at + interval '0 seconds' AND t.at + interval '90 seconds';
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM t
+JOIN u ON u.k = t.k AND u.at BETWEEN t.at - interval '60 seconds' AND t.at + interval '60 seconds'
+JOIN t z ON z.k = t.k AND z.at BETWEEN u.at - interval '30 seconds' AND u.at + interval '90 seconds';
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM t
+LEFT JOIN u ON u.k = t.k AND u.at BETWEEN t.at - interval '90 seconds' AND t.at - interval '10 seconds'
+LEFT JOIN t z ON z.k = t.k AND z.at BETWEEN t.at - interval '60 seconds' AND t.at + interval '20 seconds' AND z.x <> t.x;
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM t
+FULL JOIN u ON coalesce(u.k, 0) = coalesce(t.k, 0) AND u.at BETWEEN t.at + interval '10 seconds' AND t.at + interval '90 seconds'
+FULL JOIN t z ON z.k = t.k AND z.at BETWEEN u.at - interval '60 seconds' AND u.at + interval '60 seconds';
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM t
+LEFT JOIN u ON u.k = t.k AND u.at BETWEEN t.at - interval '30 seconds' AND t.at + interval '60 seconds'
+RIGHT JOIN t z ON z.k = t.k AND z.at BETWEEN u.at + interval '0 seconds' AND u.at + interval '90 seconds';
+-- waits
+SELECT t.at, u.at AS second, z.at AS third FROM u, u z, t
+WHERE u.k = t.k AND z.k = t.k AND u.at BETWEEN t.at - interval '60 seconds' AND t.at + interval '60 seconds'
+AND z.at BETWEEN t.at - interval '20 seconds' AND t.at + interval '90 seconds'
+AND NOT EXISTS (SELECT FROM t w WHERE w.x = t.x AND w.at > u.at AND w.at < t.at + interval '2 minutes');
