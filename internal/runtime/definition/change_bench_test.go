@@ -46,7 +46,7 @@ func BenchmarkAddingAView(b *testing.B) {
 			c, positions := addingAView(tables)
 			began := time.Now()
 			c.addReturningSources(positions)
-			r := c.settled(plandiff.Decisions{Backfill: []string{"added"}})
+			r := c.settled(plandiff.Decisions{Fill: []string{"added"}})
 			took[i] += time.Since(began)
 			if r == nil || len(r.Filled) != 1 {
 				b.Fatalf("got %+v, want one state to fill", r)
