@@ -16,6 +16,9 @@ type Env struct {
 	Procs    int               // the cores that the fill may keep busy; 0 means all
 	Progress func(text string) // describes the current work
 	Yielder  *Yielder          // nil unless batches run
+	// Cautious makes joins use pieces too. A runaway view is recognized by its work for each row that has been read, and
+	// so much later in a load, which reads all rows first.
+	Cautious bool
 }
 
 // procs returns how many tasks may run at once if they yield to the batches. A fill that left one of two cores idle would

@@ -143,6 +143,14 @@ func TestAJoinIsFilledInOneBatch(t *testing.T) {
 	}
 }
 
+func TestACautiousFillUsesPieces(t *testing.T) {
+	w := newLoadWorld(t)
+	w.step.feeder.env.Cautious = true
+	if batches := w.fill(); batches < 2 {
+		t.Errorf("the first round has %d batches", batches)
+	}
+}
+
 func TestALoadThatDoesNotFitIsRepeatedInPieces(t *testing.T) {
 	for _, code := range []batch.Code{batch.CodeBatchTooLarge, batch.CodeStoreFull, ""} {
 		w := newLoadWorld(t)

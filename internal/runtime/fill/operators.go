@@ -76,7 +76,7 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 		if err != nil {
 			return err
 		}
-		if gainsFromLoad(o.plan) {
+		if gainsFromLoad(o.plan) && !o.feeder.env.Cautious {
 			if err := o.load(ctx, at, *m); !errors.Is(err, errNeedsPieces) {
 				return err
 			}

@@ -51,6 +51,7 @@ func (f *filling) addFromStored(ctx context.Context) error {
 
 // addOperators adds the step that runs a plan of a plan.FillPlanner, and returns the store of its results.
 func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(string) fill.Input) (*pebblestate.DB, error) {
+	f.env.Cautious = len(f.wasSuspended) > 0
 	operators, err := fill.NewOperators(ctx, &f.env, d, f.subject(), inputOf)
 	if err != nil {
 		return nil, err
