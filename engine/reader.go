@@ -47,7 +47,7 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 		return nil, err
 	}
 	d, err := newRowDecoder[K, V](schema)
-	if err != nil && run.PlanOf(h.run).IsSQL() {
+	if err != nil && run.PlanOf(h.run).InSQL {
 		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
 	}
 	if err == nil {

@@ -107,9 +107,6 @@ type Computation struct {
 	Logical json.RawMessage
 }
 
-// IsSQL reports whether the pipeline is written in SQL. One that follows views may have no table and no view.
-func (p *Plan) IsSQL() bool { return p.InSQL }
-
 // Sum returns the hash of Text, by which the store and the ledger identify the plan.
 func (p *Plan) Sum() uint64 {
 	if p.HashesTypes {

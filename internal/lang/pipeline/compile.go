@@ -21,7 +21,7 @@ func (p *Pipeline) Compile() (*plan.Plan, error) {
 	mayAdopt := func(s *plan.Source) bool {
 		return s.Received != nil && (s.Received.Table.Follows || len(s.Received.Table.Generated) > 0)
 	}
-	if pl.Following.Views != nil || pl.IsSQL() && slices.ContainsFunc(pl.Sources, mayAdopt) {
+	if pl.Following.Views != nil || pl.InSQL && slices.ContainsFunc(pl.Sources, mayAdopt) {
 		pl.Following.Retype = p.retype
 	}
 	for _, s := range p.Decl.OmittedSinks {

@@ -162,7 +162,7 @@ func (g *grapher) addOperator(op, was *run.Operator) {
 		subject = "persist "
 	}
 	n := g.node(g.add(op.Kind, op.Stage, subject+op.Stage, flow))
-	if op.Kind == run.KindOperator && !p.IsSQL() {
+	if op.Kind == run.KindOperator && !p.InSQL {
 		n.Name = stepOfStream.ReplaceAllString(op.Stage, "$1 step $2")
 	}
 	n.Seconds, n.Busy = op.Took.Seconds(), perSecond((op.Took-was.Took).Seconds(), g.before, g.now)

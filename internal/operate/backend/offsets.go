@@ -113,7 +113,7 @@ func (b *Backend) Findings(ctx context.Context) []server.Finding {
 	status := b.Status(ctx)
 	status.ImpairedViews = b.ImpairedViews(ctx)
 	found := datadir.ExamineRunning(ctx, t, &status, doctorTimeout)
-	if status.Ready && t.Plan.IsSQL() {
+	if status.Ready && t.Plan.InSQL {
 		gains, err := run.Gains(ctx, b.h.Supervisor())
 		found = append(found, datadir.PlanFindings(t.Plan, gains, err)...)
 	}

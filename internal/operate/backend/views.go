@@ -35,7 +35,7 @@ type viewStatuses struct {
 // viewStatuses returns nil unless the pipeline is in SQL and its store is open. If a reading fails, the last one stands.
 func (b *Backend) viewStatuses(ctx context.Context) []query.ViewStatus {
 	s := b.h.Supervisor()
-	if !run.PlanOf(s).IsSQL() {
+	if !run.PlanOf(s).InSQL {
 		return nil
 	}
 	c := &b.views

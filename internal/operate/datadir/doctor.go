@@ -27,7 +27,7 @@ func Examine(ctx context.Context, t *Target, timeout time.Duration) []doctor.Fin
 		findings = append(findings, viewFindings(refusedViews(t.Plan))...)
 	}
 	isReadable := s.positions != nil && (s.ready || !s.running)
-	if !t.Plan.IsSQL() || !isReadable || ctx.Err() != nil {
+	if !t.Plan.InSQL || !isReadable || ctx.Err() != nil {
 		return findings
 	}
 	// This comes last, because checkRecord opens the store too.

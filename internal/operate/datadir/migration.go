@@ -40,7 +40,7 @@ func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Resul
 			return m, err
 		}
 	}
-	if t.Plan.IsSQL() && t.Plan.Cluster == nil && !o.Decides() {
+	if t.Plan.InSQL && t.Plan.Cluster == nil && !o.Decides() {
 		if m, done, err := t.migrateInPlace(ctx, o); done || err != nil {
 			return m, err
 		}

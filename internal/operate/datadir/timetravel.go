@@ -43,7 +43,7 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 		if err == nil {
 			return table.Write(ctx, keys, w)
 		}
-		if t.Plan.IsSQL() && batch.CodeOf(err) != batch.CodeConfiguration {
+		if t.Plan.InSQL && batch.CodeOf(err) != batch.CodeConfiguration {
 			return err
 		}
 		return withSnapshot(h.db, func(now *pebblestate.Snapshot) error {

@@ -39,7 +39,7 @@ func (c *Change) settled(d plandiff.Decisions) *plandiff.Resolution {
 
 // isAutomatic reports whether the command migrate settles the change without any flag.
 func (c *Change) isAutomatic(given plandiff.Decisions) bool {
-	if !c.Plan.IsSQL() || given.Any() {
+	if !c.Plan.InSQL || given.Any() {
 		return false
 	}
 	if slices.ContainsFunc(c.Is.Sinks, func(s plan.QuerySink) bool { return c.awaitsRebuild(s.State) }) {

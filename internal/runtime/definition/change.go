@@ -44,7 +44,7 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 	if err := c.complete(ctx, db); err != nil {
 		return c, err
 	}
-	if !p.IsSQL() {
+	if !p.InSQL {
 		return c, c.restoreRecordedTypes(ctx, db)
 	}
 	head, err := db.Store().Load(ctx)

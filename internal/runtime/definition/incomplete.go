@@ -85,7 +85,7 @@ func (c *Change) isIncomplete(ctx context.Context, db Reader, name string) (bool
 // Version.Plan. A reader without a pipeline gets none, so that it can dump their rows.
 func IncompleteAt(snap *pebblestate.Snapshot, p *plan.Plan) ([]string, error) {
 	sum, encoded, err := stores.PlanOf(snap)
-	if err != nil || encoded == nil || p == nil || !p.IsSQL() {
+	if err != nil || encoded == nil || p == nil || !p.InSQL {
 		return nil, err
 	}
 	was, err := decodeShared(encoded)

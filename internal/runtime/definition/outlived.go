@@ -228,7 +228,7 @@ const (
 
 // HealingOf returns the Healing for a start of p.
 func HealingOf(ctx context.Context, db Reader, p *plan.Plan) (Healing, error) {
-	if !p.IsSQL() {
+	if !p.InSQL {
 		return NoHealing, nil
 	}
 	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
@@ -265,7 +265,7 @@ func outlivedIn(d *plan.Definition) Outlived {
 // gets none, so that it can dump their rows.
 func OutlivedAt(ctx context.Context, snap *pebblestate.Snapshot, p *plan.Plan) (Outlived, error) {
 	sum, encoded, err := stores.PlanOf(snap)
-	if err != nil || encoded == nil || p == nil || !p.IsSQL() {
+	if err != nil || encoded == nil || p == nil || !p.InSQL {
 		return nil, err
 	}
 	was, err := decodeShared(encoded)

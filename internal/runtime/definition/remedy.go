@@ -113,7 +113,7 @@ func inputNeeded(d plandiff.Decisions, needsInput bool) string {
 func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
 	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop, Convert: d.Convert}
 	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
-	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.IsSQL() { // a view has that name
+	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.InSQL { // a view has that name
 		m.Rebuild[i] = relname.Public + "." + plan.EveryState
 	}
 	if d.RebuildAll {

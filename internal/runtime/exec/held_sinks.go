@@ -175,7 +175,7 @@ func (x *Executor) HoldForRehearsal(sinks []string) (release func()) {
 
 // WhyHeld says why a sink gets no rows at present, or returns "".
 func (x *Executor) WhyHeld(sink string) string {
-	if !x.plan.IsSQL() {
+	if !x.plan.InSQL {
 		return ""
 	}
 	tables := cmp.Or(x.plan.Definition.Sink(sink), new(plan.QuerySink)).Sources

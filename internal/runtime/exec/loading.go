@@ -59,7 +59,7 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 // counts, because its copy is applied in one batch.
 func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 	head, _ := p.line.state()
-	matters := p.feedsSink(s.ID) || p.plan.IsSQL() && !p.cfg.Bounded && p.cfg.Delivery.Deliver
+	matters := p.feedsSink(s.ID) || p.plan.InSQL && !p.cfg.Bounded && p.cfg.Delivery.Deliver
 	if head.Txid == 0 || !matters || p.sources.inboxes.emitter(s.ID) != nil {
 		return false
 	}
@@ -75,7 +75,7 @@ func (p *planner) isAdded(s *plan.Source, saved []txstate.SavedPosition) bool {
 
 func (p *planner) feedsSink(source string) bool {
 	reads := func(q plan.QuerySink) bool { return slices.Contains(q.Sources, source) }
-	return p.plan.IsSQL() && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
+	return p.plan.InSQL && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
 }
 
 func isEndMark(p batch.Partition) bool { return isMarker(p) && p.Number >= firstEndMark }

@@ -17,7 +17,7 @@ import (
 // essentialSources names the tables whose suspension blocks all batches. Their rows may be combined with another source
 // and then sent to an external system that cannot be corrected afterwards.
 func essentialSources(p *plan.Plan) (sources []string) {
-	if p.IsSQL() {
+	if p.InSQL {
 		for _, s := range p.Definition.Sinks {
 			if s.State == "" && len(s.Sources) > 1 {
 				sources = append(sources, s.Sources...)
@@ -66,7 +66,7 @@ func (all inboxes) postponed(b *batch.Batch, failure error) error {
 // checkRejected postpones a batch in the same way if it rejects a row that combines a suspended table with another. A
 // rejection cannot be taken back, and may be of a row that never existed.
 func (x *Executor) checkRejected(f *flight, res *compute.Result) error {
-	if res.Counts.Rejected == 0 || len(x.sources.inboxes) == 0 || f.fixed || !x.plan.IsSQL() {
+	if res.Counts.Rejected == 0 || len(x.sources.inboxes) == 0 || f.fixed || !x.plan.InSQL {
 		return nil
 	}
 	for _, span := range res.Spans {

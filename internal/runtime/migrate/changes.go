@@ -53,7 +53,7 @@ func (r *resolution) visibleChanges() (all []visibleChange) {
 	}
 	for _, d := range plandiff.CompareFlows(c.Was, c.Is) {
 		kind, _ := plan.SubjectOf(d.Flow)
-		implied := c.Plan.IsSQL() && kind != plandiff.Sink && kind != "index"
+		implied := c.Plan.InSQL && kind != plandiff.Sink && kind != "index"
 		if !implied && !said[d.Name] {
 			all = append(all, visibleChange{d.Name, d.Aspect})
 		}

@@ -16,7 +16,7 @@ import (
 
 // repeatedStates returns the states of the shared operators that a fill of the given states computes again.
 func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated []string, _ error) {
-	if !f.running || !f.Plan.IsSQL() {
+	if !f.running || !f.Plan.InSQL {
 		return nil, nil
 	}
 	needed, _ := f.Plan.FillPlanner.Needs(filled)

@@ -26,7 +26,7 @@ func (f *filling) addFromStored(ctx context.Context) error {
 	states = slices.Concat(states, repeated)
 	var d *plan.Plan
 	var tolerated []plan.Tolerated
-	if f.Plan.IsSQL() && f.refusesFailures() {
+	if f.Plan.InSQL && f.refusesFailures() {
 		d, tolerated = f.Plan.FillPlanner.Tolerant(states)
 		for _, name := range repeated { // the running operator has dealt with its failing rows
 			tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
@@ -128,7 +128,7 @@ func (f *filling) adviseRebuild(err error) {
 // suspended table.
 func (f *filling) adviseTwoSteps(err error) {
 	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || !f.Plan.IsSQL() {
+	if !ok || !f.Plan.InSQL {
 		return
 	}
 	is := &f.r.change.Is

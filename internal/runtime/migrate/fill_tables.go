@@ -106,7 +106,7 @@ func (r *resolution) keepsOwner(name string) bool { return r.Keeps(r.Roles.Owner
 // aligned means that the copy is at the same position as the batches, in which case only new states and the readers of
 // outdated tables need the fill. It returns false, and changes nothing, if those cannot be computed from stored rows.
 func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
-	if !f.Plan.IsSQL() || !f.followsBatches() {
+	if !f.Plan.InSQL || !f.followsBatches() {
 		return false
 	}
 	r := *f.r

@@ -21,7 +21,7 @@ import (
 // that cannot delete its obsolete rows, unless the user has accepted that.
 func (r *resolution) resendRecopied() error {
 	c := r.change
-	if c.Plan.IsSQL() {
+	if c.Plan.InSQL {
 		return nil
 	}
 	for i, s := range c.Plan.Sinks {

@@ -165,7 +165,7 @@ func (c *Reload) addTables(ctx context.Context, batches Batches) error {
 	switch {
 	case c.uncopied != nil:
 		return f.addSnapshot(ctx, c.uncopied)
-	case c.needsLoad || !f.Plan.IsSQL() || c.Healing != nil:
+	case c.needsLoad || !f.Plan.InSQL || c.Healing != nil:
 		return nil
 	}
 	suspended, err := f.suspendedBeneath(ctx)

@@ -77,7 +77,7 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	if err != nil {
 		return nil, err
 	}
-	o.Automatic = o.Automatic && pl.IsSQL() && !o.Decides()
+	o.Automatic = o.Automatic && pl.InSQL && !o.Decides()
 	if !declared && (o.Automatic || o.reloading) { // like a start, it applies no correction
 		if pl, err = definition.Continuing(ctx, db, pl, hclog.NewNullLogger()); err != nil {
 			return nil, err

@@ -196,7 +196,7 @@ func (l *loop) decide(ctx context.Context) <-chan time.Time {
 	switch {
 	case len(all) > 0:
 		return time.After(busyPoll)
-	case running.Plan.IsSQL(): // a batch may suspend a view
+	case running.Plan.InSQL: // a batch may suspend a view
 		return time.After(idlePoll)
 	}
 	return nil

@@ -135,7 +135,7 @@ func (r *run) reproduces(ctx context.Context, sum uint64) bool {
 // plan.
 func (r *run) planChange(ctx context.Context, e *txstate.Entry) *PlanChange {
 	switch {
-	case len(e.Migrated) > 0 && r.plan.IsSQL():
+	case len(e.Migrated) > 0 && r.plan.InSQL:
 		return &PlanChange{Txid: e.Txid, What: plandiff.WithoutInternals(e.Migrated)}
 	case len(e.Migrated) > 0:
 		return &PlanChange{Txid: e.Txid, What: e.Migrated}

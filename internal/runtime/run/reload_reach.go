@@ -15,7 +15,7 @@ func editReaches(was, is *plan.Plan, stage int) bool {
 	switch {
 	case !was.ViewTimeouts.Equal(is.ViewTimeouts):
 		return true
-	case was.IsSQL():
+	case was.InSQL:
 		return changesQueries(was.Outline, is.Outline, relationsIn(was.Outline, name))
 	default:
 		return was.Sum() != is.Sum() && !keepsState(was, is, name)

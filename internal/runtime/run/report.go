@@ -225,7 +225,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 	for i, g := range x.Given() {
 		s := SinkStatus{Name: g.Sink, Describe: p.Sinks[i].Describe, Txid: g.Txid, Records: g.Records, Held: x.WhyHeld(g.Sink)}
-		if traits, declared := p.SinkTraits[g.Sink]; declared && p.IsSQL() { // the file does not name the sink's stream
+		if traits, declared := p.SinkTraits[g.Sink]; declared && p.InSQL { // the file does not name the sink's stream
 			s.Describe = traits.Destination
 		}
 		st.Sinks = append(st.Sinks, s)
