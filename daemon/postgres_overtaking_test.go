@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -164,4 +165,24 @@ func TestPostgresUnknownNameLooksForNewViews(t *testing.T) {
 		var top string
 		return c.QueryRow(t.Context(), "TABLE reports.top").Scan(&top) == nil && top == "c2"
 	})
+}
+
+func TestPostgresReadAfterCoversViewsThatAStatementDoesNotName(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports), checkNever)
+	f.serve()
+	c := f.job.session()
+	f.valueOn(c, "SET tridentd.read_after = 'now'; TABLE reports.counted")
+	const replace = "CREATE OR REPLACE VIEW reports.counted AS SELECT count(*) * 0 + %d AS n FROM orders"
+
+	f.sql(fmt.Sprintf(replace, 1001))
+	f.valueOn(c, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE reports.revenue")
+	f.tells(f.valueOn(c, "TABLE reports.counted"), "1001")
+	f.valueOn(c, "COMMIT; SELECT 1")
+
+	f.sql(fmt.Sprintf(replace, 1002))
+	f.tells(rowsAfter(f.job, f.valueOn(c, "SHOW tridentd.txid"), "reports.counted"), "1002")
+
+	f.sql("CREATE VIEW reports.top AS SELECT max(customer) FROM orders")
+	f.tells(f.valueOn(c, "SELECT to_regclass('reports.top')::text"), "top")
 }

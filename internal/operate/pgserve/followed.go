@@ -20,6 +20,9 @@ const lookupTimeout = 5 * time.Second
 // listings are the catalogs that describe all views.
 var listings = []string{"pg_class", "pg_attribute", "pg_views", "pg_matviews", "pg_tables"}
 
+// lookups are the types and functions that take the name of a relation as a string.
+var lookups = []string{"regclass", "to_regclass", "pg_get_viewdef"}
+
 // awaitsViews reports whether a query must wait until the pipeline has the current definitions of the database views
 // that it follows. That applies if tridentd.read_after is now, and the transaction has no snapshot yet. A wait that
 // finds all views current serves all messages that had arrived before it.
@@ -28,7 +31,7 @@ func (s *session) awaitsViews() bool {
 }
 
 // awaitViews waits for the current definitions of the views that a command reads, if awaitsViews is true. Unlike
-// awaitWrites, it must run before the query is bound.
+// awaitWrites, it must run before the query is bound. c is nil for a statement that only returns a txid.
 func (s *session) awaitViews(ctx context.Context, c *command) error {
 	if !s.awaitsViews() {
 		return nil
@@ -39,6 +42,9 @@ func (s *session) awaitViews(ctx context.Context, c *command) error {
 	allCurrent := true
 	err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string {
 		allCurrent = false
+		if c == nil || s.tx.readsOneTxid() { // later statements may read any view at this txid, and do not wait
+			return outdated
+		}
 		return s.readBy(c, outdated)
 	})
 	if err != nil && ctx.Err() != nil {
@@ -63,27 +69,28 @@ func (s *session) findsNewView(ctx context.Context, c *command, err error) (foun
 	return true
 }
 
-// readBy returns those of some relations that a command may read, in any schema of the search path. c may be nil.
+// readBy returns those of some relations that a command may read, in any schema of the search path.
 func (s *session) readBy(c *command, relations []string) (read []string) {
-	var query *ast.Node
-	switch {
-	case c == nil:
-		return nil
-	case c.plan != nil:
+	query := c.query()
+	if c.plan != nil {
 		query = c.plan.Syntax()
-	default:
-		query = c.query()
 	}
 	parse.Walk(query, func(n *ast.Node) bool {
 		if v := n.GetRangeVar(); v != nil {
 			read = append(read, namedBy(v, relations)...)
 		}
-		if call := n.GetFuncCall(); call != nil && s.isDeclaredFunction(call) { // its body may read any of them
+		if call := n.GetFuncCall(); looksUpRelation(n) || call != nil && s.isDeclaredFunction(call) { // it may use any of them
 			read = append(read, relations...)
 		}
 		return true
 	})
 	return read
+}
+
+// looksUpRelation reports whether a node is a call or a cast that finds a relation by its name.
+func looksUpRelation(n *ast.Node) bool {
+	name := parse.Names(slices.Concat(n.GetFuncCall().GetFuncname(), n.GetTypeCast().GetTypeName().GetNames()))
+	return len(name) > 0 && slices.Contains(lookups, name[len(name)-1])
 }
 
 func (s *session) isDeclaredFunction(call *ast.FuncCall) bool {
