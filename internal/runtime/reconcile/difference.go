@@ -81,7 +81,7 @@ func (d difference) without(views []string) *plan.Import {
 		case d.hasFailed(name) && slices.Contains(views, name):
 			i.Held[name] = d.have.Held[name]
 		case !isPending(name) && !slices.ContainsFunc(d.inputs[name], isPending):
-		case r == nil || r.Refused || d.have.Relations[name] == "":
+		case r == nil || r.Refused || d.have.Relations[name] == "" || slices.Contains(d.have.Dropped, name):
 			added = append(added, name)
 		default:
 			replaced = append(replaced, name)
