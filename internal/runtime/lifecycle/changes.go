@@ -96,7 +96,8 @@ type Changes struct {
 // changeGroup is the history of some changes that are attempted together.
 type changeGroup struct {
 	patience time.Duration
-	pause    time.Duration
+	lost     time.Duration // the length of its longest fill that was interrupted
+	pause    time.Duration // zero until an attempt has failed
 	due      time.Time
 }
 
@@ -192,6 +193,8 @@ func (m *Changes) Interrupts(now time.Time, phase Phase) bool {
 		switch g := m.groups[c.ChangeID]; {
 		case g == nil && c.Priority >= Requested:
 			return mayYield || c.Priority > priority
+		case g != nil && g.pause > 0 && c.Priority < Repair && phase == Filling && filled < 2*m.running.lost:
+			return false // retries never end, and the patience alone would take many of them to outgrow their pause
 		case priority == Background && c.Priority > Background:
 			return mayYield
 		case g != nil && filled < comebackFactor*g.patience:
@@ -210,6 +213,9 @@ func (m *Changes) End(now time.Time, ending Ending) (pause time.Duration) {
 	g := m.running
 	if ending == Interrupted {
 		g.patience = min(2*g.patience, maxPatience)
+		if !m.since.IsZero() {
+			g.lost = max(g.lost, now.Sub(m.since))
+		}
 	} else {
 		pause = min(max(2*g.pause, firstChangePause), maxChangePause)
 		if ending == Unreachable {

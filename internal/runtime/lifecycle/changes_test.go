@@ -240,3 +240,17 @@ func TestAnEndlessFillStopsNoChangeThatItHasOvertaken(t *testing.T) {
 	w.want(Import, Ordinary, 1000*time.Hour)
 	w.applies(healthy, time.Minute, func() {})
 }
+
+func TestRetriesOfAFailingChangeSeldomRestartALargeFill(t *testing.T) {
+	w := newChangeWorld(t)
+	failing := w.want(Import, Ordinary, 0)
+	failing.fails = true
+	for failing.attempts < 10 || w.attempt != nil { // until its longest pause begins
+		w.step()
+	}
+	large := w.want(Edit, Requested, 8*time.Minute)
+	w.applies(large, 2*time.Hour, func() {})
+	if large.overtaken != 1 {
+		t.Errorf("it was overtaken %d times", large.overtaken)
+	}
+}
