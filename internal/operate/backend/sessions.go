@@ -27,15 +27,12 @@ func (b *Backend) IsStandby() bool { return run.IsStandby(b.h.Supervisor()) }
 // MemoryLimit returns the run's memory limit, in bytes.
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 
-// CatchUp blocks until this process has committed everything that the sources hold now.
-func (b *Backend) CatchUp(ctx context.Context) error { return run.CatchUp(ctx, b.h.Supervisor()) }
-
 // AwaitViews waits until the views that are followed have the database's definitions.
 func (b *Backend) AwaitViews(ctx context.Context, needed func(outdated []string) []string) error {
 	return run.AwaitImport(ctx, b.h.Supervisor(), needed)
 }
 
-// AwaitSources is CatchUp for a caller that has called AwaitViews.
+// AwaitSources blocks until this process has committed everything that the sources hold now.
 func (b *Backend) AwaitSources(ctx context.Context) error {
 	return run.AwaitSources(ctx, b.h.Supervisor())
 }

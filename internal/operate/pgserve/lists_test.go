@@ -19,7 +19,7 @@ func BenchmarkLongLists(b *testing.B) {
 		fmt.Fprintf(&records, `{"id": %d, "customer": "c%d"}`+"\n", id, id%3)
 	}
 	must(w.orders.WriteString(records.String()))
-	w.check(w.backend.CatchUp(b.Context()))
+	w.check(w.backend.AwaitSources(b.Context()))
 	ours, theirs := connect(b, w.serve(nil).url()), connect(b, sameShop(b))
 	theirs.ask(fmt.Sprintf("INSERT INTO orders SELECT i, 'c' || i %% 3 FROM generate_series(%d, %d) i; ANALYZE; SET jit = off", firstOrders+1, rows))
 

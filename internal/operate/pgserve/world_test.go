@@ -85,7 +85,7 @@ func worldOf(tb testing.TB, name, text string) *world {
 		w.h.Drain()
 		w.check(w.h.Wait())
 	})
-	w.check(w.backend.CatchUp(tb.Context())) // the sources may not be open yet
+	w.check(w.backend.AwaitSources(tb.Context())) // the sources may not be open yet
 	return w
 }
 

@@ -38,12 +38,10 @@ type Pipeline interface {
 	ReadSQL() (SQL, *pebblestate.Snapshot, error)
 	// WaitFor blocks until a snapshot would have the txid.
 	WaitFor(ctx context.Context, txid batch.Txid) error
-	// CatchUp blocks until a snapshot would have everything that the sources had when it was called.
-	CatchUp(ctx context.Context) error
-	// AwaitViews is the part of CatchUp that waits for the definitions of views that come from a database.
+	// AwaitViews waits for the current definitions of views that come from a database.
 	// While some relations are outdated, it calls needed, which returns those of them to wait for.
 	AwaitViews(ctx context.Context, needed func(outdated []string) []string) error
-	// AwaitSources is the rest of CatchUp.
+	// AwaitSources blocks until a snapshot would have everything that the sources had when it was called.
 	AwaitSources(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.
 	IsStandby() bool

@@ -67,22 +67,17 @@ func newFreshness(s *Supervisor) *freshness {
 	return f
 }
 
-// CatchUp blocks until the store of this process has everything that the sources hold now. Only ctx limits the wait.
-func CatchUp(ctx context.Context, s *Supervisor) error {
-	return s.freshness.catchUp(ctx, s.freshness.AwaitEnds)
-}
-
-// AwaitSources is CatchUp for a caller that has called AwaitImport.
+// AwaitSources blocks until the store of this process has all that the sources hold now. Only ctx limits the wait.
 func AwaitSources(ctx context.Context, s *Supervisor) error {
 	return s.freshness.awaitSources(ctx, s.freshness.AwaitEnds)
 }
 
-// catchUp implements CatchUp. It calls findEnds to get the end offsets of the sources.
-func (f *freshness) catchUp(ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error)) error {
+// catchUp waits for all imported views and for the sources. It fails if a source does not answer in time.
+func (f *freshness) catchUp(ctx context.Context) error {
 	if err := AwaitImport(ctx, f.s, nil); err != nil {
 		return err
 	}
-	return f.awaitSources(ctx, findEnds)
+	return f.awaitSources(ctx, f.Ends)
 }
 
 func (f *freshness) awaitSources(

@@ -20,7 +20,7 @@ import (
 var errLeaderDiffers = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 	fmt.Errorf("this process is a standby, and %w", query.ErrOtherVersion), "retry when this version has taken over")
 
-// CatchUpAsOwn is AwaitOwnVersion followed by CatchUp, but fails if a source does not answer in time.
+// CatchUpAsOwn is AwaitOwnVersion, AwaitImport and AwaitSources, but fails if a source does not answer in time.
 // A worker also waits for its cluster to have a master.
 func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
 	const pause = 200 * time.Millisecond
@@ -28,7 +28,7 @@ func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
 		if err := AwaitOwnVersion(ctx, s); err != nil {
 			return err
 		}
-		err := s.freshness.catchUp(ctx, s.freshness.Ends)
+		err := s.freshness.catchUp(ctx)
 		if !errors.Is(err, errNoMaster) || !expires(pause, ctx.Done()) {
 			return err
 		}
