@@ -55,15 +55,31 @@ func Reimport(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*plan.Plan
 	if err != nil {
 		return nil, err
 	}
-	if p, err = was.WithFile(file, KeepFailures(was.Import(), found)); err != nil {
+	if p, err = CompileEdit(was, file, found); err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open", err, "correct the file")
 	}
 	return p, nil
 }
 
-// KeepFailures returns found without the views and sinks that have failed in an earlier import, so that they do not fail
+// CompileEdit compiles an edited file with the definitions that were read for it. was is the version that it replaces.
+// A sink keeps a key that the database's changes would alter, but not one that only the edit alters.
+func CompileEdit(was, file *plan.Plan, found *plan.Import) (*plan.Plan, error) {
+	found = keepFailures(was.Import(), found)
+	is, err := was.WithFile(file, found)
+	if err != nil || len(is.Definition.KeptKeys) == 0 {
+		return is, err
+	}
+	unedited, err := was.Importing(found)
+	if err != nil {
+		return nil, err
+	}
+	inputs := &plan.Definition{Import: is.Import(), KeptKeys: unedited.Definition.KeptKeys}
+	return is.WithStored(inputs, is.Definition.Adopted)
+}
+
+// keepFailures returns found without the views and sinks that have failed in an earlier import, so that they do not fail
 // an edit of the file. The run tries them again afterwards.
-func KeepFailures(have, found *plan.Import) *plan.Import {
+func keepFailures(have, found *plan.Import) *plan.Import {
 	for name, cause := range have.Held { // order: it fills a map
 		isRetried := have.Partial || have.Relations[name] != ""
 		if isRetried && have.Relations[name] == found.Relations[name] && !slices.Contains(have.Deferred, name) {

@@ -179,7 +179,7 @@ func compileEdit(ctx context.Context, host Host, running, file *plan.Plan, pendi
 		return p, nil
 	}
 	wanted := differenceOf(running, found).without(pending)
-	p, err := running.WithFile(file, migrate.KeepFailures(running.Import(), wanted))
+	p, err := migrate.CompileEdit(running, file, wanted)
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "reload", err, "correct the file")
 	}

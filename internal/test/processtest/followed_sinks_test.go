@@ -202,6 +202,29 @@ func TestSinkKeepsItsKeyWhenNullsAreAdopted(t *testing.T) {
 	s.checkReplay()
 }
 
+func TestEditChangesTheKeyOfOnlyItsOwnSink(t *testing.T) {
+	t.Parallel()
+	const (
+		byShop = "SELECT shop, min(id) AS id FROM orders GROUP BY shop"
+		byID   = "SELECT shop, id FROM orders"
+	)
+	s := shopOn(t, testenv.Postgres(t), "CREATE VIEW v_lines AS SELECT amount FROM orders")
+	s.deployText(followSettings + tableSink("edited", "edited", byShop) + tableSink("lines", "lines", "TABLE v_lines"))
+	s.awaitSame("TABLE edited", byShop)
+	s.catchUp("INSERT INTO orders VALUES (5, 'a', 'south', 50)")
+
+	r := s.replicas[0]
+	s.stop(r)
+	s.data.exec(`TRUNCATE edited; ALTER TABLE edited DROP CONSTRAINT edited_pkey, ADD PRIMARY KEY (id);
+		CREATE OR REPLACE VIEW v_lines AS SELECT amount, id FROM orders`)
+	s.file.settings = strings.Replace(s.file.settings, byShop, byID, 1) +
+		"SET migration.name = 'by-id'; SET migration.accept = true; SET migration.rebuild = 'edited';"
+	s.must(s.start(r, s.file))
+	s.data.exec("DELETE FROM orders WHERE id = 2")
+	s.awaitSame("TABLE edited", byID)
+	s.awaitSame("SELECT amount, id FROM lines WHERE tridentd_key IS NOT NULL", "TABLE v_lines")
+}
+
 func TestLockedTableHoldsOnlyItsSink(t *testing.T) {
 	t.Parallel()
 	const query = "SELECT id, amount FROM orders"
