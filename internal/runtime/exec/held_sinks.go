@@ -67,7 +67,7 @@ func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error
 			h.failures[s.Name] = states
 		}
 	}
-	h.step(omittedSinks(p.plan))
+	h.step(h.lacking(p.plan))
 	head, _ := p.line.state()
 	if head.Txid == 0 || len(h.sinks) == 0 {
 		return nil
@@ -105,10 +105,26 @@ func omittedSinks(p *plan.Plan) lifecycle.Lacking {
 	return causes
 }
 
+// lacking returns the omittedSinks, and the tied sinks whose views keep an old definition while later changes apply.
+// The database has never had that mix of definitions, so a row that moves between two sinks could be in neither.
+func (h *sinkHolds) lacking(p *plan.Plan) lifecycle.Lacking {
+	causes := omittedSinks(p)
+	i := p.Import()
+	if i == nil || len(i.Deferred) == 0 {
+		return causes
+	}
+	for _, name := range i.Replaced {
+		if causes[name] == "" && len(h.now().Group(name)) > 1 {
+			causes[name] = "it reads a view whose new definition has not been filled yet"
+		}
+	}
+	return causes
+}
+
 // HoldUnavailable holds the sinks whose views the database has withdrawn, from the next batch on. causes is keyed by
 // sink, and replaces that of the previous call. The executor must be open.
 func (x *Executor) HoldUnavailable(causes map[string]string) {
-	all := omittedSinks(x.plan)
+	all := x.planner.holds.lacking(x.plan)
 	maps.Copy(all, causes)
 	x.planner.holds.step(all)
 	x.Wake()

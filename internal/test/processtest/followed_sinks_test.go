@@ -135,6 +135,35 @@ func TestSinksAreHeldWithOneWhoseViewHasGone(t *testing.T) {
 	s.checkReplay()
 }
 
+func TestSinksAreHeldWithOneWhoseViewIsOvertaken(t *testing.T) {
+	t.Parallel()
+	const (
+		north = "CREATE OR REPLACE VIEW v_north AS SELECT id, amount FROM orders WHERE region = 'north'"
+		south = "CREATE OR REPLACE VIEW v_south AS SELECT id, amount FROM orders WHERE region = 'south'"
+	)
+	s := shopOn(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")),
+		north+";"+south+"; CREATE TABLE moved (id int PRIMARY KEY); INSERT INTO moved VALUES (3)")
+	s.deployText(followSettings + tableSink("north", "shared", "TABLE v_north") +
+		tableSink("south", "shared", "TABLE v_south") + tableSink("unrelated", "apart", "TABLE v_south"))
+	s.awaitSame("TABLE shared", "SELECT id, amount FROM orders")
+	writer, err := pgx.Connect(t.Context(), s.data.url)
+	s.must(err)
+	defer writer.Close(t.Context())
+	_, err = writer.Exec(t.Context(), "BEGIN; INSERT INTO moved VALUES (9)") // the copy of that table waits for it
+	s.must(err)
+
+	s.data.exec(north + " OR id IN (TABLE moved)")
+	s.awaitSame("SELECT count(*) FROM pg_publication_tables WHERE tablename = 'moved'", "SELECT 1")
+	s.data.exec(south + " AND id <> 3")
+	s.awaitSame("TABLE apart", "TABLE v_south")
+	s.wantRows("SELECT sum(amount) FROM shared", "100")
+	s.awaitCause("south", "with sink north")
+
+	_, err = writer.Exec(t.Context(), "DELETE FROM orders WHERE id IN (1, 4); COMMIT")
+	s.must(err)
+	s.awaitSame("TABLE shared", "SELECT id, amount FROM orders")
+}
+
 func TestSinksOfFollowedViewsKeepTheirKeys(t *testing.T) {
 	if !testenv.Full() {
 		t.Skip("its many imports take minutes on a busy machine")
