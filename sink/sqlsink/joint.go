@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
@@ -47,6 +48,8 @@ func (s abilities) Connection() string {
 // Relation implements sinkport.Joiner.
 func (s abilities) Relation(other sink.Sink) sinkport.Relation {
 	switch o, ok := other.(*Sink); {
+	case ok && o.unlocated && strings.EqualFold(o.cfg.bareTable(), s.cfg.bareTable()):
+		return sinkport.Tied // its URL may lead to this database
 	case !ok, !s.hasDatabaseOf(o), s.shape.identity == "":
 	case s.met && o.met && s.sharesRowsWith(o):
 		return sinkport.SameRows

@@ -46,7 +46,9 @@ func (s *Sink) readReached(ctx context.Context) error {
 func (s abilities) Locate(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failure("identifying the table", s.locate(ctx))
+	err := s.locate(ctx)
+	s.unlocated = err != nil
+	return s.failure("identifying the table", err)
 }
 
 // locate identifies the sink's database, its table and the tables that this refers to. It does not lock the table.

@@ -40,6 +40,7 @@ type Sink struct {
 	// These change only during the first claims of the pipeline's sinks: see shared_table.go.
 	connection string // equal for the sinks that can use each other's connection
 	reached    reached
+	unlocated  bool // the last call of Locate has failed
 	met        bool
 
 	identity atomic.Pointer[string] // the last shape.identity, for other sinks to read
