@@ -214,6 +214,6 @@ func withOperands(e *expr, f func(*expr) *expr) *expr {
 
 // avoidsCopiesOfList reports whether an expression has a loop of foldLists or a surrogate of narrowElements.
 func avoidsCopiesOfList(e *expr) bool {
-	isLoop := e.Op == scalar.Lambda && e.Name == scalar.Select
+	isLoop := e.Op == scalar.Lambda && e.Name == scalar.Select || isNotEmpty(e)
 	return isLoop || sqlfunc.IsSurrogate(e) || slices.ContainsFunc(e.Args, avoidsCopiesOfList)
 }

@@ -5,7 +5,9 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
@@ -79,12 +81,19 @@ func belowCrossJoin(n *node, conditions []*expr) *node {
 	}
 	needed, _ := split(slices.Concat(n.In[1].Free(), n.Uses()), cross.Has)
 	switch a, b := cross.In[0], cross.In[1]; {
-	case a.HasAll(needed):
+	case a.HasAll(needed) && mayPrecede(n.On(a, n.In[1]), b, conditions):
 		return cross.On(n.On(a, n.In[1]), b)
-	case b.HasAll(needed):
+	case b.HasAll(needed) && mayPrecede(n.On(b, n.In[1]), a, conditions):
 		return cross.On(a, n.On(b, n.In[1]))
 	}
 	return n
+}
+
+// mayPrecede reports whether a lateral join may be computed before the join with other. It then also sees the rows that
+// have no partner there, so one that can fail goes first only if it supplies the key of that join.
+func mayPrecede(lateral, other *node, conditions []*expr) bool {
+	canFail := lateral.CanFail() || lateral.In[1].Contains((*node).CanFail)
+	return !canFail || len(equalitiesOf(conditions, lateral, other)) > 0
 }
 
 // searchesForEachElement reports whether a join looks up each element of one list in another list of the same row. An
@@ -128,21 +137,68 @@ func (l *lister) join(n *node, read []id) *node {
 
 	rows = l.flattened(rows, read)
 	element := rows.loops[0].element
-	tuples := l.each(rows, sqlfunc.Tuple(element.Ref()))
-	match := l.elementOf(tuples)
-	unpacked := columnValues{element.ID: sqlfunc.TupleField(match.Ref(), 0, element.Type)}
+	mayMove := len(n.Free()) > 0 || isConstant(left)
+	var m matches
+	if n.Kind == algebra.Left && !right.Unique() && !mayMove {
+		m = l.paddedMatches(left, l.each(rows, element.Ref()))
+	} else {
+		m = l.tupleMatches(n, rows)
+	}
 	var values []*expr
 	for _, c := range into {
-		v := l.substitute(rows.values[c.ID], unpacked)
-		values = append(values, sqlfunc.If(sqlfunc.NotNull(match.Ref()), v, algebra.Null(c.Type)))
+		v := l.substitute(rows.values[c.ID], columnValues{element.ID: m.element})
+		values = append(values, sqlfunc.If(m.found, v, algebra.Null(c.Type)))
 	}
-	matches := withMatches(n, match, tuples)
 	// The keys would not hold if a later rule moved these steps onto other rows.
-	if right.Unique() || len(n.Free()) > 0 || isConstant(left) {
-		return project(matches, into, values)
+	if right.Unique() || mayMove {
+		return project(m.rows, into, values)
 	}
 	known := keysOfLateral(n, algebra.IDs(into))
-	return &node{Op: algebra.Project, In: []*node{matches}, Into: into, Exprs: values, Known: known}
+	return &node{Op: algebra.Project, In: []*node{m.rows}, Into: into, Exprs: values, Known: known}
+}
+
+// matches is the left side of a join, with a row for each element that matches.
+type matches struct {
+	rows    *node
+	element *expr
+	found   *expr // not true in the row that a left join makes if nothing matches
+}
+
+// paddedMatches returns the matches of a left join with the elements of a list. It needs much less memory for each
+// element than tupleMatches, but reads the list twice, so it does not suit steps that may be folded again.
+func (l *lister) paddedMatches(left *node, elements *expr) matches {
+	list := l.columns.New("list", elements.Type.Type)
+	found := l.columns.New("found", types.Bool.Type)
+	element := l.elementOf(elements)
+	rows := project(left, []algebra.Column{list}, []*expr{elements})
+	rows = project(rows, []algebra.Column{found}, []*expr{notEmpty(list.Ref())})
+	oneNull := scalar.NewConstant(scalar.Source{}, list.Type, value.ListOf([]value.Value{value.NullValue()}))
+	padded := sqlfunc.If(found.Ref(), list.Ref(), oneNull)
+	rows = &node{Op: algebra.Unnest, In: []*node{rows}, Exprs: []*expr{padded}, Into: []algebra.Column{element}}
+	return matches{rows: rows, element: element.Ref(), found: found.Ref()}
+}
+
+// notEmpty returns the condition that a list has an element, which may be null. It cannot fail.
+func notEmpty(list *expr) *expr {
+	return new(scalar.Builder).Lambda(list.Source, "any", list, 0, func(types.Type) *expr { return sqlfunc.True() })
+}
+
+// isNotEmpty recognizes the result of notEmpty.
+func isNotEmpty(e *expr) bool {
+	return e.Op == scalar.Lambda && e.Name == "any" && e.Args[1].Equal(sqlfunc.True())
+}
+
+// tupleMatches returns the matches of a join with flattened rows. It wraps each element in a tuple, to tell a null
+// element from no match.
+func (l *lister) tupleMatches(join *node, rows *listedRows) matches {
+	element := rows.loops[0].element
+	tuples := l.each(rows, sqlfunc.Tuple(element.Ref()))
+	match := l.elementOf(tuples)
+	return matches{
+		rows:    withMatches(join, match, tuples),
+		element: sqlfunc.TupleField(match.Ref(), 0, element.Type),
+		found:   sqlfunc.NotNull(match.Ref()),
+	}
 }
 
 // withMatches returns the left side of a join with a row for each of the tuples, which is in the column match.

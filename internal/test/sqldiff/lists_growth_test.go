@@ -29,6 +29,8 @@ var statelessListQueries = []string{
 	"SELECT id FROM orders WHERE id NOT IN (SELECT unnest(ids))",
 	"SELECT id, id IN (SELECT unnest(ids)) AS has, 3 > ALL (SELECT SKU FROM ITEMS e) AS low FROM orders",
 	"SELECT id, doc ->> 'customer' AS c, QTY AS n FROM orders LEFT JOIN LATERAL ITEMS e ON true",
+	"SELECT id, l.* FROM orders LEFT JOIN LATERAL (SELECT coalesce(i, -1) AS i, 1 AS one FROM unnest(ids) i) l ON true",
+	"SELECT id, QTY AS n, p FROM orders LEFT JOIN ITEMS e ON true LEFT JOIN jsonb_array_elements(e -> 'parts') p ON true",
 	"SELECT id, i, n FROM orders LEFT JOIN unnest(ids) WITH ORDINALITY u (i, n) ON i > 1 AND id <> 2",
 	"SELECT id, (SELECT e -> 'qty' FROM ITEMS e ORDER BY SKU DESC, QTY LIMIT 1) AS n FROM orders",
 	"SELECT id, l.* FROM orders, LATERAL (SELECT SKU AS k, sum(QTY) FROM ITEMS e GROUP BY 1 HAVING max(QTY) > 1) l",
@@ -164,5 +166,24 @@ func TestStatesAreLinearInTheList(t *testing.T) {
 func TestLongListsFitInOneRecord(t *testing.T) {
 	for i, query := range statelessListQueries {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { bytesForOrder(t, planOverLists(t, query), 1500) })
+	}
+}
+
+// A tuple for each element would exceed the memory for one record, and stop the run.
+func TestLeftJoinWithLongSeriesFitsInOneRecord(t *testing.T) {
+	const query = "SELECT count(*), sum(x) FROM orders LEFT JOIN LATERAL generate_series(1, id * 400000) x ON true"
+	bytesForOrder(t, planOverLists(t, query), 1)
+}
+
+// The rate is not an array, so reading its elements would stop the run.
+func TestListsOfRowsWithoutPartnerDoNotFail(t *testing.T) {
+	const elements = "jsonb_array_elements(doc -> 'rate') e"
+	for i, query := range []string{
+		"SELECT o.id, e FROM orders o, goods g, " + elements,
+		"SELECT o.id, e FROM goods g, orders o, " + elements,
+		"SELECT o.id, e FROM orders o CROSS JOIN goods g LEFT JOIN " + elements + " ON true",
+		"SELECT o.id, n FROM orders o, goods g, LATERAL (SELECT count(*) AS n FROM " + elements + ") l",
+	} {
+		t.Run(fmt.Sprint(i), func(t *testing.T) { bytesForOrder(t, planOverLists(t, query+" WHERE g.id = 77"), 1) })
 	}
 }
