@@ -77,7 +77,6 @@ func (s *scenario) compareViews(r *replica, readAfter string) (txid string, _ er
 		return "", err
 	}
 	defer conn.Close(ctx)
-	txid = readAfter
 	for _, query := range s.file.queries() {
 		if _, err := conn.Exec(ctx, "SET tridentd.read_after = '"+readAfter+"'"); err != nil {
 			return "", err
@@ -92,18 +91,15 @@ func (s *scenario) compareViews(r *replica, readAfter string) (txid string, _ er
 		if !slices.Equal(got, want) {
 			s.t.Fatalf("%s: %s\n got %q\nwant %q", r.name, query, got, want)
 		}
-		if readAfter == "now" {
+		if readAfter == "now" { // the sources have nothing newer for the other queries
 			shown, err := rowsOf(ctx, conn, "SHOW tridentd.txid")
 			if err != nil {
 				return "", err
 			}
-			txid = shown[0]
-		}
-		if !s.follows { // the sources have nothing newer for the other queries, but each waits for its own import
-			readAfter = txid
+			readAfter = shown[0]
 		}
 	}
-	return txid, nil
+	return readAfter, nil
 }
 
 const divisionByZero = "division by zero"
