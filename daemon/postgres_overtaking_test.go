@@ -186,3 +186,18 @@ func TestPostgresReadAfterCoversViewsThatAStatementDoesNotName(t *testing.T) {
 	f.sql("CREATE VIEW reports.top AS SELECT max(customer) FROM orders")
 	f.tells(f.valueOn(c, "SELECT to_regclass('reports.top')::text"), "top")
 }
+
+func TestPostgresReadAfterCoversTypes(t *testing.T) {
+	t.Parallel()
+	f := followReports(newReplicated(t, createReports+`CREATE TYPE mood AS ENUM ('calm');
+		CREATE VIEW reports.moods AS SELECT id, 'calm'::mood AS mood FROM orders`), checkNever)
+	f.serve()
+	c := f.job.session()
+	f.valueOn(c, "SET tridentd.read_after = 'now'; TABLE reports.counted")
+
+	f.sql("ALTER TYPE mood ADD VALUE 'glad'")
+	f.tells(f.valueOn(c, "SELECT enum_range(NULL::mood)::text"), "glad")
+
+	f.sql("ALTER TYPE mood ADD VALUE 'tired'")
+	f.tells(f.valueOn(c, "SELECT max(enumlabel::text) FROM pg_enum"), "tired")
+}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
 // This file has what a statement waits for if the pipeline follows the views of a database.
@@ -18,7 +20,16 @@ import (
 const lookupTimeout = 5 * time.Second
 
 // listings are the catalogs that describe all views.
-var listings = []string{"pg_class", "pg_attribute", "pg_views", "pg_matviews", "pg_tables"}
+var listings = []string{
+	"pg_class", "pg_attribute", "pg_views", "pg_matviews", "pg_tables", "pg_index", "pg_indexes", "pg_constraint",
+	"pg_description", "pg_depend", "pg_rewrite",
+}
+
+// typeListings are the catalogs that describe types and functions.
+var typeListings = []string{"pg_type", "pg_enum", "pg_range", "pg_proc", "pg_namespace"}
+
+// typeLookups are the types and functions that take the name of a type as a string.
+var typeLookups = []string{"regtype", "to_regtype"}
 
 // lookups are the types and functions that take the name of a relation as a string.
 var lookups = []string{"regclass", "to_regclass", "pg_get_viewdef"}
@@ -71,26 +82,42 @@ func (s *session) findsNewView(ctx context.Context, c *command, err error) (foun
 
 // readBy returns those of some relations that a command may read, in any schema of the search path.
 func (s *session) readBy(c *command, relations []string) (read []string) {
-	query := c.query()
+	syntax := c.query()
 	if c.plan != nil {
-		query = c.plan.Syntax()
+		syntax = c.plan.Syntax()
 	}
-	parse.Walk(query, func(n *ast.Node) bool {
+	parse.Walk(syntax, func(n *ast.Node) bool {
 		if v := n.GetRangeVar(); v != nil {
 			read = append(read, namedBy(v, relations)...)
 		}
-		if call := n.GetFuncCall(); looksUpRelation(n) || call != nil && s.isDeclaredFunction(call) { // it may use any of them
+		if call := n.GetFuncCall(); invokes(n, lookups) || call != nil && s.isDeclaredFunction(call) { // it may use any of them
 			read = append(read, relations...)
+		}
+		if usesImportedType(n) && slices.Contains(relations, query.OtherDefinitions) {
+			read = append(read, query.OtherDefinitions)
 		}
 		return true
 	})
 	return read
 }
 
-// looksUpRelation reports whether a node is a call or a cast that finds a relation by its name.
-func looksUpRelation(n *ast.Node) bool {
+// usesImportedType reports whether a node may name or describe a type that comes from the database.
+func usesImportedType(n *ast.Node) bool {
+	if invokes(n, typeLookups) || slices.Contains(typeListings, n.GetRangeVar().GetRelname()) {
+		return true
+	}
+	name := parse.Names(n.GetTypeCast().GetTypeName().GetNames())
+	if len(name) == 0 || name[0] == "pg_catalog" {
+		return false
+	}
+	_, isBuiltIn := sqltype.BuiltIn(name[0])
+	return len(name) > 1 || !isBuiltIn
+}
+
+// invokes reports whether a node is a call or a cast with one of some names.
+func invokes(n *ast.Node, names []string) bool {
 	name := parse.Names(slices.Concat(n.GetFuncCall().GetFuncname(), n.GetTypeCast().GetTypeName().GetNames()))
-	return len(name) > 0 && slices.Contains(lookups, name[len(name)-1])
+	return len(name) > 0 && slices.Contains(names, name[len(name)-1])
 }
 
 func (s *session) isDeclaredFunction(call *ast.FuncCall) bool {

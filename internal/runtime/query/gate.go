@@ -30,6 +30,8 @@ type GateOptions struct {
 	Importing bool
 	// Withdrawn says why a view or a sink is no longer available, by its name, before the store has recorded that.
 	Withdrawn map[string]string
+	// Replaced names the views whose definitions are out of date, before the store has recorded that.
+	Replaced []string
 }
 
 // opened is the result of At for all snapshots of one pebblestate.LayoutOf.

@@ -6,6 +6,10 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
+// OtherDefinitions stands for the imported types, functions and indexes among the outdated relations of
+// Pipeline.AwaitViews. No relation has this name.
+const OtherDefinitions = ""
+
 // outlineOf returns the outline of a plan as readers see it. It refuses the withdrawn relations. It lacks the views that
 // have no rows because their fill is deferred, so that they count as Pending.
 func (g *Gate) outlineOf(p *plan.Plan) *plan.Outline {
@@ -50,7 +54,7 @@ func (a *Answers) Replaced(name string) string {
 	if len(replaced) == 0 && a.gate.options.Importing { // the store could not record them before the fill
 		replaced = a.plan.ReplacedBy(a.gate.plan.Import())
 	}
-	for _, view := range replaced {
+	for _, view := range slices.Concat(replaced, a.gate.options.Replaced) {
 		r := a.Outline().Relation(view)
 		if r != nil && (view == name || slices.Contains(r.Parts, name)) {
 			return r.Label() + " is affected by a change in the database, and has its previous definition until the new one is filled"

@@ -32,6 +32,7 @@ type importer struct {
 	trouble atomic.Pointer[error]     // why the last attempt has changed nothing, or nil
 
 	withdrawn atomic.Pointer[map[string]string] // the last Outlook.Withdrawn, or nil
+	attempted atomic.Pointer[plan.Import]       // see Controller.Attempted
 
 	// The loop owns these fields.
 	difference difference
@@ -159,7 +160,22 @@ func (m *importer) withdrawal(running Running) lifecycle.Change {
 	return c
 }
 
+// attempt publishes its definitions before it checks that they are the latest. So a reader that has read later ones
+// either sees the attempt, or prevents it.
 func (m *importer) attempt(host Host, _ Running, changes []lifecycle.Change) work {
+	found := m.difference.found
+	m.attempted.Store(found)
+	w := m.workFor(host, changes)
+	if latest := m.views.latest.Load(); latest == nil || latest.found.Digest != found.Digest {
+		w.run = func(context.Context) error { return errOvertaken }
+	}
+	return work{run: w.run, end: func(err error, pause time.Duration) {
+		m.attempted.Store(nil)
+		w.end(err, pause)
+	}}
+}
+
+func (m *importer) workFor(host Host, changes []lifecycle.Change) work {
 	a := &importAttempt{importer: m, host: host, difference: m.difference, isAlone: len(changes) == 1}
 	if changes[0].Kind == lifecycle.Withdrawal {
 		run := func(ctx context.Context) error { return a.apply(ctx, a.difference.withdrawal) }

@@ -15,11 +15,14 @@ type Outlook struct {
 	Importing *plan.Plan
 	// Withdrawn says why a view or a sink is no longer available, by its name.
 	Withdrawn map[string]string
+	// Replaced names the views whose definitions are out of date, unless the store has recorded that.
+	Replaced []string
 }
 
 // Equal reports whether two outlooks are the same.
 func (o Outlook) Equal(other Outlook) bool {
-	return o.Importing == other.Importing && maps.Equal(o.Withdrawn, other.Withdrawn)
+	return o.Importing == other.Importing && maps.Equal(o.Withdrawn, other.Withdrawn) &&
+		slices.Equal(o.Replaced, other.Replaced)
 }
 
 // Outlook returns the outlook while the plan p runs.
@@ -35,6 +38,9 @@ func (c *Controller) Outlook(p *plan.Plan) (o Outlook) {
 	if next := c.imports.filling.Load(); next != nil && next != p && next.AsWritten() == r.file {
 		o.Importing = next
 	}
+	o.Replaced = slices.DeleteFunc(p.ReplacedBy(r.found), func(name string) bool {
+		return slices.Contains(p.Import().Replaced, name) || slices.Contains(p.Import().Dropped, name)
+	})
 	o.Withdrawn = map[string]string{}
 	o.withdraw(p, p.Import().Withdrawing(r.found).Refused)
 	if o.Importing != nil {
@@ -84,13 +90,7 @@ func Outdated(p *plan.Plan, found *plan.Import) []string {
 			isInBoth := func(name string) bool { return slices.Contains(have.Views, name) && slices.Contains(found.Views, name) }
 			names = append(names, slices.DeleteFunc(slices.Concat(have.Views, found.Views), isInBoth)...)
 		}
-		for _, listed := range []map[string]string{have.Relations, found.Relations, found.Refused} {
-			for name := range listed { // order: withReaders sorts them
-				if have.Relations[name] != found.Relations[name] || have.Refused[name] != found.Refused[name] {
-					names = append(names, name)
-				}
-			}
-		}
+		names = append(names, changedRelations(have, found)...)
 	}
 	for _, r := range p.Outline.Relations {
 		isLeftOut := r.Refused && have.Refused[r.Name] == "" && have.Held[r.Name] == "" // so its inputs are unknown
@@ -99,6 +99,30 @@ func Outdated(p *plan.Plan, found *plan.Import) []string {
 		}
 	}
 	return withReaders(p, names)
+}
+
+// Attempted returns the definitions that an attempt is applying, or nil. The database may have undone them since.
+// Call it after ReadViews and before taking the running plan, so that no switch is missed.
+func (c *Controller) Attempted() *plan.Import { return c.imports.attempted.Load() }
+
+// Superseded names the relations that an attempt may switch to other definitions than found. attempted may be nil.
+func Superseded(p *plan.Plan, attempted, found *plan.Import) []string {
+	if attempted == nil || attempted.Digest == found.Digest {
+		return nil
+	}
+	return withReaders(p, changedRelations(attempted, found))
+}
+
+// changedRelations names the relations that two imports define or refuse differently. Names may repeat.
+func changedRelations(was, is *plan.Import) (names []string) {
+	for _, listed := range []map[string]string{was.Relations, is.Relations, is.Refused} {
+		for name := range listed { // order: the callers sort them
+			if was.Relations[name] != is.Relations[name] || was.Refused[name] != is.Refused[name] {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // demand says that a reader waits for some definitions.

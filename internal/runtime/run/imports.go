@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -104,6 +105,7 @@ func AwaitImport(ctx context.Context, s *Supervisor, needed func(outdated []stri
 // hasImport reports whether readers get the needed views of an import, and otherwise makes it due. It fails if waiting
 // would not help.
 func (s *Supervisor) hasImport(ctx context.Context, found *plan.Import, needed func([]string) []string) (bool, error) {
+	attempted := s.changes.Attempted()
 	st, err := s.freshness.running(ctx)
 	p := st.plan
 	if err != nil {
@@ -125,14 +127,19 @@ func (s *Supervisor) hasImport(ctx context.Context, found *plan.Import, needed f
 		}
 		return true, nil
 	}
-	if reconcile.IsCurrent(p, found) {
+	withdrawn := s.showOutlook().Withdrawn // the gate may still refuse a view that has returned
+	awaited := reconcile.Superseded(p, attempted, found)
+	if !reconcile.IsCurrent(p, found) {
+		awaited = append(awaited, reconcile.Outdated(p, found)...)
+	} else if len(awaited) == 0 {
 		return true, nil
 	}
-	awaited := reconcile.Outdated(p, found)
+	if have.Digest != found.Digest {
+		awaited = append(awaited, query.OtherDefinitions)
+	}
 	if needed != nil {
 		awaited = needed(awaited)
 		if s.running().Phase != lifecycle.Busy { // the store records a withdrawal only after this fill
-			withdrawn := s.showOutlook().Withdrawn
 			awaited = slices.DeleteFunc(awaited, func(name string) bool { return withdrawn[name] != "" })
 		}
 		if len(awaited) == 0 {

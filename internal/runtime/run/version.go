@@ -31,7 +31,9 @@ type version struct {
 func (s *Supervisor) newVersion(p *plan.Plan) *version {
 	outlook := s.changes.Outlook(p)
 	own := cmp.Or(outlook.Importing, p)
-	options := query.GateOptions{Importing: outlook.Importing != nil, Withdrawn: outlook.Withdrawn}
+	options := query.GateOptions{
+		Importing: outlook.Importing != nil, Withdrawn: outlook.Withdrawn, Replaced: outlook.Replaced,
+	}
 	if r := s.starting.Load(); r.isPrevious(p) && !options.Importing {
 		own = r.own
 	}
