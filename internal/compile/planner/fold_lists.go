@@ -47,7 +47,8 @@ func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
 		return n
 	}
 	l := &lister{columns: f.columns}
-	if folded := l.join(n, read); !l.refused {
+	folded := l.join(n, read)
+	if !l.refused {
 		return folded
 	}
 	return n

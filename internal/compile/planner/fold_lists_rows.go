@@ -64,7 +64,8 @@ func (l *lister) rows(n *node, read []id) *listedRows {
 	case n.Op == algebra.Join && n.Kind == algebra.Inner && isConstant(n.In[1]):
 		return l.rows(algebra.Where(stepsAfter(n.In[0], n.In[1]), n.Exprs...), read)
 	case n.Op == algebra.Join && n.Kind != algebra.Full && !comparesLists(n):
-		if steps := l.join(n, read); !l.refused {
+		steps := l.join(n, read)
+		if !l.refused {
 			return l.rows(steps, read)
 		}
 		return nil

@@ -80,7 +80,8 @@ func decodeParts(data []byte, only *batch.Partition) (s segment, _ error) {
 		wanted := only == nil || string(source) == only.Source
 		var p part
 		for columns := r.Count(1); columns > 0; columns-- {
-			if name := r.Bytes(); wanted {
+			name := r.Bytes()
+			if wanted {
 				p.columns = append(p.columns, string(name))
 			}
 		}

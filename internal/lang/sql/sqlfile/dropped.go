@@ -33,7 +33,8 @@ func (m *Merged) KeepViews(have, found *plan.Import, dropped []string) *plan.Imp
 		if kept[s.subject] || isIndex || isPath {
 			text.WriteString(s.text + "\n;\n")
 		}
-		if name := s.subject.name; kept[s.subject] && s.subject.kind == aRelation {
+		name := s.subject.name
+		if kept[s.subject] && s.subject.kind == aRelation {
 			i.Dropped = append(i.Dropped, name)
 			i.Relations[name] = have.Relations[name]
 			i.Refused[name] = "it has been dropped, or no longer matches " + ViewsSetting
