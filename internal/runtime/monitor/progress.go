@@ -78,6 +78,9 @@ func Describe(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
 		}
 		text += fmt.Sprintf(" (%s:%d)", o.File, o.Relation(x.Serves[0]).Line)
 	}
+	if u.Expander != "" && u.Expanded >= u.Rows()-u.Rows()/10 { // nearly all rows are those of one view
+		return "the expansion of lists in " + u.Expander + ", after " + text
+	}
 	return text
 }
 
