@@ -1,6 +1,8 @@
 package sqlfunc
 
 import (
+	"maps"
+
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -50,10 +52,7 @@ func (d *splitDocument) member(j jsonb, name string) (jsonb, error) {
 		return member, nullUnless(ok)
 	}
 	if d.members == nil {
-		d.members = map[string]jsonb{}
-		for have, member := range j.Members() {
-			d.members[have] = member
-		}
+		d.members = maps.Collect(j.Members())
 	}
 	member, ok := d.members[name]
 	return member, nullUnless(ok)

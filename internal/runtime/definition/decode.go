@@ -90,8 +90,8 @@ func unshare(v reflect.Value) {
 	switch kind := v.Kind(); {
 	case !v.CanSet(), v.Type() == reflect.TypeFor[json.RawMessage]():
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			unshare(v.Field(i))
+		for _, field := range v.Fields() {
+			unshare(field)
 		}
 	case kind == reflect.Pointer && !v.IsNil():
 		v.Set(unshared(v.Elem()).Addr())
