@@ -127,6 +127,13 @@ func TestPostgresPendingChangeKeepsTheLimitsOfReads(t *testing.T) {
 	f.answers("TABLE reports.totals", false, "table orders has changed in the database")
 	_, err := f.job.session().Exec(t.Context(), "SET tridentd.max_staleness = '1ms'; TABLE reports.totals")
 	f.tells(fmt.Sprint(err), "max_staleness is 1ms")
+	waiting := f.job.session()
+	const requireLatest = "SELECT set_config('tridentd.read_after', current_setting('tridentd.txid'), false)"
+	if _, err := waiting.Exec(t.Context(), "TABLE reports.totals;"+requireLatest); err != nil {
+		t.Fatal(err)
+	}
+	_, err = waiting.Exec(t.Context(), "SET statement_timeout = '3s'; TABLE reports.totals")
+	f.tells(fmt.Sprintf("%#v", err), "was waiting because table orders has changed in the database")
 
 	f.sql("DROP VIEW reports.coupons; REVOKE ALL ON orders FROM " + owner)
 	f.answers("TABLE reports.coupons", true, "coupons")

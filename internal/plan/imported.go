@@ -27,6 +27,8 @@ type Import struct {
 	Statements string `json:"statements"`
 	// Relations has a digest of each table and view in Statements. That of a view covers the views beneath it.
 	Relations map[string]string `json:"relations,omitempty"`
+	// Types is a digest of the types that queries can name. The imports of release b338e9e1 lack it.
+	Types string `json:"types,omitempty"`
 	// Views names those that readers see.
 	Views []string `json:"views,omitempty"`
 	// Refused says why a view cannot be read, by its name.
@@ -53,7 +55,7 @@ type Import struct {
 
 // Equal reports whether two imports are the same. Either may be nil.
 func (i *Import) Equal(o *Import) bool {
-	if i == nil || o == nil {
+	if i == o || i == nil || o == nil {
 		return i == o
 	}
 	return reflect.DeepEqual(i.normalized(), o.normalized())

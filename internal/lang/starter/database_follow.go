@@ -246,7 +246,9 @@ func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 			i.Views = append(i.Views, v.String())
 		}
 	}
-	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused) + f.types.declarations(types))
+	declarations := f.types.declarations(types)
+	i.Types = sqlfile.Digest(declarations)
+	i.Digest = sqlfile.Digest(fmt.Sprint(i.Server, i.Timeline, i.File, i.Relations, i.Refused) + declarations)
 	return i
 }
 

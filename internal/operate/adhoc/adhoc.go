@@ -37,6 +37,9 @@ func New(a *query.Answers, o query.SQLOptions) *Engine {
 	return &Engine{answers: a, limits: execute.NewLimits(o), costs: o.Costs}
 }
 
+// Answers returns the version of the pipeline that the engine queries.
+func (e *Engine) Answers() *query.Answers { return e.answers }
+
 // WithAnswers implements query.SQL.
 func (e *Engine) WithAnswers(a *query.Answers) query.SQL {
 	return &Engine{answers: a, limits: e.limits, costs: e.costs}

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 )
@@ -28,7 +29,7 @@ func (b *Backend) IsStandby() bool { return run.IsStandby(b.h.Supervisor()) }
 func (b *Backend) MemoryLimit() int64 { return b.h.MemoryLimit() }
 
 // AwaitViews waits until the views that are followed have the database's definitions.
-func (b *Backend) AwaitViews(ctx context.Context, needed func(outdated []string) []string) error {
+func (b *Backend) AwaitViews(ctx context.Context, needed func(outdated []string) []string) (*plan.Import, error) {
 	return run.AwaitImport(ctx, b.h.Supervisor(), needed)
 }
 

@@ -95,7 +95,7 @@ func (b *Backend) askStaleness(ctx context.Context) (staleness.Report, error) {
 func (b *Backend) probeStaleness(ctx context.Context) (staleness.Report, error) {
 	asked := time.Now()
 	noView := func([]string) []string { return nil } // the fill of a view makes no source stale
-	if err := b.AwaitViews(ctx, noView); err != nil {
+	if _, err := b.AwaitViews(ctx, noView); err != nil {
 		return staleness.Report{}, err
 	}
 	if err := b.AwaitSources(ctx); err != nil {

@@ -3,6 +3,7 @@ package pgserve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -115,7 +116,7 @@ func (s *session) work(text string, f func(context.Context) error) error {
 	}
 	defer s.watchConnection()()
 	err := f(ctx)
-	if err != nil && ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil && !errors.Is(err, errStatementTimeout) { // that may have a hint
 		return context.Cause(ctx)
 	}
 	return locate(err, text)

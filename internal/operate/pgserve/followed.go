@@ -47,11 +47,16 @@ func (s *session) awaitViews(ctx context.Context, c *command) error {
 	if !s.awaitsViews() {
 		return nil
 	}
+	return s.checkViews(ctx, c)
+}
+
+// checkViews is awaitViews, whatever the session has waited for before.
+func (s *session) checkViews(ctx context.Context, c *command) error {
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
 	arrived := s.arrivals.bytes.Load()
 	allCurrent := true
-	err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string {
+	checked, err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string {
 		allCurrent = false
 		if c == nil || s.tx.readsOneTxid() { // later statements may read any view at this txid, and do not wait
 			return outdated
@@ -61,10 +66,39 @@ func (s *session) awaitViews(ctx context.Context, c *command) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err == nil && allCurrent {
+	if err != nil {
+		return err
+	}
+	s.checkedImport = checked
+	if allCurrent {
 		s.viewsAwaited = arrived
 	}
-	return err
+	return nil
+}
+
+// isChecked reports whether a view has the definitions that tridentd.read_after has waited for.
+func (s *session) isChecked(v *view) bool {
+	if !s.settings.readAfter.now || s.checkedImport == nil {
+		return true
+	}
+	return s.checkedImport.Equal(v.engine.Answers().Plan().Import())
+}
+
+// recheck repeats the wait and advances a view that nothing has read yet, until isChecked is true for it.
+func (s *session) recheck(ctx context.Context, c *command, v *view) error {
+	for !s.isChecked(v) {
+		s.viewsAwaited = -1
+		if err := s.checkViews(ctx, c); err != nil {
+			return err
+		}
+		if err := s.awaitWrites(ctx, c); err != nil {
+			return err
+		}
+		if err := s.moveToLatest(ctx, v); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // findsNewView looks for new views if a command has failed for an unknown name. It reports whether to try again.
@@ -74,7 +108,7 @@ func (s *session) findsNewView(ctx context.Context, c *command, err error) (foun
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	_ = s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string { // the next try says what is still missing
+	_, _ = s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string { // the next try says what is still missing
 		return s.readBy(c, outdated)
 	})
 	return true

@@ -1,10 +1,18 @@
 package pgserve
 
 import (
+	"context"
+	"net"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/operate/backend"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
@@ -29,5 +37,35 @@ func TestAQueryWaitsForTheDefinitionsThatItUses(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s waits for %q, want %q", text, got, want)
 		}
+	}
+}
+
+// switched is a standby whose store has switched to another import right after the first check of its views. An order
+// arrives during each later check.
+type switched struct {
+	*backend.Backend
+	w      *world
+	checks int
+}
+
+func (p *switched) AwaitViews(context.Context, func([]string) []string) (*plan.Import, error) {
+	p.checks++
+	if p.checks == 1 {
+		return &plan.Import{Digest: "before the switch"}, nil
+	}
+	p.w.order(7770 + p.checks)
+	return nil, nil
+}
+
+func TestAReadWaitsAgainIfItsSnapshotHasAnotherImport(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	config := pgport.Config{Pipeline: "shop", Logger: hclog.NewNullLogger()}
+	s := newServer(config, &switched{Backend: w.backend, w: w}, defaultLimits)
+	s.start(must(net.Listen("tcp", "127.0.0.1:0")))
+	t.Cleanup(s.Close)
+	got := connect(t, s.url()).ask("SET tridentd.read_after = 'now'; SELECT max(id) FROM orders")
+	if !strings.Contains(got, "7772") {
+		t.Errorf("got %s, want the order of the second check", got)
 	}
 }

@@ -45,7 +45,7 @@ func (s *session) refresh(ctx context.Context, n *ast.RefreshMatViewStmt) error 
 
 // catchUpFor waits for the current definition of a view, and for all that the sources hold.
 func (s *session) catchUpFor(ctx context.Context, name *ast.RangeVar) error {
-	err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string { return namedBy(name, outdated) })
+	_, err := s.server.pipeline.AwaitViews(ctx, func(outdated []string) []string { return namedBy(name, outdated) })
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // session is the state of one connection.
@@ -59,6 +60,8 @@ type session struct {
 	warned     []string   // see warnAbout
 	// viewsAwaited is how many bytes had arrived from the client before the last successful awaitViews.
 	viewsAwaited int64
+	// checkedImport is the result of the last Pipeline.AwaitViews for tridentd.read_after.
+	checkedImport *plan.Import
 	// warnedOfStale is when it last had a warning about stale rows.
 	warnedOfStale time.Time
 }

@@ -3,6 +3,7 @@ package pgserve
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
@@ -32,19 +33,18 @@ func (s *session) awaitResync(ctx context.Context, c *command, v *view) error {
 	ctx, cancel := s.limitReadAfter(ctx)
 	defer cancel()
 	for {
-		if err := s.server.pipeline.WaitFor(ctx, v.snap.Txid()+1); err != nil {
-			return cmp.Or(context.Cause(ctx), err)
-		}
-		next, err := s.server.latest()
-		if err != nil {
+		r, err := v.engine.Rewind(ctx, v.snap, c.plan)
+		if err != nil || !r.Resyncing {
 			return err
 		}
-		v.snap.Close() //nolint:errcheck // it only reads
-		next.owner, next.users = v.owner, v.users
-		next.freshness = s.freshness(ctx)
-		*v = *next
-		s.txid = v.snap.Txid()
-		if r, err := v.engine.Rewind(ctx, v.snap, c.plan); err != nil || !r.Resyncing {
+		if err := s.server.pipeline.WaitFor(ctx, v.snap.Txid()+1); err != nil {
+			err = cmp.Or(context.Cause(ctx), err)
+			return errors.Join(explain(err).withHint("the statement was waiting because "+r.Cause), err)
+		}
+		if err := s.moveToLatest(ctx, v); err != nil {
+			return err
+		}
+		if err := s.recheck(ctx, c, v); err != nil {
 			return err
 		}
 	}

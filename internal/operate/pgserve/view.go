@@ -67,25 +67,51 @@ func (s *session) look(ctx context.Context, c *command) (*view, error) {
 	if s.tx.lost {
 		return nil, errLostSnapshot
 	}
-	var known freshness
-	if s.tx.view == nil {
-		if err := s.awaitWrites(ctx, c); err != nil {
-			return nil, err
-		}
-		known = s.freshness(ctx)
-	} else {
-		known = s.tx.view.freshness
-	}
-	v, err := s.peek()
+	v, err := s.awaitedView(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	v.freshness = known
 	if s.tx.view == nil && s.tx.readsOneTxid() {
 		s.tx.view = v.retain()
 	}
 	s.tx.hasRead, s.txid = true, v.snap.Txid()
 	return v, nil
+}
+
+// awaitedView returns the view of the transaction, or else a new one that meets tridentd.read_after.
+func (s *session) awaitedView(ctx context.Context, c *command) (*view, error) {
+	if s.tx.view != nil {
+		return s.tx.view.retain(), nil
+	}
+	if err := s.awaitWrites(ctx, c); err != nil {
+		return nil, err
+	}
+	known := s.freshness(ctx)
+	v, err := s.peek()
+	if err != nil {
+		return nil, err
+	}
+	v.freshness = known
+	if err := s.recheck(ctx, c, v); err != nil {
+		v.release()
+		return nil, err
+	}
+	return v, nil
+}
+
+// moveToLatest moves a view that nothing has read yet to the last commit.
+func (s *session) moveToLatest(ctx context.Context, v *view) error {
+	known := s.freshness(ctx)
+	next, err := s.server.latest()
+	if err != nil {
+		return err
+	}
+	v.snap.Close() //nolint:errcheck // it only reads
+	next.owner, next.users = v.owner, v.users
+	next.freshness = known
+	*v = *next
+	s.txid = v.snap.Txid()
+	return nil
 }
 
 // awaitWrites applies tridentd.read_after.

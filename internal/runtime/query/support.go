@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/staleness"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -40,7 +41,10 @@ type Pipeline interface {
 	WaitFor(ctx context.Context, txid batch.Txid) error
 	// AwaitViews waits for the current definitions of views that come from a database.
 	// While some relations are outdated, it calls needed, which returns those of them to wait for.
-	AwaitViews(ctx context.Context, needed func(outdated []string) []string) error
+	//
+	// A standby cannot tell whether its leader is about to switch to definitions that the database has undone. So it
+	// returns the import that it has checked, and the wait counts only for snapshots with that. Others return nil.
+	AwaitViews(ctx context.Context, needed func(outdated []string) []string) (checked *plan.Import, _ error)
 	// AwaitSources blocks until a snapshot would have everything that the sources had when it was called.
 	AwaitSources(ctx context.Context) error
 	// IsStandby reports whether the process only follows what another one commits.

@@ -21,6 +21,8 @@ type Rewound struct {
 	Snapshot *pebblestate.Snapshot
 	// Resyncing says that a table is suspended until a resync or an import ends.
 	Resyncing bool
+	// Cause describes the suspension, if Resyncing is set.
+	Cause string
 	// Notices are for the reader. There are none if the snapshot is the same.
 	Notices []string
 }
@@ -34,16 +36,17 @@ func (a *Answers) Rewind(snap *pebblestate.Snapshot, states ...string) Rewound {
 		if s == nil {
 			return r
 		}
-		earlier := r.Snapshot.Retained(table, states...)
-		if earlier == nil {
-			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty()}
-		}
 		reason := "is being copied again"
 		if s.Faulty() {
 			reason = "has changed in the database"
 		}
-		notice := fmt.Sprintf("the rows are those of txid %d, because table %s %s: %s", earlier.Txid(), table, reason, s.Cause)
-		r = Rewound{Snapshot: earlier, Resyncing: true, Notices: []string{notice}}
+		cause := fmt.Sprintf("table %s %s: %s", table, reason, s.Cause)
+		earlier := r.Snapshot.Retained(table, states...)
+		if earlier == nil {
+			return Rewound{Snapshot: snap, Resyncing: r.Resyncing || !s.Faulty(), Cause: cause}
+		}
+		notice := fmt.Sprintf("the rows are those of txid %d, because %s", earlier.Txid(), cause)
+		r = Rewound{Snapshot: earlier, Resyncing: true, Cause: cause, Notices: []string{notice}}
 	}
 }
 

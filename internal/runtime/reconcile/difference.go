@@ -56,7 +56,7 @@ func (d difference) withdraw() *plan.Import {
 	readsDropped := slices.ContainsFunc(d.running.Outline.Relations, func(r *plan.Relation) bool {
 		return !r.Hidden && interim.Refused[r.Name] == "" && slices.ContainsFunc(r.Reads, isDropped)
 	})
-	if d.have.Covers(d.found) && !readsDropped { // readers need not wait for anything else
+	if d.have.Covers(d.found) && d.have.Types == d.found.Types && !readsDropped { // readers need not wait for anything else
 		interim.Digest = d.found.Digest
 		interim.Deferred = nil
 	}

@@ -148,13 +148,15 @@ func (d difference) repairsTable(running Running) bool {
 	return false
 }
 
-// withdrawal returns the change that records withdrawn views in the store. The leader's readers and sinks have the
-// Outlook meanwhile, so it interrupts a fill only for the sake of standbys.
+// withdrawal returns the change that records withdrawn and replaced views in the store. The leader's readers and sinks
+// have the Outlook meanwhile, so it interrupts a fill only for the sake of standbys.
 func (m *importer) withdrawal(running Running) lifecycle.Change {
 	d := m.difference
 	c := lifecycle.Change{Priority: lifecycle.Background, Incidental: true, Waits: running.Opening}
 	c.ChangeID = lifecycle.ChangeID{Kind: lifecycle.Withdrawal, Version: d.found.Digest}
-	if m.hasStandbys && len(d.withdrawal.Refused) > len(d.have.Refused) {
+	isUnmarked := func(view string) bool { return !slices.Contains(d.have.Replaced, view) }
+	refusesMore := len(d.withdrawal.Refused) > len(d.have.Refused)
+	if m.hasStandbys && (refusesMore || slices.ContainsFunc(d.withdrawal.Replaced, isUnmarked)) {
 		c.Priority = lifecycle.Repair
 	}
 	return c

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
 // Outlook is what readers and sinks know of the wanted version before it runs.
@@ -91,6 +92,7 @@ func Outdated(p *plan.Plan, found *plan.Import) []string {
 			names = append(names, slices.DeleteFunc(slices.Concat(have.Views, found.Views), isInBoth)...)
 		}
 		names = append(names, changedRelations(have, found)...)
+		names = append(names, query.OtherDefinitions)
 	}
 	for _, r := range p.Outline.Relations {
 		isLeftOut := r.Refused && have.Refused[r.Name] == "" && have.Held[r.Name] == "" // so its inputs are unknown
@@ -110,7 +112,7 @@ func Superseded(p *plan.Plan, attempted, found *plan.Import) []string {
 	if attempted == nil || attempted.Digest == found.Digest {
 		return nil
 	}
-	return withReaders(p, changedRelations(attempted, found))
+	return append(withReaders(p, changedRelations(attempted, found)), query.OtherDefinitions)
 }
 
 // changedRelations names the relations that two imports define or refuse differently. Names may repeat.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
 // importWith returns an import in which the view v has the given definition. It lacks v if that is empty.
@@ -42,8 +43,8 @@ func TestReadersWaitForAnAttemptThatTheDatabaseHasUndone(t *testing.T) {
 		p, c := afterReading(undone)
 		c.imports.difference.found = undone
 		w := c.imports.attempt(nil, Running{}, []lifecycle.Change{{ChangeID: lifecycle.ChangeID{Kind: kind}}})
-		if got := Superseded(p, c.Attempted(), p.Import()); !slices.Equal(got, []string{"above", "v"}) {
-			t.Errorf("during the attempt for %q, readers wait for %q, want v and its reader", definition, got)
+		if got := Superseded(p, c.Attempted(), p.Import()); !slices.Equal(got, []string{"above", "v", query.OtherDefinitions}) {
+			t.Errorf("during the attempt for %q, readers wait for %q, want v, its reader and the types", definition, got)
 		}
 		w.end(errOvertaken, 0)
 		if got := Superseded(p, c.Attempted(), p.Import()); len(got) > 0 {
@@ -69,5 +70,31 @@ func TestTheOutlookHasAReplacementBeforeAnyAttempt(t *testing.T) {
 	}
 	if o.Equal(Outlook{}) {
 		t.Error("the outlook counts as unchanged, so readers would not get it")
+	}
+}
+
+func TestReadersWaitForATypeThatChangesWithADrop(t *testing.T) {
+	for types, want := range map[string]bool{"": true, "changed": false} {
+		found := importWith("")
+		found.Types = types
+		p, _ := afterReading(found)
+		p.Outline.Relations = p.Outline.Relations[:2] // nothing reads v
+		p.Definition.Import = differenceOf(p, found).withdrawal
+		if got := IsCurrent(p, found); got != want {
+			t.Errorf("with the types %q, IsCurrent is %t after the withdrawal", types, got)
+		}
+	}
+}
+
+func TestStandbysLearnOfAReplacementDuringAFill(t *testing.T) {
+	found := importWith("new")
+	p, _ := afterReading(found)
+	d := difference{running: p, have: p.Import(), found: found}
+	d.withdrawal = d.withdraw()
+	for hasStandbys, want := range map[bool]lifecycle.Priority{true: lifecycle.Repair, false: lifecycle.Background} {
+		m := importer{hasStandbys: hasStandbys, difference: d}
+		if got := m.withdrawal(Running{}).Priority; got != want {
+			t.Errorf("if hasStandbys is %t, the priority is %v, want %v", hasStandbys, got, want)
+		}
 	}
 }

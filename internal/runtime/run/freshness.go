@@ -74,7 +74,7 @@ func AwaitSources(ctx context.Context, s *Supervisor) error {
 
 // catchUp waits for all imported views and for the sources. It fails if a source does not answer in time.
 func (f *freshness) catchUp(ctx context.Context) error {
-	if err := AwaitImport(ctx, f.s, nil); err != nil {
+	if _, err := AwaitImport(ctx, f.s, nil); err != nil {
 		return err
 	}
 	return f.awaitSources(ctx, f.Ends)

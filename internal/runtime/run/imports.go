@@ -2,16 +2,11 @@ package run
 
 import (
 	"context"
-	"errors"
-	"slices"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
-	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -75,77 +70,4 @@ func (s *Supervisor) importWarnings() []string {
 		all = append(all, err.Error())
 	}
 	return all
-}
-
-// AwaitImport blocks until the process has the definitions that the database has now, or later ones. Unless needed is
-// nil, it is called while some relations are outdated, and returns those of them to wait for.
-func AwaitImport(ctx context.Context, s *Supervisor, needed func(outdated []string) []string) error {
-	const rereadAfter = 500 * time.Millisecond
-	for p := PlanOf(s); p.Following.Views != nil; p = PlanOf(s) {
-		found, err := s.changes.ReadViews(ctx, p)
-		if err != nil {
-			return err
-		}
-		before := s.changes.ImportTrouble()
-		for began := time.Now(); time.Since(began) < rereadAfter; {
-			if has, err := s.hasImport(ctx, found, needed); has || err != nil {
-				return err
-			}
-			if !expires(stalledPoll, ctx.Done()) {
-				return ctx.Err()
-			}
-		}
-		if now := s.changes.ImportTrouble(); now != nil && before != nil {
-			return batch.NewError(batch.Transient, batch.CodeUnavailable, "ask", now, "")
-		}
-	}
-	return nil
-}
-
-// hasImport reports whether readers get the needed views of an import, and otherwise makes it due. It fails if waiting
-// would not help.
-func (s *Supervisor) hasImport(ctx context.Context, found *plan.Import, needed func([]string) []string) (bool, error) {
-	attempted := s.changes.Attempted()
-	st, err := s.freshness.running(ctx)
-	p := st.plan
-	if err != nil {
-		if !s.freshness.follows() {
-			return false, err
-		}
-		p = PlanOf(s)
-	}
-	have := p.Import()
-	if have == nil {
-		return false, nil
-	}
-	if errors.Is(err, errNoSources) && have.File != found.File { // the leader imports for another version of the file
-		differs := func(name string) bool {
-			return have.Refused[name] == "" && have.Relations[name] != found.Relations[name]
-		}
-		if slices.ContainsFunc(have.Views, differs) {
-			return false, errLeaderDiffers
-		}
-		return true, nil
-	}
-	withdrawn := s.showOutlook().Withdrawn // the gate may still refuse a view that has returned
-	awaited := reconcile.Superseded(p, attempted, found)
-	if !reconcile.IsCurrent(p, found) {
-		awaited = append(awaited, reconcile.Outdated(p, found)...)
-	} else if len(awaited) == 0 {
-		return true, nil
-	}
-	if have.Digest != found.Digest {
-		awaited = append(awaited, query.OtherDefinitions)
-	}
-	if needed != nil {
-		awaited = needed(awaited)
-		if s.running().Phase != lifecycle.Busy { // the store records a withdrawal only after this fill
-			awaited = slices.DeleteFunc(awaited, func(name string) bool { return withdrawn[name] != "" })
-		}
-		if len(awaited) == 0 {
-			return true, nil
-		}
-	}
-	s.changes.Demand(found, awaited)
-	return false, nil
 }
