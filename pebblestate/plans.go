@@ -59,6 +59,7 @@ func (p *Plan) isValid() bool {
 	return true
 }
 
+// decodePlan returns a plan whose description may share memory with b, or with earlier results.
 func decodePlan(key, b []byte) (Plan, error) {
 	k := enc.NewReader(key[1:])
 	p := Plan{Sum: k.Uint64()}
@@ -70,7 +71,7 @@ func decodePlan(key, b []byte) (Plan, error) {
 	if err != nil {
 		return p, err
 	}
-	p.Definition = bytes.Clone(description)
+	p.Definition = description
 	check := r.Uint64()
 	switch err := r.Done(); {
 	case err != nil:
@@ -108,10 +109,12 @@ func (db *DB) Plan(ctx context.Context) (p Plan, ok bool, err error) {
 		return p, false, err
 	}
 	defer db.release(v)
-	return db.planAt(v)
+	p, ok, err = db.planAt(v)
+	p.Definition = bytes.Clone(p.Definition)
+	return p, ok, err
 }
 
-// planAt returns the plan that the states of a version belong to.
+// planAt returns the plan that the states of a version belong to. The caller must not modify it.
 func (db *DB) planAt(v *version) (p Plan, ok bool, err error) {
 	b, ok, err := db.read(v, keyPlan)
 	if err != nil || !ok {
@@ -139,7 +142,9 @@ func (db *DB) PlanWith(ctx context.Context, sum uint64) (p Plan, ok bool, err er
 		return p, false, err
 	}
 	defer db.release(v)
-	return db.planWith(v, sum)
+	p, ok, err = db.planWith(v, sum)
+	p.Definition = bytes.Clone(p.Definition)
+	return p, ok, err
 }
 
 func (db *DB) planWith(v *version, sum uint64) (p Plan, ok bool, err error) {

@@ -108,7 +108,8 @@ type Resolution struct {
 	// Roles has the identities of the stored states and of the new pipeline's.
 	Roles plan.Roles
 
-	kept, unread []string
+	kept   map[string]bool
+	unread []string
 }
 
 // Resolve applies decisions to what Compare finds. stored are the schemas of all states in the store: it may hold more than
@@ -155,6 +156,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.listFilled()
 	r.resend()
 	r.out.Retimed = r.retimed()
+	r.out.kept = make(map[string]bool, len(r.is.States))
 	for i := range r.is.States {
 		s := &r.is.States[i]
 		w := r.was.State(s.Schema.Name)
@@ -164,7 +166,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		if w == nil || r.remade(s.Schema.Name) {
 			continue
 		}
-		r.out.kept = append(r.out.kept, s.Schema.Name)
+		r.out.kept[s.Schema.Name] = true
 		if !isIdentical(&w.Schema, &s.Schema) && sameForm(&w.Schema, &s.Schema) && !sameSchema(&w.Schema, &s.Schema) {
 			r.out.Schemas = append(r.out.Schemas, s.Schema)
 		}
@@ -193,7 +195,7 @@ func checkTakenNames(was, is *plan.Definition, stored []state.Schema) error {
 }
 
 // Keeps reports whether a state keeps its rows.
-func (r *Resolution) Keeps(name string) bool { return slices.Contains(r.kept, name) }
+func (r *Resolution) Keeps(name string) bool { return r.kept[name] }
 
 // NewName returns the name that a stored state has after the migration.
 func (r *Resolution) NewName(name string) string {

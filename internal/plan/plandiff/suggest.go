@@ -40,12 +40,18 @@ func SuggestKeeping(was, is plan.Definition, stored []state.Schema, given Decisi
 
 // Complete adds to the given decisions what settles the open differences that settles selects: it fills their states. If
 // renames is set, it first renames those that look renamed. Its other arguments are those of Resolve.
-func Complete(was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool) Decisions {
+// It also returns their resolution, or nil if they are invalid or leave a difference open.
+func Complete(
+	was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool,
+) (Decisions, *Resolution) {
 	s := suggester{was: was, is: is, stored: stored}
 	for d := given.clone(); ; {
 		r, err := Resolve(was, is, stored, d)
 		if err != nil {
-			return d
+			return d, nil
+		}
+		if len(r.Open) == 0 {
+			return d, r
 		}
 		r.Open = slices.DeleteFunc(r.Open, func(open Difference) bool { return open.Kind != State || !settles(&open) })
 		if renames && s.addRename(&d, r) {
@@ -58,7 +64,7 @@ func Complete(was, is plan.Definition, stored []state.Schema, given Decisions, r
 			}
 		}
 		if len(d.Fill) == before {
-			return d
+			return d, nil
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if p == nil || p.Following.Retype == nil || p.Following.Written != nil {
 		return p, nil
 	}
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
 		return p, err
 	}
@@ -62,7 +62,7 @@ func withImport(p *plan.Plan, was *plan.Definition, adopted []receiver.Adoption)
 
 // ImportOf returns the import that a store has recorded, or nil.
 func ImportOf(ctx context.Context, db Reader) (*plan.Import, error) {
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
 		return nil, err
 	}

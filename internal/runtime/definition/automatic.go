@@ -12,29 +12,35 @@ import (
 // In SQL, a view or a sink has only one right content: the rows of its query. This file makes the decisions that follow
 // from that, and leaves open those that would lose rows or leave a destination wrong.
 
-// WithFills adds to the given decisions those that fill the views and sinks of a pipeline in SQL that are new or changed.
-func (c *Change) WithFills(given plandiff.Decisions) plandiff.Decisions {
-	given.Recopy = true
-	stored := c.WithAbsentCopies()
-	filled := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
-	if r := c.settled(filled); r != nil && !c.NeedsInput(r) {
-		return filled
+// ResolveAutomatically adds the fills and drops that need no user to the given decisions, and resolves the change with
+// them all.
+func (c *Change) ResolveAutomatically(given plandiff.Decisions) (plandiff.Decisions, *plandiff.Resolution, error) {
+	d, settled := c.withFills(given)
+	if settled != nil {
+		d = c.withDrops(d, settled)
+		if len(d.Drop) == len(given.Drop) {
+			return d, settled, nil
+		}
 	}
-	// A view that has only been renamed keeps its rows, if that avoids reading the input again.
-	renamed := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
-	if r := c.settled(renamed); r != nil && !c.NeedsInput(r) {
-		return renamed
-	}
-	return filled
+	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
+	return d, r, err
 }
 
-// settled resolves the change with the decisions d. It returns nil if they are invalid or leave a difference undecided.
-func (c *Change) settled(d plandiff.Decisions) *plandiff.Resolution {
-	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
-	if err != nil || len(r.Open) > 0 {
-		return nil
+// withFills adds to the given decisions those that fill the views and sinks of a pipeline in SQL that are new or changed.
+// The resolution is nil unless they settle the change.
+func (c *Change) withFills(given plandiff.Decisions) (plandiff.Decisions, *plandiff.Resolution) {
+	given.Recopy = true
+	stored := c.WithAbsentCopies()
+	filled, byFills := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
+	if byFills != nil && !c.NeedsInput(byFills) {
+		return filled, byFills
 	}
-	return r
+	// A view that has only been renamed keeps its rows, if that avoids reading the input again.
+	renamed, byRenames := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
+	if byRenames != nil && !c.NeedsInput(byRenames) {
+		return renamed, byRenames
+	}
+	return filled, byFills
 }
 
 // isAutomatic reports whether the command migrate settles the change without any flag.
@@ -47,7 +53,7 @@ func (c *Change) isAutomatic(given plandiff.Decisions) bool {
 	}
 	own := *c
 	own.Is = Of(c.Plan)
-	r := own.settled(own.WithFills(given))
+	_, r := own.withFills(given)
 	return r != nil && (!c.Trimmed || !own.NeedsInput(r))
 }
 
@@ -100,14 +106,10 @@ func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	return removed
 }
 
-// WithDrops extends the decisions d to drop the states that a pipeline in SQL no longer has, if no data is lost by
+// withDrops extends the decisions d to drop the states that a pipeline in SQL no longer has, if no data is lost by
 // that. This applies to the operators of earlier queries, which would be filled again if those queries returned, and to
-// views that can be computed from the stored tables.
-func (c *Change) WithDrops(d plandiff.Decisions) plandiff.Decisions {
-	r := c.settled(d)
-	if r == nil {
-		return d
-	}
+// views that can be computed from the stored tables. r is the resolution of d.
+func (c *Change) withDrops(d plandiff.Decisions, r *plandiff.Resolution) plandiff.Decisions {
 	d.Drop = slices.Clone(d.Drop)
 	// The operators of a stopped view can have the only copy of a stream's rows.
 	isStopped := func(q plan.QueryPlan) bool { return plan.KeepingOf(q) == plan.KeptStopped }

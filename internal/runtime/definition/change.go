@@ -106,7 +106,7 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 // Differs reports whether p computes different results from the pipeline that last committed to the store. It returns
 // false if nothing has committed.
 func Differs(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if _, last := db.Ledger(); err != nil || !known || last == 0 {
 		return false, err
 	}
@@ -136,7 +136,7 @@ func Pending(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 
 // Migrations returns plan.Definition.Migrations of a store. known is false if no pipeline has committed to it.
 func Migrations(ctx context.Context, db Reader) (applied map[string]string, known bool, err error) {
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if _, last := db.Ledger(); err != nil || !known || last == 0 {
 		return nil, false, err
 	}

@@ -46,9 +46,9 @@ func BenchmarkAddingAView(b *testing.B) {
 			c, positions := addingAView(tables)
 			began := time.Now()
 			c.addReturningSources(positions)
-			r := c.settled(plandiff.Decisions{Fill: []string{"added"}})
+			r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), plandiff.Decisions{Fill: []string{"added"}})
 			took[i] += time.Since(began)
-			if r == nil || len(r.Filled) != 1 {
+			if err != nil || len(r.Open) > 0 || len(r.Filled) != 1 {
 				b.Fatalf("got %+v, want one state to fill", r)
 			}
 		}

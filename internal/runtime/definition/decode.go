@@ -7,13 +7,16 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// decoded is a stored definition in its encoded and decoded forms. It is never modified.
+// decoded is a stored definition with the hash of its encoded form. It is never modified.
 type decoded struct {
-	stored     string
+	hash       uint64
 	definition plan.Definition
 }
 
@@ -24,20 +27,36 @@ var lastDecoded atomic.Pointer[decoded]
 // decodeShared returns a stored definition as it is. The caller must not modify it.
 func decodeShared(stored []byte) (*plan.Definition, error) {
 	last := lastDecoded.Load()
-	if last == nil || last.stored != string(stored) {
+	hash := xxhash.Sum64(stored)
+	if last == nil || last.hash != hash {
 		d, err := unmarshal(stored)
 		if err != nil {
 			return nil, err
 		}
-		last = &decoded{stored: string(stored), definition: d}
+		last = &decoded{hash: hash, definition: d}
 		lastDecoded.Store(last)
 	}
 	return &last.definition, nil
 }
 
+// storedPlan is db.Plan without a copy of the definition, which can have megabytes. The caller must not modify it.
+func storedPlan(ctx context.Context, db PlanReader) (_ pebblestate.Plan, known bool, _ error) {
+	store, isStore := db.(*pebblestate.DB)
+	if !isStore || ctx.Err() != nil {
+		return db.Plan(ctx)
+	}
+	snap, err := store.Snapshot()
+	if err != nil {
+		return pebblestate.Plan{}, false, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	sum, encoded, err := stores.PlanOf(snap)
+	return pebblestate.Plan{Sum: sum, Definition: encoded}, err == nil && encoded != nil, err
+}
+
 // storedShared is decodeShared for the definition of a store. It is empty if the store has none.
 func storedShared(ctx context.Context, db Reader) (*plan.Definition, error) {
-	p, known, err := db.Plan(ctx)
+	p, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
 		return new(plan.Definition), err
 	}

@@ -118,7 +118,7 @@ func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Defini
 		return was, nil, err
 	}
 	stored = convert.Schemas(stored)
-	p, ok, err := db.Plan(ctx)
+	p, ok, err := storedPlan(ctx, db)
 	if err != nil {
 		return was, nil, err
 	}
@@ -190,7 +190,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if err != nil {
 		return nil, err
 	}

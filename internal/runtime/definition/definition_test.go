@@ -74,9 +74,9 @@ func TestAnEditConcernsOnlyItsOwnView(t *testing.T) {
 		{views{"app.log": "1", "app.ttl": "2"}, views{"app.log": "3", "app.ttl": "2"}, "rebuild app.log; rebuild app.log.copies"},
 	} {
 		change := changeBetween(t, c.was, c.is)
-		r := change.settled(change.WithDrops(change.WithFills(plandiff.Decisions{})))
-		if r == nil {
-			t.Errorf("from %v to %v needs a decision", c.was, c.is)
+		_, r, err := change.ResolveAutomatically(plandiff.Decisions{})
+		if err != nil || len(r.Open) > 0 {
+			t.Errorf("from %v to %v needs a decision: %v", c.was, c.is, err)
 			continue
 		}
 		var steps []string
@@ -126,8 +126,8 @@ func TestSuggestedFlagsAreQuotedAndUnambiguous(t *testing.T) {
 	if got, want := storedDecisions(&m), ` --rename 'state:t="a=b"' --rebuild public.all --rebuild 'a b'`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	r := c.settled(plandiff.Decisions{Rebuild: []string{"public.all"}})
-	if r == nil || !slices.Equal(r.Filled, []string{"all", "all.copies"}) {
+	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{Rebuild: []string{"public.all"}})
+	if err != nil || len(r.Open) > 0 || !slices.Equal(r.Filled, []string{"all", "all.copies"}) {
 		t.Errorf("--rebuild public.all gives %+v", r)
 	}
 }

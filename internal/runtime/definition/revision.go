@@ -17,7 +17,7 @@ var ErrNotLatest = errors.New("a later rollout has replaced this version of the 
 
 // RevisionOf returns the newest revision that has written to a store.
 func RevisionOf(ctx context.Context, db Reader) (plan.Revision, error) {
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
 		return plan.Revision{}, err
 	}

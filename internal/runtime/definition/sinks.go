@@ -14,7 +14,7 @@ type PlanReader interface {
 
 // SinkHistories returns plan.Definition.SinkHistories of a store.
 func SinkHistories(ctx context.Context, db PlanReader) (map[string]plan.SinkHistory, error) {
-	have, known, err := db.Plan(ctx)
+	have, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
 		return nil, err
 	}

@@ -55,13 +55,20 @@ var reloading = Options{Automatic: true, reloading: true}
 // CheckReload returns an error if a running pipeline cannot change to p, as far as that is known without reading any
 // record. It writes nothing, so batches may run meanwhile.
 func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
-	if err := definition.CheckRevision(ctx, db, p); err != nil {
+	c := Reload{Run: Run{Plan: p}}
+	return c.Check(ctx, db)
+}
+
+// Check is CheckReload for the plan of c. A Fill that follows at once need not resolve the change again.
+func (c *Reload) Check(ctx context.Context, db *pebblestate.DB) (err error) {
+	if err := definition.CheckRevision(ctx, db, c.Plan); err != nil {
 		return err
 	}
 	if _, last := db.Ledger(); last == 0 { // a change has nothing to invalidate
-		return definition.CheckQueries(ctx, db, p)
+		return definition.CheckQueries(ctx, db, c.Plan)
 	}
-	_, err := reloading.check(ctx, p, db)
+	c.layout = layoutOf(db)
+	c.checked, err = c.options().check(ctx, c.Plan, db)
 	return err
 }
 

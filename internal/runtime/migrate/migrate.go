@@ -197,6 +197,8 @@ type migration struct {
 	db      *pebblestate.DB   // the old store
 	step    func(text string) // is called when the next step begins
 	now     time.Time         // when the latest round of the fill began
+	// resolved is the resolution that the next call of decide uses, or nil if that has to compute one.
+	resolved *resolution
 	// running is set while batches still commit.
 	running bool
 	// filled is set if the change has been decided once before, for its fill.
@@ -237,9 +239,12 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	if err != nil {
 		return Result{}, nil, Edits{}, err
 	}
-	r, err := m.o.resolve(ctx, m.Plan, m.db)
-	if err != nil {
-		return Result{}, nil, Edits{}, err
+	r := m.resolved
+	m.resolved = nil
+	if r == nil {
+		if r, err = m.o.resolve(ctx, m.Plan, m.db); err != nil {
+			return Result{}, nil, Edits{}, err
+		}
 	}
 	m.o, m.Target = r.options, new(*m.Target)
 	m.Plan = r.change.Plan

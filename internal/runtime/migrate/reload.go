@@ -43,6 +43,7 @@ type Reload struct {
 	// before that decision.
 	decided Result
 	layout  uint64
+	checked *resolution // the result of Check, until the next Fill or Switch
 
 	// These are what earlier attempts have found out.
 	needsLoad bool
@@ -115,7 +116,12 @@ func (c *Reload) options() Options {
 func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	m := c.migration(c.options())
 	m.running = true
-	c.layout = layoutOf(c.DB)
+	layout := layoutOf(c.DB)
+	if layout == c.layout {
+		m.resolved = c.checked
+	}
+	c.layout = layout
+	c.checked = nil
 	result, r, e, err := m.decideInPlace(ctx)
 	if err != nil || len(e.Did) == 0 {
 		return err
@@ -182,6 +188,7 @@ func (c *Reload) addTables(ctx context.Context, batches Batches) error {
 
 // Switch changes the store. No batch may run. Without a Fill before it, it does all the work.
 func (c *Reload) Switch(ctx context.Context) (Result, error) {
+	c.checked = nil
 	if _, last := c.DB.Ledger(); last == 0 {
 		stored, _, err := c.DB.Plan(ctx)
 		if err != nil || stored.Sum == c.Plan.Sum() {

@@ -197,9 +197,11 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		all = c.WithReplanned(all)
 	}
 	if o.Automatic && c.HasCommitted {
-		all = c.WithDrops(c.WithFills(all))
+		all, r.Resolution, err = c.ResolveAutomatically(all)
+	} else {
+		r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, all)
 	}
-	if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, all); err != nil {
+	if err != nil {
 		return nil, usage.Wrap(err)
 	}
 	if err := r.emptyFetched(ctx, db, stored, all); err != nil {

@@ -61,11 +61,6 @@ func (h host) Apply(ctx context.Context, step reconcile.Step) (reconcile.Result,
 	if step.Healing == nil {
 		defer s.dropSlowBatches(ctx, step.Plan)()
 	}
-	if step.Plan.Following.Written != nil && step.Healing == nil { // the file alone has been checked before
-		if err := s.checkStore(ctx, step.Plan); err != nil {
-			return reconcile.Result{}, err
-		}
-	}
 	report := func(text string) {
 		s.log.Debug("reloading", "step", text)
 		if step.Progress != nil {
@@ -81,6 +76,12 @@ func (h host) Apply(ctx context.Context, step reconcile.Step) (reconcile.Result,
 	}
 	defer s.store.filling.Store(nil)
 	defer w.stop()
+	if step.Plan.Following.Written != nil && step.Healing == nil { // the file alone has been checked before
+		check := func(db *pebblestate.DB) (any, error) { return nil, w.reload.Check(ctx, db) }
+		if _, err := read(s.store, check); err != nil {
+			return reconcile.Result{}, err
+		}
+	}
 	for {
 		if err := w.fill(s); err != nil {
 			return reconcile.Result{}, err

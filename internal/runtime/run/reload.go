@@ -89,10 +89,6 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 	case p.Following.Views != nil && PlanOf(s).Import() != nil: // it is checked when it has its import
 		return nil
 	}
-	return s.checkStore(ctx, p)
-}
-
-func (s *Supervisor) checkStore(ctx context.Context, p *plan.Plan) error {
 	_, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, migrate.CheckReload(ctx, p, db) })
 	return err
 }
