@@ -36,7 +36,8 @@ type Answers struct {
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
 
-	outline    *plan.Outline // see Gate.outlineOf
+	outline    *plan.Outline          // see Gate.outlineOf
+	visible    func() map[string]bool // see Hides
 	outlived   definition.Outlived
 	incomplete []string      // see plan.Definition.IncompleteViews
 	replicas   []*replicated // the replicated tables of both plan and stored

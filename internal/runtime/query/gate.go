@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -26,8 +27,9 @@ type GateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
-	// Importing is set by a run whose pipeline has a later plan.Import than the store.
-	Importing bool
+	// Running is set by a run whose pipeline has a later plan.Import than the store. It is the same file with the
+	// store's import.
+	Running *plan.Plan
 	// Withdrawn says why a view or a sink is no longer available, by its name, before the store has recorded that.
 	Withdrawn map[string]string
 	// Replaced names the views whose definitions are out of date, before the store has recorded that.
@@ -67,7 +69,7 @@ func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 		return a, nil
 	}
 	// All readers share the result, so none may cancel the call.
-	v, err := definition.VersionAt(context.Background(), snap, g.plan)
+	v, err := definition.VersionAt(context.Background(), snap, cmp.Or(g.options.Running, g.plan))
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +115,7 @@ func (g *Gate) answersOf(v definition.Version) *Answers {
 		a.plan = new(plan.Plan)
 	}
 	a.outline = g.outlineOf(a.plan)
+	a.visible = sync.OnceValue(func() map[string]bool { return visibleIn(a.outline) })
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)
 	a.states = sync.OnceValue(func() map[string]bool { return stateNames(a.plan) })
 	a.totals = sync.OnceValue(func() map[string][]*total { return totalsByView(a.plan) })

@@ -26,7 +26,7 @@ func (g *Gate) outlineOf(p *plan.Plan) *plan.Outline {
 			if r.Kind == plan.KindSink {
 				r.Held = cause
 			}
-		} else if g.options.Importing && r.Refused && slices.Contains(p.Import().Deferred, r.Name) {
+		} else if g.options.Running != nil && r.Refused && slices.Contains(p.Import().Deferred, r.Name) {
 			continue
 		}
 		o.Relations = append(o.Relations, r)
@@ -37,11 +37,15 @@ func (g *Gate) outlineOf(p *plan.Plan) *plan.Outline {
 // Hides reports whether readers must not see a state or a view. Under imported views, the tables, the operators and
 // _rejected have rows and columns that the views leave out.
 func (a *Answers) Hides(name string) bool {
-	if a.plan.Following.Views == nil {
-		return false
+	return a.plan.Following.Views != nil && !a.visible()[name]
+}
+
+func visibleIn(o *plan.Outline) map[string]bool {
+	visible := make(map[string]bool, len(o.Relations))
+	for _, r := range slices.Backward(o.Relations) { // the first of a name counts
+		visible[r.Name] = !r.Hidden && !r.Refused
 	}
-	r := a.Outline().Relation(name)
-	return r == nil || r.Hidden || r.Refused
+	return visible
 }
 
 // Replaced returns a warning if a view answers by a definition that the database has replaced, and otherwise "".
@@ -51,7 +55,7 @@ func (a *Answers) Replaced(name string) string {
 		return ""
 	}
 	replaced := stored.Replaced
-	if len(replaced) == 0 && a.gate.options.Importing { // the store could not record them before the fill
+	if len(replaced) == 0 && a.gate.options.Running != nil { // the store could not record them before the fill
 		replaced = a.plan.ReplacedBy(a.gate.plan.Import())
 	}
 	for _, view := range slices.Concat(replaced, a.gate.options.Replaced) {

@@ -32,6 +32,7 @@ type importer struct {
 	trouble atomic.Pointer[error]     // why the last attempt has changed nothing, or nil
 
 	withdrawn atomic.Pointer[map[string]string] // the last Outlook.Withdrawn, or nil
+	outlook   atomic.Pointer[knownOutlook]      // nil while the running plan is current
 	attempted atomic.Pointer[plan.Import]       // see Controller.Attempted
 
 	// The loop owns these fields.

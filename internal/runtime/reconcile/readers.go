@@ -34,21 +34,41 @@ func (c *Controller) Outlook(p *plan.Plan) (o Outlook) {
 	}
 	if IsCurrent(p, r.found) {
 		c.imports.withdrawn.Store(nil)
+		c.imports.outlook.Store(nil)
 		return o
 	}
 	if next := c.imports.filling.Load(); next != nil && next != p && next.AsWritten() == r.file {
 		o.Importing = next
 	}
-	o.Replaced = slices.DeleteFunc(p.ReplacedBy(r.found), func(name string) bool {
+	known := c.imports.outlook.Load()
+	if known == nil || known.running != p || known.found != r.found || known.Importing != o.Importing {
+		known = outlookOf(p, r.found, o.Importing)
+		c.imports.outlook.Store(known)
+	}
+	c.imports.withdrawn.Store(new(known.Withdrawn))
+	o.Replaced = slices.Clone(known.Replaced)
+	o.Withdrawn = maps.Clone(known.Withdrawn)
+	return o
+}
+
+// knownOutlook is an Outlook with what it follows from. It is kept because waiting readers poll, and is immutable.
+type knownOutlook struct {
+	Outlook
+	running *plan.Plan
+	found   *plan.Import
+}
+
+func outlookOf(p *plan.Plan, found *plan.Import, importing *plan.Plan) *knownOutlook {
+	o := Outlook{Importing: importing}
+	o.Replaced = slices.DeleteFunc(p.ReplacedBy(found), func(name string) bool {
 		return slices.Contains(p.Import().Replaced, name) || slices.Contains(p.Import().Dropped, name)
 	})
 	o.Withdrawn = map[string]string{}
-	o.withdraw(p, p.Import().Withdrawing(r.found).Refused)
+	o.withdraw(p, p.Import().Withdrawing(found).Refused)
 	if o.Importing != nil {
-		o.withdraw(o.Importing, o.Importing.Import().Withdrawing(r.found).Refused)
+		o.withdraw(o.Importing, o.Importing.Import().Withdrawing(found).Refused)
 	}
-	c.imports.withdrawn.Store(new(maps.Clone(o.Withdrawn)))
-	return o
+	return &knownOutlook{Outlook: o, running: p, found: found}
 }
 
 // outlookAfterEdit keeps the views that were withdrawn during the fill of an edit so, until its file has a reading.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -206,10 +205,12 @@ func (f *freshness) running(ctx context.Context) (termState, error) {
 
 // ofSources returns the ends of those partitions whose sources a plan has. A reload may have removed others.
 func ofSources(p *plan.Plan, ends map[batch.Partition]int64) map[batch.Partition]int64 {
+	has := make(map[string]bool, len(p.Sources))
+	for _, s := range p.Sources {
+		has[s.ID] = true
+	}
 	ends = maps.Clone(ends)
-	maps.DeleteFunc(ends, func(at batch.Partition, _ int64) bool {
-		return !slices.ContainsFunc(p.Sources, func(s *plan.Source) bool { return s.ID == at.Source })
-	})
+	maps.DeleteFunc(ends, func(at batch.Partition, _ int64) bool { return !has[at.Source] })
 	return ends
 }
 

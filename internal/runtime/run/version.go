@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -30,11 +29,12 @@ type version struct {
 // gate is still created for the process's own plan.
 func (s *Supervisor) newVersion(p *plan.Plan) *version {
 	outlook := s.changes.Outlook(p)
-	own := cmp.Or(outlook.Importing, p)
-	options := query.GateOptions{
-		Importing: outlook.Importing != nil, Withdrawn: outlook.Withdrawn, Replaced: outlook.Replaced,
-	}
-	if r := s.starting.Load(); r.isPrevious(p) && !options.Importing {
+	options := query.GateOptions{Withdrawn: outlook.Withdrawn, Replaced: outlook.Replaced}
+	own := p
+	if outlook.Importing != nil {
+		own = outlook.Importing
+		options.Running = p
+	} else if r := s.starting.Load(); r.isPrevious(p) {
 		own = r.own
 	}
 	return &version{plan: p, gate: query.NewGate(own, options), outlook: outlook}
