@@ -48,9 +48,16 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 
 // addHelpers sets plan.Internal.Helpers. A helper precedes the exchange of its operator.
 func addHelpers(o *plan.Outline, exchanges []*plan.Exchange) {
+	internalOf := map[string]*plan.Internal{}
+	for _, x := range slices.Backward(o.Internals) { // the first with a name counts
+		internalOf[x.Name] = x
+		for _, state := range x.States {
+			internalOf[state] = x
+		}
+	}
 	var helpers []string
 	for _, e := range exchanges {
-		switch x := o.InternalOf(e.Name); {
+		switch x := internalOf[e.Name]; {
 		case e.Helper && x == nil:
 			helpers = append(helpers, e.Name)
 		case !e.Helper && x != nil:

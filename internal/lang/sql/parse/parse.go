@@ -185,7 +185,7 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 		return nil, s.explain(s.locate(err))
 	}
 	for _, raw := range tree.Stmts {
-		if !relocate(raw, s.start(), 2*len(s.tokens)) {
+		if !relocate(raw, s.start(), len(s.tokens)/2) {
 			return nil, &Error{
 				Code: pgerror.StatementTooComplex, Offset: s.start(),
 				Msg:  fmt.Sprintf("the statement is nested more than %d levels deep", maxTreeDepth),

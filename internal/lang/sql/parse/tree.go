@@ -77,22 +77,21 @@ func equal(a, b reflect.Value) bool {
 }
 
 // relocate adds base to the locations in a statement. It returns false if the tree is deeper than maxTreeDepth.
-// size estimates the number of its structs.
+// size estimates the number of its locations.
 func relocate(raw *ast.RawStmt, base, size int) (ok bool) {
 	ok = true
-	seen := make(map[any]struct{}, size) // the parser shares some subtrees
+	seen := make(map[uintptr]bool, size) // the parser shares some subtrees
 	eachStruct(reflect.ValueOf(raw), 0, func(v reflect.Value, depth int) bool {
 		// A level of the tree is a Node, the wrapper of its variant, and the variant.
 		ok = ok && depth <= 3*maxTreeDepth
-		before := len(seen)
-		seen[v.Interface()] = struct{}{}
-		if !ok || len(seen) == before {
+		i := fieldsOf(v.Type().Elem()).location
+		if !ok || i < 0 {
+			return ok
+		}
+		if seen[v.Pointer()] {
 			return false
 		}
-		i := fieldsOf(v.Type().Elem()).location
-		if i < 0 {
-			return true
-		}
+		seen[v.Pointer()] = true
 		if at := v.Elem().Field(i); at.Int() > 0 {
 			at.SetInt(at.Int() + int64(base))
 		}

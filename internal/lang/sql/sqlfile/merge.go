@@ -42,9 +42,10 @@ type Merged struct {
 
 // mergedStatement is a statement of the file or of the import.
 type mergedStatement struct {
-	node     *ast.Node // nil for an imported statement once it is merged, to save memory
+	node     *ast.Node // nil in the result of summarize
 	text     string
 	imported bool
+	isTable  bool
 	subject  subject
 	reads    []string
 	// line and column are where it begins. The lines of an import are numbered after those of the file.
@@ -90,12 +91,12 @@ func (src Source) parse() (_ *parse.File, merged *Merged, _ []*parse.Error) {
 
 func merge(own *parse.File, i *plan.Import) *Merged {
 	m := &Merged{Import: i, own: own, Unavailable: map[string]string{}, declaring: map[subject][]*mergedStatement{}}
-	imported, _ := parse.Verbatim("", impliedSettings)
+	imported := impliedSettings
 	if i != nil {
-		imported, _ = parse.Script("", []byte(impliedSettings+i.Statements)) // they were valid when they were imported
+		imported += i.Statements
 	}
 	lastLine, _ := own.Position(len(own.Text))
-	for _, s := range statementsOf(imported) {
+	for _, s := range summarize(imported) {
 		s.imported = true
 		s.line += lastLine
 		m.statements = append(m.statements, s)
@@ -125,11 +126,6 @@ func merge(own *parse.File, i *plan.Import) *Merged {
 			m.write(s)
 		} else {
 			m.declare(s.subject)
-		}
-	}
-	for _, s := range m.statements {
-		if s.imported {
-			s.node = nil
 		}
 	}
 	return m

@@ -18,6 +18,7 @@ func statementsOf(f *parse.File) (all []*mergedStatement) {
 		text := f.Text[raw.StmtLocation : raw.StmtLocation+raw.StmtLen]
 		skipped := len(blank.FindString(text))
 		s := &mergedStatement{node: raw.Stmt, text: text[skipped:], subject: subjectOf(raw.Stmt), reads: readsOf(raw.Stmt)}
+		s.isTable = raw.Stmt.GetCreateStmt() != nil
 		s.line, s.column = f.Position(int(raw.StmtLocation) + skipped)
 		all = append(all, s)
 	}

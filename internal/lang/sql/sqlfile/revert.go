@@ -18,8 +18,8 @@ func parseImport(i *plan.Import) []*mergedStatement {
 // ViewInputs implements plan.FollowedViews.Inputs.
 func ViewInputs(i *plan.Import) map[string][]string {
 	inputs := map[string][]string{}
-	for _, s := range parseImport(i) { // each follows those that it reads
-		if s.subject.kind != aRelation || s.node.GetCreateStmt() != nil {
+	for _, s := range summarize(i.Statements) { // each follows those that it reads
+		if s.subject.kind != aRelation || s.isTable {
 			continue
 		}
 		all := slices.Clone(s.reads)
