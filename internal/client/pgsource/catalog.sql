@@ -33,9 +33,10 @@ SELECT json_build_object(
       'members', (
         SELECT json_agg(json_build_object(
           'oid', r.prrelid::int8, 'name', r.prrelid::regclass::text, 'entry', r.oid::int8,
-          'filtered', to_jsonb(r) ->> 'prqual' IS NOT NULL, 'columns', to_jsonb(r) -> 'prattrs') ORDER BY r.prrelid)
+          'filtered', prqual IS NOT NULL, 'columns', prattrs::int2[]) ORDER BY r.prrelid)
         FROM pg_publication_rel r WHERE r.prpubid = p.oid))
-    FROM pg_publication p WHERE p.pubname = $publication),
+    -- Version 14 lacks two columns of pg_publication_rel, whose names then refer to these.
+    FROM pg_publication p, (SELECT NULL::text AS prqual, NULL::int2[] AS prattrs) absent WHERE p.pubname = $publication),
   'tables', (
     SELECT json_agg((
       SELECT json_build_object('stamp', stamp, 'description', CASE WHEN stamp <> ALL ($1::text[]) THEN json_build_object(

@@ -14,6 +14,7 @@ WITH RECURSIVE tree (oid, link) AS (
 SELECT sum(hashtextextended(item, 0))::text FROM (
   SELECT concat(wanted.columns, has_schema_privilege(n.oid, 'USAGE'), has_table_privilege(c.oid, 'SELECT'),
     pg_has_role(c.relowner, 'USAGE'), row_security_active(c.oid),
+    (SELECT concat(oid, ' ', pg_postmaster_start_time()) FROM pg_database WHERE datname = current_database()),
     (SELECT sum(hashoidextended(oid, xmin::text::int8)) FROM pg_attrdef WHERE adrelid = c.oid))
   UNION ALL
   SELECT concat_ws(' ', p.oid, p.xmin, p.oid::regclass, p.reltuples, tree.link,

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // Describing a table costs the server much more than finding out that it has not changed. So readCatalog sends the
@@ -22,6 +23,10 @@ type stampedTable struct {
 
 // tableDescriptions has the tables of the last catalog as the server has sent them, by their stamps.
 type tableDescriptions map[string]*relation
+
+// leftDescriptions passes the descriptions of a session to the next one, because each change of the pipeline replaces
+// its receiver. Any session may take them: a stamp also identifies the database and the running server.
+var leftDescriptions atomic.Pointer[tableDescriptions]
 
 // stamps returns the argument of catalogQuery.
 func (d tableDescriptions) stamps() string {

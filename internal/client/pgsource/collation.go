@@ -112,10 +112,10 @@ func (l usedCollation) agrees(name string) bool {
 	return c.Misordered(l.probe) == 0 && c.Misordered(l.Sample) == 0
 }
 
-// describeCollations sets the collations of a schema and of its columns. cat has the schema's tables.
-func (s *Schema) describeCollations(ctx context.Context, c *conn, cat *catalog) error {
-	tables := make([]receiver.Table, len(s.Tables))
-	for i, t := range s.Tables {
+// describeCollations sets the collations of a schema and of the columns of some tables, which cat has.
+func (s *Schema) describeCollations(ctx context.Context, c *conn, described []*SchemaTable, cat *catalog) error {
+	tables := make([]receiver.Table, len(described))
+	for i, t := range described {
 		for _, column := range t.Columns {
 			tables[i].Columns = append(tables[i].Columns, column.Name)
 		}
@@ -128,7 +128,7 @@ func (s *Schema) describeCollations(ctx context.Context, c *conn, cat *catalog) 
 	s.OrderDiffers = !all[0].agrees(s.Collation)
 	for _, l := range all {
 		if l.Name != defaultCollation {
-			s.Tables[l.Table].Columns[slices.Index(tables[l.Table].Columns, l.Column)].Collation = l.nearest()
+			described[l.Table].Columns[slices.Index(tables[l.Table].Columns, l.Column)].Collation = l.nearest()
 		}
 	}
 	return nil

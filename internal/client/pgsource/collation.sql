@@ -16,4 +16,5 @@ SELECT json_agg(c ORDER BY c.table, c.column) FROM (
   JOIN pg_class r ON r.oid = t.oid
   JOIN pg_namespace n ON n.oid = r.relnamespace
   JOIN pg_attribute a ON a.attrelid = t.oid AND a.attname = ANY (t.columns)
-  JOIN pg_collation l ON l.oid = a.attcollation, to_jsonb(l) j) c
+  JOIN pg_collation l ON l.oid = a.attcollation,
+  to_jsonb(CASE WHEN l.collprovider <> 'd' THEN l END) j) c

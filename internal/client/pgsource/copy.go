@@ -186,7 +186,8 @@ func (c *copier) checkWaiters(ctx context.Context, pid uint32) error {
 func (c *copier) adapt(ctx context.Context, t *tableCopy) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cat, err := readCatalog(ctx, c.control, c.publicationName(), []receiver.Table{t.Table})
+	const noPublication = "" // the next review checks it, and its description lists all tables
+	cat, err := readCatalog(ctx, c.control, noPublication, []receiver.Table{t.Table})
 	if err != nil {
 		return err
 	}

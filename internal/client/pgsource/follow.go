@@ -19,7 +19,11 @@ var errStalled = errors.New("the pipeline takes no more changes")
 
 // follow streams the slot's changes until the session ends.
 func (s *session) follow(parent context.Context) error {
-	if _, err := s.review(parent); err != nil {
+	probed, err := s.runProbe(parent)
+	if err == nil && !s.hasReviewed(probed) {
+		_, err = s.review(parent)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.startReplication(parent); err != nil {
@@ -47,7 +51,7 @@ func (s *session) follow(parent context.Context) error {
 			end(err)
 		}
 	}()
-	err := d.run(streaming)
+	err = d.run(streaming)
 	endStream()
 	<-fed
 	if ctx.Err() != nil {

@@ -91,10 +91,15 @@ type search struct {
 	// These follow from the last inventory, and are sorted.
 	views []uint32 // the selected ones
 	words []string // the names in the bodies of the needed functions
+
+	newestView uint32 // the greatest OID of a view that addNewViews has found
 }
 
 // run takes inventories until one has found no other views and words than it began with. Usually that is the first.
 func (s *search) run(ctx context.Context, c *conn) (*inventory, error) {
+	if err := s.addNewViews(ctx, c); err != nil {
+		return nil, err
+	}
 	for {
 		inv, err := s.read(ctx, c)
 		if err != nil {
@@ -108,6 +113,28 @@ func (s *search) run(ctx context.Context, c *conn) (*inventory, error) {
 		s.views = views
 		s.words = words
 	}
+}
+
+const newViewsQuery = `SELECT coalesce(json_agg(v), '[]') FROM pg_rewrite r, LATERAL (
+	SELECT c.oid::int8, nspname AS schema, relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+	WHERE c.oid = ev_class AND NOT starts_with(nspname, 'pg_') OFFSET 0) v
+WHERE ev_class > $1::oid AND ev_class >= 16384 AND ev_type = '1'`
+
+// addNewViews adds the selected views with a greater OID than all before, which saves an inventory. That finds any others.
+func (s *search) addNewViews(ctx context.Context, c *conn) error {
+	row, err := c.repeated(ctx, opInventory, "new_views", newViewsQuery, oidText(s.newestView))
+	if err != nil {
+		return err
+	}
+	var found inventory
+	if err := json.Unmarshal([]byte(row[0]), &found.Views); err != nil {
+		return failure(opInventory, err)
+	}
+	for _, v := range found.Views {
+		s.newestView = max(s.newestView, v.OID)
+	}
+	s.views = sortedSet(slices.Concat(s.views, found.selected(s.selects)))
+	return nil
 }
 
 func (s *search) read(ctx context.Context, c *conn) (*inventory, error) {

@@ -36,8 +36,8 @@ func (s *session) loadFromNewSnapshot(ctx context.Context, temporary string) err
 	return s.loadFrom(ctx, at)
 }
 
-// loadFrom copies the tables that need it, up to the first that the snapshot can no longer read. Each is saved when it
-// is complete. Their checkpoints are not consistent: that takes the changes of all tables up to the snapshot's point.
+// loadFrom copies the tables that need it, up to the first that the snapshot can no longer read.
+// Their checkpoints are not consistent: that takes the changes of all tables up to the snapshot's point.
 func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t receiver.Table) bool { return !s.needsCopy(t) })
 	c := &copier{session: s, at: at, emit: func(table int, record []byte) error { return s.in.Append(ctx, table, record) }}
@@ -50,6 +50,7 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 	if cat.faults(tables, s.control.version, s.needsCopy) != nil || slices.ContainsFunc(cat.Tables, unpublished) {
 		return errChangedSinceSnapshot // the review of the next session says how
 	}
+	var unsaved unsavedCopies
 	for i, t := range tables {
 		r, began := cat.Tables[i], time.Now()
 		if err := s.checkCopyFits(t, r); err != nil {
@@ -72,19 +73,39 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		}
 		known.Horizon = cat.Horizon
 		s.state.Tables[t.Source] = known
+		s.forgetReviews()
 		if known.openRange() != nil && !s.forked {
 			s.ending = true // the next session suspends the table
 		}
-		if i == len(tables)-1 {
+		isLast := i == len(tables)-1
+		if isLast {
 			c.finish() // the store notes the progress with the state
 		}
-		if err := s.save(ctx); err != nil {
-			return err
+		unsaved.tables++
+		unsaved.took += time.Since(began)
+		if isLast || s.forked || s.ending || unsaved.areDue(len(s.state.Tables)) {
+			if err := s.save(ctx); err != nil {
+				return err
+			}
+			unsaved = unsavedCopies{}
 		}
 		s.restarts = restarts{}
 		s.env.Logger.Info("a table is copied", "table", t.Source, "rows", c.progress.Rows, "took", time.Since(began).Round(time.Millisecond))
 	}
 	return nil
+}
+
+// unsavedCopies are the complete copies that the next session would repeat.
+type unsavedCopies struct {
+	tables int
+	took   time.Duration
+}
+
+// areDue reports whether they are worth saving a state that tracks this many tables. That writes all of them, so saving
+// each of many small tables would take quadratic time.
+func (u unsavedCopies) areDue(tracked int) bool {
+	const trackedPerUnsaved, maxLoss = 8, 5 * time.Second
+	return u.tables*trackedPerUnsaved >= tracked || u.took >= maxLoss
 }
 
 // Snapshot implements receiver.Server.

@@ -25,6 +25,7 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	if err := s.withdrawBlocked(ctx, cat); err != nil {
 		return nil, err
 	}
+	s.probe = ""
 	var faults []error
 	hasGaps := false
 	s.warnOnce(filterWarnings(cat, s.control.version, s.state.Entries))
@@ -155,7 +156,7 @@ func (s *session) advance(ctx context.Context, t receiver.Table, known *tracked,
 // settle acts on the gaps that have been noted. It returns errStartAgain if all their tables are to be copied again, and
 // otherwise the error that stops the run.
 func (s *session) settle(ctx context.Context) error {
-	s.stamp = "" // no Sync may succeed while the session ends
+	s.forgetReviews() // no Sync may succeed while the session ends
 	s.ending = true
 	var causes, stopped []string
 	for _, source := range slices.Sorted(maps.Keys(s.state.Tables)) {

@@ -81,6 +81,8 @@ type SchemaTable struct {
 	Owned     bool   `json:"-"`
 	Published bool   `json:"-"` // Database.Publication has it
 	Inherited bool   `json:"-"` // it has children that are not partitions
+
+	id objectID
 }
 
 // IndexColumn is a column of an index.
@@ -129,7 +131,6 @@ func (d Database) readSchema(ctx context.Context, wanted Selection, within *scop
 	defer c.close()
 	var printed *printedViews
 	if within != nil {
-		c.tables = within.tables
 		printed = &within.printed
 	}
 	s, err := readTables(ctx, c, within)
@@ -163,9 +164,14 @@ func (d Database) readSchema(ctx context.Context, wanted Selection, within *scop
 		s.addFault(err)
 	}
 	if len(s.Tables) == 0 {
-		return s, s.describeCollations(ctx, c, new(catalog))
+		return s, s.describeCollations(ctx, c, nil, new(catalog))
 	}
-	return s, s.examineTables(ctx, c, d.Publication)
+	changed := within.recall(s.Tables)
+	if err := s.examineTables(ctx, c, changed, d.Publication); err != nil {
+		return nil, err
+	}
+	within.remember(changed)
+	return s, nil
 }
 
 // readTables returns a schema that has only its name, its types and its tables.
@@ -185,6 +191,9 @@ func readTables(ctx context.Context, c *conn, within *scope) (*Schema, error) {
 	if found.Tables, err = decodeListed[SchemaTable](within, relationClass, found.Listed); err != nil {
 		return nil, failure(op, err)
 	}
+	for i, t := range found.Tables {
+		t.id = relationClass.id(found.Listed[i].OID)
+	}
 	return &found.Schema, nil
 }
 
@@ -194,10 +203,10 @@ func (s *Schema) addFault(err error) {
 	}
 }
 
-// examineTables finds the keys of the tables, and makes the checks that a first session would make.
-func (s *Schema) examineTables(ctx context.Context, c *conn, publication string) error {
-	declared := make([]receiver.Table, len(s.Tables))
-	for i, t := range s.Tables {
+// examineTables finds the keys of some tables, and makes the checks that a first session would make.
+func (s *Schema) examineTables(ctx context.Context, c *conn, tables []*SchemaTable, publication string) error {
+	declared := make([]receiver.Table, len(tables))
+	for i, t := range tables {
 		name, err := Qualified(t.SQL())
 		if err != nil {
 			return err
@@ -213,11 +222,11 @@ func (s *Schema) examineTables(ctx context.Context, c *conn, publication string)
 	if err != nil {
 		return err
 	}
-	if err := s.describeCollations(ctx, c, cat); err != nil {
+	if err := s.describeCollations(ctx, c, tables, cat); err != nil {
 		return err
 	}
 	s.addFault(checkSynchronous(cat.Synchronous, c.application))
-	for i, t := range s.Tables {
+	for i, t := range tables {
 		if r := cat.Tables[i]; r != nil { // or else it has just been dropped
 			t.Key = r.key()
 			t.Member = r.only()

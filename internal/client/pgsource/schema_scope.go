@@ -3,6 +3,7 @@ package pgsource
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 )
 
@@ -13,18 +14,20 @@ type scope struct {
 	keys      map[objectID]digest // see inventory.keys
 	// described has the tables, views and functions as the server has sent them.
 	described map[objectID]json.RawMessage
-	tables    tableDescriptions
-	printed   printedViews
+	// examined has the tables as Schema.examineTables has completed them.
+	examined map[objectID]*SchemaTable
+	printed  printedViews
 }
 
 // advance moves to a later inventory, and forgets the descriptions that are out of date. The zero scope can advance.
 func (s *scope) advance(inv *inventory) {
 	if s.inventory == nil || !s.inventory.sameServer(inv) {
-		*s = scope{described: map[objectID]json.RawMessage{}, tables: tableDescriptions{}}
+		*s = scope{described: map[objectID]json.RawMessage{}, examined: map[objectID]*SchemaTable{}}
 	}
 	keys := inv.keys()
 	hasChanged := func(id objectID) bool { return keys[id] != s.keys[id] }
 	maps.DeleteFunc(s.described, func(id objectID, _ json.RawMessage) bool { return hasChanged(id) })
+	maps.DeleteFunc(s.examined, func(id objectID, _ *SchemaTable) bool { return hasChanged(id) })
 	s.printed.advance(inv, hasChanged)
 	s.inventory = inv
 	s.keys = keys
@@ -32,6 +35,44 @@ func (s *scope) advance(inv *inventory) {
 
 // distrust makes the next advance forget all descriptions.
 func (s *scope) distrust() { s.keys = nil }
+
+// recall completes the tables that have been examined before, and returns the others.
+func (s *scope) recall(tables []*SchemaTable) (others []*SchemaTable) {
+	if s == nil {
+		return tables
+	}
+	for _, t := range tables {
+		if known := s.examined[t.id]; known != nil {
+			t.takeFindings(known)
+		} else {
+			others = append(others, t)
+		}
+	}
+	return others
+}
+
+// remember keeps what has been found out about some tables. It skips those with faults, which may be passing.
+func (s *scope) remember(examined []*SchemaTable) {
+	for _, t := range examined {
+		if s != nil && t.Faults == nil {
+			s.examined[t.id] = &SchemaTable{Columns: make([]SchemaColumn, len(t.Columns))}
+			s.examined[t.id].takeFindings(t)
+		}
+	}
+}
+
+// takeFindings copies the fields that Schema.examineTables sets, from the same table without faults.
+func (t *SchemaTable) takeFindings(from *SchemaTable) {
+	t.Key = slices.Clone(from.Key)
+	t.Warnings = slices.Clone(from.Warnings)
+	t.Member = from.Member
+	t.Owned = from.Owned
+	t.Published = from.Published
+	t.Inherited = from.Inherited
+	for i, column := range from.Columns {
+		t.Columns[i].Collation = column.Collation
+	}
+}
 
 // limit replaces the parameters of schema.sql or schema_views.sql. Each is a condition that follows an OID.
 func (s *scope) limit(query string) string {

@@ -75,6 +75,7 @@ type session struct {
 	control *conn // for queries
 	state   state
 	stamp   string // see reviewIfChanged
+	probe   string // the state's stampProbe, or empty if the state may have changed since
 	ending  bool   // the state has changed in a way that only the next session follows
 
 	// publishesOthers says that our publication may have tables that the pipeline no longer reads.
@@ -109,11 +110,15 @@ func (r *Receiver) Run(ctx context.Context, in receiver.Inbox) error {
 func (s *session) close() {
 	s.stream.close()
 	s.control.close()
+	if s.control != nil && s.hasLoggedIn && !s.forked {
+		leftDescriptions.Store(new(s.control.tables))
+	}
 }
 
 func (s *session) position() pgoutput.LSN { return pgoutput.LSN(s.received.Load()) }
 
 func (s *session) save(ctx context.Context) error {
+	s.probe = ""
 	s.update(func(st *receiver.Status) { st.Subscription = s.state.Slot })
 	return s.in.Save(ctx, s.state.encode())
 }
@@ -144,6 +149,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return s.loginFailure(s.standbyFailure(err))
 	}
 	s.hasLoggedIn = true
+	if left := leftDescriptions.Swap(nil); left != nil {
+		s.control.tables = *left
+	}
 	s.control.storedExpressions = s.state.expressions()
 	found, sameLog, err := s.checkContinuity(ctx, log)
 	if err != nil {
@@ -151,6 +159,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	s.warnOnce(s.state.senderWarnings(s.control.ParameterStatus("server_version")))
 	s.state.Reconnects = true
+	if s.control.probed, err = s.runProbe(ctx); err != nil {
+		return err
+	}
 	cat, err := s.review(ctx)
 	for errors.Is(err, errStartAgain) { // nothing has relied on the state yet
 		s.ending = false

@@ -191,6 +191,43 @@ func TestInterruptedLoadKeepsFinishedTables(t *testing.T) {
 	}
 }
 
+func TestALoadSavesManyTablesTogether(t *testing.T) {
+	t.Parallel()
+	const tables, failing = 12, 11
+	f := newFixture(t, 0)
+	for i := len(f.tables); i < tables; i++ {
+		name := fmt.Sprint("t", i)
+		f.sql("CREATE TABLE " + name + " (id int PRIMARY KEY)")
+		table := f.tables[0]
+		table.Source = name
+		table.Name = "public." + name
+		f.tables = append(f.tables, table)
+	}
+	interrupted := errors.New("interrupted")
+	f.in.onAppend = func(table int) error {
+		if table == failing {
+			return interrupted
+		}
+		return nil
+	}
+	if err := f.Run(t.Context(), f.in); !errors.Is(err, interrupted) {
+		t.Fatal(err)
+	}
+	saved, err := stateOf(f.in.Saved())
+	if err != nil || len(saved.Tables) < failing-1 {
+		t.Fatalf("%d of %d copies are saved: %v", len(saved.Tables), failing, err)
+	}
+	f.in.onAppend = nil
+	f.in.records = nil
+	f.sql("INSERT INTO t10 VALUES (7)")
+	f.follow()
+	if len(saved.Tables) == failing { // a slow copy is saved at once
+		f.has("11L 10S7")
+	} else {
+		f.has("10L 10S7 11L")
+	}
+}
+
 // The server learns what has been received, and the slot still stays at what is durable.
 func TestOnlyDurablePositionsAreConfirmed(t *testing.T) {
 	t.Parallel()

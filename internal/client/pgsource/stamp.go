@@ -62,15 +62,36 @@ func (s *state) stampProbe(publication string) string {
 // reviewAcknowledged is reviewIfChanged for the changes whose commits the server has acknowledged. A probe shows those,
 // at a cost that does not grow with the number of tables. The caller holds s.mu.
 func (s *session) reviewAcknowledged(ctx context.Context) error {
-	row, err := s.control.repeated(ctx, "read the catalog", "probe", s.state.stampProbe(s.publicationName()))
-	if err != nil || s.stamp != "" && row[0] == s.control.probed {
+	probed, err := s.runProbe(ctx)
+	if err != nil || s.hasReviewed(probed) {
 		return err
 	}
 	if err := s.reviewIfChanged(ctx); err != nil {
 		return err
 	}
-	s.control.probed = row[0]
+	s.control.probed = probed
 	return nil
+}
+
+// runProbe returns the result of the state's stampProbe, which is never empty.
+func (s *session) runProbe(ctx context.Context) (string, error) {
+	if s.probe == "" {
+		s.probe = s.state.stampProbe(s.publicationName())
+	}
+	row, err := s.control.repeated(ctx, "read the catalog", "probe", s.probe)
+	if err != nil {
+		return "", err
+	}
+	return row[0], nil
+}
+
+// hasReviewed reports whether a review has succeeded since the probe first had a result, and is still valid.
+func (s *session) hasReviewed(probed string) bool { return !s.ending && probed == s.control.probed }
+
+// forgetReviews makes the next check review the catalog, even if that has not changed.
+func (s *session) forgetReviews() {
+	s.stamp = ""
+	s.control.probed = ""
 }
 
 // reviewIfChanged is reviewAll, unless the stamp is that of the last call. The caller holds s.mu.

@@ -34,7 +34,7 @@ func (s *session) setFault(source string, f *receiver.Fault) (changed bool) {
 		s.state.Faults[source] = *f
 		delete(s.state.Tables, source)
 	}
-	s.stamp = "" // no Sync may succeed while the session ends
+	s.forgetReviews() // no Sync may succeed while the session ends
 	return true
 }
 
