@@ -9,6 +9,9 @@ import (
 const (
 	// lookaheadBytes is the minimum size of a batch's deltas at which additional goroutines are worth their cost.
 	lookaheadBytes = 1 << 20
+	// lookaheadBytesPerPair raises that for each pair of exchanges, because each early run copies maps with an entry
+	// for each state. It matters from about 500 exchanges on.
+	lookaheadBytesPerPair = 4
 	// lookaheadWindow is the number of exchanges after the current one that may start early. It bounds the cost of
 	// looking for one.
 	lookaheadWindow = 256
@@ -71,7 +74,9 @@ func (l *lookahead) isLarge(step *Step) bool {
 			l.bytes += d.Bytes()
 		}
 	}
-	return l.bytes >= lookaheadBytes || step.Job.Space.Written() > 0 || l.order != nil
+	exchanges := int64(len(l.plan.Exchanges))
+	enough := max(lookaheadBytes, lookaheadBytesPerPair*exchanges*exchanges)
+	return l.bytes >= enough || step.Job.Space.Written() > 0 || l.order != nil
 }
 
 // advanceTo makes a step the current one, and returns its early run, or nil.
