@@ -150,6 +150,8 @@ type Node struct {
 	// Mentions has the offsets of the names in FROM that lead to an input of a query, through views and WITH queries. The
 	// outermost comes first. It affects only messages.
 	Mentions []int `json:"-"`
+	// Early says that the planner has moved an Unnest before the join whose key it supplies. Only later rules read it.
+	Early bool `json:"-"`
 
 	Settings
 

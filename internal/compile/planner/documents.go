@@ -59,7 +59,12 @@ func (d *documents) markSources(n *node, sources map[id]bool) {
 			d.markOperands(e, sources)
 		}
 	}
-	for _, in := range n.In {
+	for i, in := range n.In {
+		for _, c := range n.Into {
+			if n.Op == algebra.Union && sources[c.ID] {
+				d.markOperands(overBranch(n, i, c.Ref()), sources)
+			}
+		}
 		d.markSources(in, sources)
 	}
 }
@@ -72,7 +77,7 @@ func (d *documents) markOperands(e *expr, sources map[id]bool) {
 		d.isDocument[e.Column] = canBeLarge(e.Type.Type)
 	case e.Op == scalar.If:
 		operands = operands[1:]
-	case e.Op == scalar.Lambda:
+	case e.Op == scalar.Lambda, sqlfunc.IsSeekRows(e):
 		operands = operands[:1]
 	case sqlfunc.Extracts(e):
 		d.paths[pathOf(e)] = true
@@ -106,6 +111,15 @@ func (d *documents) markResults(n *node) {
 			d.isDocument[n.Into[i].ID] = true
 		}
 	}
+	if n.Op == algebra.Union { // a document in one input is one in all
+		sources := map[id]bool{}
+		for i, c := range n.Into {
+			if slices.ContainsFunc(n.Columns, func(branch []id) bool { return d.has(branch[i]) }) {
+				d.markOperands(c.Ref(), sources)
+			}
+		}
+		d.markSources(n, sources)
+	}
 	if n.Op == algebra.Join {
 		for i, left := range n.Columns[0] {
 			if right := n.Columns[1][i]; d.has(left) || d.has(right) {
@@ -137,10 +151,13 @@ func (d *documents) readsDocument(e *expr) bool {
 }
 
 // origin returns the lowest part of n that has the values of an expression before they are repeated for each element,
-// and the expression over that part. It returns nil if they are not repeated.
+// and the expression over that part. It returns nil if they are not repeated. It stops at a Union.
 func (d *documents) origin(n *node, e *expr) (*node, *expr) {
 	if !d.hasElements(n) {
 		return nil, nil
+	}
+	if d.branchRepeats(n, e) {
+		return n, e
 	}
 	side, e := inputFor(n, e)
 	if side < 0 {

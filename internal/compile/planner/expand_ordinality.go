@@ -22,6 +22,7 @@ func expandOrdinality(root *node, columns *algebra.Columns) *node {
 		positions := &node{
 			Op: algebra.Unnest, In: []*node{{Op: algebra.Project, In: n.In, Exprs: n.Exprs, Into: []algebra.Column{list}}},
 			Exprs: []*expr{sqlfunc.Series(algebra.Int(1), length)}, Into: n.Into[1:], Settings: algebra.Settings{Distinct: true},
+			Early: n.Early,
 		}
 		index := b.Call(scalar.Source{}, scalar.Operator("-", 2), n.Into[1].Ref(), algebra.Int(1))
 		element := b.Member(scalar.Source{}, list.Ref(), index, false)

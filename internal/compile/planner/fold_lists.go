@@ -83,18 +83,20 @@ func belowCrossJoin(n *node, conditions []*expr) *node {
 	needed, _ := split(slices.Concat(n.In[1].Free(), n.Uses()), cross.Has)
 	switch a, b := cross.In[0], cross.In[1]; {
 	case a.HasAll(needed) && mayPrecede(n.On(a, n.In[1]), b, conditions):
-		return cross.On(n.On(a, n.In[1]), b)
+		return cross.On(n.On(a, movedEarly(n.In[1])), b)
 	case b.HasAll(needed) && mayPrecede(n.On(b, n.In[1]), a, conditions):
-		return cross.On(a, n.On(b, n.In[1]))
+		return cross.On(a, n.On(b, movedEarly(n.In[1])))
 	}
 	return n
 }
 
 // mayPrecede reports whether a lateral join may be computed before the join with other. It then also sees the rows that
-// have no partner there, so one that can fail goes first only if it supplies the key of that join.
+// have no partner there, so one that can fail goes first only if it supplies the key of that join, and guardLists
+// can guard it.
 func mayPrecede(lateral, other *node, conditions []*expr) bool {
 	canFail := lateral.CanFail() || lateral.In[1].Contains((*node).CanFail)
-	return !canFail || len(equalitiesOf(conditions, lateral, other)) > 0
+	isSteps := lateral.Kind == algebra.Inner && isConstant(lateral.In[1])
+	return !canFail || isSteps && len(equalitiesOf(conditions, lateral, other)) > 0
 }
 
 // searchesForEachElement reports whether a join looks up each element of one list in another list of the same row. An

@@ -79,6 +79,9 @@ func (w *narrower) rewrite(n *node, wanted computed) *node {
 	}
 	here, below := w.distribute(n, wanted)
 	w.use(algebra.ColumnsOf(here.values...))
+	if n.Op == algebra.Union {
+		return project(w.rewriteUnion(n, below[0]), here.into, here.values)
+	}
 	if restored := w.withLookup(n); restored != nil {
 		return w.rewrite(restored, wanted)
 	}
@@ -151,6 +154,9 @@ func replaceParts(e *expr, f func(*expr) *expr) *expr {
 func (w *narrower) moveBelow(n *node, e *expr) (int, *expr) {
 	if !w.hasElements(n) || !w.isWorthMoving(e) {
 		return -1, nil
+	}
+	if n.Op == algebra.Union && w.canPassOperator(e) {
+		return 0, e // rewriteUnion translates it for each input
 	}
 	side, there := inputFor(n, e)
 	var moves bool

@@ -18,7 +18,7 @@ func (w *narrower) withFailuresDeferred(e *expr, rows *node) *expr {
 	if !w.needsDeferring(e, rows) {
 		return withOperands(e, func(x *expr) *expr { return w.withFailuresDeferred(x, rows) })
 	}
-	failed := sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(e)))
+	failed := fails(e)
 	again := sqlfunc.Substitute(e, func(column *expr) *expr {
 		if !w.has(column.Column) {
 			return column
@@ -27,6 +27,9 @@ func (w *narrower) withFailuresDeferred(e *expr, rows *node) *expr {
 	})
 	return sqlfunc.If(failed, again, sqlfunc.Try(e))
 }
+
+// fails returns the condition that an expression fails.
+func fails(e *expr) *expr { return sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(e))) }
 
 // needsDeferring reports whether only its failures keep a small value of a repeated document from being moved.
 func (w *narrower) needsDeferring(e *expr, rows *node) bool {

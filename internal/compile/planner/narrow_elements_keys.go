@@ -100,8 +100,8 @@ func (w *narrower) withLookup(n *node) *node {
 			}
 			value = n.Calls[call].Args[0]
 		}
-		source, there := w.origin(n.In[0], value)
-		if source == nil || !canCopy(source) || !harmless(there) || tellsEqualKeysApart(sqlfunc.Surrogate(there), source) {
+		source, there := w.allOrigins(n.In[0], value)
+		if source == nil || !canCopy(source) || tellsEqualKeysApart(sqlfunc.Surrogate(there), source) {
 			continue
 		}
 		rows, key := w.withSurrogateResult(n, c, call)

@@ -29,6 +29,7 @@ type Rule struct {
 // Rules lists the rules in the order in which they are applied.
 var Rules = []Rule{
 	{"prune_columns", pruneColumns},
+	{"index_lists", indexLists},
 	{"fold_lists", foldLists},
 	{"shorten_lists", shortenLists},
 	{"expand_ordinality", expandOrdinality},
@@ -53,6 +54,7 @@ var Rules = []Rule{
 	{"order_conditions", orderConditions},
 	{"seek_nearest", seekNearest},
 	{"complete_bounds", completeBounds},
+	{"guard_lists", guardLists},
 	{"seek_ranges", seekRanges},
 	{"narrow_elements", narrowElements},
 }

@@ -79,9 +79,9 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	}
 	switch correlated := right.Reads(left); {
 	case !correlated && u.looksUpElements(kind, left, right, on):
-		return algebra.NewJoin(kind, left, right, on...)
+		return algebra.NewJoin(kind, movedEarly(left), right, on...)
 	case !correlated && u.looksUpElements(kind, right, left, on):
-		return algebra.NewJoin(kind, right, left, on...)
+		return algebra.NewJoin(kind, movedEarly(right), left, on...)
 	case correlated, kind == algebra.Inner && isConstant(right):
 	case kind == algebra.Inner && isConstant(left):
 		left, right = right, left

@@ -122,8 +122,11 @@ func ConcatRows(lists *scalar.Expr, t vec.Type) *scalar.Expr {
 func PadRows(tuples *scalar.Expr) *scalar.Expr { return padRows.node(tuples) }
 
 // FirstRow returns the first element of a list, or null.
-func FirstRow(rows *scalar.Expr) *scalar.Expr {
-	return elementAt.call("", types.Of(rows.Type.Elem).Type, []*scalar.Expr{rows, integer(1).X})
+func FirstRow(rows *scalar.Expr) *scalar.Expr { return RowAt(rows, integer(1).X) }
+
+// RowAt returns the element of a list at a position from 1, or null.
+func RowAt(rows, position *scalar.Expr) *scalar.Expr {
+	return elementAt.call("", types.Of(rows.Type.Elem).Type, []*scalar.Expr{rows, position})
 }
 
 // GroupRows takes tuples (row, keys...), and returns a tuple (list of rows, keys...) for each distinct key.
@@ -166,18 +169,26 @@ func appendFields(all list, tuple value.Value) (list, error) {
 
 // onTuples is the kernel of a function of a list of tuples.
 func onTuples(f func(tuples []list) list) kernel {
-	return fn1(func(encoded list) (_ list, err error) {
-		tuples := make([]list, len(encoded))
-		for i, t := range encoded {
-			if t.IsNull() { // the row has failed already
-				return nil, errNull
-			}
-			if tuples[i], err = appendFields(nil, t); err != nil {
-				return nil, err
-			}
+	return fn1(func(encoded list) (list, error) {
+		tuples, err := decodeTuples(encoded)
+		if err != nil {
+			return nil, err
 		}
 		return f(tuples), nil
 	})
+}
+
+func decodeTuples(encoded list) (tuples []list, err error) {
+	tuples = make([]list, len(encoded))
+	for i, t := range encoded {
+		if t.IsNull() { // the row has failed already
+			return nil, errNull
+		}
+		if tuples[i], err = appendFields(nil, t); err != nil {
+			return nil, err
+		}
+	}
+	return tuples, nil
 }
 
 func groupTuples(tuples []list) (groups list) {

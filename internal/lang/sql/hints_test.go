@@ -126,6 +126,9 @@ func TestPlansBeforeListsAreKept(t *testing.T) {
 		"SELECT id, w FROM tickets t LEFT JOIN" + words + "ON true",
 		"SELECT id, l.* FROM tickets t, LATERAL (SELECT w, count(*) FROM" + words + "GROUP BY w) l",
 		"SELECT id, (SELECT max(p.id) FROM" + words + "JOIN people p ON p.email = w) FROM tickets t",
+		"SELECT t.id, w FROM tickets t, people p," + words + "WHERE p.id = w::int",
+		"SELECT id, m, n, rank() OVER (ORDER BY w) FROM tickets t, string_to_table(email, '.') WITH ORDINALITY a (w, m), " +
+			"string_to_table(sku, '.') WITH ORDINALITY b (x, n) WHERE w = x",
 		"SELECT id, email, count(w) FROM tickets t," + words + "GROUP BY id",
 		"SELECT email, count(w) AS id FROM tickets t," + words + "GROUP BY email",
 		"SELECT id, l.*, sku FROM tickets t, LATERAL (SELECT DISTINCT ON (length(w)) w FROM" + words + ") l",

@@ -46,6 +46,20 @@ var statelessListQueries = []string{
 	"SELECT id, doc -> 'items' -> i AS item FROM orders, generate_series(0, jsonb_array_length(doc -> 'items')) i",
 	"SELECT id, ids[i] AS sku, cardinality(ids) FROM orders, generate_subscripts(ids, 1) i",
 	"SELECT id, unnest(ids) AS i, ITEMS ->> 'qty' AS n FROM orders",
+	"SELECT id, i, QTY AS n FROM orders, unnest(ids) i, ITEMS e WHERE i = SKU",
+	"SELECT id, i, e FROM orders, ITEMS e JOIN unnest(ids) i ON i = SKU AND i + 1 = QTY",
+	"SELECT id, n, i, e FROM orders, unnest(ids) WITH ORDINALITY u (i, n) JOIN ITEMS WITH ORDINALITY w (e, n) USING (n)",
+	"SELECT id, (SELECT sum(i * QTY) FROM unnest(ids) i JOIN ITEMS e ON i = SKU) AS n FROM orders",
+	"SELECT id, i, j, e FROM orders LEFT JOIN unnest(ids) i ON true, unnest(ids) j, ITEMS e WHERE j = i + 1 AND SKU = j",
+	"SELECT id, e, f FROM orders, ITEMS e, ITEMS f WHERE e -> 'sku' = f -> 'qty'",
+	"SELECT id, i, r.* FROM orders, unnest(ids) i, jsonb_to_recordset(doc -> 'items') r (sku numeric, qty int) WHERE sku = i * 1.0",
+	"SELECT id, i, j FROM orders, generate_subscripts(ids, 1) i, generate_subscripts(ids, 1) j WHERE ids[i] = ids[j]",
+	"SELECT id, k, doc ->> 'customer' AS c, jsonb_array_length(doc -> 'items') AS n FROM " + bothLists("UNION ALL"),
+}
+
+// bothLists returns a subquery in which the elements of two lists have their whole document.
+func bothLists(operation string) string {
+	return "(SELECT id, doc, SKU AS k FROM orders, ITEMS e " + operation + " SELECT id, doc, i + 1 FROM orders, unnest(ids) i) u"
 }
 
 // statefulListQueries pass elements through operators.
@@ -73,6 +87,13 @@ var statefulListQueries = []string{
 	"SELECT id, (SELECT count(*) FROM unnest(ids) i WHERE i IN (SELECT SKU FROM ITEMS e)) AS n FROM orders",
 	"SELECT id, n, name FROM (SELECT id, unnest(ids) AS i, ITEMS ->> 'qty' AS n FROM orders) l JOIN goods g (k) ON k = i",
 	"SELECT id, (SELECT count(*) FROM ITEMS e WHERE SKU IN (SELECT id FROM goods)) AS n FROM orders",
+	"SELECT id, i, e FROM orders, unnest(ids) i LEFT JOIN ITEMS e ON i = SKU",
+	"SELECT o.id, e, name FROM orders o, unnest(ids) i, ITEMS e, goods g WHERE i = SKU AND g.id = QTY",
+	"SELECT u.id, doc ->> 'customer' AS c, name FROM " + bothLists("UNION ALL") + " JOIN goods g ON g.id = k",
+	"SELECT jsonb_array_length(doc -> 'items') AS n, name FROM " + bothLists("UNION ALL") + " JOIN goods g ON g.id = k",
+	"SELECT doc, sum(k) FROM " + bothLists("UNION ALL") + " GROUP BY doc",
+	"SELECT id, k, doc ->> 'customer' AS c FROM " + bothLists("UNION"),
+	"SELECT id, k FROM " + bothLists("EXCEPT"),
 }
 
 func planOverLists(t *testing.T, query string) *plan.Plan {
@@ -169,6 +190,11 @@ func TestLongListsFitInOneRecord(t *testing.T) {
 	}
 }
 
+// Computing the document's key for each element would exceed the memory for one record, and stop the run.
+func TestUnionOfLongListsFitsInOneRecord(t *testing.T) {
+	bytesForOrder(t, planOverLists(t, "SELECT k, doc ->> 'customer' AS c FROM "+bothLists("UNION")), 1500)
+}
+
 // A tuple for each element would exceed the memory for one record, and stop the run.
 func TestLeftJoinWithLongSeriesFitsInOneRecord(t *testing.T) {
 	const query = "SELECT count(*), sum(x) FROM orders LEFT JOIN LATERAL generate_series(1, id * 400000) x ON true"
@@ -182,8 +208,20 @@ func TestListsOfRowsWithoutPartnerDoNotFail(t *testing.T) {
 		"SELECT o.id, e FROM orders o, goods g, " + elements,
 		"SELECT o.id, e FROM goods g, orders o, " + elements,
 		"SELECT o.id, e FROM orders o CROSS JOIN goods g LEFT JOIN " + elements + " ON true",
+		"SELECT o.id, e FROM orders o, " + elements + " JOIN goods g ON g.id = SKU",
 		"SELECT o.id, n FROM orders o, goods g, LATERAL (SELECT count(*) AS n FROM " + elements + ") l",
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { bytesForOrder(t, planOverLists(t, query+" WHERE g.id = 77"), 1) })
+	}
+}
+
+// Neither a list without elements to pair it with nor a key that another condition excludes may stop the run.
+func TestIndexOfListDoesNotFail(t *testing.T) {
+	for i, query := range []string{
+		"SELECT i FROM orders, unnest(ids[5:]) i, jsonb_array_elements(doc -> 'rate') e WHERE i = SKU",
+		"SELECT i FROM orders, unnest(ids) i, unnest(ids) j WHERE j <> 0 AND i = 2 / j",
+		"SELECT i FROM orders, unnest(ids) i, unnest(ids[5:]) j WHERE 2 / i = j",
+	} {
+		t.Run(fmt.Sprint(i), func(t *testing.T) { bytesForOrder(t, planOverLists(t, query), 3) })
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // ordersWithLists derives the tables of the queries over lists from those that change at random. Lists can be null
@@ -40,5 +43,67 @@ func TestAdHocListsEqualPostgres(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s\n got %s\nwant %s", query, got, want)
 		}
+	}
+}
+
+// ordersWithBadLists has documents whose items are not an array, and items whose sku is not a number.
+const ordersWithBadLists = `WITH goods AS (SELECT id, aid AS owner, x FROM b), orders AS (
+	SELECT id, jsonb_build_object('items', CASE WHEN x = 4 THEN '0' ELSE jsonb_build_array(
+		jsonb_build_object('sku', y), jsonb_build_object('sku', CASE WHEN x = 3 THEN '?' ELSE id::text END)) END) AS doc
+	FROM a) `
+
+// A bad list fails a view only while its row has a partner. In PostgreSQL that depends on the plan, so OFFSET 0 makes
+// it join the tables first.
+func TestBadListsFailOnlyWithPartner(t *testing.T) {
+	var views, oracles []view
+	for _, condition := range []string{"g.x = 1 AND g.id < 4", "owner = o.id", "owner = o.id + 1 AND g.x < o.id"} {
+		oracle := "SELECT id, x FROM (SELECT o.id, doc, g.id AS k, x FROM orders o, goods g WHERE " + condition +
+			" OFFSET 0) pairs, ITEMS e WHERE k = SKU"
+		for _, from := range []string{
+			"goods g, ITEMS e WHERE g.id = SKU AND %s",
+			"ITEMS e JOIN goods g ON g.id = SKU WHERE %s",
+			"ITEMS WITH ORDINALITY w (e, n) JOIN goods g ON g.id = SKU WHERE n > 0 AND %s",
+			"LATERAL (SELECT x FROM goods g JOIN ITEMS e ON g.id = SKU WHERE %s LIMIT 100) l",
+		} {
+			name := fmt.Sprint("v", len(views))
+			query := "SELECT o.id, x FROM orders o, " + fmt.Sprintf(from, condition)
+			views = append(views, view{name: name, query: ordersWithBadLists + spellItems.Replace(query)})
+			oracles = append(oracles, view{name: name, query: ordersWithBadLists + spellItems.Replace(oracle)})
+		}
+	}
+	pg := newOracle(t)
+	seen := newRecoveries()
+	// With both kinds of mistakes at once, either error would be right.
+	for i, disabled := range []string{"x = 3", "x = 4"} {
+		only := func(all []view) (changed []view) {
+			for _, v := range all {
+				changed = append(changed, view{name: v.name, query: strings.Replace(v.query, disabled, "false", 1)})
+			}
+			return changed
+		}
+		r := rand.New(rand.NewPCG(*first+uint64(i), 5))
+		h := newHistory(r, 14)
+		text := failingFile("", only(views))
+		o := run(t, r, text, h)
+		clear(seen.failed)
+		for step, content := range h.content[:14] {
+			compareFailures(t, pg, o.snapshots[step], only(oracles), content, seen)
+		}
+		if testenv.Full() {
+			crash(t, text, h)
+			onCluster(t, text, h)
+		}
+	}
+	if len(seen.recovered) != len(views) {
+		t.Errorf("only these views have failed and recovered: %v", seen.recovered)
+	}
+}
+
+func TestAdHocBadListsWithoutPartner(t *testing.T) {
+	const query = "SELECT count(*) FROM a, jsonb_array_elements(CASE WHEN a.id > 2 THEN '0' ELSE '[1,2,3,4]'::jsonb END) e " +
+		"JOIN (SELECT * FROM b WHERE aid + 0 <= 2) b ON b.id = e::int WHERE aid = a.id"
+	answer := adHocCase(t, newOracle(t), rand.New(rand.NewPCG(*first, 2)))
+	if got, want := answer(query, query+" AND a.id <= 2"); !slices.Equal(got, want) {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
