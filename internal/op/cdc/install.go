@@ -76,6 +76,7 @@ type layout struct {
 	rows    *plan.State // the state of the table, or of its mirror
 	slot    int         // see Options.EventSlot
 	headers atomic.Pointer[[][]byte]
+	origins origins
 }
 
 // Install makes the exchange of a plan.Table take the events of a Sender. It returns the table's exchanges, which must
@@ -134,7 +135,10 @@ func EventTimeStates(exchanges []*plan.Exchange) (states []*plan.State) {
 }
 
 func (l *layout) newRules() rules {
-	return rules{table: l.name, columns: l.rows.Schema.Values, ttl: l.TTL, hasArrays: mayHaveArrays(l.rows.Schema.Values)}
+	return rules{
+		table: l.name, columns: l.rows.Schema.Values, ttl: l.TTL,
+		hasArrays: mayHaveArrays(l.rows.Schema.Values), origins: &l.origins,
+	}
 }
 
 // headerKey returns the key of a shard's header.

@@ -132,6 +132,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 			return nil, false, err
 		}
 	}
+	o.origins.set(o.lanes)
 	o.warnOfMergedServers()
 	o.warnOfSeveralTopics()
 	if o.wake != plan.NoWake && o.wake <= c.Now {

@@ -24,7 +24,8 @@ type rules struct {
 	ttl      *plan.TTL
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
-	hasArrays bool // see warnOfLostArray
+	origins   *origins // see warnOfSharedKey
+	hasArrays bool     // see warnOfLostArray
 	// These warnings can apply to every row. A batch shows only the first of each, so later ones are not formatted.
 	warned struct{ unverified, sharedKey, otherServer, unknownServer, snapshot bool }
 }

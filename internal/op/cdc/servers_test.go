@@ -74,3 +74,27 @@ func TestTrimmedTopicsWithOneServerName(t *testing.T) {
 	}
 	x.takeWarning("tells the events of east and west apart")
 }
+
+func TestTheWarningOfASharedKeyNamesBothOrigins(t *testing.T) {
+	insert := func(server int32, topic, table string) Event {
+		e := on(server, change(debezium.OpInsert, 1, 2, "a", "1"))
+		e.Table = table
+		e.Origin.Partition.Topic = topic
+		return e
+	}
+	first := insert(east, "east.orders", "orders")
+	for _, second := range []Event{insert(west, "west.orders", "orders"), insert(east, "east.archive", "archive")} {
+		for _, batches := range [][][]Event{{{first, second}}, {{first}, {second}}} {
+			x := newStore(t)
+			for _, events := range batches {
+				x.apply(true, events...)
+			}
+			x.takeWarning("from table orders in east.orders, and from table " + second.Table +
+				" at offset 0 of " + second.Origin.Partition.String())
+		}
+	}
+	const withoutLog = "table orders on the server that changed it at 1970-01-01T00:00:00.005Z"
+	if got := new(origins).describe(first.Table, first.Position); got != withoutLog {
+		t.Errorf("without the log, the origin is %q", got)
+	}
+}

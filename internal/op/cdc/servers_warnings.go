@@ -72,8 +72,10 @@ func (o *rules) warnOfSharedKey(x *entry, e *Event) {
 	o.warned.sharedKey = true
 	o.c.Warn(plan.Warning{
 		Subject: "table " + o.table + ", key of several shards",
-		Text: fmt.Sprintf("the key %s at offset %d of %v also has events from another server or database table; "+
-			"if those are of another row, the two overwrite each other", value.KeyText(e.Key), e.Origin.Offset, e.Origin.Partition),
+		Text: fmt.Sprintf("the key %s has events from two servers or database tables: from %s, "+
+			"and from %s at offset %d of %v; if those are different rows, they overwrite each other",
+			value.KeyText(e.Key), o.origins.describe(x.table, x.position),
+			describeTable(e.Table), e.Origin.Offset, e.Origin.Partition),
 		Remedy: o.c.Speller.Sprintf("to keep the rows of each topic apart, %s; %s", keyByTopic, RenamedServerRemedy),
 	})
 }
