@@ -64,6 +64,8 @@ type Config struct {
 	readOnly bool // the sink is opened only to read from the database
 	// resets lists columns outside Columns that an update sets to their defaults.
 	resets []string
+	// scales has the number of digits after the point that all values of a column have in SQL, by its name.
+	scales map[string]int
 	fromGo bool // remedies name methods instead of options
 }
 

@@ -85,7 +85,7 @@ func postgresField(cfg *Config, c Column) (typed, value string) {
 		return name + " text", name + "::" + c.BaseType()
 	}
 	if c.BaseType() != "bytea" {
-		return name + " " + c.BaseType(), name
+		return name + " " + c.BaseType(), withScale(cfg, c)
 	}
 	value = "decode(" + name + ", 'base64')"
 	if c.Base != "" { // a domain also takes PostgreSQL's hex format, which is never valid base64

@@ -168,6 +168,7 @@ func (s *Sink) respellYearZero() (found bool) {
 // SetForm implements sinkport.Formed.
 func (s abilities) SetForm(form sinkport.Form, remedy phrase.Phrase) {
 	s.form = form
+	s.cfg.scales = scalesOf(form)
 	s.correction = remedy
 }
 
