@@ -60,6 +60,19 @@ func (b *Binder) checkOverloads(call *ast.FuncCall, args []argumentType) {
 	b.checkRivals(call, args, b.rivalsOf(call))
 }
 
+// checkHidden reports a call of an ordinary built-in function that may mean a declared one, because the search path has
+// its schema before pg_catalog.
+func (b *Binder) checkHidden(call *ast.FuncCall, args []sqlfunc.Value) {
+	isHarmless := func(r rival) bool { return !r.isPlain() || !b.precedesCatalog(r) }
+	b.checkRivals(call, argumentTypes(args...), slices.DeleteFunc(b.rivalsOf(call), isHarmless))
+}
+
+// precedesCatalog reports whether a routine hides a built-in one that has the same parameters.
+func (b *Binder) precedesCatalog(r rival) bool {
+	catalog := max(slices.Index(b.SearchPath, "pg_catalog"), 0)
+	return slices.Contains(b.SearchPath[:catalog], r.name.Schema)
+}
+
 // rival is a routine that has the name of a call.
 type rival struct {
 	*Routine
@@ -85,7 +98,7 @@ func (b *Binder) rivalsOf(call *ast.FuncCall) (all []rival) {
 }
 
 func (b *Binder) checkRivals(call *ast.FuncCall, args []argumentType, rivals []rival) {
-	i := slices.IndexFunc(rivals, func(r rival) bool { return b.mayMean(call, args, r.Routine) })
+	i := slices.IndexFunc(rivals, func(r rival) bool { return b.mayMean(call, args, r) })
 	if i < 0 {
 		return
 	}
@@ -116,8 +129,8 @@ func IsBuiltIn(name string) bool {
 }
 
 // mayMean reports whether a routine fits a call, and no built-in function is known to take precedence.
-func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r *Routine) bool {
-	in := &invocation{Routine: r}
+func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r rival) bool {
+	in := &invocation{Routine: r.Routine}
 	if call.AggWithinGroup { // the sorted values are arguments too
 		call = &ast.FuncCall{Funcname: call.Funcname, Args: slices.Concat(call.Args, call.AggOrder)}
 	}
@@ -129,15 +142,15 @@ func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r *Routine) bo
 		return true
 	}
 	b.findParameterTypes(in)
-	winsTies := false
+	winsTies := b.precedesCatalog(r) && !slices.ContainsFunc(args, isOfExtension)
 	types := make([]sqlfunc.Type, len(args))
 	for i, arg := range args {
 		written := r.Inputs()[in.positions[i]].ArgType
 		types[i] = arg.typ
-		if arg.typ.Elem() == anyRow && arg.typ.Array == in.types[i].Array && b.takesRow(r, written, arg.table) {
+		if arg.typ.Elem() == anyRow && arg.typ.Array == in.types[i].Array && b.takesRow(r.Routine, written, arg.table) {
 			types[i] = in.types[i]
 		}
-		winsTies = winsTies || b.isBoundAsBase(r, written)
+		winsTies = winsTies || b.isBoundAsBase(r.Routine, written)
 	}
 	return sqlfunc.Rivals(FuncName(call), in.types, types, winsTies)
 }

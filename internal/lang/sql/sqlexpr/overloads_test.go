@@ -74,6 +74,40 @@ func TestWhichOverloadsAViewSees(t *testing.T) {
 	checkRefusal(t, aggregate+ofText+"DROP AGGREGATE count(int);"+view, false)
 }
 
+func TestOverloadsInBodiesAndBeforeTheCatalog(t *testing.T) {
+	const (
+		aggregate = " (sfunc = int4pl, stype = int);"
+		window    = " WINDOW LANGUAGE internal AS "
+	)
+	// refusedUnder counts the paths, from the first, under which PostgreSQL calls the declared function.
+	paths := []string{"public, pg_catalog", "pg_catalog, public", "other, pg_catalog, public", "public"}
+	for _, c := range []struct {
+		declared, call string
+		refusedUnder   int
+	}{
+		{"AGGREGATE count(int)" + aggregate, "count(n)", 4},
+		{"AGGREGATE first_value(int)" + aggregate, "first_value(n) OVER ()", 4},
+		{"FUNCTION lag(int) RETURNS int" + window + "'window_lead';", "lag(n) OVER ()", 4},
+		{"AGGREGATE max(int)" + aggregate, "max(n)", 1},
+		{"AGGREGATE max(int)" + aggregate, "max(n) OVER ()", 1},
+		{"AGGREGATE count(*) (sfunc = int8inc, stype = bigint, initcond = 7);", "count(*)", 1},
+		{"FUNCTION rank() RETURNS bigint" + window + "'window_row_number';", "rank() OVER ()", 1},
+		{"FUNCTION upper(text) RETURNS text RETURN 'x';", "upper(s)", 1},
+		{"AGGREGATE max(int)" + aggregate, "pg_catalog.max(n)", 0},
+		{"AGGREGATE max(int)" + aggregate, "max(s)", 0},
+		{"FUNCTION abs(bigint) RETURNS int RETURN 7;", "abs(n)", 0},
+	} {
+		for i, path := range paths {
+			const view = "; CREATE MATERIALIZED VIEW v AS "
+			set := "SET search_path = " + path
+			query := "SELECT (" + c.call + ")::text FROM t"
+			function := "CREATE FUNCTION f() RETURNS text LANGUAGE sql AS '" + query + " ORDER BY 1' " + set
+			checkRefusal(t, "CREATE "+c.declared+set+view+query, i < c.refusedUnder)
+			checkRefusal(t, "CREATE "+c.declared+function+view+"SELECT n, f() FROM u", i < c.refusedUnder)
+		}
+	}
+}
+
 func checkRefusal(t *testing.T, script string, refused bool) {
 	t.Helper()
 	file := sqlfile.Read("p.sql", overloadTables+script, nil, func(string) bool { return false })

@@ -120,6 +120,7 @@ func (b *Binder) invoke(call *ast.FuncCall, s Scope) (*invocation, sqlfunc.Value
 	in, err := b.choose(routines, call, sqlfunc.Types(args))
 	b.checkAggregates(call, args, in)
 	if b.meansBuiltin(call, in, args) {
+		b.checkHidden(call, args)
 		return nil, b.Call(name, at, args...)
 	}
 	if b.report(at, err) || !b.supply(in, args, outsideDomains(s)) {

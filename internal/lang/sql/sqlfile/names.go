@@ -15,11 +15,13 @@ const searchPath = "search_path"
 // setSearchPath applies SET search_path.
 func (r *reader) setSearchPath(s *ast.VariableSetStmt) { r.binder.SearchPath = searchPathOf(s) }
 
-// searchPathOf returns the path that a SET gives. The schema public always stays in it.
+// searchPathOf returns the path that a SET gives. The schema public always stays in it. It lists pg_catalog only if
+// that is not the first schema.
 func searchPathOf(s *ast.VariableSetStmt) (path []string) {
 	for _, n := range s.Args {
 		schema := n.GetAConst().GetSval().GetSval()
-		if !slices.Contains([]string{"", "$user", "pg_catalog", "pg_temp"}, schema) {
+		isImplied := schema == "pg_catalog" && path == nil
+		if !isImplied && !slices.Contains([]string{"", "$user", "pg_temp"}, schema) {
 			path = append(path, schema)
 		}
 	}
