@@ -31,6 +31,10 @@ type Definition struct {
 	Replicas []Replica `json:"-"`
 	// Flows are sorted by name.
 	Flows []Flow `json:"flows,omitempty"`
+	// RecordVersions has the versions of the Go functions that compute the topic, headers, timestamp or tombstone of a
+	// sink's records, by the name of its flow. The definitions of b338e9e1 and earlier releases lack it, and match any
+	// versions.
+	RecordVersions map[string]string `json:"record_versions,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
@@ -91,6 +95,9 @@ type Definition struct {
 	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
 	// rebuilt. It belongs to the store too.
 	Split []string `json:"split,omitempty"`
+	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
+	// they are rebuilt. It belongs to the store too.
+	MixedFrames []string `json:"mixed_frames,omitempty"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }

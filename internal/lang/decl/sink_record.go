@@ -33,6 +33,15 @@ func (b *reader) kafkaRecord(s *Sink) {
 	}
 }
 
+// Exprs lists the expressions. Those that are not set are nil.
+func (d *Record) Exprs() []*Expr {
+	all := []*Expr{d.Topic, d.Timestamp, d.Tombstone}
+	for i := range d.Headers {
+		all = append(all, &d.Headers[i])
+	}
+	return all
+}
+
 // text returns the plan text of the settings that are set.
 func (d *Record) text() (parts []string) {
 	for _, x := range []*Expr{d.Topic, d.Timestamp, d.Tombstone} {

@@ -13,7 +13,7 @@ import (
 // definition returns a structured description of everything that decides the results. Pipeline.text describes the same
 // things in one string, which shows only whether two pipelines differ. Their definitions also show which parts differ.
 func (p *Pipeline) definition(computed Description) *plan.Definition {
-	d := &plan.Definition{Flows: p.flows(), Roles: plan.Roles{}}
+	d := &plan.Definition{Flows: p.flows(), RecordVersions: p.recordVersions(), Roles: plan.Roles{}}
 	for _, s := range p.Decl.Sources {
 		part := plan.Part{Name: s.Name, Settings: []plan.Setting{
 			{Name: "input", Value: s.Input.Describe, Items: s.Input.Inputs},
@@ -60,10 +60,24 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 func (p *Pipeline) flows() []plan.Flow {
 	var all []plan.Flow
 	for _, s := range p.Decl.Sinks {
-		all = append(all, plan.Flow{Name: "sink " + s.Name, Text: s.Text() + Versions(s.Key, s.Remove)})
+		all = append(all, plan.Flow{Name: sinkFlow(s), Text: s.Text() + Versions(s.Key, s.Remove)})
 	}
 	if p.Decl.Dead != nil {
 		all = append(all, plan.Flow{Name: "dead letters", Text: p.Decl.Dead.Sink.Describe})
+	}
+	return all
+}
+
+func sinkFlow(s *decl.Sink) string { return "sink " + s.Name }
+
+// recordVersions returns plan.Definition.RecordVersions. A sink whose functions have no version gets an empty entry, so
+// that their first version is a change.
+func (p *Pipeline) recordVersions() map[string]string {
+	all := map[string]string{}
+	for _, s := range p.Decl.Sinks {
+		if exprs := s.Record.Exprs(); len(calledBy(exprs...)) > 0 {
+			all[sinkFlow(s)] = Versions(exprs...)
+		}
 	}
 	return all
 }

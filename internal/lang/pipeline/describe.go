@@ -39,7 +39,7 @@ func (p *Pipeline) text(computed Description) string {
 	for _, s := range p.Decl.Statics {
 		fmt.Fprintf(&b, "static %s: %s; %s; key %s\n", s.Name, s.Input.Describe, s.Decode.Text(), s.Key.Text)
 	}
-	for _, f := range p.Customs() {
+	for _, f := range p.customsInText() {
 		fmt.Fprintf(&b, "function %s, %s\n", f, f.Purity())
 	}
 	b.WriteString(computed.Text)

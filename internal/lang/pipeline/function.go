@@ -32,14 +32,15 @@ func (f Func) Version(version string) Func {
 
 // Versions returns the versions of the Go functions that the expressions call, as scalar.Versions formats them. It
 // skips nil expressions.
-func Versions(exprs ...*decl.Expr) string {
-	var called []*scalar.Custom
+func Versions(exprs ...*decl.Expr) string { return scalar.Versions(calledBy(exprs...)) }
+
+func calledBy(exprs ...*decl.Expr) (called []*scalar.Custom) {
 	for _, x := range exprs {
 		if x != nil {
 			called = append(called, x.Parsed.Customs()...)
 		}
 	}
-	return scalar.Versions(called)
+	return called
 }
 
 // functions validates o.Functions. It returns the valid functions, and a problem for each invalid one.
@@ -65,19 +66,29 @@ func (o *Options) functions(file string) (*scalar.Functions, diag.Problems) {
 
 // Customs lists the user's Go functions that the pipeline calls, sorted by name.
 func (p *Pipeline) Customs() []*scalar.Custom {
-	all := p.Computation.Customs()
-	add := func(x *decl.Expr) {
-		if x != nil {
-			all = append(all, x.Parsed.Customs()...)
-		}
-	}
-	for _, s := range p.Decl.Sources {
-		add(s.TimeExpr)
-	}
+	all := p.customsInText()
 	for _, s := range p.Decl.Sinks {
-		add(s.Key)
-		add(s.Remove)
+		all = append(all, calledBy(s.Record.Exprs()...)...)
 	}
+	return sortedCustoms(all)
+}
+
+// customsInText is Customs for the plan's text. A function that only a decl.Record calls is listed only if it has a
+// version, so that the other plans of earlier releases keep their hashes.
+func (p *Pipeline) customsInText() []*scalar.Custom {
+	all := p.Computation.Customs()
+	for _, s := range p.Decl.Sources {
+		all = append(all, calledBy(s.TimeExpr)...)
+	}
+	lacksVersion := func(c *scalar.Custom) bool { return scalar.Versions([]*scalar.Custom{c}) == "" }
+	for _, s := range p.Decl.Sinks {
+		all = append(all, calledBy(s.Key, s.Remove)...)
+		all = append(all, slices.DeleteFunc(calledBy(s.Record.Exprs()...), lacksVersion)...)
+	}
+	return sortedCustoms(all)
+}
+
+func sortedCustoms(all []*scalar.Custom) []*scalar.Custom {
 	slices.SortFunc(all, func(a, b *scalar.Custom) int { return strings.Compare(a.Name(), b.Name()) })
 	return slices.Compact(all)
 }

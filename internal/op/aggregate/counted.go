@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -36,6 +37,14 @@ type countWindows struct {
 	scratch     opstate.Scratch // the temporary index that group uses
 	marks, scan opstate.Cursor
 	val         []byte
+}
+
+// KeptInFrame implements accum.Sliding.
+func (o *countWindows) KeptInFrame() int64 {
+	if !slices.ContainsFunc(o.group.accumulators, accum.KeepsValues) {
+		return 0
+	}
+	return o.size
 }
 
 // place holds the consecutive row numbers of a row's copies: the first number, and how many there are.

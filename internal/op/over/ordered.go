@@ -55,6 +55,17 @@ func newOrdered(f Frame, descending []bool, h opstate.Horizon) *Ordered {
 	}
 }
 
+// KeptInFrame implements accum.Sliding.
+func (o *Ordered) KeptInFrame() int64 {
+	switch {
+	case !slices.ContainsFunc(o.values.accumulators, accum.KeepsValues):
+		return 0
+	case o.values.Range > 0:
+		return math.MaxInt64
+	}
+	return o.values.Rows
+}
+
 type overRow struct {
 	key, args, cells []byte
 	at               value.Value // the first sort value

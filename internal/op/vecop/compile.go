@@ -58,9 +58,6 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && c.expandsRecords(x.Next) }) {
 		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
 	}
-	if slices.ContainsFunc(g.Operators, slidesFrames) {
-		p.Correct(slidingFrames)
-	}
 	return p
 }
 

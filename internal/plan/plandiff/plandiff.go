@@ -514,12 +514,13 @@ type FlowDifference struct {
 func CompareFlows(was, is plan.Definition) []FlowDifference {
 	var all []FlowDifference
 	for _, name := range namesOf(was.Flows, is.Flows, func(f plan.Flow) string { return f.Name }) {
+		versions, known := was.RecordVersions[name]
 		switch w, i := flow(was.Flows, name), flow(is.Flows, name); {
 		case w == nil:
 			all = append(all, FlowDifference{*i, "added"})
 		case i == nil:
 			all = append(all, FlowDifference{*w, "removed"})
-		case w.Text != i.Text:
+		case w.Text != i.Text, known && versions != is.RecordVersions[name]:
 			all = append(all, FlowDifference{*i, "changed"})
 		}
 	}

@@ -83,6 +83,10 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Collation = was.Collation
 	d.IncompleteViews = was.IncompleteViews
 	d.Split = was.Split
+	d.MixedFrames = was.MixedFrames
+	if was.RecordVersions == nil {
+		d.RecordVersions = nil
+	}
 	d.Script = was.Script
 	d.Adopted = was.Adopted
 	d.Import = was.Import
@@ -204,6 +208,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	}
 	c.Is.SinkHistories = c.Was.SinkHistories
 	c.Is.Split = c.Was.Split
+	c.Is.MixedFrames = c.Was.MixedFrames
 	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()

@@ -62,32 +62,66 @@ func unmarkedSplit(ctx context.Context, snap *pebblestate.Snapshot, was *plan.De
 }
 
 // SplitAfter returns the states that are still split after a migration, by their new names.
-func (c *Change) SplitAfter(r *plandiff.Resolution) (split []string) {
-	for _, old := range c.Was.Split {
+func (c *Change) SplitAfter(r *plandiff.Resolution) []string { return notRebuilt(c.Was.Split, r) }
+
+// notRebuilt returns the new names of those states whose rows a migration keeps.
+func notRebuilt(states []string, r *plandiff.Resolution) (kept []string) {
+	for _, old := range states {
 		if name := r.NewName(old); r.OldName(name) == old && !slices.Contains(r.Filled, name) {
-			split = append(split, name)
+			kept = append(kept, name)
 		}
 	}
-	return split
+	return kept
 }
 
 // WarnOfSplit logs the migration that corrects the results which p computes from split states. p is a result of PlanOn.
 func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) error {
-	if was, err := storedShared(ctx, db); err != nil || len(was.Split) == 0 {
+	was, err := storedShared(ctx, db)
+	if err != nil {
 		return err
+	}
+	return adviseRebuild(ctx, db, p, was.Split, log, "some results are wrong until they are rebuilt: after a change of "+
+		"the pipeline, a cluster of an earlier release continued them without their earlier rows")
+}
+
+// adviseRebuild logs a warning if p uses any of the states. It names the results that depend on them, and the migration
+// that rebuilds those.
+func adviseRebuild(ctx context.Context, db Reader, p *plan.Plan, states []string, log hclog.Logger, text string) error {
+	if len(states) == 0 {
+		return nil
 	}
 	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
 		return err
 	}
-	used := slices.DeleteFunc(slices.Clone(c.Was.Split), func(name string) bool { return c.Is.State(name) == nil })
+	used := slices.DeleteFunc(slices.Clone(states), func(name string) bool { return c.Is.State(name) == nil })
 	if len(used) == 0 {
 		return nil
 	}
 	wrong := withDownstream(c.Is, &c.Was, used)
 	d, needsInput, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
-	log.Warn("some results are wrong until they are rebuilt: after a change of the pipeline, a cluster of an earlier release "+
-		"continued them without their earlier rows",
-		"results", strings.Join(wrong, ", "), "remedy", c.advise(d, needsInput))
+	if missed := c.missedBy(d, used); len(missed) > 0 {
+		d, needsInput, _ = c.suggest(plandiff.Decisions{Rebuild: slices.Concat(wrong, missed)})
+	}
+	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", c.advise(d, needsInput))
 	return nil
+}
+
+// missedBy returns the operators that some decisions do not rebuild, although they own or follow one of the states. The
+// rebuild of a view keeps an operator whose rows pass through another operator.
+func (c *Change) missedBy(d plandiff.Decisions, states []string) (missed []string) {
+	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
+	if err != nil { // the migration reports it
+		return nil
+	}
+	isListed := func(name string) bool { return slices.Contains(states, name) }
+	for _, s := range c.Is.States {
+		owner := c.Is.Roles.Owner(s.Schema.Name)
+		isAffected := isListed(s.Schema.Name) || slices.ContainsFunc(s.Joins, isListed)
+		if isAffected && c.Was.State(owner) != nil && !slices.Contains(r.Filled, owner) {
+			missed = append(missed, owner)
+		}
+	}
+	slices.Sort(missed)
+	return slices.Compact(missed)
 }
