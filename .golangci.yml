@@ -66,6 +66,7 @@ linters:
             - "!**/cluster/**"
             - "!**/daemon/**"
             - "!**/bench/**"
+            - "!**/internal/test/e2e/**"
             - "!**/internal/test/testenv/**"
             - "!$test"
           deny:

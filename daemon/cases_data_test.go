@@ -3,11 +3,9 @@ package daemon_test
 import (
 	"bytes"
 	"compress/gzip"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,12 +17,13 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 // TestFloatKeysGroupZerosAndNaNs: zeros are one group, so are NaNs, null is one of its own, and each is found again.
 func TestFloatKeysGroupZerosAndNaNs(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, `pipeline: floats
+	j := e2e.NewJob(t, nil, `pipeline: floats
 sources:
   readings:
     file: {paths: [readings.csv]}
@@ -38,11 +37,11 @@ streams:
       - group_by: [v]
       - aggregate: {n: count(), ids: sum(id)}
 `)
-	j.put("readings.csv", lines("id,v", "1,0.0", "2,-0.0", "4,NaN", "8,NaN", "16,"))
-	j.run(0)
-	j.holds("by_v", ",1,16", "0,2,3", "NaN,2,12")
+	j.Put("readings.csv", e2e.Lines("id,v", "1,0.0", "2,-0.0", "4,NaN", "8,NaN", "16,"))
+	j.Run(0)
+	j.Holds("by_v", ",1,16", "0,2,3", "NaN,2,12")
 	for key, want := range map[string]string{"0": "0,2,3", "-0.0": "0,2,3", "NaN": "NaN,2,12"} {
-		if got := j.rows("by_v", "--", key); !slices.Equal(got, []string{want}) {
+		if got := j.Rows("by_v", "--", key); !slices.Equal(got, []string{want}) {
 			t.Errorf("key %s: %q, want %q", key, got, want)
 		}
 	}
@@ -51,7 +50,7 @@ streams:
 		{"v": json.Number("0"), "n": json.Number("2"), "ids": json.Number("3")},
 		{"v": "NaN", "n": json.Number("2"), "ids": json.Number("12")},
 	}
-	if got := j.table("by_v"); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := j.Table("by_v"); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("as JSON: %v, want %v", got, want)
 	}
 }
@@ -62,12 +61,12 @@ func TestIntegerSumsBeyondInt64AreExact(t *testing.T) {
 	for _, batching := range []string{"{}", "{max_records: 1}"} {
 		t.Run("batch "+batching, func(t *testing.T) {
 			t.Parallel()
-			b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-			b.produce("t",
+			b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+			b.Produce("t",
 				`{"k":"sum","v":9223372036854775807}`, `{"k":"sum","v":1}`,
 				`{"k":"avg","v":4611686018427387904}`, `{"k":"avg","v":4611686018427387904}`, `{"k":"avg","v":4611686018427387904}`,
 				`{"k":"low","v":-9223372036854775808}`, `{"k":"low","v":-1}`)
-			j := newJob(t, b, `pipeline: sums
+			j := e2e.NewJob(t, b, `pipeline: sums
 batch: `+batching+`
 sources:
   numbers:
@@ -81,8 +80,8 @@ streams:
       - group_by: [k]
       - aggregate: {total: sum(v), mean: avg(v), most: max(v)}
 `)
-			j.run(0)
-			j.holds("sums",
+			j.Run(0)
+			j.Holds("sums",
 				"avg,13835058055282163712,4611686018427387904,4611686018427387904",
 				"low,-9223372036854775809,-4611686018427387904,-1",
 				"sum,9223372036854775808,4611686018427387904,9223372036854775807")
@@ -90,10 +89,10 @@ streams:
 	}
 }
 
-// nulls writes the values "a b", null and "b" to topic t, the second with a null key too.
-func (b *brokers) nulls(quote string) {
-	b.t.Helper()
-	b.send(
+// produceNulls writes the values "a b", null and "b" to topic t, the second with a null key too.
+func produceNulls(b *e2e.Brokers, quote string) {
+	b.T.Helper()
+	b.Send(
 		&kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(quote + "a b" + quote)},
 		&kgo.Record{Topic: "t"},
 		&kgo.Record{Topic: "t", Value: []byte(quote + "b" + quote)})
@@ -125,40 +124,40 @@ streams:
       - aggregate: {n: count()}
 `
 	for decode, quote := range map[string]string{"string": "", "json": `"`} {
-		prepared := func(t *testing.T, first, policy string) *job {
-			b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-			b.nulls(quote)
+		prepared := func(t *testing.T, first, policy string) *e2e.Job {
+			b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+			produceNulls(b, quote)
 			s := strings.NewReplacer("DECODE", decode, "FIRST", first, "POLICY", policy).Replace(text)
 			if decode == "string" {
 				s = strings.Replace(s, "    types: {value: string}\n", "", 1)
 			}
-			return newJob(t, b, s)
+			return e2e.NewJob(t, b, s)
 		}
 		t.Run(decode+" filtered", func(t *testing.T) {
 			t.Parallel()
 			j := prepared(t, "filter: value != nil", "stop")
-			j.run(0)
-			j.holds("counts", "a,1", "b,2")
-			j.checkRanges(0, 3)
-			if got := j.table("by_value"); len(got) != 3 || got[0]["value"] != nil || fmt.Sprint(got[0]["n"]) != "1" {
+			j.Run(0)
+			j.Holds("counts", "a,1", "b,2")
+			j.CheckRanges(0, 3)
+			if got := j.Table("by_value"); len(got) != 3 || got[0]["value"] != nil || fmt.Sprint(got[0]["n"]) != "1" {
 				t.Errorf("by_value: %v, want a group of null first", got)
 			}
 		})
 		t.Run(decode+" unfiltered", func(t *testing.T) {
 			t.Parallel()
 			j := prepared(t, "filter: true", "stop")
-			j.refused(4, "lines/t-0 offset 1", "flat_map", "nil")
-			if n := len(j.ledger()); n != 0 {
+			j.Refused(4, "lines/t-0 offset 1", "flat_map", "nil")
+			if n := len(j.Ledger()); n != 0 {
 				t.Errorf("%d batches committed", n)
 			}
 		})
 		t.Run(decode+" turned away", func(t *testing.T) {
 			t.Parallel()
 			j := prepared(t, "filter: true", "skip")
-			j.run(0)
-			j.holds("counts", "a,1", "b,2")
-			j.checkRanges(0, 3)
-			rejected := j.table("_rejected")
+			j.Run(0)
+			j.Holds("counts", "a,1", "b,2")
+			j.CheckRanges(0, 3)
+			rejected := j.Table("_rejected")
 			if len(rejected) != 1 || rejected[0]["topic"] != "t" || fmt.Sprint(rejected[0]["offset"]) != "1" {
 				t.Errorf("_rejected: %v, want offset 1 of topic t", rejected)
 			}
@@ -166,10 +165,10 @@ streams:
 	}
 	t.Run("Go", func(t *testing.T) {
 		t.Parallel()
-		b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-		b.nulls("")
+		b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+		produceNulls(b, "")
 		p := engine.New("words")
-		s := engine.From(p, "lines", kafka.New(b.addrs...).Topics("t"), codec.NullString())
+		s := engine.From(p, "lines", kafka.New(b.Addrs...).Topics("t"), codec.NullString())
 		words := engine.FlatMap(s, func(v codec.Null[string]) []string {
 			if !v.Valid {
 				return nil
@@ -178,11 +177,11 @@ streams:
 		})
 		engine.Aggregate(engine.GroupBy(words, func(w string) string { return w }, "word"), "counts", agg.Count[string]("n"))
 		engine.Aggregate(engine.GroupBy(s, func(v codec.Null[string]) codec.Null[string] { return v }, "value"), "by_value", agg.Count[codec.Null[string]]("n"))
-		j := goJob(t, p)
-		j.run(0)
-		j.holds("counts", "a,1", "b,2")
-		j.checkRanges(0, 3)
-		if got := j.table("by_value"); len(got) != 3 || got[0]["value"] != nil || fmt.Sprint(got[0]["n"]) != "1" {
+		j := e2e.GoJob(t, p)
+		j.Run(0)
+		j.Holds("counts", "a,1", "b,2")
+		j.CheckRanges(0, 3)
+		if got := j.Table("by_value"); len(got) != 3 || got[0]["value"] != nil || fmt.Sprint(got[0]["n"]) != "1" {
 			t.Errorf("by_value: %v, want a group of null first", got)
 		}
 	})
@@ -194,9 +193,9 @@ func TestLargeIntegersKeepEveryDigit(t *testing.T) {
 	for _, types := range []string{"", "\n    types: {id: int}"} {
 		t.Run("types"+types, func(t *testing.T) {
 			t.Parallel()
-			b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-			b.produce("t", `{"id":9007199254740993}`, `{"id":9007199254740992}`)
-			j := newJob(t, b, `pipeline: ids
+			b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+			b.Produce("t", `{"id":9007199254740993}`, `{"id":9007199254740992}`)
+			j := e2e.NewJob(t, b, `pipeline: ids
 sources:
   ids:
     kafka: {brokers: BROKERS, topics: [t]}
@@ -215,9 +214,9 @@ streams:
       - group_by: [all]
       - aggregate: {id: max(id)}
 `)
-			j.run(0)
-			j.holds("by_id", "9007199254740992,1", "9007199254740993,1")
-			j.holds("largest", "all,9007199254740993")
+			j.Run(0)
+			j.Holds("by_id", "9007199254740992,1", "9007199254740993,1")
+			j.Holds("largest", "all,9007199254740993")
 		})
 	}
 }
@@ -240,7 +239,7 @@ func zipped(t *testing.T, text string) []byte {
 // TestConcatenatedGzipIsReadWhole: every member of a joined file is read, and a file that was cut is no shorter file.
 func TestConcatenatedGzipIsReadWhole(t *testing.T) {
 	t.Parallel()
-	whole := append(zipped(t, lines("a", "b", "c")), zipped(t, lines("d", "e", "f"))...)
+	whole := append(zipped(t, e2e.Lines("a", "b", "c")), zipped(t, e2e.Lines("d", "e", "f"))...)
 	const text = `pipeline: joined
 batch: {max_records: 1}
 sources:
@@ -256,26 +255,26 @@ streams:
 `
 	t.Run("whole", func(t *testing.T) {
 		t.Parallel()
-		j := newJob(t, nil, text)
-		j.put("lines.gz", string(whole))
-		j.run(0)
-		j.holds("counts", "a,1", "b,1", "c,1", "d,1", "e,1", "f,1")
+		j := e2e.NewJob(t, nil, text)
+		j.Put("lines.gz", string(whole))
+		j.Run(0)
+		j.Holds("counts", "a,1", "b,1", "c,1", "d,1", "e,1", "f,1")
 	})
 	t.Run("cut", func(t *testing.T) {
 		t.Parallel()
-		j := newJob(t, nil, text)
-		j.put("lines.gz", string(whole[:len(whole)-20]))
-		errs := j.refused(4, "lines.gz", "the file is cut off")
-		had := j.rows("counts")
+		j := e2e.NewJob(t, nil, text)
+		j.Put("lines.gz", string(whole[:len(whole)-20]))
+		errs := j.Refused(4, "lines.gz", "the file is cut off")
+		had := j.Rows("counts")
 		if want := []string{"a,1", "b,1", "c,1", "d,1", "e,1", "f,1"}; len(had) < 3 || !slices.Equal(had, want[:len(had)]) {
 			t.Errorf("the batches before the cut left %q", had)
 		}
-		j.checkRanges(0, int64(len(had)))
-		j.tells(errs, fmt.Sprintf("corrupt after record %d", len(had)-1)) // from 0
-		j.put("lines.gz", string(whole))
-		j.run(0)
-		j.holds("counts", "a,1", "b,1", "c,1", "d,1", "e,1", "f,1")
-		j.checkRanges(0, 6)
+		j.CheckRanges(0, int64(len(had)))
+		j.Tells(errs, fmt.Sprintf("corrupt after record %d", len(had)-1)) // from 0
+		j.Put("lines.gz", string(whole))
+		j.Run(0)
+		j.Holds("counts", "a,1", "b,1", "c,1", "d,1", "e,1", "f,1")
+		j.CheckRanges(0, 6)
 	})
 }
 
@@ -283,7 +282,7 @@ streams:
 // anything starts.
 func TestMistakesAreReportedBeforeTheStart(t *testing.T) {
 	t.Parallel()
-	valid := strings.Replace(counting(""), "[value]", "[value, tag]", 1)
+	valid := strings.Replace(e2e.CountingTopic(""), "[value]", "[value, tag]", 1)
 	valid = strings.Replace(valid, "      - group_by", "      - set:\n          tag: '\"x\"'\n      - group_by", 1)
 	for _, tc := range []struct {
 		name, old, text string
@@ -296,17 +295,17 @@ func TestMistakesAreReportedBeforeTheStart(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-			j := newJob(t, b, strings.Replace(valid, tc.old, tc.text, 1))
-			code, out, errs := j.command("validate")
+			b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+			j := e2e.NewJob(t, b, strings.Replace(valid, tc.old, tc.text, 1))
+			code, out, errs := j.Command("validate")
 			if code != 2 || out != "" {
 				t.Errorf("validate: exit %d\n%s", code, out)
 			}
-			j.tells(errs, append(tc.tells, j.file+":"+tc.place+":", "1 error, nothing was started")...)
-			if again := j.run(2); again != errs {
+			j.Tells(errs, append(tc.tells, j.File+":"+tc.place+":", "1 error, nothing was started")...)
+			if again := j.Run(2); again != errs {
 				t.Errorf("validate says\n%s\nrun says\n%s", errs, again)
 			}
-			if _, err := os.Stat(j.data); !os.IsNotExist(err) {
+			if _, err := os.Stat(j.Data); !os.IsNotExist(err) {
 				t.Errorf("a data directory was made: %v", err)
 			}
 		})
@@ -331,65 +330,41 @@ streams:
       - group_by: ["${TRIDENTD_TEST_ODD}"]
       - aggregate: {n: count()}
 `
-	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-	b.produce("t", `{"a: b #c \"d\"":"x"}`)
-	j := newJob(t, b, text)
-	if code, _, errs := j.command("validate"); code != 0 {
+	b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+	b.Produce("t", `{"a: b #c \"d\"":"x"}`)
+	j := e2e.NewJob(t, b, text)
+	if code, _, errs := j.Command("validate"); code != 0 {
 		t.Fatalf("validate: exit %d\n%s", code, errs)
 	}
-	j.run(0)
-	if got := j.table("counts"); len(got) != 1 || got[0][odd] != "x" {
+	j.Run(0)
+	if got := j.Table("counts"); len(got) != 1 || got[0][odd] != "x" {
 		t.Errorf("counts: %v, want a column named %s", got, odd)
 	}
-	j.rewrite(b, strings.Replace(text, "# x: ${NOPE}", "batch: {max_records: \"${NOPE}\"}", 1))
-	_, _, first := j.command("validate")
-	j.tells(first, j.file+":2:", "NOPE")
-	if again := j.run(2); again != first {
+	j.Rewrite(b, strings.Replace(text, "# x: ${NOPE}", "batch: {max_records: \"${NOPE}\"}", 1))
+	_, _, first := j.Command("validate")
+	j.Tells(first, j.File+":2:", "NOPE")
+	if again := j.Run(2); again != first {
 		t.Errorf("validate says\n%s\nrun says\n%s", first, again)
-	}
-}
-
-// TestMissingTopicIsNotCreated: a misspelt topic is an error, and isn't made by asking for it.
-func TestMissingTopicIsNotCreated(t *testing.T) {
-	t.Parallel()
-	missingTopic(t, fakeBrokers(t, kfake.SeedTopics(1, "lines"), kfake.AllowAutoTopicCreation()))
-}
-
-func missingTopic(t *testing.T, b *brokers) {
-	j := newJob(t, b, strings.Replace(counting(""), "[t]", "[lins]", 1))
-	if code, _, errs := j.command("validate"); code != 0 {
-		t.Fatalf("validate: exit %d\n%s", code, errs)
-	}
-	j.refused(2, `topic "lins" does not exist`, "did you mean lines?")
-	topics, err := b.adm.ListTopics(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if topics.Has("lins") {
-		t.Error("the topic was made by asking for it")
-	}
-	if _, err := os.Stat(filepath.Join(j.store(), "tridentd.sock")); !os.IsNotExist(err) {
-		t.Errorf("something is left running: %v", err)
 	}
 }
 
 // TestSmallPartitionsAreNotStarved: a big partition neither fills a batch nor starves the small ones.
 func TestSmallPartitionsAreNotStarved(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t, kfake.SeedTopics(3, "t"))
+	b := e2e.FakeBrokers(t, kfake.SeedTopics(3, "t"))
 	for p, n := range []int{100_000, 10, 1} {
 		recs := make([]*kgo.Record, n)
 		for i := range recs {
 			recs[i] = &kgo.Record{Topic: "t", Partition: int32(p), Value: []byte("a")}
 		}
 		for part := range slices.Chunk(recs, 10_000) {
-			b.send(part...)
+			b.Send(part...)
 		}
 	}
-	j := newJob(t, b, strings.Replace(counting(""), "\n", "\nbatch: {max_records: 1000}\n", 1))
-	j.run(0)
-	j.holds("counts", "a,100011")
-	entries := j.ledger()
+	j := e2e.NewJob(t, b, strings.Replace(e2e.CountingTopic(""), "\n", "\nbatch: {max_records: 1000}\n", 1))
+	j.Run(0)
+	j.Holds("counts", "a,100011")
+	entries := j.Ledger()
 	for _, e := range entries {
 		for _, r := range e.Ranges {
 			if n := r.End - r.Start; n > 1000 || r.Records > 1000 {
@@ -398,7 +373,7 @@ func TestSmallPartitionsAreNotStarved(t *testing.T) {
 		}
 	}
 	// The first batches can be planned while a fetch response is still being read.
-	if early := strings.Join(j.ranges()[:50], " "); !strings.Contains(early, "t/1[0,10)") || !strings.Contains(early, "t/2[0,1)") {
+	if early := strings.Join(j.Ranges()[:50], " "); !strings.Contains(early, "t/1[0,10)") || !strings.Contains(early, "t/2[0,1)") {
 		t.Errorf("the small partitions are not in the first half of the batches: %s", early)
 	}
 }

@@ -15,70 +15,68 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
-
-// stopLimit is for how long a stop may take, whatever is down: what docs/operating.md promises.
-const stopLimit = 20 * time.Second
 
 // TestStopWithoutABroker: a stop is over in time although the broker is gone, and nothing is counted twice or lost.
 func TestStopWithoutABroker(t *testing.T) {
 	t.Parallel()
-	d := &diskBrokers{t: t, dir: filepath.Join(t.TempDir(), "kafka"), addrs: map[string]string{}}
-	b := d.open()
-	b.topic("t", 1)
-	b.produce("t", times(10, "a")...)
-	j := newJob(t, b, counting(""))
-	p := j.spawn(j.runArgs()...)
-	j.awaitNext(10)
-	b.fake.Close()
-	j.await("the broker's absence", func(st *server.Status) bool { return !st.Ready })
-	p.signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code != 0 {
-		t.Errorf("exit %d\n%s", code, p.errs.String())
+	d := &e2e.DiskBrokers{T: t, Dir: filepath.Join(t.TempDir(), "kafka"), Addrs: map[string]string{}}
+	b := d.Open()
+	b.Topic("t", 1)
+	b.Produce("t", e2e.Times(10, "a")...)
+	j := e2e.NewJob(t, b, e2e.CountingTopic(""))
+	p := j.Spawn(j.RunArgs()...)
+	j.AwaitNext(10)
+	b.Fake.Close()
+	j.Await("the broker's absence", func(st *server.Status) bool { return !st.Ready })
+	p.Signal(syscall.SIGTERM)
+	if code := p.Exit(e2e.StopLimit); code != 0 {
+		t.Errorf("exit %d\n%s", code, p.Log.String())
 	}
 
-	p = j.spawn(j.runArgs()...) // it can't even open its sources
-	j.await("the broker's absence", func(st *server.Status) bool {
+	p = j.Spawn(j.RunArgs()...) // it can't even open its sources
+	j.Await("the broker's absence", func(st *server.Status) bool {
 		return !st.Ready && st.LastError != nil && strings.Contains(st.LastError.Message, "connection refused")
 	})
-	p.signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code != 0 {
-		t.Errorf("exit %d\n%s", code, p.errs.String())
+	p.Signal(syscall.SIGTERM)
+	if code := p.Exit(e2e.StopLimit); code != 0 {
+		t.Errorf("exit %d\n%s", code, p.Log.String())
 	}
-	p.inOrder()
+	p.InOrder()
 
-	b = d.open()
-	b.produce("t", times(5, "a")...)
-	p = j.spawn(j.runArgs()...)
-	j.awaitNext(15)
-	b.fake.Close()
-	p.signal(syscall.SIGTERM)
+	b = d.Open()
+	b.Produce("t", e2e.Times(5, "a")...)
+	p = j.Spawn(j.RunArgs()...)
+	j.AwaitNext(15)
+	b.Fake.Close()
+	p.Signal(syscall.SIGTERM)
 	time.Sleep(50 * time.Millisecond) // it may take the first one before the second comes
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code < -1 || code > 1 { // -1 if the second came while the process was exiting
-		t.Errorf("exit %d after two signals\n%s", code, p.errs.String())
+	_ = p.Cmd.Process.Signal(syscall.SIGTERM)
+	if code := p.Exit(e2e.StopLimit); code < -1 || code > 1 { // -1 if the second came while the process was exiting
+		t.Errorf("exit %d after two signals\n%s", code, p.Log.String())
 	}
 
-	b = d.open()
-	b.produce("t", times(5, "a")...)
-	j.run(0)
-	j.holds("counts", "a,20")
-	j.checkRanges(0, 20)
+	b = d.Open()
+	b.Produce("t", e2e.Times(5, "a")...)
+	j.Run(0)
+	j.Holds("counts", "a,20")
+	j.CheckRanges(0, 20)
 }
 
 // slowJob is a job whose step takes took for the first slow attempts of a batch, and no time afterwards.
-func slowJob(t *testing.T, b *brokers, batching engine.Batching, took time.Duration, slow int32) (j *job, calls *atomic.Int32) {
+func slowJob(t *testing.T, b *e2e.Brokers, batching engine.Batching, took time.Duration, slow int32) (j *e2e.Job, calls *atomic.Int32) {
 	calls = new(atomic.Int32)
 	p := engine.New("slow", engine.WithBatching(batching))
-	s := engine.Map(engine.From(p, "lines", kafka.New(b.addrs...).Topics("t"), codec.String()), func(v string) string {
+	s := engine.Map(engine.From(p, "lines", kafka.New(b.Addrs...).Topics("t"), codec.String()), func(v string) string {
 		if calls.Add(1) <= slow {
 			time.Sleep(took)
 		}
 		return v
 	})
 	engine.Aggregate(engine.GroupBy(s, func(v string) string { return v }, "value"), "counts", agg.Count[string]("n"))
-	return goJob(t, p), calls
+	return e2e.GoJob(t, p), calls
 }
 
 var backoffs = regexp.MustCompile(`retry_in=(\S+)`)
@@ -89,14 +87,14 @@ func TestBatchTimeoutBacksOff(t *testing.T) {
 	batching := engine.Batching{Timeout: 100 * time.Millisecond, RetryMin: 40 * time.Millisecond}
 	t.Run("for a while", func(t *testing.T) {
 		t.Parallel()
-		b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-		b.produce("t", "a")
+		b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+		b.Produce("t", "a")
 		j, _ := slowJob(t, b, batching, 1500*time.Millisecond, 4)
-		log := j.run(0)
-		j.holds("counts", "a,1")
+		log := j.Run(0)
+		j.Holds("counts", "a,1")
 		// Four attempts sleep through their time; a machine that is busy may let others run out of it, too.
 		n := strings.Count(log, "timed out after 100ms")
-		if e := j.ledger()[0]; n < 4 || int(e.Attempts) != n+1 {
+		if e := j.Ledger()[0]; n < 4 || int(e.Attempts) != n+1 {
 			t.Errorf("%d time-outs in the log, %d attempts in the ledger, want at least 4 and one more\n%s", n, e.Attempts, log)
 		}
 		var waits []time.Duration
@@ -113,16 +111,16 @@ func TestBatchTimeoutBacksOff(t *testing.T) {
 	})
 	t.Run("for ever", func(t *testing.T) {
 		t.Parallel()
-		b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-		b.produce("t", "a")
+		b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+		b.Produce("t", "a")
 		bounded := batching
 		bounded.Attempts = 3
 		j, calls := slowJob(t, b, bounded, 1500*time.Millisecond, 1000)
-		j.refused(4, "timed out after 100ms", "gave up after 3 failed attempts")
+		j.Refused(4, "timed out after 100ms", "gave up after 3 failed attempts")
 		if n := calls.Load(); n < 1 || n > 3 { // an attempt may run out of its time before it gets to the step
 			t.Errorf("the step ran %d times, want at most 3", n)
 		}
-		if n := len(j.ledger()); n != 0 {
+		if n := len(j.Ledger()); n != 0 {
 			t.Errorf("%d batches committed", n)
 		}
 	})

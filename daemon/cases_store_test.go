@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,37 +16,11 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	engexec "github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// storeFile is the file of a data directory that a pattern matches, of several the largest.
-func storeFile(t *testing.T, dir, pattern string) string {
-	t.Helper()
-	found, err := filepath.Glob(filepath.Join(dir, pattern))
-	if err != nil || len(found) == 0 {
-		t.Fatalf("no file %s in %s: %v", pattern, dir, err)
-	}
-	size := func(name string) int64 {
-		info, err := os.Stat(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return info.Size()
-	}
-	return slices.MaxFunc(found, func(a, b string) int { return int(size(a) - size(b)) })
-}
-
-// currentManifest is the MANIFEST that the store's marker names.
-func currentManifest(t *testing.T, dir string) string {
-	t.Helper()
-	_, name, ok := strings.Cut(filepath.Base(storeFile(t, dir, "db/marker.manifest.*")), "MANIFEST-")
-	if !ok {
-		t.Fatal("the marker names no MANIFEST")
-	}
-	return filepath.Join(dir, "db", "MANIFEST-"+name)
-}
 
 // TestCorruptStoreIsRefused: a store with a damaged or missing file is neither an empty nor an older one.
 func TestCorruptStoreIsRefused(t *testing.T) {
@@ -64,17 +37,17 @@ streams:
       - group_by: [value]
       - aggregate: {n: count()}
 `
-	good := newJob(t, nil, text)
+	good := e2e.NewJob(t, nil, text)
 	for i := 1; i <= 10; i++ {
-		good.put("lines.txt", strings.Repeat("a\n", 10*i))
-		good.run(0)
+		good.Put("lines.txt", strings.Repeat("a\n", 10*i))
+		good.Run(0)
 	}
-	good.holds("counts", "a,100")
+	good.Holds("counts", "a,100")
 	input := strings.Repeat("a\n", 110) // so that there is something to do
 
 	remove := func(pattern string) func(t *testing.T, dir string) string {
 		return func(t *testing.T, dir string) string {
-			file := storeFile(t, dir, pattern)
+			file := e2e.StoreFile(t, dir, pattern)
 			if err := os.Remove(file); err != nil {
 				t.Fatal(err)
 			}
@@ -83,7 +56,7 @@ streams:
 	}
 	for name, damage := range map[string]func(t *testing.T, dir string) (file string){
 		"a byte of the MANIFEST": func(t *testing.T, dir string) string {
-			file := currentManifest(t, dir)
+			file := e2e.CurrentManifest(t, dir)
 			b, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -95,7 +68,7 @@ streams:
 			return filepath.Base(file)
 		},
 		"no MANIFEST": func(t *testing.T, dir string) string {
-			file := currentManifest(t, dir)
+			file := e2e.CurrentManifest(t, dir)
 			if err := os.Remove(file); err != nil {
 				t.Fatal(err)
 			}
@@ -118,25 +91,25 @@ streams:
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j := newJob(t, nil, text)
-			j.put("lines.txt", input)
-			if err := os.CopyFS(j.data, os.DirFS(good.data)); err != nil {
+			j := e2e.NewJob(t, nil, text)
+			j.Put("lines.txt", input)
+			if err := os.CopyFS(j.Data, os.DirFS(good.Data)); err != nil {
 				t.Fatal(err)
 			}
-			file := damage(t, j.store())
-			before := files(t, j.data)
+			file := damage(t, j.Store())
+			before := e2e.FileContents(t, j.Data)
 			for range 2 {
-				j.refused(4, j.store(), file, "restore a savepoint")
-				code, out, errs := j.command("query", "counts")
+				j.Refused(4, j.Store(), file, "restore a savepoint")
+				code, out, errs := j.Command("query", "counts")
 				if code != 1 || out != "" {
 					t.Errorf("query: exit %d, want 1\n%s", code, out)
 				}
-				j.tells(errs, file, "restore a savepoint")
-				if code, out, errs := j.command("ledger"); code != 1 || out != "" || !strings.Contains(errs, file) {
+				j.Tells(errs, file, "restore a savepoint")
+				if code, out, errs := j.Command("ledger"); code != 1 || out != "" || !strings.Contains(errs, file) {
 					t.Errorf("ledger: exit %d, want 1\n%s%s", code, out, errs)
 				}
 			}
-			if changed := differing(before, files(t, j.data)); len(changed) > 0 {
+			if changed := e2e.DifferingFiles(before, e2e.FileContents(t, j.Data)); len(changed) > 0 {
 				t.Errorf("changed in the damaged directory: %v", changed)
 			}
 		})
@@ -146,50 +119,50 @@ streams:
 // TestOneProcessPerDirectory: one directory has one process; the others are told, or are answered by it.
 func TestOneProcessPerDirectory(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
-	b.produce("t", times(10, "a")...)
-	j := newJob(t, b, counting(""))
-	first := j.spawn(j.runArgs()...)
-	j.awaitNext(10)
-	for _, args := range [][]string{j.runArgs("--until", "caught-up"), j.runArgs(), {"run"}} {
-		second := j.spawn(args...)
-		if code := second.exit(patience); code != 1 {
+	b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
+	b.Produce("t", e2e.Times(10, "a")...)
+	j := e2e.NewJob(t, b, e2e.CountingTopic(""))
+	first := j.Spawn(j.RunArgs()...)
+	j.AwaitNext(10)
+	for _, args := range [][]string{j.RunArgs("--until", "caught-up"), j.RunArgs(), {"run"}} {
+		second := j.Spawn(args...)
+		if code := second.Exit(e2e.Patience); code != 1 {
 			t.Errorf("the second run: exit %d, want 1", code)
 		}
-		j.tells(second.errs.String(), "in use", j.store())
+		j.Tells(second.Log.String(), "in use", j.Store())
 	}
-	b.produce("t", times(10, "a")...)
-	j.awaitNext(20)
-	j.holds("counts", "a,20")
-	j.checkRanges(0, 20) // through the daemon
-	if st, ok := j.status(); !ok || st.PID != first.cmd.Process.Pid || !st.Ready {
+	b.Produce("t", e2e.Times(10, "a")...)
+	j.AwaitNext(20)
+	j.Holds("counts", "a,20")
+	j.CheckRanges(0, 20) // through the daemon
+	if st, ok := j.Status(); !ok || st.PID != first.Cmd.Process.Pid || !st.Ready {
 		t.Errorf("status %+v, want the first process, ready", st)
 	}
-	if log := first.errs.String(); strings.Contains(log, "[ERROR]") || strings.Contains(log, "[WARN]") {
+	if log := first.Log.String(); strings.Contains(log, "[ERROR]") || strings.Contains(log, "[WARN]") {
 		t.Errorf("the first run was disturbed:\n%s", log)
 	}
-	first.signal(syscall.SIGKILL)
-	first.exit(patience)
-	b.produce("t", times(5, "a")...)
-	j.run(0)
-	j.holds("counts", "a,25")
-	j.checkRanges(0, 25)
+	first.Signal(syscall.SIGKILL)
+	first.Exit(e2e.Patience)
+	b.Produce("t", e2e.Times(5, "a")...)
+	j.Run(0)
+	j.Holds("counts", "a,25")
+	j.CheckRanges(0, 25)
 }
 
 // TestBatchesAreCutByBytes: a batch is cut by bytes before it begins, whatever the number of its records.
 func TestBatchesAreCutByBytes(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
+	b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
 	for i := range 50 {
-		b.produce("t", fmt.Sprintf("%02d", i)+strings.Repeat("x", 998))
+		b.Produce("t", fmt.Sprintf("%02d", i)+strings.Repeat("x", 998))
 	}
-	j := newJob(t, b, strings.Replace(counting(""), "\n", "\nbatch: {max_bytes: 16KiB, max_pending: 4}\n", 1))
-	j.run(0)
-	if n := len(j.rows("counts")); n != 50 {
+	j := e2e.NewJob(t, b, strings.Replace(e2e.CountingTopic(""), "\n", "\nbatch: {max_bytes: 16KiB, max_pending: 4}\n", 1))
+	j.Run(0)
+	if n := len(j.Rows("counts")); n != 50 {
 		t.Errorf("%d values, want 50", n)
 	}
-	j.checkRanges(0, 50)
-	for _, e := range j.ledger() {
+	j.CheckRanges(0, 50)
+	for _, e := range j.Ledger() {
 		if n := e.Ranges[0].Bytes; n > 4<<10 {
 			t.Errorf("txid %d has %d bytes; in flight there may be 16 KiB in four batches", e.Txid, n)
 		}
@@ -200,14 +173,14 @@ func TestBatchesAreCutByBytes(t *testing.T) {
 // it is applied.
 func TestBatchAboveTheStoresLimit(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t, kfake.SeedTopics(1, "t"))
+	b := e2e.FakeBrokers(t, kfake.SeedTopics(1, "t"))
 	for i := range 100 {
-		b.produce("t", fmt.Sprint(i))
+		b.Produce("t", fmt.Sprint(i))
 	}
-	j := newJob(t, b, counting(""))
-	j.run(0)
+	j := e2e.NewJob(t, b, e2e.CountingTopic(""))
+	j.Run(0)
 	var entries []txstate.Entry
-	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: j.store(), ReadOnly: true})
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: j.Store(), ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +194,7 @@ func TestBatchAboveTheStoresLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	sp, err := spec.Load(j.file, spec.Options{})
+	sp, err := spec.Load(j.File, spec.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

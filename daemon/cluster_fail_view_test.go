@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 const pricesOnCluster = `SET connections.kafka.brokers = 'BROKERS';
@@ -21,32 +22,32 @@ CREATE MATERIALIZED VIEW counts AS SELECT customer AS value, sum(amount / quanti
 `
 
 // awaitFailedView waits until the view counts gives an error with the text, and the status lists it.
-func (p *pod) awaitFailedView(text string) {
-	p.t.Helper()
-	p.j.eventually(func() bool {
-		status, body := p.get("/api/v1/states/counts")
-		return status == http.StatusConflict && strings.Contains(body, text) && len(p.status().FailedViews) == 1
+func awaitFailedView(p *e2e.Pod, text string) {
+	p.T.Helper()
+	p.Job.Eventually(func() bool {
+		status, body := p.Get("/api/v1/states/counts")
+		return status == http.StatusConflict && strings.Contains(body, text) && len(p.Status().FailedViews) == 1
 	})
 }
 
 func TestClusterFailsAViewOnEveryWorker(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", `{"id":1,"customer":"ann","amount":10,"quantity":2}`)
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", `{"id":1,"customer":"ann","amount":10,"quantity":2}`)
 	dir := t.TempDir()
-	j := &job{t: t, name: "shop", dir: dir, file: filepath.Join(dir, "shop.sql"), data: filepath.Join(dir, "data")}
-	j.put("shop.sql", strings.Replace(pricesOnCluster, "BROKERS", strings.Join(b.addrs, ","), 1))
-	old := j.worker("old")
-	old.awaitRows("ann,5")
+	j := &e2e.Job{T: t, Name: "shop", Dir: dir, File: filepath.Join(dir, "shop.sql"), Data: filepath.Join(dir, "data")}
+	j.Put("shop.sql", strings.Replace(pricesOnCluster, "BROKERS", strings.Join(b.Addrs, ","), 1))
+	old := startWorker(j, "old")
+	old.AwaitRows("ann,5")
 
-	j.replace("'stop'", "'fail_view'")
-	one, two := j.worker("one"), j.worker("two")
-	two.awaitOwners("one", "two")
+	j.Replace("'stop'", "'fail_view'")
+	one, two := startWorker(j, "one"), startWorker(j, "two")
+	awaitOwners(two, "one", "two")
 	var streams []io.Reader
-	for _, p := range []*pod{one, two} {
-		p.awaitRows("ann,5")
-		resp, err := http.Get(p.url + "/api/v1/states/counts/changes")
+	for _, p := range []*e2e.Pod{one, two} {
+		p.AwaitRows("ann,5")
+		resp, err := http.Get(p.URL + "/api/v1/states/counts/changes")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,56 +56,56 @@ func TestClusterFailsAViewOnEveryWorker(t *testing.T) {
 	}
 
 	const cause = "view counts: table orders, key 7: amount / quantity: division by zero"
-	b.produce("t", `{"id":7,"customer":"bob","amount":30,"quantity":0}`)
-	for i, p := range []*pod{one, two} {
-		p.awaitFailedView(cause)
+	b.Produce("t", `{"id":7,"customer":"bob","amount":30,"quantity":0}`)
+	for i, p := range []*e2e.Pod{one, two} {
+		awaitFailedView(p, cause)
 		events, err := io.ReadAll(streams[i])
 		if err != nil {
 			t.Fatal(err)
 		}
-		j.tells(string(events), "event: failure", cause)
+		j.Tells(string(events), "event: failure", cause)
 	}
-	one.terminate(0) // the failure moves with its slot
-	two.awaitOwners("two")
-	two.awaitFailedView(cause)
-	b.produce("t", `{"id":7,"customer":"bob","amount":30,"quantity":3}`)
-	two.awaitRows("ann,5", "bob,10")
-	j.eventually(func() bool { return len(two.status().FailedViews) == 0 })
+	one.Terminate(0) // the failure moves with its slot
+	awaitOwners(two, "two")
+	awaitFailedView(two, cause)
+	b.Produce("t", `{"id":7,"customer":"bob","amount":30,"quantity":3}`)
+	two.AwaitRows("ann,5", "bob,10")
+	j.Eventually(func() bool { return len(two.Status().FailedViews) == 0 })
 
-	j.replace("'fail_view'", "'stop'")
-	refused := j.worker("refused")
-	refused.awaitStop(batch.CodePlanChanged)
-	j.tells(refused.status().LastError.Remedy, "SET migration.accept = 'true'")
-	j.replace("'stop';", "'stop'; SET migration.name = 'strict'; SET migration.accept = 'true';")
-	strict := j.worker("strict")
-	strict.awaitOwners("strict")
-	b.produce("t", `{"id":8,"customer":"bob","amount":8,"quantity":2}`)
-	strict.awaitRows("ann,5", "bob,14")
+	j.Replace("'fail_view'", "'stop'")
+	refused := startWorker(j, "refused")
+	refused.AwaitStop(batch.CodePlanChanged)
+	j.Tells(refused.Status().LastError.Remedy, "SET migration.accept = 'true'")
+	j.Replace("'stop';", "'stop'; SET migration.name = 'strict'; SET migration.accept = 'true';")
+	strict := startWorker(j, "strict")
+	awaitOwners(strict, "strict")
+	b.Produce("t", `{"id":8,"customer":"bob","amount":8,"quantity":2}`)
+	strict.AwaitRows("ann,5", "bob,14")
 }
 
 // A read asks the slots for the view's failures, and no slot answers while the store is migrated.
 func TestClusterKeepsSessionsThroughAMigration(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", `{"id":1,"customer":"ann","amount":10,"quantity":2}`)
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", `{"id":1,"customer":"ann","amount":10,"quantity":2}`)
 	dir := t.TempDir()
-	j := &job{t: t, name: "shop", dir: dir, file: filepath.Join(dir, "shop.sql"), data: filepath.Join(dir, "data")}
-	j.put("shop.sql", strings.NewReplacer("BROKERS", strings.Join(b.addrs, ","), "'stop'", "'fail_view'").Replace(pricesOnCluster))
-	old := j.worker("old")
-	old.awaitRows("ann,5")
-	old.j.does("pause") // which delays the handover until the session is open
+	j := &e2e.Job{T: t, Name: "shop", Dir: dir, File: filepath.Join(dir, "shop.sql"), Data: filepath.Join(dir, "data")}
+	j.Put("shop.sql", strings.NewReplacer("BROKERS", strings.Join(b.Addrs, ","), "'stop'", "'fail_view'").Replace(pricesOnCluster))
+	old := startWorker(j, "old")
+	old.AwaitRows("ann,5")
+	old.Job.Does("pause") // which delays the handover until the session is open
 
-	j.add("SET migration.auto = true; CREATE MATERIALIZED VIEW ids AS SELECT id FROM orders;")
-	next := j.worker("next", anyPostgresPort)
-	conn := next.j.session()
-	old.j.does("resume")
-	j.eventually(func() bool {
-		got := readAfter(t, conn, "off", "SELECT n FROM counts")
+	j.Add("SET migration.auto = true; CREATE MATERIALIZED VIEW ids AS SELECT id FROM orders;")
+	next := startWorker(j, "next", e2e.AnyPostgresPort)
+	conn := next.Job.Session()
+	old.Job.Does("resume")
+	j.Eventually(func() bool {
+		got := e2e.ReadAfter(t, conn, "off", "SELECT n FROM counts")
 		if conn.IsClosed() {
 			t.Fatalf("the session was cut: %s", got)
 		}
-		return got == "5" && strings.Contains(next.errs.String(), "migration is applied")
+		return got == "5" && strings.Contains(next.Log.String(), "migration is applied")
 	})
-	j.lacks(next.errs.String(), "a snapshot is still open")
+	j.Lacks(next.Log.String(), "a snapshot is still open")
 }

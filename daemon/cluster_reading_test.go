@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -23,13 +24,13 @@ streams:
 
 func TestStreamsAndSQLAreReadFromTheSlotsOfACluster(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a", "b", "a", "c")
-	master := newJob(t, b, rankedOnCluster)
-	stop := master.start("--worker", "one")
-	master.await("the commit of all records", func(st *server.Status) bool {
-		return allSlotsReady(st) && len(st.Partitions) == 1 && st.Partitions[0].Committed == 4
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a", "b", "a", "c")
+	master := e2e.NewJob(t, b, rankedOnCluster)
+	stop := master.Start("--worker", "one")
+	master.Await("the commit of all records", func(st *server.Status) bool {
+		return e2e.AllSlotsReady(st) && len(st.Partitions) == 1 && st.Partitions[0].Committed == 4
 	})
 	check := func() {
 		t.Helper()
@@ -38,7 +39,7 @@ func TestStreamsAndSQLAreReadFromTheSlotsOfACluster(t *testing.T) {
 			"1,b,c": {"peers"},
 			"c,1":   {"--sql", `SELECT p."o.value", b.place FROM peers p, best b WHERE p.n < b.n`},
 		} {
-			code, out, errs := master.command(slices.Concat([]string{"query"}, args, []string{"--format", "csv"})...)
+			code, out, errs := master.Command(slices.Concat([]string{"query"}, args, []string{"--format", "csv"})...)
 			if _, rows, _ := strings.Cut(out, "\n"); code != 0 || rows != want+"\n" {
 				t.Errorf("query %s: exit %d with %q %s, want the row %s", args, code, out, errs, want)
 			}

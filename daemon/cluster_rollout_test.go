@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 const countsOnCluster = `pipeline: words
@@ -25,32 +26,32 @@ streams:
   counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}
 `
 
-// worker starts a worker with the job's file as it is now, on an empty directory.
-func (j *job) worker(name string, flags ...string) *pod {
-	j.t.Helper()
-	return j.replica().holding(append([]string{"--worker", name}, flags...)...)
+// startWorker starts a worker with the job's file as it is now, on an empty directory.
+func startWorker(j *e2e.Job, name string, flags ...string) *e2e.Pod {
+	j.T.Helper()
+	return j.Replica().Holding(append([]string{"--worker", name}, flags...)...)
 }
 
 // awaitOwners waits until the worker is ready, and the slots are ready on exactly these workers, one of them the master.
-func (p *pod) awaitOwners(want ...string) {
-	p.t.Helper()
-	p.j.eventually(func() bool {
-		st := p.status()
+func awaitOwners(p *e2e.Pod, want ...string) {
+	p.T.Helper()
+	p.Job.Eventually(func() bool {
+		st := p.Status()
 		var owners []string
 		for _, s := range st.Cluster.Slots {
 			owners = append(owners, s.Worker)
 		}
 		slices.Sort(owners)
-		return allSlotsReady(&st) && slices.Equal(slices.Compact(owners), want) && slices.Contains(want, st.Cluster.Master)
+		return e2e.AllSlotsReady(&st) && slices.Equal(slices.Compact(owners), want) && slices.Contains(want, st.Cluster.Master)
 	})
 }
 
-// feed produces the record "x" until stop is called, which returns how many there are.
-func (b *brokers) feed(topic string) (stop func() int) {
+// keepProducing produces the record "x" until stop is called, which returns how many there are.
+func keepProducing(b *e2e.Brokers, topic string) (stop func() int) {
 	stopping, count := make(chan struct{}), make(chan int)
 	go func() {
 		for n := 1; ; n++ {
-			b.produce(topic, "x")
+			b.Produce(topic, "x")
 			select {
 			case <-stopping:
 				count <- n
@@ -67,37 +68,37 @@ func (b *brokers) feed(topic string) (stop func() int) {
 
 func TestClusterRollsOutACompatibleChange(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a")
-	j := newJob(t, b, countsOnCluster)
-	old1 := j.worker("old1")
-	old1.awaitRows("a,1")
-	old2 := j.worker("old2")
-	old2.awaitOwners("old1", "old2")
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a")
+	j := e2e.NewJob(t, b, countsOnCluster)
+	old1 := startWorker(j, "old1")
+	old1.AwaitRows("a,1")
+	old2 := startWorker(j, "old2")
+	awaitOwners(old2, "old1", "old2")
 
-	j.add("  later: {from: in, steps: [{aggregate: {n: count()}}]}")
-	new1 := j.worker("new1")
-	new1.awaitOwners("old1", "old2")
-	new1.awaitRows("a,1")
-	j.tells(strings.Join(new1.status().Warnings, ""), "runs another version")
+	j.Add("  later: {from: in, steps: [{aggregate: {n: count()}}]}")
+	new1 := startWorker(j, "new1")
+	awaitOwners(new1, "old1", "old2")
+	new1.AwaitRows("a,1")
+	j.Tells(strings.Join(new1.Status().Warnings, ""), "runs another version")
 
-	stop := b.feed("t") // so that the change meets batches in flight
-	new2 := j.worker("new2")
-	new2.awaitOwners("new1", "new2")
+	stop := keepProducing(b, "t") // so that the change meets batches in flight
+	new2 := startWorker(j, "new2")
+	awaitOwners(new2, "new1", "new2")
 	fed := stop()
-	b.produce("t", "a")
-	for _, p := range []*pod{new1, new2} {
-		p.awaitRows("a,2", fmt.Sprint("x,", fed))
+	b.Produce("t", "a")
+	for _, p := range []*e2e.Pod{new1, new2} {
+		p.AwaitRows("a,2", fmt.Sprint("x,", fed))
 	}
-	if log := old1.errs.String(); strings.Contains(log, "the lock is lost") {
+	if log := old1.Log.String(); strings.Contains(log, "the lock is lost") {
 		t.Errorf("the change is reported as a failure:\n%s", log)
 	}
 
 	// The new state has counted exactly the batches of the new plan.
 	var plans []string
 	var later int64
-	for _, e := range new2.j.ledger() {
+	for _, e := range new2.Job.Ledger() {
 		plans = append(plans, e.Plan)
 		if e.Plan != plans[0] {
 			later += e.Records
@@ -106,9 +107,9 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 	if len(slices.Compact(plans)) != 2 {
 		t.Errorf("the plan has changed more or less than once: %v", plans)
 	}
-	new1.j.holds("later", fmt.Sprint(later))
-	for _, p := range []*pod{new1, new2} { // only the master has made the base snapshot at the change
-		if code, out := p.j.verify(); code != 0 || !strings.Contains(out, "the pipeline changed at txid") {
+	new1.Job.Holds("later", fmt.Sprint(later))
+	for _, p := range []*e2e.Pod{new1, new2} { // only the master has made the base snapshot at the change
+		if code, out := p.Job.Verify(); code != 0 || !strings.Contains(out, "the pipeline changed at txid") {
 			t.Errorf("replay --verify: exit %d\n%s", code, out)
 		}
 	}
@@ -116,108 +117,108 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 
 func TestClusterStallsOnAnIncompatibleChangeUntilItDeclaresAMigration(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a", "b")
-	b.topic("out", 1)
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a", "b")
+	b.Topic("out", 1)
 	// A migration needs the slots to have delivered all their output.
-	j := newJob(t, b, strings.Replace(countsOnCluster, "file: {dir: out}", "kafka: {topic: out}, delivered_by: slots", 1))
-	old := j.worker("old")
-	old.awaitRows("a,1", "b,1")
+	j := e2e.NewJob(t, b, strings.Replace(countsOnCluster, "file: {dir: out}", "kafka: {topic: out}, delivered_by: slots", 1))
+	old := startWorker(j, "old")
+	old.AwaitRows("a,1", "b,1")
 
-	j.replace("steps: [", `steps: [{filter: value != "a"}, `)
-	refused := j.worker("refused")
-	j.eventually(func() bool {
-		if refused.ready() {
+	j.Replace("steps: [", `steps: [{filter: value != "a"}, `)
+	refused := startWorker(j, "refused")
+	j.Eventually(func() bool {
+		if refused.Ready() {
 			t.Fatal("a pipeline that cannot take over is ready")
 		}
-		return refused.status().Failing
+		return refused.Status().Failing
 	})
-	refused.awaitStop(batch.CodePlanChanged)
-	j.tells(refused.status().LastError.Remedy, "declare")
-	b.produce("t", "a")
-	old.awaitRows("a,2", "b,1")
+	refused.AwaitStop(batch.CodePlanChanged)
+	j.Tells(refused.Status().LastError.Remedy, "declare")
+	b.Produce("t", "a")
+	old.AwaitRows("a,2", "b,1")
 
-	j.add("migration: {name: without-a, rebuild: counts}")
-	next := j.worker("next")
-	next.awaitRows("b,1")
-	old.awaitStop(batch.CodePlanChanged)
-	b.produce("t", "a", "b")
-	next.awaitRows("b,2")
-	if did := next.j.migrations(); len(did) != 1 {
+	j.Add("migration: {name: without-a, rebuild: counts}")
+	next := startWorker(j, "next")
+	next.AwaitRows("b,1")
+	old.AwaitStop(batch.CodePlanChanged)
+	b.Produce("t", "a", "b")
+	next.AwaitRows("b,2")
+	if did := next.Job.Migrations(); len(did) != 1 {
 		t.Errorf("the migrations are %q", did)
 	}
 }
 
 func TestStaticTableOfAClusterChangesOnlyWithARevision(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	j := newJob(t, b, strings.Replace(countsOnCluster, "{group_by: value}",
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	j := e2e.NewJob(t, b, strings.Replace(countsOnCluster, "{group_by: value}",
 		"{lookup: {state: names, key: value, as: o}}, {set: {value: o.name}}, {group_by: value}", 1)+
 		"states: {names: {static: {file: {paths: [names.csv]}, decode: csv, key: key}}}\n")
-	j.put("names.csv", "key,name\na,first\n")
-	one := j.worker("one")
-	b.produce("t", "a")
-	one.awaitRows("first,1")
+	j.Put("names.csv", "key,name\na,first\n")
+	one := startWorker(j, "one")
+	b.Produce("t", "a")
+	one.AwaitRows("first,1")
 
-	j.put("names.csv", "key,name\na,second\n")
-	two := j.worker("two")
-	two.awaitOwners("one", "two")
-	one.terminate(0)
-	two.awaitOwners("two")
-	b.produce("t", "a")
-	two.awaitRows("first,2")
-	j.tells(two.errs.String(), "differs from the cluster's", "--revision")
+	j.Put("names.csv", "key,name\na,second\n")
+	two := startWorker(j, "two")
+	awaitOwners(two, "one", "two")
+	one.Terminate(0)
+	awaitOwners(two, "two")
+	b.Produce("t", "a")
+	two.AwaitRows("first,2")
+	j.Tells(two.Log.String(), "differs from the cluster's", "--revision")
 
-	three := j.worker("three", "--revision", "2")
-	three.awaitOwners("three")
-	b.produce("t", "a")
-	three.awaitRows("first,2", "second,1")
+	three := startWorker(j, "three", "--revision", "2")
+	awaitOwners(three, "three")
+	b.Produce("t", "a")
+	three.AwaitRows("first,2", "second,1")
 }
 
 func TestWorkerThatCannotCreateItsSlotsGivesThemUp(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a")
-	j := newJob(t, b, countsOnCluster)
-	healthy := j.worker("healthy")
-	healthy.awaitRows("a,1")
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a")
+	j := e2e.NewJob(t, b, countsOnCluster)
+	healthy := startWorker(j, "healthy")
+	healthy.AwaitRows("a,1")
 	// The first is found before the worker joins, and the second only when it has got slots.
 	for i, files := range [][]string{{"words.slots"}, {"words.slots/0", "words.slots/1", "words.slots/2", "words.slots/3"}} {
-		replica := j.replica()
+		replica := j.Replica()
 		for _, name := range files {
-			path := filepath.Join(replica.data, name)
+			path := filepath.Join(replica.Data, name)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, nil, 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		broken := replica.holding("--worker", "broken")
-		j.eventually(func() bool {
-			status, reasons := broken.get("/readyz")
+		broken := replica.Holding("--worker", "broken")
+		j.Eventually(func() bool {
+			status, reasons := broken.Get("/readyz")
 			return status != http.StatusOK && strings.Contains(reasons, "cannot work") && strings.Contains(reasons, "words.slots")
 		})
-		b.produce("t", "a")
-		healthy.awaitRows(fmt.Sprint("a,", i+2))
-		broken.terminate(0)
+		b.Produce("t", "a")
+		healthy.AwaitRows(fmt.Sprint("a,", i+2))
+		broken.Terminate(0)
 	}
 }
 
 func TestAnyWorkerStreamsChangesAndWaitsForATxid(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a")
-	j := newJob(t, b, countsOnCluster)
-	master := j.worker("one")
-	master.awaitRows("a,1")
-	other := j.worker("two")
-	other.awaitOwners("one", "two")
-	other.awaitRows("a,1")
-	txid := other.status().Committed
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a")
+	j := e2e.NewJob(t, b, countsOnCluster)
+	master := startWorker(j, "one")
+	master.AwaitRows("a,1")
+	other := startWorker(j, "two")
+	awaitOwners(other, "one", "two")
+	other.AwaitRows("a,1")
+	txid := other.Status().Committed
 
-	resp, err := (&http.Client{Timeout: patience}).Get(other.url + "/api/v1/states/counts/changes")
+	resp, err := (&http.Client{Timeout: e2e.Patience}).Get(other.URL + "/api/v1/states/counts/changes")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,18 +231,18 @@ func TestAnyWorkerStreamsChangesAndWaitsForATxid(t *testing.T) {
 				break
 			}
 		}
-		j.tells(events.Text(), fmt.Sprintf(`"txid":%d,`, txid), `"reset":true`)
+		j.Tells(events.Text(), fmt.Sprintf(`"txid":%d,`, txid), `"reset":true`)
 	}
 	expect(txid)
 
 	for _, route := range []string{"status", "states/counts", "states/counts/rows", "batches"} {
-		status, body := other.get(fmt.Sprintf("/api/v1/%s?_at_least=%d&_timeout=1ms", route, txid+1))
+		status, body := other.Get(fmt.Sprintf("/api/v1/%s?_at_least=%d&_timeout=1ms", route, txid+1))
 		if status != http.StatusGatewayTimeout || !strings.Contains(body, fmt.Sprint("has not reached txid ", txid+1)) {
 			t.Errorf("%s: %d %s", route, status, body)
 		}
 	}
-	b.produce("t", "a")
-	_, body := other.get(fmt.Sprintf("/api/v1/states/counts?_at_least=%d&_timeout=%s", txid+1, patience))
-	j.tells(body, `"n":2`)
+	b.Produce("t", "a")
+	_, body := other.Get(fmt.Sprintf("/api/v1/states/counts?_at_least=%d&_timeout=%s", txid+1, e2e.Patience))
+	j.Tells(body, `"n":2`)
 	expect(txid + 1)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 const shopOnKafka = `pipeline: shop
@@ -29,14 +30,14 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 	if testing.Short() {
 		users, slots = 6, []int{0, 2, 0}
 	}
-	b := fakeBrokers(t)
-	b.topic("orders", 1)
-	b.topic("payments", 1)
-	j := newJob(t, b, shopOnKafka)
+	b := e2e.FakeBrokers(t)
+	b.Topic("orders", 1)
+	b.Topic("payments", 1)
+	j := e2e.NewJob(t, b, shopOnKafka)
 	succeeds := func(command string, args ...string) {
 		t.Helper()
-		var out lockedBuffer
-		args = append(append(strings.Fields(command), j.file, "--data", j.data), args...)
+		var out e2e.LockedBuffer
+		args = append(append(strings.Fields(command), j.File, "--data", j.Data), args...)
 		if code := daemon.Execute(t.Context(), args, &out, &out); code != 0 {
 			t.Fatalf("%s: exit %d\n%s", command, code, out.String())
 		}
@@ -49,10 +50,10 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 		name := fmt.Sprint("stage-", stage)
 		if stage > 0 {
 			succeeds("savepoint create", "--name", name)
-			j.rewrite(b, text)
+			j.Rewrite(b, text)
 			if stage == 2 {
-				_, report, _ := j.command("doctor")
-				j.tells(report, fmt.Sprintf("spread over a cluster of %d slots", slots[1]))
+				_, report, _ := j.Command("doctor")
+				j.Tells(report, fmt.Sprintf("spread over a cluster of %d slots", slots[1]))
 			}
 			succeeds("savepoint restore", name, "--replace")
 		}
@@ -62,11 +63,11 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 			orders = append(orders, fmt.Sprintf(`{"id": "%d-%d", "user": "u%d", %s}`, stage, user, user, at))
 			payments = append(payments, fmt.Sprintf(`{"order": "%d-%d", %s}`, stage-1, user, at))
 		}
-		b.produce("orders", orders...)
-		b.produce("payments", payments...)
-		j.run(0)
+		b.Produce("orders", orders...)
+		b.Produce("payments", payments...)
+		j.Run(0)
 
-		visits := j.rows("visits")
+		visits := j.Rows("visits")
 		for _, row := range visits {
 			if !strings.HasPrefix(row, "2026-01-01T00:00:00Z,") || !strings.HasSuffix(row, fmt.Sprint(",", stage+1)) {
 				t.Fatalf("stage %d has the session %s", stage, row)
@@ -76,7 +77,7 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 			t.Fatalf("stage %d has %d sessions, want %d", stage, len(visits), users)
 		}
 		if stage > 0 {
-			j.holds("paid", fmt.Sprint(stage*users))
+			j.Holds("paid", fmt.Sprint(stage*users))
 		}
 		if stage >= 2 {
 			succeeds("replay", "--verify")

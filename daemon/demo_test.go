@@ -15,30 +15,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
-func demoJob(t *testing.T) *job {
+func demoJob(t *testing.T) *e2e.Job {
 	dir := t.TempDir()
-	return &job{
-		t: t, name: "demo", dir: dir,
-		file: filepath.Join(dir, "demo.yaml"), data: filepath.Join(dir, "tridentd-data"),
+	return &e2e.Job{
+		T: t, Name: "demo", Dir: dir,
+		File: filepath.Join(dir, "demo.yaml"), Data: filepath.Join(dir, "tridentd-data"),
 	}
 }
 
 // startDemo runs the demo in the job's directory until the test ends, and returns its output.
-func startDemo(j *job, listen string, flags ...string) *lockedBuffer {
-	var log lockedBuffer
-	ctx, cancel := context.WithCancel(context.WithoutCancel(j.t.Context()))
+func startDemo(j *e2e.Job, listen string, flags ...string) *e2e.LockedBuffer {
+	var log e2e.LockedBuffer
+	ctx, cancel := context.WithCancel(context.WithoutCancel(j.T.Context()))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		args := append([]string{"demo", "--dir", j.dir, "--rate", "100", "--listen", listen}, flags...)
-		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 || j.t.Failed() {
-			j.t.Errorf("demo: exit %d\n%s", exit, log.String())
+		args := append([]string{"demo", "--dir", j.Dir, "--rate", "100", "--listen", listen}, flags...)
+		if exit := daemon.Execute(ctx, args, &log, &log); exit != 0 || j.T.Failed() {
+			j.T.Errorf("demo: exit %d\n%s", exit, log.String())
 		}
 	}()
-	j.t.Cleanup(func() {
+	j.T.Cleanup(func() {
 		cancel()
 		<-done
 	})
@@ -49,11 +50,11 @@ func TestLagFindsTheDemosBroker(t *testing.T) {
 	t.Parallel()
 	j := demoJob(t)
 	startDemo(j, "off")
-	j.await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
-	if text := files(t, j.file)[""]; strings.Contains(text, ":9092") { // lag must not dial a broker that is not the test's
+	j.Await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
+	if text := e2e.FileContents(t, j.File)[""]; strings.Contains(text, ":9092") { // lag must not dial a broker that is not the test's
 		t.Fatalf("the file names the default broker:\n%s", text)
 	}
-	if exit, out, errs := j.command("lag"); exit != 0 || strings.Contains(out, "unknown") {
+	if exit, out, errs := j.Command("lag"); exit != 0 || strings.Contains(out, "unknown") {
 		t.Errorf("lag: exit %d\n%s%s", exit, out, errs)
 	}
 }
@@ -64,7 +65,7 @@ func TestDemoPrintsTheConsolesAddress(t *testing.T) {
 	log := startDemo(j, "127.0.0.1:0")
 	var printed []string
 	address := regexp.MustCompile(`The console is at (\S+)\n`)
-	j.await("the address", func(*server.Status) bool {
+	j.Await("the address", func(*server.Status) bool {
 		printed = address.FindStringSubmatch(log.String())
 		return printed != nil
 	})
@@ -92,13 +93,13 @@ func TestDemoRunsACluster(t *testing.T) {
 	log := startDemo(j, "off", "--workers", "2")
 	var printed []string
 	command := regexp.MustCompile(`tridentd status (.+)\n`)
-	j.eventually(func() bool {
+	j.Eventually(func() bool {
 		printed = command.FindStringSubmatch(log.String())
 		return printed != nil
 	})
-	j.file, j.data = printed[1], filepath.Join(filepath.Dir(printed[1]), "tridentd-data")
-	j.await("a commit and two workers", func(st *server.Status) bool {
-		return allSlotsReady(st) && len(st.Cluster.Workers) == 2 && st.Committed > 0
+	j.File, j.Data = printed[1], filepath.Join(filepath.Dir(printed[1]), "tridentd-data")
+	j.Await("a commit and two workers", func(st *server.Status) bool {
+		return e2e.AllSlotsReady(st) && len(st.Cluster.Workers) == 2 && st.Committed > 0
 	})
 }
 
@@ -108,18 +109,18 @@ func TestDemoResumesADirectoryWithOnlyPageViews(t *testing.T) {
 	runViewsDemo(j, `{"user":"earlier","page":"/","ms":1,"n":7}`)
 
 	startDemo(j, "off")
-	j.await("revenue and a rejected order", func(st *server.Status) bool {
-		return len(st.Rejected) > 0 && len(j.rows("revenue")) > 0
+	j.Await("revenue and a rejected order", func(st *server.Status) bool {
+		return len(st.Rejected) > 0 && len(j.Rows("revenue")) > 0
 	})
-	if got := j.rows("by_user", "earlier"); !slices.Equal(got, []string{"earlier,1,7"}) {
+	if got := j.Rows("by_user", "earlier"); !slices.Equal(got, []string{"earlier,1,7"}) {
 		t.Errorf("the earlier view is counted as %q", got)
 	}
 }
 
 // runViewsDemo leaves what the demo left when it had only the topic views: one record, which has been committed.
-func runViewsDemo(j *job, view string) {
-	t := j.t
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(filepath.Join(j.dir, "kafka")),
+func runViewsDemo(j *e2e.Job, view string) {
+	t := j.T
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(filepath.Join(j.Dir, "kafka")),
 		kfake.SeedTopics(4, "views"))
 	if err != nil {
 		t.Fatal(err)
@@ -138,6 +139,6 @@ func runViewsDemo(j *job, view string) {
 		t.Fatal(err)
 	}
 	const brokers = "${TRIDENTD_DEMO_BROKERS:-127.0.0.1:9092}"
-	j.put("demo.yaml", strings.Replace(string(text), brokers, cluster.ListenAddrs()[0], 1))
-	j.run(0)
+	j.Put("demo.yaml", strings.Replace(string(text), brokers, cluster.ListenAddrs()[0], 1))
+	j.Run(0)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -29,19 +30,19 @@ func TestFirstBatchReadsEveryTopicThatHasRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := fakeBrokers(t)
-			b.topic("orders", 1)
-			b.topic("visits", 3)
-			b.topic("refunds", 2)
-			b.produce("orders", `{"paid":true}`, `{"paid":false}`)
-			b.produce("visits", `{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`)
-			j := jobInSQL(t, c.settings+strings.Replace(ratios, "BROKERS", strings.Join(b.addrs, ","), 1))
-			j.start(c.flags...)
-			j.await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
-			j.awaitNext(6)
-			j.holds("paid", "50")
-			j.holds("conversion", "50")
-			j.holds("refunded", "0")
+			b := e2e.FakeBrokers(t)
+			b.Topic("orders", 1)
+			b.Topic("visits", 3)
+			b.Topic("refunds", 2)
+			b.Produce("orders", `{"paid":true}`, `{"paid":false}`)
+			b.Produce("visits", `{"id":1}`, `{"id":2}`, `{"id":3}`, `{"id":4}`)
+			j := jobInSQL(t, c.settings+strings.Replace(ratios, "BROKERS", strings.Join(b.Addrs, ","), 1))
+			j.Start(c.flags...)
+			j.Await("a commit", func(st *server.Status) bool { return st.Committed > 0 })
+			j.AwaitNext(6)
+			j.Holds("paid", "50")
+			j.Holds("conversion", "50")
+			j.Holds("refunded", "0")
 		})
 	}
 }
@@ -61,10 +62,10 @@ func TestFirstBatchReadsEveryFileThatHasRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := jobInSQL(t, ratioOfFiles)
-			j.put("orders.csv", c.orders)
-			j.put("visits.csv", c.visits)
-			j.run(0)
-			j.holds("conversion", c.want)
+			j.Put("orders.csv", c.orders)
+			j.Put("visits.csv", c.visits)
+			j.Run(0)
+			j.Holds("conversion", c.want)
 		})
 	}
 }
@@ -73,14 +74,14 @@ func TestTotalHasItsRowAfterADrainWithoutInput(t *testing.T) {
 	t.Parallel()
 	j := jobInSQL(t, `CREATE TABLE t (id int) WITH (connector = 'file', paths = 't.csv', format = 'csv');
 CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM t;`)
-	j.put("t.csv", "id\n")
-	j.run(0, "--drain")
-	j.holds("total", "0")
+	j.Put("t.csv", "id\n")
+	j.Run(0, "--drain")
+	j.Holds("total", "0")
 }
 
-func jobInSQL(t *testing.T, text string) *job {
+func jobInSQL(t *testing.T, text string) *e2e.Job {
 	dir := t.TempDir()
-	j := &job{t: t, name: "shop", dir: dir, file: filepath.Join(dir, "shop.sql"), data: filepath.Join(dir, "data")}
-	j.put("shop.sql", text)
+	j := &e2e.Job{T: t, Name: "shop", Dir: dir, File: filepath.Join(dir, "shop.sql"), Data: filepath.Join(dir, "data")}
+	j.Put("shop.sql", text)
 	return j
 }

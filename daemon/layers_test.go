@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -59,7 +60,7 @@ type phaseCost struct{ seconds, objects, bytes float64 }
 func (s viewShape) measure(tb testing.TB, views int, phases []string) (all []phaseCost) {
 	dir := tb.TempDir()
 	file := filepath.Join(dir, "views.sql")
-	for path, text := range map[string]string{file: s.text(views), filepath.Join(dir, "in"): lines(`{"id":1,"n":1}`)} {
+	for path, text := range map[string]string{file: s.text(views), filepath.Join(dir, "in"): e2e.Lines(`{"id":1,"n":1}`)} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			tb.Fatal(err)
 		}
@@ -69,7 +70,7 @@ func (s viewShape) measure(tb testing.TB, views int, phases []string) (all []pha
 		if phase == "validate" {
 			args = []string{"validate", file}
 		}
-		var log lockedBuffer
+		var log e2e.LockedBuffer
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		began := time.Now()

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 // hourly counts records by the hour, and keeps how often each hour was sent on.
@@ -35,11 +37,11 @@ func onceEach(hours ...int) (rows []string) {
 	return rows
 }
 
-func (j *job) migrates(want int, flags ...string) string {
-	j.t.Helper()
-	code, _, errs := j.command(append([]string{"migrate"}, flags...)...)
+func migrates(j *e2e.Job, want int, flags ...string) string {
+	j.T.Helper()
+	code, _, errs := j.Command(append([]string{"migrate"}, flags...)...)
 	if code != want {
-		j.t.Fatalf("migrate: exit %d, want %d\n%s", code, want, errs)
+		j.T.Fatalf("migrate: exit %d, want %d\n%s", code, want, errs)
 	}
 	return errs
 }
@@ -48,34 +50,34 @@ func (j *job) migrates(want int, flags ...string) string {
 func TestRebuiltWindowsAreSentOnce(t *testing.T) {
 	t.Parallel()
 	for lateness, first := range map[string]int{"0s": 1, "1h": 1, "5h": 0} {
-		j := newJob(t, nil, hourly)
-		j.put("in.jsonl", atHours(1, 2, 3, 4, 0, 5, 6))
-		j.run(0)
-		j.rewrite(nil, strings.Replace(hourly, "lateness: 1h", "lateness: "+lateness, 1))
-		j.migrates(0, "--rebuild", "hours")
-		j.holds("hours", onceEach(0, 1, 2, 3, 4, 5, 6)[first:]...)
-		j.put("in.jsonl", atHours(1, 2, 3, 4, 0, 5, 6, 20))
-		j.run(0)
-		j.holds("sent", onceEach(1, 2, 3, 4, 5, 6)...)
+		j := e2e.NewJob(t, nil, hourly)
+		j.Put("in.jsonl", atHours(1, 2, 3, 4, 0, 5, 6))
+		j.Run(0)
+		j.Rewrite(nil, strings.Replace(hourly, "lateness: 1h", "lateness: "+lateness, 1))
+		migrates(j, 0, "--rebuild", "hours")
+		j.Holds("hours", onceEach(0, 1, 2, 3, 4, 5, 6)[first:]...)
+		j.Put("in.jsonl", atHours(1, 2, 3, 4, 0, 5, 6, 20))
+		j.Run(0)
+		j.Holds("sent", onceEach(1, 2, 3, 4, 5, 6)...)
 	}
 }
 
 // TestRetimedSource: a source's time begins anew with another input, and never under windows that are kept.
 func TestRetimedSource(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, hourly)
-	j.put("in.jsonl", atHours(1, 2, 3, 4))
-	j.run(0)
-	j.rewrite(nil, strings.Replace(hourly, "field: at", "field: other", 1))
-	j.tells(j.migrates(2, "--accept", "--rebuild", "plain"), "--rebuild hours")
+	j := e2e.NewJob(t, nil, hourly)
+	j.Put("in.jsonl", atHours(1, 2, 3, 4))
+	j.Run(0)
+	j.Rewrite(nil, strings.Replace(hourly, "field: at", "field: other", 1))
+	j.Tells(migrates(j, 2, "--accept", "--rebuild", "plain"), "--rebuild hours")
 
-	if err := os.Rename(filepath.Join(j.dir, "in.jsonl"), filepath.Join(j.dir, "copy.jsonl")); err != nil {
+	if err := os.Rename(filepath.Join(j.Dir, "in.jsonl"), filepath.Join(j.Dir, "copy.jsonl")); err != nil {
 		t.Fatal(err)
 	}
-	j.rewrite(nil, strings.Replace(hourly, "in.jsonl", "copy.jsonl", 1))
-	j.migrates(0, "--accept", "--rebuild", "hours", "--from-input")
-	j.run(0)
-	j.holds("hours", onceEach(1, 2, 3, 4)...)
+	j.Rewrite(nil, strings.Replace(hourly, "in.jsonl", "copy.jsonl", 1))
+	migrates(j, 0, "--accept", "--rebuild", "hours", "--from-input")
+	j.Run(0)
+	j.Holds("hours", onceEach(1, 2, 3, 4)...)
 }
 
 func TestSourceRenamedWhileItIsLoaded(t *testing.T) {
@@ -88,12 +90,12 @@ sources:
 states: {t: {latest: {from: old, key: k}}}
 streams: {found: {from: s, steps: [{lookup: {state: t, key: k, as: p, kind: inner}}, {aggregate: {n: count()}}]}}
 `
-	j := newJob(t, nil, text)
-	j.put("table.jsonl", lines(`{"k":"z"}`, "bad")+lines(times(20, `{"k":"z"}`)...)+lines(`{"k":"a"}`))
-	j.put("in.jsonl", lines(`{"k":"a"}`))
-	j.run(4)
-	j.rewrite(nil, strings.ReplaceAll(text, "old", "new")+"on_bad_record: skip\n")
-	j.migrates(0, "--rename", "source:old=new")
-	j.run(0)
-	j.holds("found", "1")
+	j := e2e.NewJob(t, nil, text)
+	j.Put("table.jsonl", e2e.Lines(`{"k":"z"}`, "bad")+e2e.Lines(e2e.Times(20, `{"k":"z"}`)...)+e2e.Lines(`{"k":"a"}`))
+	j.Put("in.jsonl", e2e.Lines(`{"k":"a"}`))
+	j.Run(4)
+	j.Rewrite(nil, strings.ReplaceAll(text, "old", "new")+"on_bad_record: skip\n")
+	migrates(j, 0, "--rename", "source:old=new")
+	j.Run(0)
+	j.Holds("found", "1")
 }

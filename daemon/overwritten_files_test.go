@@ -4,12 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 func TestStatusWarnsOfAnOverwrittenDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	j := &job{t: t, name: "p", dir: dir, file: filepath.Join(dir, "p.sql"), data: filepath.Join(dir, "data")}
+	j := &e2e.Job{T: t, Name: "p", Dir: dir, File: filepath.Join(dir, "p.sql"), Data: filepath.Join(dir, "data")}
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -22,12 +24,12 @@ func TestStatusWarnsOfAnOverwrittenDirectory(t *testing.T) {
 		check(os.Mkdir(lake, 0o700))
 		check(os.WriteFile(filepath.Join(lake, name), []byte(row+"\n"), 0o600))
 	}
-	check(os.WriteFile(j.file, []byte(`CREATE TABLE t (n int) WITH (connector = 'file', paths = 'lake', format = 'json');
+	check(os.WriteFile(j.File, []byte(`CREATE TABLE t (n int) WITH (connector = 'file', paths = 'lake', format = 'json');
 		CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM t;`), 0o600))
 	overwrite("part-0-a.json", `{"n":1}`)
-	j.run(0)
+	j.Run(0)
 	overwrite("part-0-b.json", `{"n":2}`)
-	j.start()
-	j.awaitWarning("overwritten directory")
-	j.awaitWarning("--start-over")
+	j.Start()
+	j.AwaitWarning("overwritten directory")
+	j.AwaitWarning("--start-over")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -19,14 +20,14 @@ func TestPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flights := func(s *session) {
-		if err := os.CopyFS(s.dir, os.DirFS(filepath.Join(root, "examples", "flights"))); err != nil {
-			s.t.Fatal(err)
+	flights := func(s *e2e.Terminal) {
+		if err := os.CopyFS(s.Dir, os.DirFS(filepath.Join(root, "examples", "flights"))); err != nil {
+			s.T.Fatal(err)
 		}
-		s.does("run flights.yaml --until caught-up --listen off")
+		mustRun(s, "run flights.yaml --until caught-up --listen off")
 	}
-	lines := func(s *session) {
-		s.put("lines.yaml", "pipeline: lines\nbatch: {max_records: 2}\nledger: {retention: {batches: 8}}\n"+`sources:
+	lines := func(s *e2e.Terminal) {
+		s.Put("lines.yaml", "pipeline: lines\nbatch: {max_records: 2}\nledger: {retention: {batches: 8}}\n"+`sources:
   lines:
     file: {paths: ["in-*.txt"]}
     decode: string
@@ -39,41 +40,41 @@ streams:
 `)
 		for n, count := range []int{24, 0, 4} { // the second run makes a base and trims
 			if count > 0 {
-				s.put(fmt.Sprintf("in-%d.txt", n), strings.Repeat("a\n", count))
+				s.Put(fmt.Sprintf("in-%d.txt", n), strings.Repeat("a\n", count))
 			}
-			s.does("run lines.yaml --until caught-up --listen off")
+			mustRun(s, "run lines.yaml --until caught-up --listen off")
 		}
 	}
-	for page, before := range map[string]map[string]func(*session){ // what a page takes for granted, by the heading that it comes behind
+	for page, before := range map[string]map[string]func(*e2e.Terminal){ // what a page takes for granted, by the heading that it comes behind
 		"guide/check.md": {
 			"": flights,
-			"Which key differs": func(s *session) {
-				s.put("plain.yaml", s.read("flights.yaml"))
-				s.move("tridentd-data", "plain")
-				s.put("flights.yaml", s.read("plain.yaml")+"\nledger: {changes: keep}\n")
-				s.does("run flights.yaml --until caught-up --listen off")
+			"Which key differs": func(s *e2e.Terminal) {
+				s.Put("plain.yaml", s.Read("flights.yaml"))
+				s.Move("tridentd-data", "plain")
+				s.Put("flights.yaml", s.Read("plain.yaml")+"\nledger: {changes: keep}\n")
+				mustRun(s, "run flights.yaml --until caught-up --listen off")
 			},
-			"What a batch read and wrote": func(s *session) {
-				s.put("flights.yaml", s.read("plain.yaml"))
-				s.move("tridentd-data", "kept")
-				s.move("plain", "tridentd-data")
+			"What a batch read and wrote": func(s *e2e.Terminal) {
+				s.Put("flights.yaml", s.Read("plain.yaml"))
+				s.Move("tridentd-data", "kept")
+				s.Move("plain", "tridentd-data")
 			},
 		},
 		"reference/savepoints.md": {
 			"": flights,
-			"Restoring": func(s *session) {
-				s.does("replay flights.yaml --into early --to 3")
-				s.does("savepoint create flights.yaml --data early --place place --name three")
+			"Restoring": func(s *e2e.Terminal) {
+				mustRun(s, "replay flights.yaml --into early --to 3")
+				mustRun(s, "savepoint create flights.yaml --data early --place place --name three")
 			},
 		},
 		"reference/ledger.md": {"": flights, "Where a replay begins": lines},
-		"reference/migrate.md": {"": func(s *session) {
-			s.put("in.txt", "a\nbb\nccc\n")
+		"reference/migrate.md": {"": func(s *e2e.Terminal) {
+			s.Put("in.txt", "a\nbb\nccc\n")
 			const was = "pipeline: words\nsources:\n  lines:\n    file: {paths: [in.txt]}\n    decode: string\nstreams:\n  counts:\n    from: lines\n    steps:\n%s" +
 				"      - group_by: [value]\n      - aggregate: {n: count()}\n"
-			s.put("words.yaml", fmt.Sprintf(was, ""))
-			s.does("run words.yaml --until caught-up --listen off")
-			s.put("words.yaml", fmt.Sprintf(was, "      - filter: len(value) > 1\n")+
+			s.Put("words.yaml", fmt.Sprintf(was, ""))
+			mustRun(s, "run words.yaml --until caught-up --listen off")
+			s.Put("words.yaml", fmt.Sprintf(was, "      - filter: len(value) > 1\n")+
 				"  lengths:\n    from: lines\n    steps:\n      - set: {length: len(value)}\n      - group_by: [length]\n      - aggregate: {n: count()}\n")
 		}},
 	} { // order: each page has a directory of its own
@@ -82,8 +83,8 @@ streams:
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &session{t: t, dir: t.TempDir()}
-			t.Chdir(s.dir)
+			s := &e2e.Terminal{T: t, Dir: t.TempDir()}
+			t.Chdir(s.Dir)
 			before[""](s)
 			begun := 1
 			for _, step := range pageSteps(string(text)) {
@@ -94,53 +95,23 @@ streams:
 					}
 					continue
 				}
-				s.shows(step)
+				checkOutput(s, step)
 			}
 			if begun != len(before) {
 				t.Errorf("%d of the headings that something comes behind are there, want %d", begun, len(before))
 			}
-			if s.commands == 0 {
+			if s.Commands == 0 {
 				t.Error("the page shows no command")
 			}
 		})
 	}
 }
 
-// session is a reader at work.
-type session struct {
-	t        *testing.T
-	dir      string
-	commands int
-}
-
-func (s *session) put(name, text string) {
-	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *session) read(name string) string {
-	s.t.Helper()
-	b, err := os.ReadFile(filepath.Join(s.dir, name))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return string(b)
-}
-
-func (s *session) move(from, to string) {
-	s.t.Helper()
-	if err := os.Rename(filepath.Join(s.dir, from), filepath.Join(s.dir, to)); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// command runs a command and returns its exit code and what it printed, log lines aside.
-func (s *session) command(line string) (code int, printed []string) {
-	s.t.Helper()
-	var out lockedBuffer
-	code = daemon.Execute(s.t.Context(), strings.Fields(line), &out, &out)
+// runCommand runs a command and returns its exit code and what it printed, log lines aside.
+func runCommand(s *e2e.Terminal, line string) (code int, printed []string) {
+	s.T.Helper()
+	var out e2e.LockedBuffer
+	code = daemon.Execute(s.T.Context(), strings.Fields(line), &out, &out)
 	for l := range strings.Lines(out.String()) {
 		l = strings.TrimRight(l, " \n")
 		if !logLine.MatchString(l) && l != "" {
@@ -152,19 +123,19 @@ func (s *session) command(line string) (code int, printed []string) {
 
 var logLine = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ \[[A-Z]+\] `)
 
-// does runs a command that must succeed.
-func (s *session) does(line string) {
-	s.t.Helper()
-	if code, printed := s.command(line); code != 0 {
-		s.t.Fatalf("tridentd %s: exit %d\n%s", line, code, strings.Join(printed, "\n"))
+// mustRun runs a command that must succeed.
+func mustRun(s *e2e.Terminal, line string) {
+	s.T.Helper()
+	if code, printed := runCommand(s, line); code != 0 {
+		s.T.Fatalf("tridentd %s: exit %d\n%s", line, code, strings.Join(printed, "\n"))
 	}
 }
 
-// shows runs a command of a page and compares what it prints.
-func (s *session) shows(step pageStep) {
-	s.t.Helper()
-	s.commands++
-	_, printed := s.command(step.command)
+// checkOutput runs a command of a page and compares what it prints.
+func checkOutput(s *e2e.Terminal, step pageStep) {
+	s.T.Helper()
+	s.Commands++
+	_, printed := runCommand(s, step.command)
 	var want strings.Builder
 	for _, l := range step.output {
 		if l == "…" {
@@ -184,7 +155,7 @@ func (s *session) shows(step pageStep) {
 		got.WriteString(figureless(l) + "\n")
 	}
 	if !regexp.MustCompile(`^` + want.String() + `$`).MatchString(got.String()) {
-		s.t.Errorf("tridentd %s prints\n%s\nthe page shows\n%s", step.command, strings.Join(printed[:min(len(printed), 40)], "\n"), strings.Join(step.output, "\n"))
+		s.T.Errorf("tridentd %s prints\n%s\nthe page shows\n%s", step.command, strings.Join(printed[:min(len(printed), 40)], "\n"), strings.Join(step.output, "\n"))
 	}
 }
 

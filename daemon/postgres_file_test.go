@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 	"github.com/tridentd/tridentd/state/sqlstate"
 )
@@ -47,10 +48,10 @@ func TestMistakesWithPostgresSources(t *testing.T) {
 		{"a.yaml", inYAML + "states: {orders: {latest: {from: rows, key: id, fields: [other]}}}", "there is no field other"},
 		{"a.yaml", strings.Replace(inYAML, ", types: {id: int}", "", 1) + table, "has no columns"},
 	} {
-		j := &job{t: t, dir: t.TempDir()}
-		j.file = filepath.Join(j.dir, c.file)
-		j.put(c.file, c.text)
-		code, out, errs := j.command("validate")
+		j := &e2e.Job{T: t, Dir: t.TempDir()}
+		j.File = filepath.Join(j.Dir, c.file)
+		j.Put(c.file, c.text)
+		code, out, errs := j.Command("validate")
 		if (code == 0) != (c.says == "") || !strings.Contains(errs, c.says) || strings.Contains(out+errs, "secret") {
 			t.Errorf("%s\nexit %d, want %q in:\n%s%s", c.text, code, c.says, out, errs)
 		}
@@ -91,11 +92,11 @@ func TestMistakesWithReplicate(t *testing.T) {
 // The command test takes the rows of such a table as JSON.
 func TestTestsOfPostgresSources(t *testing.T) {
 	t.Parallel()
-	j := &job{t: t, dir: t.TempDir()}
-	j.put("shop.sql", "SET connections.postgres.url = '"+unusedDatabase+`';
+	j := &e2e.Job{T: t, Dir: t.TempDir()}
+	j.Put("shop.sql", "SET connections.postgres.url = '"+unusedDatabase+`';
 		CREATE TABLE orders (id int PRIMARY KEY, customer text, amount numeric(8,2)) WITH (connector = 'postgres');
 		CREATE MATERIALIZED VIEW revenue AS SELECT customer, sum(amount) AS total FROM orders GROUP BY 1;`)
-	j.put("shop_test.yaml", `tests:
+	j.Put("shop_test.yaml", `tests:
   - name: follows changes
     batches:
       - records:
@@ -106,8 +107,8 @@ func TestTestsOfPostgresSources(t *testing.T) {
           states:
             revenue: [{customer: ann, total: 6.5}]
 `)
-	var out lockedBuffer
-	if code := daemon.Execute(t.Context(), []string{"test", "--deterministic", filepath.Join(j.dir, "shop.sql")}, &out, &out); code != 0 {
+	var out e2e.LockedBuffer
+	if code := daemon.Execute(t.Context(), []string{"test", "--deterministic", filepath.Join(j.Dir, "shop.sql")}, &out, &out); code != 0 {
 		t.Errorf("exit %d\n%s", code, out.String())
 	}
 }

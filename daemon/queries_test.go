@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -49,14 +50,14 @@ queries:
 // later, and for one that doesn't come.
 func TestQueriesOverHTTP(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, askedFile)
-	j.put("orders.jsonl", `{"customer":"ann","amount":3,"at":"2026-01-01T10:10:00Z"}
+	j := e2e.NewJob(t, nil, askedFile)
+	j.Put("orders.jsonl", `{"customer":"ann","amount":3,"at":"2026-01-01T10:10:00Z"}
 {"customer":"bob","amount":9,"at":"2026-01-01T10:59:00Z"}
 `)
-	j.run(0)
-	p := j.spawn("run", "--listen", "127.0.0.1:0", "--log-level", "info")
+	j.Run(0)
+	p := j.Spawn("run", "--listen", "127.0.0.1:0", "--log-level", "info")
 	var url string
-	j.await("its address", func(st *server.Status) bool {
+	j.Await("its address", func(st *server.Status) bool {
 		url = "http://" + st.Listen + "/api/v1/queries"
 		return st.Ready && st.Listen != ""
 	})
@@ -105,7 +106,7 @@ func TestQueriesOverHTTP(t *testing.T) {
 	}
 
 	// Txid 3 is a batch of a record that comes while a call waits for it.
-	f, err := os.OpenFile(filepath.Join(j.dir, "orders.jsonl"), os.O_APPEND|os.O_WRONLY, 0)
+	f, err := os.OpenFile(filepath.Join(j.Dir, "orders.jsonl"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,8 +129,8 @@ func TestQueriesOverHTTP(t *testing.T) {
 	if a := <-answered; a.code != 200 || a.txid != "3" || !strings.Contains(a.body, `{"customer":"ann","orders":2,"amount":7,"from":"2026-01-01T10:00:00Z"}`) {
 		t.Errorf("a wait for txid 3: %+v", a)
 	}
-	p.signal(syscall.SIGTERM)
-	if code := p.exit(stopLimit); code != 0 {
-		t.Errorf("exit %d\n%s", code, p.errs.String())
+	p.Signal(syscall.SIGTERM)
+	if code := p.Exit(e2e.StopLimit); code != 0 {
+		t.Errorf("exit %d\n%s", code, p.Log.String())
 	}
 }

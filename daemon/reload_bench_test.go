@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -36,7 +37,7 @@ func newBenchShop(b *testing.B) *benchShop {
 		orders = fmt.Appendf(orders, `{"id":%d,"shop":"shop %d","amount":%d}`+"\n", i, i%1000, i%997)
 	}
 	s.write("orders.jsonl", string(orders))
-	s.write("shops.jsonl", lines(`{"shop":"shop 1"}`, `{"shop":"shop 2"}`))
+	s.write("shops.jsonl", e2e.Lines(`{"shop":"shop 1"}`, `{"shop":"shop 2"}`))
 	return s
 }
 
@@ -49,7 +50,7 @@ func (s *benchShop) write(name, text string) {
 // catchUp runs a version of the pipeline in a data directory, and returns how long that took.
 func (s *benchShop) catchUp(text, data string) time.Duration {
 	s.write("bench.sql", text)
-	var log lockedBuffer
+	var log e2e.LockedBuffer
 	began := time.Now()
 	if daemon.Execute(s.b.Context(), []string{"run", s.file, "--data", data, "--listen", "off", "--until", "caught-up"}, &log, &log) != 0 {
 		s.b.Fatal(log.String())
@@ -70,7 +71,7 @@ func (s *benchShop) start(text string) *server.Client {
 		cancel()
 		running.Wait()
 	})
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(e2e.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if client, err := server.Dial(filepath.Join(data, "bench")); err == nil {
 			s.b.Cleanup(client.Close)
 			return client
@@ -144,7 +145,7 @@ func benchmarkReadsDuringReloads(b *testing.B) {
 			if _, err := fmt.Fprintf(orders, `{"id":%d,"shop":"shop 1","amount":%d}`+"\n", i%1000, i); err != nil {
 				b.Error(err)
 			}
-			query := server.SQLQuery{Text: "SELECT version, (SELECT amount FROM orders WHERE id = 1) FROM v", Timeout: patience}
+			query := server.SQLQuery{Text: "SELECT version, (SELECT amount FROM orders WHERE id = 1) FROM v", Timeout: e2e.Patience}
 			if client.SQL(b.Context(), query, new(joinedValues)) != nil {
 				failed.Add(1)
 			}

@@ -11,58 +11,60 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 // inTerminal starts a command as the leader of a session with a terminal of its own, and returns the function that closes
 // that.
-func (j *job) inTerminal(name string, args ...string) (_ *process, hangUp func()) {
-	j.t.Helper()
+func inTerminal(j *e2e.Job, name string, args ...string) (_ *e2e.Process, hangUp func()) {
+	j.T.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	hangUp = sync.OnceFunc(func() { _ = master.Close() }) // nothing was written
-	j.t.Cleanup(hangUp)
+	j.T.Cleanup(hangUp)
 	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
 	if err := errors.Join(err, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	defer tty.Close()
 	cmd := exec.Command(name, args...)
 	cmd.Stdin = tty
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	return j.startProcess(cmd), hangUp
+	return j.StartProcess(cmd), hangUp
 }
 
 func TestSIGHUPReloadsUnlessTheTerminalIsClosed(t *testing.T) {
 	t.Parallel()
-	j := shopJob(t)
+	j := e2e.ShopJob(t)
 	// The test itself may run under nohup, which its children would inherit.
-	p, hangUp := j.inTerminal("env", append([]string{"--default-signal=HUP", "tridentd"}, j.args(j.runArgs()...)...)...)
-	j.awaitNext(3)
-	j.add(largeView)
-	p.signal(syscall.SIGHUP)
-	j.awaitState("large", "2")
+	p, hangUp := inTerminal(j, "env", append([]string{"--default-signal=HUP", "tridentd"}, j.Args(j.RunArgs()...)...)...)
+	j.AwaitNext(3)
+	j.Add(e2e.LargeView)
+	p.Signal(syscall.SIGHUP)
+	j.AwaitState("large", "2")
 
-	j.add("CREATE MATERIALIZED VIEW unfinished AS TABLE orders;")
+	j.Add("CREATE MATERIALIZED VIEW unfinished AS TABLE orders;")
 	hangUp()
-	if code := p.exit(patience); code != 0 || len(j.migrations()) != 1 {
-		t.Errorf("exit %d, with the migrations %q\n%s", code, j.migrations(), p.errs.String())
+	if code := p.Exit(e2e.Patience); code != 0 || len(j.Migrations()) != 1 {
+		t.Errorf("exit %d, with the migrations %q\n%s", code, j.Migrations(), p.Log.String())
 	}
 }
 
 func TestARunUnderNohupOutlivesItsTerminal(t *testing.T) {
 	t.Parallel()
-	j := shopJob(t)
-	p, hangUp := j.inTerminal("env", append([]string{"--ignore-signal=HUP", "tridentd"}, j.args(j.runArgs()...)...)...)
-	j.awaitNext(3)
+	j := e2e.ShopJob(t)
+	p, hangUp := inTerminal(j, "env", append([]string{"--ignore-signal=HUP", "tridentd"}, j.Args(j.RunArgs()...)...)...)
+	j.AwaitNext(3)
 	hangUp()
-	j.eventually(func() bool { return strings.Contains(p.errs.String(), "the terminal has been closed") })
-	j.add(largeView)
-	p.signal(syscall.SIGHUP)
-	j.awaitState("large", "2")
+	j.Eventually(func() bool { return strings.Contains(p.Log.String(), "the terminal has been closed") })
+	j.Add(e2e.LargeView)
+	p.Signal(syscall.SIGHUP)
+	j.AwaitState("large", "2")
 }

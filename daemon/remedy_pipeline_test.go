@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 // summingFile adds up the field v of the JSON lines in in.txt, one line a batch.
@@ -33,120 +34,118 @@ streams:
 
 func TestRemedyForBadRecord(t *testing.T) {
 	t.Parallel()
-	stopped := func(t *testing.T) (*job, advice) {
-		j := newJob(t, nil, summingFile)
-		j.put("in.txt", lines(`{"v":1}`, `{"v":2`, `{"v":4}`))
-		return j, j.haltsWith(batch.CodeBadRecord)
+	stopped := func(t *testing.T) (*e2e.Job, e2e.Advice) {
+		j := e2e.NewJob(t, nil, summingFile)
+		j.Put("in.txt", e2e.Lines(`{"v":1}`, `{"v":2`, `{"v":4}`))
+		return j, j.HaltsWith(batch.CodeBadRecord)
 	}
 	t.Run("fixing the record", func(t *testing.T) {
 		j, stop := stopped(t)
-		stop.says("the record")
-		j.put("in.txt", lines(`{"v":1}`, `{"v":2}`, `{"v":4}`))
-		j.resumesWith("7")
+		stop.Says("the record")
+		j.Put("in.txt", e2e.Lines(`{"v":1}`, `{"v":2}`, `{"v":4}`))
+		j.ResumesWith("7")
 	})
 	t.Run("skipping it", func(t *testing.T) {
 		j, stop := stopped(t)
-		stop.says("on_bad_record: skip")
-		j.replace("decode: json", "decode: json\n    on_bad_record: skip")
-		j.resumesWith("5")
+		stop.Says("on_bad_record: skip")
+		j.Replace("decode: json", "decode: json\n    on_bad_record: skip")
+		j.ResumesWith("5")
 	})
 }
 
 func TestRemedyForDeadLetters(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, summingFile+"dead_letters: {file: {dir: dead}, limit: {count: 1}}\n")
-	j.replace("decode: json", "decode: json\n    on_bad_record: dead_letter")
-	j.put("in.txt", lines(`{"v":1}`, `bad`, `worse`, `{"v":4}`))
-	j.haltsWith(batch.CodeDeadLetters).says("raise dead_letters.limit")
-	j.replace("count: 1", "count: 2")
-	j.resumesWith("5")
+	j := e2e.NewJob(t, nil, summingFile+"dead_letters: {file: {dir: dead}, limit: {count: 1}}\n")
+	j.Replace("decode: json", "decode: json\n    on_bad_record: dead_letter")
+	j.Put("in.txt", e2e.Lines(`{"v":1}`, `bad`, `worse`, `{"v":4}`))
+	j.HaltsWith(batch.CodeDeadLetters).Says("raise dead_letters.limit")
+	j.Replace("count: 1", "count: 2")
+	j.ResumesWith("5")
 }
 
 func TestRemedyForOverflow(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, summingFile)
-	j.put("in.txt", lines(`{"v":1}`, `{"v":1e990}`, `{"v":4}`))
-	stop := j.haltsWith(batch.CodeOverflow).says("filter out")
-	j.replace("steps:", "steps:\n      - filter: v < 1000000")
-	stop.follow("migrate")
-	j.resumesWith("5")
+	j := e2e.NewJob(t, nil, summingFile)
+	j.Put("in.txt", e2e.Lines(`{"v":1}`, `{"v":1e990}`, `{"v":4}`))
+	stop := j.HaltsWith(batch.CodeOverflow).Says("filter out")
+	j.Replace("steps:", "steps:\n      - filter: v < 1000000")
+	stop.Follow("migrate")
+	j.ResumesWith("5")
 }
 
 func TestRemedyForPlanChanged(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string][]string{"--rebuild counts": {"b,2"}, "--accept": {"a,1", "b,2"}} {
 		t.Run(flags, func(t *testing.T) {
-			j := newJob(t, nil, countingFile(""))
-			j.put("in.txt", "a\nb\n")
-			j.run(0)
-			j.put("in.txt", "a\nb\na\nb\n")
-			j.replace("steps:", "steps:\n      - filter: value != \"a\"")
-			stop := j.haltsWith(batch.CodePlanChanged).says("`tridentd migrate ", flags)
-			j.tells(stop.log, "committed txid 1\n")
-			if exit, _, errs := j.command(append([]string{"migrate"}, strings.Fields(flags)...)...); exit != 0 {
+			j := e2e.NewJob(t, nil, e2e.CountingFile(""))
+			j.Put("in.txt", "a\nb\n")
+			j.Run(0)
+			j.Put("in.txt", "a\nb\na\nb\n")
+			j.Replace("steps:", "steps:\n      - filter: value != \"a\"")
+			stop := j.HaltsWith(batch.CodePlanChanged).Says("`tridentd migrate ", flags)
+			j.Tells(stop.Log, "committed txid 1\n")
+			if exit, _, errs := j.Command(append([]string{"migrate"}, strings.Fields(flags)...)...); exit != 0 {
 				t.Fatalf("migrate: exit %d\n%s", exit, errs)
 			}
-			j.resumesWith(want...)
+			j.ResumesWith(want...)
 		})
 	}
 }
 
 func TestRemedyForConfiguration(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(""))
-	j.put("in.txt", "a\n")
-	j.haltsWith(batch.CodeConfiguration, "--standby").says("start it without --standby")
-	j.resumesWith("a,1")
+	j := e2e.NewJob(t, nil, e2e.CountingFile(""))
+	j.Put("in.txt", "a\n")
+	j.HaltsWith(batch.CodeConfiguration, "--standby").Says("start it without --standby")
+	j.ResumesWith("a,1")
 }
 
 // mappingJob counts what f makes of the records "a", "a" and "b", which it reads through wrap.
-func mappingJob(t *testing.T, wrap func(emitter.Source) emitter.Source, f func(string) string) (*job, *brokers) {
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a", "a", "b")
+func mappingJob(t *testing.T, wrap func(emitter.Source) emitter.Source, f func(string) string) (*e2e.Job, *e2e.Brokers) {
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a", "a", "b")
 	p := engine.New("mapping")
-	mapped := engine.Map(engine.From(p, "lines", wrap(kafka.New(b.addrs...).Topics("t")), codec.String()), f)
-	engine.Aggregate(engine.GroupBy(mapped, unchanged[string], "value"), "counts", agg.Count[string]("n"))
-	return goJob(t, p), b
+	mapped := engine.Map(engine.From(p, "lines", wrap(kafka.New(b.Addrs...).Topics("t")), codec.String()), f)
+	engine.Aggregate(engine.GroupBy(mapped, e2e.Unchanged[string], "value"), "counts", agg.Count[string]("n"))
+	return e2e.GoJob(t, p), b
 }
-
-func unchanged[T any](v T) T { return v }
 
 func TestRemedyForNotDeterministic(t *testing.T) {
 	t.Parallel()
 	var fixed atomic.Bool
 	var calls atomic.Int64
-	j, _ := mappingJob(t, unchanged, func(v string) string {
+	j, _ := mappingJob(t, e2e.Unchanged, func(v string) string {
 		if fixed.Load() {
 			return v
 		}
 		return fmt.Sprint(v, calls.Add(1))
 	})
-	j.extra = []string{"--check-determinism", "1"}
-	j.haltsWith(batch.CodeNotDeterministic).says("fix the function")
+	j.RunFlags = []string{"--check-determinism", "1"}
+	j.HaltsWith(batch.CodeNotDeterministic).Says("fix the function")
 	fixed.Store(true)
-	j.resumesWith("a,2", "b,1")
+	j.ResumesWith("a,2", "b,1")
 }
 
 func TestRemedyForUserError(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a", "a", "b")
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a", "a", "b")
 	var fixed atomic.Bool
 	p := engine.New("persisting")
-	values := engine.From(p, "lines", kafka.New(b.addrs...).Topics("t"), codec.String())
-	engine.Aggregate(engine.GroupBy(values, unchanged[string], "value"), "counts", agg.Count[string]("n"))
+	values := engine.From(p, "lines", kafka.New(b.Addrs...).Topics("t"), codec.String())
+	engine.Aggregate(engine.GroupBy(values, e2e.Unchanged[string], "value"), "counts", agg.Count[string]("n"))
 	engine.PartitionPersist(values, "unused", func(*engine.Batch, []string, *engine.KV[string, int64]) error {
 		if fixed.Load() {
 			return nil
 		}
 		return errors.New("a bug")
 	})
-	j := goJob(t, p)
-	j.haltsWith(batch.CodeUserError).says("fix the function")
+	j := e2e.GoJob(t, p)
+	j.HaltsWith(batch.CodeUserError).Says("fix the function")
 	fixed.Store(true)
-	j.resumesWith("a,2", "b,1")
+	j.ResumesWith("a,2", "b,1")
 }
 
 // forgetfulSource has a bug: while forgets is set, it reports partitions as new although they have a position.
@@ -172,11 +171,11 @@ func (e forgetfulEmitter) Open(ctx context.Context, _ []batch.Position, first bo
 func TestRemedyForInternal(t *testing.T) {
 	t.Parallel()
 	var forgets atomic.Bool
-	j, b := mappingJob(t, func(s emitter.Source) emitter.Source { return forgetfulSource{s, &forgets} }, unchanged)
-	j.run(0)
-	b.produce("t", "b")
+	j, b := mappingJob(t, func(s emitter.Source) emitter.Source { return forgetfulSource{s, &forgets} }, e2e.Unchanged)
+	j.Run(0)
+	b.Produce("t", "b")
 	forgets.Store(true)
-	j.haltsWith(batch.CodeInternal).says("report it", "a restart resumes")
+	j.HaltsWith(batch.CodeInternal).Says("report it", "a restart resumes")
 	forgets.Store(false)
-	j.resumesWith("a,2", "b,2")
+	j.ResumesWith("a,2", "b,2")
 }

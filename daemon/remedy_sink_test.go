@@ -15,6 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -24,133 +25,133 @@ const (
 )
 
 // tableHolds checks the rows of the table of countsInSQLite, given as "value,n value,n".
-func (j *job) tableHolds(want string) {
-	j.t.Helper()
-	db, err := sqldb.OpenSQLite(filepath.Join(j.dir, "counts.db"))
+func tableHolds(j *e2e.Job, want string) {
+	j.T.Helper()
+	db, err := sqldb.OpenSQLite(filepath.Join(j.Dir, "counts.db"))
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	defer db.Close()
 	const query = "SELECT coalesce(group_concat(value || ',' || n, ' '), '') FROM (SELECT * FROM counts ORDER BY value)"
 	var got string
-	if err := db.QueryRowContext(j.t.Context(), query).Scan(&got); err != nil || got != want {
-		j.t.Errorf("the table holds %q (%v), want %q", got, err, want)
+	if err := db.QueryRowContext(j.T.Context(), query).Scan(&got); err != nil || got != want {
+		j.T.Errorf("the table holds %q (%v), want %q", got, err, want)
 	}
 }
 
 // savedThenRun returns a job that has counted "a", saved that as savepoint s, and then counted "b".
-func savedThenRun(t *testing.T, more string) *job {
-	j := newJob(t, nil, countingFile(more))
-	j.put("in.txt", "a\n")
-	j.run(0)
-	j.must(0, "savepoint", "create", "--name", "s")
-	j.put("in.txt", "a\nb\n")
-	j.run(0)
+func savedThenRun(t *testing.T, more string) *e2e.Job {
+	j := e2e.NewJob(t, nil, e2e.CountingFile(more))
+	j.Put("in.txt", "a\n")
+	j.Run(0)
+	j.Must(0, "savepoint", "create", "--name", "s")
+	j.Put("in.txt", "a\nb\n")
+	j.Run(0)
 	return j
 }
 
 func TestRemedyForSinkAheadOfALostStore(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, countsInSQLite)
-	j.removes(j.store())
-	stop := j.haltsWith(batch.CodeSinkAhead)
-	if strings.Index(stop.line, "--refill") < strings.Index(stop.line, "savepoint restore") {
-		t.Errorf("the destructive remedy comes first: %s", stop.line)
+	j.Removes(j.Store())
+	stop := j.HaltsWith(batch.CodeSinkAhead)
+	if strings.Index(stop.Line, "--refill") < strings.Index(stop.Line, "savepoint restore") {
+		t.Errorf("the destructive remedy comes first: %s", stop.Line)
 	}
 	for _, flag := range []string{"--refill=counts", "--fresh"} {
-		j.haltsWith(batch.CodeConfiguration, flag).says("2 rows of state counts", "as of txid 2", "would be deleted", "--yes")
-		j.tableHolds("a,1 b,1")
+		j.HaltsWith(batch.CodeConfiguration, flag).Says("2 rows of state counts", "as of txid 2", "would be deleted", "--yes")
+		tableHolds(j, "a,1 b,1")
 	}
 
-	stop.follow("savepoint restore", "NAME", "s")
-	j.put("in.txt", "a\nb\nc\n")
-	j.tells(j.haltsWith(batch.CodeSinkAhead).follow("run"), "would be replaced with the store's as of txid 1")
-	j.resumesWith("a,1", "b,1", "c,1")
-	j.tableHolds("a,1 b,1 c,1")
-	j.run(0, "--refill", "counts") // the store holds these rows, so nothing is lost
+	stop.Follow("savepoint restore", "NAME", "s")
+	j.Put("in.txt", "a\nb\nc\n")
+	j.Tells(j.HaltsWith(batch.CodeSinkAhead).Follow("run"), "would be replaced with the store's as of txid 1")
+	j.ResumesWith("a,1", "b,1", "c,1")
+	tableHolds(j, "a,1 b,1 c,1")
+	j.Run(0, "--refill", "counts") // the store holds these rows, so nothing is lost
 }
 
 // A refused --fresh must not make the other sinks forget their progress.
 func TestRefusedOverwriteChangesNoTarget(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, countsInSQLite+"\n"+linesToFiles)
-	moved := j.moveStoreAway()
-	j.haltsWith(batch.CodeConfiguration, "--fresh")
-	j.data = moved
-	j.put("in.txt", "a\nb\nc\n")
-	j.resumesWith("a,1", "b,1", "c,1")
-	j.tableHolds("a,1 b,1 c,1")
-	j.outHolds("out", "a", "b", "c")
+	moved := j.MoveStoreAway()
+	j.HaltsWith(batch.CodeConfiguration, "--fresh")
+	j.Data = moved
+	j.Put("in.txt", "a\nb\nc\n")
+	j.ResumesWith("a,1", "b,1", "c,1")
+	tableHolds(j, "a,1 b,1 c,1")
+	outHolds(j, "out", "a", "b", "c")
 }
 
 func TestRemedyForSinkAheadOfAnOlderStore(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, linesToFiles)
-	j.must(0, "savepoint", "restore", "s", "--replace", "--any-sinks")
-	j.haltsWith(batch.CodeSinkAhead).says("give the sink another name")
-	j.replace("{out:", "{later:")
-	j.resumesWith("a,1", "b,1")
-	j.outHolds("later", "b")
+	j.Must(0, "savepoint", "restore", "s", "--replace", "--any-sinks")
+	j.HaltsWith(batch.CodeSinkAhead).Says("give the sink another name")
+	j.Replace("{out:", "{later:")
+	j.ResumesWith("a,1", "b,1")
+	outHolds(j, "later", "b")
 }
 
 func TestRemedyForSinkBehind(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, linesToFiles)
-	j.removes(filepath.Join(j.dir, "out"))
-	j.haltsWith(batch.CodeSinkBehind).startOver()
-	j.resumesWith("a,1", "b,1")
-	j.outHolds("out", "a", "b")
+	j.Removes(filepath.Join(j.Dir, "out"))
+	j.HaltsWith(batch.CodeSinkBehind).StartOver()
+	j.ResumesWith("a,1", "b,1")
+	outHolds(j, "out", "a", "b")
 }
 
 func TestRemedyForSinkDiffers(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(countsInSQLite))
-	j.put("in.txt", "a\n")
-	j.run(0)
+	j := e2e.NewJob(t, nil, e2e.CountingFile(countsInSQLite))
+	j.Put("in.txt", "a\n")
+	j.Run(0)
 	other := *j
-	other.data = t.TempDir()
-	j.put("in.txt", "a\nb\n")
-	other.run(0, "--fresh", "--yes") // its txid 1 has both lines
+	other.Data = t.TempDir()
+	j.Put("in.txt", "a\nb\n")
+	other.Run(0, "--fresh", "--yes") // its txid 1 has both lines
 
-	j.haltsWith(batch.CodeSinkDiffers).follow("run")
-	j.resumesWith("a,1", "b,1")
-	j.tableHolds("a,1 b,1")
+	j.HaltsWith(batch.CodeSinkDiffers).Follow("run")
+	j.ResumesWith("a,1", "b,1")
+	tableHolds(j, "a,1 b,1")
 }
 
 func TestRemedyForDeposed(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, countsInSQLite)
 	successor := *j
-	successor.data = j.copyOfData()
-	p := j.spawn(j.runArgs()...)
-	j.await("the start", func(st *server.Status) bool { return st.Ready })
-	successor.run(0)
-	j.appendLine("c")
+	successor.Data = j.CopyOfData()
+	p := j.Spawn(j.RunArgs()...)
+	j.Await("the start", func(st *server.Status) bool { return st.Ready })
+	successor.Run(0)
+	j.AppendLine("c")
 
-	j.adviceIn(batch.CodeDeposed, p.exit(patience), p.errs.String()).says("leave this one stopped")
-	successor.resumesWith("a,1", "b,1", "c,1")
-	j.tableHolds("a,1 b,1 c,1")
+	j.AdviceIn(batch.CodeDeposed, p.Exit(e2e.Patience), p.Log.String()).Says("leave this one stopped")
+	successor.ResumesWith("a,1", "b,1", "c,1")
+	tableHolds(j, "a,1 b,1 c,1")
 }
 
 func TestRemedyForGroupForeign(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.commit("tridentd.sink.counting.out", 7)
-	j := newJob(t, b, countingFile("sinks: {out: {from: lines, fields: [value], kafka: {brokers: BROKERS, topic: t}}}"))
-	j.put("in.txt", "a\na\n")
-	j.haltsWith(batch.CodeGroupForeign).says("the offset 7", "name the sink")
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Commit("tridentd.sink.counting.out", 7)
+	j := e2e.NewJob(t, b, e2e.CountingFile("sinks: {out: {from: lines, fields: [value], kafka: {brokers: BROKERS, topic: t}}}"))
+	j.Put("in.txt", "a\na\n")
+	j.HaltsWith(batch.CodeGroupForeign).Says("the offset 7", "name the sink")
 	// Unlike a real broker, kfake reads the offsets only of a group that exists.
-	b.topic("other", 1)
+	b.Topic("other", 1)
 	var other kadm.Offsets
 	other.AddOffset("other", 0, 0, -1)
-	if err := b.adm.CommitAllOffsets(t.Context(), "tridentd.sink.counting.renamed", other); err != nil {
+	if err := b.Admin.CommitAllOffsets(t.Context(), "tridentd.sink.counting.renamed", other); err != nil {
 		t.Fatal(err)
 	}
-	j.replace("{out:", "{renamed:")
-	j.resumesWith("a,2")
-	reader := newJob(t, b, counting(""))
-	reader.resumesWith(`"{""value"":""a""}",2`)
+	j.Replace("{out:", "{renamed:")
+	j.ResumesWith("a,2")
+	reader := e2e.NewJob(t, b, e2e.CountingTopic(""))
+	reader.ResumesWith(`"{""value"":""a""}",2`)
 }
 
 // sinkService is the service of an HTTP sink.
@@ -161,14 +162,14 @@ type sinkService struct {
 }
 
 // receiving returns a job that counts the lines "a", "a" and "b", and sends them to a service that answers with status.
-func receiving(t *testing.T, settings string, status func(r *http.Request, records int) int) (*job, *sinkService) {
+func receiving(t *testing.T, settings string, status func(r *http.Request, records int) int) (*e2e.Job, *sinkService) {
 	s := &sinkService{status: status}
 	srv := httptest.NewServer(s)
 	t.Cleanup(srv.Close)
-	j := newJob(t, nil, countingFile(fmt.Sprintf(
+	j := e2e.NewJob(t, nil, e2e.CountingFile(fmt.Sprintf(
 		"sinks: {out: {from: lines, fields: [value], http: {url: %q, token_file: token}}}\n%s", srv.URL, settings)))
-	j.put("in.txt", "a\na\nb\n")
-	j.put("token", "right")
+	j.Put("in.txt", "a\na\nb\n")
+	j.Put("token", "right")
 	return j, s
 }
 
@@ -199,13 +200,13 @@ func (s *sinkService) recover() {
 }
 
 // getsEverything runs the job, and checks its totals and what the service has accepted.
-func (s *sinkService) getsEverything(j *job) {
-	j.t.Helper()
-	j.resumesWith("a,2", "b,1")
+func (s *sinkService) getsEverything(j *e2e.Job) {
+	j.T.Helper()
+	j.ResumesWith("a,2", "b,1")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if want := []string{"a", "a", "b"}; !slices.Equal(s.values, want) {
-		j.t.Errorf("the service has %q, want %q", s.values, want)
+		j.T.Errorf("the service has %q, want %q", s.values, want)
 	}
 }
 
@@ -216,7 +217,7 @@ func overloaded(*http.Request, int) int { return http.StatusServiceUnavailable }
 func TestRemedyForUnavailable(t *testing.T) {
 	t.Parallel()
 	j, s := receiving(t, oneAttempt, overloaded)
-	j.haltsWith(batch.CodeUnavailable).says("remove the cause and start again")
+	j.HaltsWith(batch.CodeUnavailable).Says("remove the cause and start again")
 	s.recover()
 	s.getsEverything(j)
 }
@@ -230,10 +231,10 @@ func TestRemedyForTimeout(t *testing.T) {
 		<-r.Context().Done()
 		return http.StatusGatewayTimeout
 	})
-	j.replace("token_file:", "timeout: 200ms, token_file:")
-	j.haltsWith(batch.CodeTimeout).says("remove the cause and start again")
-	j.put("token", "later")
-	j.replace("timeout: 200ms, ", "")
+	j.Replace("token_file:", "timeout: 200ms, token_file:")
+	j.HaltsWith(batch.CodeTimeout).Says("remove the cause and start again")
+	j.Put("token", "later")
+	j.Replace("timeout: 200ms, ", "")
 	s.getsEverything(j)
 }
 
@@ -245,9 +246,9 @@ func TestRemedyForUnauthorized(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	j.put("token", "wrong")
-	j.haltsWith(batch.CodeUnauthorized).says("credentials")
-	j.put("token", "right")
+	j.Put("token", "wrong")
+	j.HaltsWith(batch.CodeUnauthorized).Says("credentials")
+	j.Put("token", "right")
 	s.getsEverything(j)
 }
 
@@ -259,40 +260,40 @@ func TestRemedyForBatchTooLarge(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	j.haltsWith(batch.CodeBatchTooLarge).says("lower batch.max_records").follow("abandon")
-	j.replace("max_records: 3", "max_records: 1")
+	j.HaltsWith(batch.CodeBatchTooLarge).Says("lower batch.max_records").Follow("abandon")
+	j.Replace("max_records: 3", "max_records: 1")
 	s.getsEverything(j)
 }
 
 func TestRemedyForUnreplayableRecordedBatch(t *testing.T) {
 	t.Parallel()
 	j, s := receiving(t, oneAttempt, overloaded)
-	j.haltsWith(batch.CodeUnavailable)
+	j.HaltsWith(batch.CodeUnavailable)
 	s.recover()
-	j.put("in.txt", "x\ny\nz\n")
+	j.Put("in.txt", "x\ny\nz\n")
 	// The source or the executor notices it, depending on whether the file has been prefetched.
-	if stop := j.haltsWith(batch.CodeUnreplayable); !strings.Contains(stop.line, "put the file back") {
-		stop.says("restore it")
+	if stop := j.HaltsWith(batch.CodeUnreplayable); !strings.Contains(stop.Line, "put the file back") {
+		stop.Says("restore it")
 	}
-	j.put("in.txt", "a\na\nb\n")
+	j.Put("in.txt", "a\na\nb\n")
 	s.getsEverything(j)
 }
 
 // Retention deletes the records of a batch that waits for its sink.
 func TestRemedyForOutOfRangeWithARecordedBatch(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "lost", "a", "a", "b")
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "lost", "a", "a", "b")
 	j, s := receiving(t, oneAttempt, overloaded)
-	j.replace("file: {paths: [in.txt]}", fmt.Sprintf("kafka: {brokers: [%q], topics: [t]}", b.addrs[0]))
-	j.haltsWith(batch.CodeUnavailable)
+	j.Replace("file: {paths: [in.txt]}", fmt.Sprintf("kafka: {brokers: [%q], topics: [t]}", b.Addrs[0]))
+	j.HaltsWith(batch.CodeUnavailable)
 	s.recover()
-	b.deleteBelow("t", 1)
+	b.DeleteBelow("t", 1)
 
-	stop := j.haltsWith(batch.CodeOutOfRange)
-	_, errs := j.offsets(1, "reset", "--to", "earliest", "--out-of-range", "--yes")
-	j.adviceIn(batch.CodeConfiguration, 1, errs).follow("abandon")
-	stop.follow("offsets reset")
+	stop := j.HaltsWith(batch.CodeOutOfRange)
+	_, errs := j.Offsets(1, "reset", "--to", "earliest", "--out-of-range", "--yes")
+	j.AdviceIn(batch.CodeConfiguration, 1, errs).Follow("abandon")
+	stop.Follow("offsets reset")
 	s.getsEverything(j)
 }

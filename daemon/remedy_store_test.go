@@ -9,19 +9,20 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
 
 // crashed returns a job whose data directory is as a crash leaves it after three batches of one line "a" each, and the
 // path of its write-ahead log, which holds all three.
-func crashed(t *testing.T, more string) (j *job, wal string) {
-	j = newJob(t, nil, countingFile("batch: {max_records: 1, max_pending: 1}\n"+more))
-	j.put("in.txt", "a\na\na\n")
-	p := j.spawn(j.runArgs()...)
-	j.awaitNext(3)
-	p.signal(os.Kill)
-	p.exit(patience)
-	logs, err := filepath.Glob(filepath.Join(j.store(), "db", "*.log"))
+func crashed(t *testing.T, more string) (j *e2e.Job, wal string) {
+	j = e2e.NewJob(t, nil, e2e.CountingFile("batch: {max_records: 1, max_pending: 1}\n"+more))
+	j.Put("in.txt", "a\na\na\n")
+	p := j.Spawn(j.RunArgs()...)
+	j.AwaitNext(3)
+	p.Signal(os.Kill)
+	p.Exit(e2e.Patience)
+	logs, err := filepath.Glob(filepath.Join(j.Store(), "db", "*.log"))
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("no write-ahead log: %v", err)
 	}
@@ -43,24 +44,24 @@ func TestRemedyForStoreDamagedByALostCommit(t *testing.T) {
 	t.Parallel()
 	j, wal := crashed(t, linesToFiles)
 	loseLastWrite(t, wal)
-	before := files(t, j.data)
+	before := e2e.FileContents(t, j.Data)
 	for _, command := range [][]string{{"query", "counts"}, {"ledger"}, {"replay", "--verify"}} {
-		j.failsWith(batch.CodeStoreDamaged, command...).says("`tridentd repair ")
+		j.FailsWith(batch.CodeStoreDamaged, command...).Says("`tridentd repair ")
 	}
-	stop := j.haltsWith(batch.CodeStoreDamaged, "--fresh")
-	exit, _, errs := j.command("repair")
-	if changed := differing(before, files(t, j.data)); exit != 2 || len(changed) > 0 {
+	stop := j.HaltsWith(batch.CodeStoreDamaged, "--fresh")
+	exit, _, errs := j.Command("repair")
+	if changed := e2e.DifferingFiles(before, e2e.FileContents(t, j.Data)); exit != 2 || len(changed) > 0 {
 		t.Fatalf("repair without --yes: exit %d, changed %v\n%s", exit, changed, errs)
 	}
-	j.tells(errs, "intact up to txid 2", "txid 3 is lost")
+	j.Tells(errs, "intact up to txid 2", "txid 3 is lost")
 
-	stop.follow("repair")
-	j.holds("counts", "a,2")
-	j.put("in.txt", "a\na\na\nb\n")
-	j.resumesWith("a,3", "b,1")
-	j.outHolds("out", "a", "a", "a", "b")
+	stop.Follow("repair")
+	j.Holds("counts", "a,2")
+	j.Put("in.txt", "a\na\na\nb\n")
+	j.ResumesWith("a,3", "b,1")
+	outHolds(j, "out", "a", "a", "a", "b")
 	for command, want := range map[string]string{"repair": "nothing to repair", "replay --verify": "final state equal"} {
-		if exit, out, errs := j.command(strings.Fields(command)...); exit != 0 || !strings.Contains(out+errs, want) {
+		if exit, out, errs := j.Command(strings.Fields(command)...); exit != 0 || !strings.Contains(out+errs, want) {
 			t.Errorf("%s: exit %d\n%s%s", command, exit, out, errs)
 		}
 	}
@@ -69,136 +70,136 @@ func TestRemedyForStoreDamagedByALostCommit(t *testing.T) {
 func TestRemedyForStoreDamagedByALostLog(t *testing.T) {
 	t.Parallel()
 	j, wal := crashed(t, "")
-	j.removes(wal)
-	j.tells(j.haltsWith(batch.CodeStoreDamaged).follow("repair"), "txids 1 to 3 are lost")
-	j.resumesWith("a,3")
+	j.Removes(wal)
+	j.Tells(j.HaltsWith(batch.CodeStoreDamaged).Follow("repair"), "txids 1 to 3 are lost")
+	j.ResumesWith("a,3")
 }
 
 func TestRemedyForStoreDamagedBeyondRepair(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string]string{"table": "db/*.sst", "FORMAT": "FORMAT"} {
-		damaged := func(t *testing.T) (*job, advice) {
+		damaged := func(t *testing.T) (*e2e.Job, e2e.Advice) {
 			j, b := countingTwoTopics(t)
-			j.must(0, "savepoint", "create", "--name", "s")
-			b.produce("t", "b")
-			j.run(0)
-			j.removes(storeFile(t, j.store(), lost))
-			j.failsWith(batch.CodeStoreDamaged, "repair", "--yes")
-			var log lockedBuffer
-			exit := daemon.Execute(t.Context(), []string{"query", "--data", j.data, "counts"}, &log, &log)
-			j.adviceIn(batch.CodeStoreDamaged, exit, log.String())
-			exit, out, _ := j.command("doctor", "--format", "csv")
+			j.Must(0, "savepoint", "create", "--name", "s")
+			b.Produce("t", "b")
+			j.Run(0)
+			j.Removes(e2e.StoreFile(t, j.Store(), lost))
+			j.FailsWith(batch.CodeStoreDamaged, "repair", "--yes")
+			var log e2e.LockedBuffer
+			exit := daemon.Execute(t.Context(), []string{"query", "--data", j.Data, "counts"}, &log, &log)
+			j.AdviceIn(batch.CodeStoreDamaged, exit, log.String())
+			exit, out, _ := j.Command("doctor", "--format", "csv")
 			if exit != 1 || !strings.Contains(out, ",store_damaged,") || strings.Contains(out, "is empty") {
 				t.Errorf("doctor: exit %d\n%s", exit, out)
 			}
-			stop := j.haltsWith(batch.CodeStoreDamaged)
-			if strings.Contains(stop.line, "repair ") {
-				t.Errorf("repair is advised where it fails: %s", stop.line)
+			stop := j.HaltsWith(batch.CodeStoreDamaged)
+			if strings.Contains(stop.Line, "repair ") {
+				t.Errorf("repair is advised where it fails: %s", stop.Line)
 			}
 			return j, stop
 		}
 		t.Run("restoring without a "+name, func(t *testing.T) {
 			j, stop := damaged(t)
-			stop.follow("savepoint restore", "NAME", "s")
-			j.resumesWith("a,1", "b,1", "u,1")
+			stop.Follow("savepoint restore", "NAME", "s")
+			j.ResumesWith("a,1", "b,1", "u,1")
 		})
 		t.Run("starting over without a "+name, func(t *testing.T) {
 			j, stop := damaged(t)
-			stop.startOver()
-			j.resumesWith("a,1", "b,1", "u,1")
+			stop.StartOver()
+			j.ResumesWith("a,1", "b,1", "u,1")
 		})
 	}
 }
 
 func TestRemedyForStoreMissing(t *testing.T) {
 	t.Parallel()
-	for name, fix := range map[string]func(j *job, stop advice, moved string){
-		"the right directory": func(j *job, stop advice, moved string) {
-			stop.says("with --data")
-			j.data = moved
+	for name, fix := range map[string]func(j *e2e.Job, stop e2e.Advice, moved string){
+		"the right directory": func(j *e2e.Job, stop e2e.Advice, moved string) {
+			stop.Says("with --data")
+			j.Data = moved
 		},
-		"a savepoint":   func(_ *job, stop advice, _ string) { stop.follow("savepoint restore", "NAME", "s") },
-		"starting over": func(_ *job, stop advice, _ string) { stop.follow("run") },
+		"a savepoint":   func(_ *e2e.Job, stop e2e.Advice, _ string) { stop.Follow("savepoint restore", "NAME", "s") },
+		"starting over": func(_ *e2e.Job, stop e2e.Advice, _ string) { stop.Follow("run") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			j, b := countingTwoTopics(t)
-			j.must(0, "savepoint", "create", "--name", "s")
-			b.produce("t", "b")
-			moved := j.moveStoreAway()
-			stop := j.haltsWith(batch.CodeStoreMissing)
-			if exit, out, _ := j.command("doctor", "--format", "csv"); exit != 1 || !strings.Contains(out, ",store_missing,") {
+			j.Must(0, "savepoint", "create", "--name", "s")
+			b.Produce("t", "b")
+			moved := j.MoveStoreAway()
+			stop := j.HaltsWith(batch.CodeStoreMissing)
+			if exit, out, _ := j.Command("doctor", "--format", "csv"); exit != 1 || !strings.Contains(out, ",store_missing,") {
 				t.Errorf("doctor after the refused start: exit %d\n%s", exit, out)
 			}
 			fix(j, stop, moved)
-			j.resumesWith("a,1", "b,1", "u,1")
+			j.ResumesWith("a,1", "b,1", "u,1")
 		})
 	}
 }
 
 func TestRemedyForStoreInUse(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(""))
-	j.put("in.txt", "a\n")
-	p := j.spawn(j.runArgs()...)
-	j.await("the first commit", func(st *server.Status) bool { return st.Committed > 0 })
-	j.haltsWith(batch.CodeStoreInUse).says(fmt.Sprintf("process %d on", p.cmd.Process.Pid), "stop that process")
-	p.signal(os.Kill)
-	p.exit(patience)
-	j.put("in.txt", "a\na\n")
-	j.resumesWith("a,2")
+	j := e2e.NewJob(t, nil, e2e.CountingFile(""))
+	j.Put("in.txt", "a\n")
+	p := j.Spawn(j.RunArgs()...)
+	j.Await("the first commit", func(st *server.Status) bool { return st.Committed > 0 })
+	j.HaltsWith(batch.CodeStoreInUse).Says(fmt.Sprintf("process %d on", p.Cmd.Process.Pid), "stop that process")
+	p.Signal(os.Kill)
+	p.Exit(e2e.Patience)
+	j.Put("in.txt", "a\na\n")
+	j.ResumesWith("a,2")
 }
 
 func TestRemedyForStoreForeign(t *testing.T) {
 	t.Parallel()
-	other := newJob(t, nil, strings.Replace(countingFile(""), "pipeline: counting", "pipeline: other", 1))
-	other.put("in.txt", "other\n")
-	other.run(0)
-	j := newJob(t, nil, countingFile(""))
-	j.put("in.txt", "a\n")
-	if err := os.CopyFS(j.store(), os.DirFS(other.store())); err != nil {
+	other := e2e.NewJob(t, nil, strings.Replace(e2e.CountingFile(""), "pipeline: counting", "pipeline: other", 1))
+	other.Put("in.txt", "other\n")
+	other.Run(0)
+	j := e2e.NewJob(t, nil, e2e.CountingFile(""))
+	j.Put("in.txt", "a\n")
+	if err := os.CopyFS(j.Store(), os.DirFS(other.Store())); err != nil {
 		t.Fatal(err)
 	}
-	j.haltsWith(batch.CodeStoreForeign).says("with --data, or an empty one")
-	j.data = t.TempDir()
-	j.resumesWith("a,1")
+	j.HaltsWith(batch.CodeStoreForeign).Says("with --data, or an empty one")
+	j.Data = t.TempDir()
+	j.ResumesWith("a,1")
 }
 
 func TestRemovingTheOnlyCopyNeedsConsent(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(""))
-	j.put("in.txt", "a\n")
-	j.run(0)
+	j := e2e.NewJob(t, nil, e2e.CountingFile(""))
+	j.Put("in.txt", "a\n")
+	j.Run(0)
 	for _, name := range []string{"first", "second"} {
-		j.must(0, "savepoint", "create", "--name", name)
+		j.Must(0, "savepoint", "create", "--name", name)
 	}
-	j.removes(j.store())
-	j.must(0, "savepoint", "remove", "first")
-	j.tells(j.must(2, "savepoint", "remove", "second"), "only copy", "txid 1", "--yes")
-	j.must(0, "savepoint", "verify", "second")
-	j.must(0, "savepoint", "remove", "second", "--yes")
-	j.must(2, "savepoint", "verify", "second")
+	j.Removes(j.Store())
+	j.Must(0, "savepoint", "remove", "first")
+	j.Tells(j.Must(2, "savepoint", "remove", "second"), "only copy", "txid 1", "--yes")
+	j.Must(0, "savepoint", "verify", "second")
+	j.Must(0, "savepoint", "remove", "second", "--yes")
+	j.Must(2, "savepoint", "verify", "second")
 }
 
 func TestAFreshStoreIsNoCopyOfAnOldSavepoint(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(""))
+	j := e2e.NewJob(t, nil, e2e.CountingFile(""))
 	grow := func(lines string, flags ...string) {
-		j.put("in.txt", lines)
-		j.run(0, flags...)
+		j.Put("in.txt", lines)
+		j.Run(0, flags...)
 	}
 	grow("a\n")
 	grow("a\na\n")
-	j.must(0, "savepoint", "create", "--name", "old")
-	j.removes(j.store())
+	j.Must(0, "savepoint", "create", "--name", "old")
+	j.Removes(j.Store())
 	for i := 1; i <= 3; i++ { // before, at and after the savepoint's txid
 		if i == 1 {
 			grow("b\n", "--fresh")
 		} else {
 			grow(strings.Repeat("b\n", i))
 		}
-		j.tells(j.must(2, "savepoint", "remove", "old"), "only copy", "--yes")
+		j.Tells(j.Must(2, "savepoint", "remove", "old"), "only copy", "--yes")
 	}
-	j.must(0, "savepoint", "create", "--name", "new")
-	j.tells(j.must(2, "savepoint", "remove", "old"), "only copy")
-	j.must(0, "savepoint", "remove", "new")
+	j.Must(0, "savepoint", "create", "--name", "new")
+	j.Tells(j.Must(2, "savepoint", "remove", "old"), "only copy")
+	j.Must(0, "savepoint", "remove", "new")
 }

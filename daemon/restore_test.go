@@ -4,21 +4,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/daemon"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 )
 
 // saved is a job that has run and has a savepoint s, as of its first batches, and went on.
-func saved(t *testing.T) *job {
+func saved(t *testing.T) *e2e.Job {
 	t.Helper()
-	j := newJob(t, nil, `pipeline: saved
+	j := e2e.NewJob(t, nil, `pipeline: saved
 sources:
   lines:
     file: {paths: [a.txt]}
@@ -30,46 +29,35 @@ streams:
       - group_by: [value]
       - aggregate: {n: count()}
 `)
-	j.put("a.txt", "a\nb\n")
-	j.run(0)
-	j.must(0, "savepoint", "create", "--name", "s")
-	j.put("a.txt", "a\nb\na\n")
-	j.run(0)
-	j.holds("counts", "a,2", "b,1")
+	j.Put("a.txt", "a\nb\n")
+	j.Run(0)
+	j.Must(0, "savepoint", "create", "--name", "s")
+	j.Put("a.txt", "a\nb\na\n")
+	j.Run(0)
+	j.Holds("counts", "a,2", "b,1")
 	return j
 }
 
-// must runs a command of two words and checks its exit code.
-func (j *job) must(want int, command, sub string, rest ...string) string {
-	j.t.Helper()
-	var stdout, stderr lockedBuffer
-	args := slices.Concat([]string{command, sub, j.file}, rest, []string{"--data", j.data})
-	if code := daemon.Execute(j.t.Context(), args, &stdout, &stderr, j.goes...); code != want {
-		j.t.Fatalf("%s: exit %d, want %d\n%s%s", strings.Join(args, " "), code, want, stdout.String(), stderr.String())
-	}
-	return stderr.String()
-}
-
-// beside lists what lies beside the job's data directory under its name.
-func (j *job) beside() []string {
-	j.t.Helper()
-	found, err := filepath.Glob(j.store() + ".*")
+// besideStore lists what lies beside the job's data directory under its name.
+func besideStore(j *e2e.Job) []string {
+	j.T.Helper()
+	found, err := filepath.Glob(j.Store() + ".*")
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	return found
 }
 
-func (j *job) epoch(dir string) batch.Epoch {
-	j.t.Helper()
-	db, err := pebblestate.Open(j.t.Context(), pebblestate.Options{Dir: dir, ReadOnly: true})
+func epochOf(j *e2e.Job, dir string) batch.Epoch {
+	j.T.Helper()
+	db, err := pebblestate.Open(j.T.Context(), pebblestate.Options{Dir: dir, ReadOnly: true})
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	snap, err := db.Store().Load(j.t.Context())
+	snap, err := db.Store().Load(j.T.Context())
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	return snap.Epoch
 }
@@ -78,98 +66,98 @@ func (j *job) epoch(dir string) batch.Epoch {
 func TestRestoreInUse(t *testing.T) {
 	t.Parallel()
 	j := saved(t)
-	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: j.store(), Pipeline: "saved"})
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: j.Store(), Pipeline: "saved"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	j.tells(j.must(1, "savepoint", "restore", "s", "--replace"), "is in use by process")
-	if found := j.beside(); len(found) > 0 {
+	j.Tells(j.Must(1, "savepoint", "restore", "s", "--replace"), "is in use by process")
+	if found := besideStore(j); len(found) > 0 {
 		t.Errorf("there is %v beside the directory", found)
 	}
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	j.holds("counts", "a,2", "b,1")
-	was := j.epoch(j.store())
-	j.must(0, "savepoint", "restore", "s", "--replace")
-	j.holds("counts", "a,1", "b,1")
-	if found := j.beside(); len(found) != 1 || !strings.HasPrefix(found[0], j.store()+".replaced-") || !pebblestate.Exists(found[0]) {
+	j.Holds("counts", "a,2", "b,1")
+	was := epochOf(j, j.Store())
+	j.Must(0, "savepoint", "restore", "s", "--replace")
+	j.Holds("counts", "a,1", "b,1")
+	if found := besideStore(j); len(found) != 1 || !strings.HasPrefix(found[0], j.Store()+".replaced-") || !pebblestate.Exists(found[0]) {
 		t.Errorf("there is %v beside the directory", found)
 	}
-	if got := j.epoch(j.store()); got < was {
+	if got := epochOf(j, j.Store()); got < was {
 		t.Errorf("epoch %d, that of what was replaced is %d", got, was)
 	}
-	j.run(0)
-	j.holds("counts", "a,2", "b,1")
+	j.Run(0)
+	j.Holds("counts", "a,2", "b,1")
 }
 
 // TestRestoreInterrupted: whatever moment a restore ends at, nothing begins anew in the directory's place and nothing is lost.
 func TestRestoreInterrupted(t *testing.T) {
 	t.Parallel()
-	move := func(j *job, from, to string) {
-		j.t.Helper()
-		if err := os.Rename(j.store()+from, j.store()+to); err != nil {
-			j.t.Fatal(err)
+	move := func(j *e2e.Job, from, to string) {
+		j.T.Helper()
+		if err := os.Rename(j.Store()+from, j.Store()+to); err != nil {
+			j.T.Fatal(err)
 		}
 	}
-	refused := func(j *job, texts ...string) {
-		j.t.Helper()
-		j.refused(4, append(texts, "holds no data")...)
-		j.put("positions.csv", "topic,partition,next\na.txt,0,1\n")
-		errs := j.must(1, "offsets", "import", "--from", "file", "--path", filepath.Join(j.dir, "positions.csv"), "--yes")
-		j.tells(errs, append(texts, "holds no data")...)
-		if pebblestate.Exists(j.store()) {
-			j.t.Error("a store was made")
+	refused := func(j *e2e.Job, texts ...string) {
+		j.T.Helper()
+		j.Refused(4, append(texts, "holds no data")...)
+		j.Put("positions.csv", "topic,partition,next\na.txt,0,1\n")
+		errs := j.Must(1, "offsets", "import", "--from", "file", "--path", filepath.Join(j.Dir, "positions.csv"), "--yes")
+		j.Tells(errs, append(texts, "holds no data")...)
+		if pebblestate.Exists(j.Store()) {
+			j.T.Error("a store was made")
 		}
 	}
 
 	t.Run("before the copy is in place", func(t *testing.T) {
 		t.Parallel()
 		j := saved(t)
-		was := j.epoch(j.store())
-		j.must(0, "savepoint", "restore", "s", "--replace")
-		aside := strings.TrimPrefix(j.beside()[0], j.store())
+		was := epochOf(j, j.Store())
+		j.Must(0, "savepoint", "restore", "s", "--replace")
+		aside := strings.TrimPrefix(besideStore(j)[0], j.Store())
 		move(j, "", ".restored")
-		refused(j, j.store()+".restored", j.store()+aside, "rename the directory to continue from")
+		refused(j, j.Store()+".restored", j.Store()+aside, "rename the directory to continue from")
 		// Going back.
 		move(j, aside, "")
-		j.run(0)
-		j.holds("counts", "a,2", "b,1")
+		j.Run(0)
+		j.Holds("counts", "a,2", "b,1")
 		// Going on: what was whole is kept.
 		move(j, "", aside)
-		j.tells(j.must(0, "savepoint", "restore", "s"), ".replaced-")
-		j.holds("counts", "a,1", "b,1")
-		if found := j.beside(); len(found) != 2 {
+		j.Tells(j.Must(0, "savepoint", "restore", "s"), ".replaced-")
+		j.Holds("counts", "a,1", "b,1")
+		if found := besideStore(j); len(found) != 2 {
 			t.Errorf("there is %v beside the directory", found)
 		}
-		if got := j.epoch(j.store()); got < was {
+		if got := epochOf(j, j.Store()); got < was {
 			t.Errorf("epoch %d, that of what lies aside is %d", got, was)
 		}
 	})
 	t.Run("before the copy is whole", func(t *testing.T) {
 		t.Parallel()
 		j := saved(t)
-		if err := os.RemoveAll(j.store()); err != nil {
+		if err := os.RemoveAll(j.Store()); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.MkdirAll(j.store()+".restoring.partial", 0o750); err != nil {
+		if err := os.MkdirAll(j.Store()+".restoring.partial", 0o750); err != nil {
 			t.Fatal(err)
 		}
-		refused(j, j.store()+".restoring.partial", "restore the savepoint again")
-		j.must(0, "savepoint", "restore", "s")
-		j.holds("counts", "a,1", "b,1")
-		if found := j.beside(); len(found) > 0 {
+		refused(j, j.Store()+".restoring.partial", "restore the savepoint again")
+		j.Must(0, "savepoint", "restore", "s")
+		j.Holds("counts", "a,1", "b,1")
+		if found := besideStore(j); len(found) > 0 {
 			t.Errorf("there is %v beside the directory", found)
 		}
 	})
 	t.Run("before the replaced has its name", func(t *testing.T) {
 		t.Parallel()
 		j := saved(t)
-		j.must(0, "savepoint", "restore", "s", "--replace")
-		move(j, strings.TrimPrefix(j.beside()[0], j.store()), ".restored")
-		j.run(0)
-		j.must(0, "savepoint", "restore", "s", "--replace")
-		if found := j.beside(); len(found) != 2 || !pebblestate.Exists(found[0]) || !pebblestate.Exists(found[1]) {
+		j.Must(0, "savepoint", "restore", "s", "--replace")
+		move(j, strings.TrimPrefix(besideStore(j)[0], j.Store()), ".restored")
+		j.Run(0)
+		j.Must(0, "savepoint", "restore", "s", "--replace")
+		if found := besideStore(j); len(found) != 2 || !pebblestate.Exists(found[0]) || !pebblestate.Exists(found[1]) {
 			t.Errorf("there is %v beside the directory", found)
 		}
 	})

@@ -21,24 +21,13 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	_ "github.com/tridentd/tridentd/connect/blob/azure" // the drivers that the program has
-	_ "github.com/tridentd/tridentd/connect/blob/files"
-	_ "github.com/tridentd/tridentd/connect/blob/s3"
-	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// promptRace spares processes with the race detector the second that they would wait at their end. It keeps the
-// options with which scripts/test collects their reports.
-var promptRace = os.Getenv("GORACE") + " atexit_sleep_ms=0"
-
-// TestMain makes the test's own program answer to the name tridentd, for scripts and for tests that need a process.
-func TestMain(m *testing.M) {
-	os.Setenv("GORACE", promptRace) //nolint:errcheck // a valid name
-	testscript.Main(m, map[string]func(){"tridentd": func() { daemon.Main() }})
-}
+func TestMain(m *testing.M) { e2e.Main(m) }
 
 // TestScript runs the scripts of testdata/script: the command line as users meet it.
 func TestScript(t *testing.T) {
@@ -65,7 +54,7 @@ func TestScript(t *testing.T) {
 			"zone":       zoneCommand,
 		},
 		Setup: func(env *testscript.Env) error {
-			env.Setenv("GORACE", promptRace)
+			env.Setenv("GORACE", os.Getenv("GORACE"))
 			env.Setenv("GOGC", os.Getenv("GOGC")) // a short command spends a quarter of its time collecting
 			env.Setenv("TMPDIR", t.TempDir())     // the default has the script's name, and can be too long for a socket
 			env.Setenv("FLIGHTS", filepath.Join(root, "examples", "flights"))
@@ -175,13 +164,13 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	pattern, err := regexp.Compile(args[0])
 	ts.Check(err)
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(e2e.Patience); ; time.Sleep(20 * time.Millisecond) {
 		err := ts.Exec(args[1], args[2:]...)
 		if err == nil && pattern.MatchString(ts.ReadFile("stdout")) {
 			return
 		}
 		if time.Now().After(deadline) {
-			ts.Fatalf("no output that matches %s within %s", pattern, patience)
+			ts.Fatalf("no output that matches %s within %s", pattern, e2e.Patience)
 		}
 	}
 }

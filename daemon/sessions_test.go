@@ -9,60 +9,39 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
-
-const anyPostgresPort = "--pg-listen=127.0.0.1:0"
-
-// session connects to the job as a client of PostgreSQL.
-func (j *job) session() (conn *pgx.Conn) {
-	j.t.Helper()
-	j.await("a session", func(st *server.Status) bool {
-		conn, _ = pgx.Connect(j.t.Context(), "postgres://reader@"+st.Postgres.Listen+"/words?application_name=report")
-		return conn != nil
-	})
-	j.t.Cleanup(func() { _ = conn.PgConn().Conn().Close() })
-	return conn
-}
-
-// readAfter returns the only value of a query, or its error.
-func readAfter(t *testing.T, conn *pgx.Conn, after, query string) string {
-	results, err := conn.PgConn().Exec(t.Context(), "SET tridentd.read_after = '"+after+"'; "+query).ReadAll()
-	if err != nil {
-		return err.Error()
-	}
-	return string(results[1].Rows[0][0])
-}
 
 const countWords = "SELECT sum(n) FROM counts"
 
 func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	leader := newJob(t, b, wordsOnKafka)
-	standby := leader.replica()
-	stopLeader := leader.start(anyPostgresPort)
-	leader.awaitRole("leader", 0)
-	standby.start("--standby", anyPostgresPort)
-	b.produce("t", "a")
-	leader.awaitNext(1)
-	first, second := leader.session(), standby.session()
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	leader := e2e.NewJob(t, b, e2e.WordsOnKafka)
+	standby := leader.Replica()
+	stopLeader := leader.Start(e2e.AnyPostgresPort)
+	leader.AwaitRole("leader", 0)
+	standby.Start("--standby", e2e.AnyPostgresPort)
+	b.Produce("t", "a")
+	leader.AwaitNext(1)
+	first, second := leader.Session(), standby.Session()
 
-	b.produce("t", "b", "a")
-	txid := readAfter(t, first, "now", "SHOW tridentd.txid")
-	if got := readAfter(t, second, txid, countWords); got != "3" {
+	b.Produce("t", "b", "a")
+	txid := e2e.ReadAfter(t, first, "now", "SHOW tridentd.txid")
+	if got := e2e.ReadAfter(t, second, txid, countWords); got != "3" {
 		t.Errorf("at txid %s the standby has %s", txid, got)
 	}
-	b.produce("t", "d")
-	if got := readAfter(t, second, "now", countWords); got != "4" {
+	b.Produce("t", "d")
+	if got := e2e.ReadAfter(t, second, "now", countWords); got != "4" {
 		t.Errorf("the standby now has %s", got)
 	}
-	standby.acceptsStaleness(second, "1h")
-	standby.awaitAnswer(second, "SELECT 'it answers' FROM counts", "it answers")
-	standby.acceptsStaleness(second, "0")
-	_, out, _ := standby.command("status")
-	standby.tells(out, "1 of 256 sessions, 1 idle")
+	standby.AcceptsStaleness(second, "1h")
+	standby.AwaitAnswer(second, "SELECT 'it answers' FROM counts", "it answers")
+	standby.AcceptsStaleness(second, "0")
+	_, out, _ := standby.Command("status")
+	standby.Tells(out, "1 of 256 sessions, 1 idle")
 	addressOf := func(c *pgx.Conn) string { return c.PgConn().Conn().RemoteAddr().String() }
 	for role, hosts := range map[string][2]*pgx.Conn{"primary": {second, first}, "standby": {first, second}} {
 		list := addressOf(hosts[0]) + "," + addressOf(hosts[1])
@@ -75,9 +54,9 @@ func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
 	before := second.PgConn().ParameterStatus("in_hot_standby")
 
 	stopLeader()
-	standby.awaitRole("leader", 0)
-	b.produce("t", "c")
-	if got := readAfter(t, second, "now", countWords); got != "5" {
+	standby.AwaitRole("leader", 0)
+	b.Produce("t", "c")
+	if got := e2e.ReadAfter(t, second, "now", countWords); got != "5" {
 		t.Errorf("the new leader has %s", got)
 	}
 	if after := second.PgConn().ParameterStatus("in_hot_standby"); before != "on" || after != "off" {
@@ -87,21 +66,21 @@ func TestASessionOnAStandbyOutlivesItsPromotion(t *testing.T) {
 
 func TestEveryWorkerOfAClusterReadsItsClientsWrites(t *testing.T) {
 	t.Parallel()
-	b := fakeBrokers(t)
-	b.topic("t", 1)
-	b.produce("t", "a")
-	master := newJob(t, b, rankedOnCluster)
-	worker := master.replica()
-	master.start("--worker", "one", anyPostgresPort)
-	master.await("the first commit", func(st *server.Status) bool { return allSlotsReady(st) && st.Committed > 0 })
-	worker.start("--worker", "two", anyPostgresPort)
-	worker.await("the master's summary", func(st *server.Status) bool {
-		return st.Ready && st.Cluster.MasterStatus != nil && allSlotsReady(st)
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a")
+	master := e2e.NewJob(t, b, rankedOnCluster)
+	worker := master.Replica()
+	master.Start("--worker", "one", e2e.AnyPostgresPort)
+	master.Await("the first commit", func(st *server.Status) bool { return e2e.AllSlotsReady(st) && st.Committed > 0 })
+	worker.Start("--worker", "two", e2e.AnyPostgresPort)
+	worker.Await("the master's summary", func(st *server.Status) bool {
+		return st.Ready && st.Cluster.MasterStatus != nil && e2e.AllSlotsReady(st)
 	})
-	for i, j := range []*job{worker, master} {
-		conn := j.session()
-		b.produce("t", "b", "c")
-		if got, want := readAfter(t, conn, "now", countWords), []string{"3", "5"}[i]; got != want {
+	for i, j := range []*e2e.Job{worker, master} {
+		conn := j.Session()
+		b.Produce("t", "b", "c")
+		if got, want := e2e.ReadAfter(t, conn, "now", countWords), []string{"3", "5"}[i]; got != want {
 			t.Errorf("process %d has %s, want %s", i, got, want)
 		}
 	}
@@ -114,14 +93,14 @@ func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
 			"  counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}\n"
 		removed = "  total: {from: in, steps: [{group_by: value}, {aggregate: {last: max(value)}}]}\n"
 	)
-	j := sqlJob(t, "")
-	j.file = filepath.Join(j.dir, "shop.yaml")
-	j.put("words", "a\n")
-	j.put("shop.yaml", kept+removed)
-	j.run(0)
-	j.put("shop.yaml", kept)
-	j.start(anyPostgresPort)
-	config := j.session().Config()
+	j := e2e.SQLJob(t, "")
+	j.File = filepath.Join(j.Dir, "shop.yaml")
+	j.Put("words", "a\n")
+	j.Put("shop.yaml", kept+removed)
+	j.Run(0)
+	j.Put("shop.yaml", kept)
+	j.Start(e2e.AnyPostgresPort)
+	config := j.Session().Config()
 	var notices []string
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }
 	conn, err := pgx.ConnectConfig(t.Context(), config)
@@ -130,7 +109,7 @@ func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
 	}
 	defer conn.Close(t.Context())
 	for range 2 {
-		j.tells(readAfter(t, conn, "off", "SELECT count(*) FROM total"), "1")
+		j.Tells(e2e.ReadAfter(t, conn, "off", "SELECT count(*) FROM total"), "1")
 	}
 	if len(notices) != 1 || !strings.Contains(notices[0], "total is no longer in the pipeline") {
 		t.Errorf("the warnings are %q", notices)
@@ -140,8 +119,8 @@ func TestASessionLearnsThatThePipelineHasChanged(t *testing.T) {
 		t.Errorf("a refresh gives %#v, want a hint with a command for this file", err)
 	}
 
-	j.put("shop.yaml", kept+strings.Replace(removed, "total", "added", 1))
-	j.eventually(func() bool {
+	j.Put("shop.yaml", kept+strings.Replace(removed, "total", "added", 1))
+	j.Eventually(func() bool {
 		_, err := conn.Exec(t.Context(), "TABLE added")
 		e, ok := errors.AsType[*pgconn.PgError](err)
 		return ok && strings.Contains(e.Hint, "tridentd reload")
@@ -161,26 +140,26 @@ func TestHintsNameTheFileOfTheProcess(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := fakeBrokers(t)
-			b.topic("t", 1)
-			b.produce("t", "a")
-			first := newJob(t, b, strings.Replace(c.pipeline, "streams:\n", removed, 1))
-			stop := first.start(c.first)
-			first.awaitNext(1)
+			b := e2e.FakeBrokers(t)
+			b.Topic("t", 1)
+			b.Produce("t", "a")
+			first := e2e.NewJob(t, b, strings.Replace(c.pipeline, "streams:\n", removed, 1))
+			stop := first.Start(c.first)
+			first.AwaitNext(1)
 			stop()
-			first.replace(removed, "streams:\n")
-			stop = first.start(c.first)
-			first.await("a leader", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
-			second := first.replica()
-			second.file = filepath.Join(second.dir, "second.yaml")
-			second.put("second.yaml", files(t, first.file)[""])
-			second.start(c.second, anyPostgresPort)
-			conn := second.session()
+			first.Replace(removed, "streams:\n")
+			stop = first.Start(c.first)
+			first.Await("a leader", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
+			second := first.Replica()
+			second.File = filepath.Join(second.Dir, "second.yaml")
+			second.Put("second.yaml", e2e.FileContents(t, first.File)[""])
+			second.Start(c.second, e2e.AnyPostgresPort)
+			conn := second.Session()
 			stop()
-			second.await("the takeover", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
+			second.Await("the takeover", func(st *server.Status) bool { return st.Ready && st.Role == "leader" })
 
 			_, err := conn.Exec(t.Context(), "REFRESH MATERIALIZED VIEW gone")
-			want := second.file + " --drop gone --data " + second.data
+			want := second.File + " --drop gone --data " + second.Data
 			if e, ok := errors.AsType[*pgconn.PgError](err); !ok || !strings.Contains(e.Hint, want) {
 				t.Errorf("a refresh gives %#v, want a hint with %q", err, want)
 			}

@@ -7,34 +7,20 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
-const salesTable = `CREATE TABLE sales (id int PRIMARY KEY, shop text NOT NULL, item text NOT NULL, units int NOT NULL,
-  at timestamptz NOT NULL) WITH (connector = 'file', paths = 'sales*.csv', format = 'csv');`
-
-// salesJob has three sales, and has not run.
-func salesJob(t *testing.T, statements ...string) *job {
-	j := sqlJob(t, lines(salesTable)+lines(statements...))
-	j.sells("1", "1,north,tea,2,2026-03-02T09:00:00Z", "2,north,jam,5,2026-03-02T15:00:00Z", "3,south,tea,4,2026-03-03T11:00:00Z")
-	return j
-}
-
-// sells adds a file of sales.
-func (j *job) sells(file string, rows ...string) {
-	j.put("sales"+file+".csv", "id,shop,item,units,at\n"+lines(rows...))
-}
-
 // outDBHas runs a statement in the SQLite file out.db, and checks the only column of its rows.
-func (j *job) outDBHas(statement string, want ...string) {
-	j.t.Helper()
-	db, err := sqldb.OpenSQLite(filepath.Join(j.dir, "out.db"))
+func outDBHas(j *e2e.Job, statement string, want ...string) {
+	j.T.Helper()
+	db, err := sqldb.OpenSQLite(filepath.Join(j.Dir, "out.db"))
 	if err != nil {
-		j.t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	defer db.Close()
-	got, err := sqldb.Texts(db.QueryContext(j.t.Context(), statement))
+	got, err := sqldb.Texts(db.QueryContext(j.T.Context(), statement))
 	if err != nil || !slices.Equal(got, want) {
-		j.t.Errorf("%s: %q, %v, want %q", statement, got, err, want)
+		j.T.Errorf("%s: %q, %v, want %q", statement, got, err, want)
 	}
 }
 
@@ -46,28 +32,28 @@ func TestASinkMovesToAnotherTopic(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j, b := kafkaShop(t)
-			b.topic("old", 1)
-			j.add(c.setting)
-			j.add("CREATE TABLE ids WITH (connector = 'kafka', topic = 'old'" + c.option + ") AS SELECT id FROM orders;")
-			j.run(0)
+			j, b := e2e.KafkaShop(t)
+			b.Topic("old", 1)
+			j.Add(c.setting)
+			j.Add("CREATE TABLE ids WITH (connector = 'kafka', topic = 'old'" + c.option + ") AS SELECT id FROM orders;")
+			j.Run(0)
 
-			j.replace("'old'", "'new'")
-			j.refused(4, "sink ids would fail", "create the topic")
-			b.topic("new", 1)
-			j.run(0)
-			b.produce("t", `{"id":3,"shop":"a","amount":8}`)
-			j.run(0)
-			got := slices.Sorted(slices.Values(b.committedValues("new")))
+			j.Replace("'old'", "'new'")
+			j.Refused(4, "sink ids would fail", "create the topic")
+			b.Topic("new", 1)
+			j.Run(0)
+			b.Produce("t", `{"id":3,"shop":"a","amount":8}`)
+			j.Run(0)
+			got := slices.Sorted(slices.Values(b.CommittedValues("new")))
 			if strings.Join(got, "") != `{"id":1}{"id":2}{"id":3}` {
 				t.Errorf("the new topic holds %q", got)
 			}
 
-			j.replace("'new'", "'old'")
-			j.refused(4, "returns to a destination", "--accept")
-			j.add("SET migration.name = 'back'; SET migration.accept = true;")
-			j.run(0)
-			if got := b.committedValues("old"); len(got) != 2+3 {
+			j.Replace("'new'", "'old'")
+			j.Refused(4, "returns to a destination", "--accept")
+			j.Add("SET migration.name = 'back'; SET migration.accept = true;")
+			j.Run(0)
+			if got := b.CommittedValues("old"); len(got) != 2+3 {
 				t.Errorf("the old topic holds %q", got)
 			}
 		})
@@ -76,56 +62,56 @@ func TestASinkMovesToAnotherTopic(t *testing.T) {
 
 func TestAStandbyRefusesASinkThatWouldFail(t *testing.T) {
 	t.Parallel()
-	j, b := kafkaShop(t)
-	j.start()
-	j.awaitRole("leader", 1)
-	j.add("CREATE TABLE ids WITH (connector = 'kafka', topic = 'missing') AS SELECT id FROM orders;")
-	standby := j.replica()
-	standby.tells(standby.exitsWith(4, standby.runArgs("--standby")...), "sink ids would fail")
-	b.produce("t", `{"id":3,"shop":"a","amount":8}`)
-	j.awaitNext(3)
+	j, b := e2e.KafkaShop(t)
+	j.Start()
+	j.AwaitRole("leader", 1)
+	j.Add("CREATE TABLE ids WITH (connector = 'kafka', topic = 'missing') AS SELECT id FROM orders;")
+	standby := j.Replica()
+	standby.Tells(standby.ExitsWith(4, standby.RunArgs("--standby")...), "sink ids would fail")
+	b.Produce("t", `{"id":3,"shop":"a","amount":8}`)
+	j.AwaitNext(3)
 }
 
 func TestAReloadRefusesAnAddressThatLacksTheOutput(t *testing.T) {
 	t.Parallel()
-	j := newJob(t, nil, countingFile(linesToFiles))
-	j.put("in.txt", "a\n")
-	j.start()
-	j.awaitNext(1)
-	j.replace("dir: out", "dir: elsewhere")
-	j.tells(j.exitsWith(2, "reload"), "sink out would fail", "another name")
-	j.appendLine("b")
-	j.awaitNext(2)
-	j.outHolds("out", "a", "b")
-	j.replace("{out:", "{later:")
-	j.succeeds("reload")
+	j := e2e.NewJob(t, nil, e2e.CountingFile(linesToFiles))
+	j.Put("in.txt", "a\n")
+	j.Start()
+	j.AwaitNext(1)
+	j.Replace("dir: out", "dir: elsewhere")
+	j.Tells(j.ExitsWith(2, "reload"), "sink out would fail", "another name")
+	j.AppendLine("b")
+	j.AwaitNext(2)
+	outHolds(j, "out", "a", "b")
+	j.Replace("{out:", "{later:")
+	j.Succeeds("reload")
 }
 
 func TestAnEditMustFitTheColumnsInSQLite(t *testing.T) {
 	t.Parallel()
-	j := salesJob(t, `CREATE TABLE totals WITH (connector = 'sqlite', path = 'out.db', table = 'sums', create_table = true) AS
+	j := e2e.SalesJob(t, `CREATE TABLE totals WITH (connector = 'sqlite', path = 'out.db', table = 'sums', create_table = true) AS
 		SELECT shop, sum(units) AS units FROM sales GROUP BY shop;`)
-	j.run(0)
-	j.replace("sum(units)", "avg(units)")
-	j.tells(j.exitsWith(3, "migrate", "--dry-run"), "column units")
-	j.tells(j.exitsWith(2, "migrate"), "column units")
-	j.replace("'sums'", "'means'")
-	j.succeeds("migrate")
-	j.run(0)
-	j.outDBHas("SELECT shop || (units * 1.0) FROM means ORDER BY 1", "north3.5", "south4.0")
+	j.Run(0)
+	j.Replace("sum(units)", "avg(units)")
+	j.Tells(j.ExitsWith(3, "migrate", "--dry-run"), "column units")
+	j.Tells(j.ExitsWith(2, "migrate"), "column units")
+	j.Replace("'sums'", "'means'")
+	j.Succeeds("migrate")
+	j.Run(0)
+	outDBHas(j, "SELECT shop || (units * 1.0) FROM means ORDER BY 1", "north3.5", "south4.0")
 }
 
 func TestAReloadTriesRowsAtANewAddress(t *testing.T) {
 	t.Parallel()
-	j := salesJob(t, sqliteSink("copied", "t", "SELECT id, units FROM sales"))
-	j.start()
-	j.awaitNext(3)
-	copyTo := func(name string) { j.outDBHas("VACUUM INTO '" + filepath.Join(j.dir, name) + "'") }
+	j := e2e.SalesJob(t, sqliteSink("copied", "t", "SELECT id, units FROM sales"))
+	j.Start()
+	j.AwaitNext(3)
+	copyTo := func(name string) { outDBHas(j, "VACUUM INTO '"+filepath.Join(j.Dir, name)+"'") }
 	copyTo("same.db")
-	j.outDBHas("CREATE TRIGGER frozen BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'archived'); END")
+	outDBHas(j, "CREATE TRIGGER frozen BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'archived'); END")
 	copyTo("frozen.db")
-	j.replace("out.db", "frozen.db")
-	j.tells(j.exitsWith(2, "reload"), "sink copied would fail", "archived")
-	j.replace("frozen.db", "same.db")
-	j.succeeds("reload")
+	j.Replace("out.db", "frozen.db")
+	j.Tells(j.ExitsWith(2, "reload"), "sink copied would fail", "archived")
+	j.Replace("frozen.db", "same.db")
+	j.Succeeds("reload")
 }

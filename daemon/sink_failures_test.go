@@ -11,83 +11,75 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/test/e2e"
 )
-
-// awaitWarning waits until the pipeline is ready, and its status has a text.
-func (j *job) awaitWarning(text string) {
-	j.t.Helper()
-	j.await(text, func(st *server.Status) bool {
-		return st.Ready && strings.Contains(strings.Join(st.Warnings, " "), text)
-	})
-}
 
 // The expression fails just before a sink that upserts, before one of changes, and before an aggregate.
 func TestAFailingRowHoldsItsSinksThroughAKill(t *testing.T) {
 	t.Parallel()
 	const shares = "SELECT id, 20 / units AS n FROM sales"
-	j := salesJob(t, "SET on_bad_record = 'fail_view';", sqliteSink("shares", "shares", shares), sqliteSink("log", "log", shares),
+	j := e2e.SalesJob(t, "SET on_bad_record = 'fail_view';", sqliteSink("shares", "shares", shares), sqliteSink("log", "log", shares),
 		sqliteSink("sums", "sums", "SELECT shop, sum(20 / units) AS n FROM sales GROUP BY shop"),
 		sqliteSink("other", "other", "SELECT id FROM sales"))
-	j.replace("table = 'log'", "table = 'log', changes.op = 'op'")
+	j.Replace("table = 'log'", "table = 'log', changes.op = 'op'")
 	sinksSumUpTo := func(want string) {
 		t.Helper()
-		j.outDBHas(`SELECT sum(n) FROM shares UNION ALL SELECT sum(n) FROM sums
+		outDBHas(j, `SELECT sum(n) FROM shares UNION ALL SELECT sum(n) FROM sums
 			UNION ALL SELECT sum(iif(op = 'insert', n, -n)) FROM log`, want, want, want)
 	}
-	p := j.spawn("run", "--listen", "127.0.0.1:0")
-	j.awaitNext(3)
-	j.sells("2", "1,north,tea,0,2026-03-02T09:00:00Z", "4,south,jam,1,2026-03-03T12:00:00Z")
-	j.awaitNext(5)
-	j.awaitWarning("sink shares is held")
-	j.tells(j.succeeds("status"), "table sales, key 1: 20 / units: division by zero")
-	p.signal(os.Kill)
-	p.exit(patience)
-	j.haltsWith(batch.CodeBadRecord).says("is held", "key 1")
+	p := j.Spawn("run", "--listen", "127.0.0.1:0")
+	j.AwaitNext(3)
+	j.Sells("2", "1,north,tea,0,2026-03-02T09:00:00Z", "4,south,jam,1,2026-03-03T12:00:00Z")
+	j.AwaitNext(5)
+	j.AwaitWarning("sink shares is held")
+	j.Tells(j.Succeeds("status"), "table sales, key 1: 20 / units: division by zero")
+	p.Signal(os.Kill)
+	p.Exit(e2e.Patience)
+	j.HaltsWith(batch.CodeBadRecord).Says("is held", "key 1")
 
 	// One row heals while another begins to fail.
-	j.sells("3", "1,north,tea,10,2026-03-02T09:00:00Z", "5,west,jam,0,2026-03-03T12:00:00Z")
-	j.haltsWith(batch.CodeBadRecord).says("is held", "key 5")
+	j.Sells("3", "1,north,tea,10,2026-03-02T09:00:00Z", "5,west,jam,0,2026-03-03T12:00:00Z")
+	j.HaltsWith(batch.CodeBadRecord).Says("is held", "key 5")
 	sinksSumUpTo("19")
-	j.outDBHas("SELECT count(*) FROM other", "5")
-	j.sells("4", "5,west,jam,20,2026-03-03T12:00:00Z")
-	j.run(0)
+	outDBHas(j, "SELECT count(*) FROM other", "5")
+	j.Sells("4", "5,west,jam,20,2026-03-03T12:00:00Z")
+	j.Run(0)
 	sinksSumUpTo("32")
-	j.succeeds("replay", "--verify", "--min-batches", "5")
+	j.Succeeds("replay", "--verify", "--min-batches", "5")
 
 	// An edit heals too, unless its query still fails.
-	j.sells("5", "5,west,jam,0,2026-03-03T12:00:00Z")
-	stop := j.start()
-	j.awaitNext(9)
-	j.replace("20 / units", "40 / units")
-	j.tells(j.exitsWith(2, "reload"), "the change is refused", "key 5")
-	j.replace("40 / units", "20 / units")
+	j.Sells("5", "5,west,jam,0,2026-03-03T12:00:00Z")
+	stop := j.Start()
+	j.AwaitNext(9)
+	j.Replace("20 / units", "40 / units")
+	j.Tells(j.ExitsWith(2, "reload"), "the change is refused", "key 5")
+	j.Replace("40 / units", "20 / units")
 	for range 3 {
-		j.replace("20 / units", "20 / nullif(units, 0)")
+		j.Replace("20 / units", "20 / nullif(units, 0)")
 	}
-	j.succeeds("reload")
+	j.Succeeds("reload")
 	stop()
-	j.run(0)
+	j.Run(0)
 	sinksSumUpTo("31")
 }
 
 func TestAFailingRowHoldsTheSinkOfACluster(t *testing.T) {
 	t.Parallel()
-	j, b := kafkaShop(t)
-	b.topic("out", 1)
-	j.add(`SET cluster.slots = 2; SET on_bad_record = 'fail_view'; CREATE TABLE out WITH (connector = 'kafka', topic = 'out')
+	j, b := e2e.KafkaShop(t)
+	b.Topic("out", 1)
+	j.Add(`SET cluster.slots = 2; SET on_bad_record = 'fail_view'; CREATE TABLE out WITH (connector = 'kafka', topic = 'out')
 		AS SELECT id, 12 / amount AS n FROM orders WHERE id > 1;`)
-	j.run(0)
+	j.Run(0)
 	for _, record := range []string{`{"id":3,"amount":0}`, `{"id":2,"amount":1}`} {
-		b.produce("t", record)
-		j.haltsWith(batch.CodeBadRecord).says("sink out is held", "key 3")
+		b.Produce("t", record)
+		j.HaltsWith(batch.CodeBadRecord).Says("sink out is held", "key 3")
 	}
-	j.replace("id > 1", "id >= 2") // no old version could continue after a refusal
-	j.haltsWith(batch.CodeBadRecord).says("sink out is held", "key 3")
-	b.produce("t", `{"id":2,"amount":2}`, `{"id":3,"amount":3}`)
-	j.run(0)
+	j.Replace("id > 1", "id >= 2") // no old version could continue after a refusal
+	j.HaltsWith(batch.CodeBadRecord).Says("sink out is held", "key 3")
+	b.Produce("t", `{"id":2,"amount":2}`, `{"id":3,"amount":3}`)
+	j.Run(0)
 	want := []string{`{"id":2,"n":2}`, `{"id":2,"n":6}`, `{"id":3,"n":4}`}
-	if got := slices.Sorted(slices.Values(b.committedValues("out"))); !slices.Equal(got, want) {
+	if got := slices.Sorted(slices.Values(b.CommittedValues("out"))); !slices.Equal(got, want) {
 		t.Errorf("the topic holds %q", got)
 	}
 }
@@ -117,20 +109,20 @@ func TestOldTablesContinueWhileAnAddedOneFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j := salesJob(t, sqliteSink("other", "other", "SELECT id FROM sales"))
-			stop := j.start()
-			j.awaitNext(3)
-			j.put("extra.csv", lines("id", "1", "13"))
-			j.add(c.edit)
-			j.succeeds("reload")
-			j.awaitWarning(c.cause)
-			j.sells("2", "4,south,jam,1,2026-03-03T12:00:00Z")
-			j.awaitNext(4)
-			j.outDBHas("SELECT count(*) FROM other", "4")
-			j.replace(c.edit, "")
-			j.succeeds("reload")
+			j := e2e.SalesJob(t, sqliteSink("other", "other", "SELECT id FROM sales"))
+			stop := j.Start()
+			j.AwaitNext(3)
+			j.Put("extra.csv", e2e.Lines("id", "1", "13"))
+			j.Add(c.edit)
+			j.Succeeds("reload")
+			j.AwaitWarning(c.cause)
+			j.Sells("2", "4,south,jam,1,2026-03-03T12:00:00Z")
+			j.AwaitNext(4)
+			outDBHas(j, "SELECT count(*) FROM other", "4")
+			j.Replace(c.edit, "")
+			j.Succeeds("reload")
 			stop()
-			j.run(0)
+			j.Run(0)
 		})
 	}
 }
@@ -139,27 +131,27 @@ func TestTransactionsContinueWithoutAnAddedTableThatFails(t *testing.T) {
 	t.Parallel()
 	const table = `CREATE TABLE %[1]s (id int PRIMARY KEY)
 		WITH (connector = 'file', paths = '%[1]s*.jsonl', format = 'debezium', transactions = 'commits');`
-	j := sqlJob(t, "CREATE TABLE commits (status text) WITH (connector = 'file', paths = 'commits*.jsonl', format = 'json');"+
+	j := e2e.SQLJob(t, "CREATE TABLE commits (status text) WITH (connector = 'file', paths = 'commits*.jsonl', format = 'json');"+
 		fmt.Sprintf(table, "a")+"CREATE MATERIALIZED VIEW v AS SELECT id FROM a;")
 	commit := func(id int) {
 		for _, name := range []string{"a", "b"} {
-			j.put(fmt.Sprint(name, id, ".jsonl"), lines(fmt.Sprintf(
+			j.Put(fmt.Sprint(name, id, ".jsonl"), e2e.Lines(fmt.Sprintf(
 				`{"op":"c","after":{"id":%d},"source":{"table":%q},"transaction":{"id":"%[1]d:10"}}`, id, name)))
 		}
-		j.put(fmt.Sprint("commits", id, ".jsonl"), lines(fmt.Sprintf(`{"status":"END","id":"%d:30","data_collections":[`+
+		j.Put(fmt.Sprint("commits", id, ".jsonl"), e2e.Lines(fmt.Sprintf(`{"status":"END","id":"%d:30","data_collections":[`+
 			`{"data_collection":"public.a","event_count":1},{"data_collection":"public.b","event_count":1}]}`, id)))
 	}
 	commit(1)
-	stop := j.start()
-	j.awaitNext(2)
-	j.add(fmt.Sprintf(table, "b") + sqliteSink("s", "s", "SELECT id, 6 / (id - 1) AS n FROM b"))
-	j.succeeds("reload")
-	j.awaitWarning("division by zero")
+	stop := j.Start()
+	j.AwaitNext(2)
+	j.Add(fmt.Sprintf(table, "b") + sqliteSink("s", "s", "SELECT id, 6 / (id - 1) AS n FROM b"))
+	j.Succeeds("reload")
+	j.AwaitWarning("division by zero")
 	commit(2)
-	j.awaitState("v", "1", "2")
-	j.replace("(id - 1)", "id")
-	j.succeeds("reload")
-	j.awaitNext(6)
+	j.AwaitState("v", "1", "2")
+	j.Replace("(id - 1)", "id")
+	j.Succeeds("reload")
+	j.AwaitNext(6)
 	stop()
-	j.outDBHas("SELECT n FROM s ORDER BY id", "6", "3")
+	outDBHas(j, "SELECT n FROM s ORDER BY id", "6", "3")
 }

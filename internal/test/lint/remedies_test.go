@@ -26,7 +26,7 @@ var (
 )
 
 // A test named TestRemedyForXyz, with any suffix, provokes batch.CodeXyz, follows the printed remedy, and checks that the
-// pipeline then runs and has the right totals. daemon/advice_test.go has helpers for that.
+// pipeline then runs and has the right totals. e2e.Advice helps with that.
 func TestEveryPermanentCodeHasARemedyTest(t *testing.T) {
 	codes := errorCodes(t)
 	names := slices.Sorted(maps.Keys(codes))

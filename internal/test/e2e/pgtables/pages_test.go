@@ -1,0 +1,89 @@
+//go:build realsql
+
+package pgtables_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
+)
+
+// TestPagesWithPostgres follows the pages that need PostgreSQL or psql.
+func TestPagesWithPostgres(t *testing.T) {
+	t.Parallel()
+	const readmeOrders = `CREATE TABLE orders (id bigint PRIMARY KEY, customer text, amount numeric(12,2));
+		INSERT INTO orders VALUES (1, 'ann', 19.95), (2, 'bob', 5), (3, 'ann', 10.10)`
+	for _, c := range []struct{ name, page, database string }{
+		{"README", "README.md", readmeOrders},
+		{"summary table", "docs/recipes/cdc-to-postgresql.md", readmeOrders},
+		{"joins", "docs/recipes/join-with-your-tables.md", readmeOrders},
+		{"tutorial", "docs/tutorial.md", ""},
+		{"guide to PostgreSQL", "docs/guide/postgres.md", ""},
+		{"guide to Kafka", "docs/guide/kafka.md", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales", "sales-dead", "revenue"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(cluster.Close)
+			term := &pageTerminal{
+				Terminal: &e2e.Terminal{T: t, Dir: t.TempDir()},
+				env:      []string{"DATABASE_URL=" + e2e.NewReplicated(t, c.database).URL, "KAFKA_BROKERS=" + cluster.ListenAddrs()[0]},
+			}
+			term.FollowPage(c.page, "", term.run)
+		})
+	}
+}
+
+// pageTerminal runs the commands of a page that starts a daemon in the background.
+type pageTerminal struct {
+	*e2e.Terminal
+	env  []string
+	port string // on which that daemon serves PostgreSQL's clients
+}
+
+var (
+	backgroundRun = regexp.MustCompile(`^tridentd run (\S+)(?: 2> \S+)? &$`)
+	servedPort    = regexp.MustCompile(`serving PostgreSQL's clients.*address=127\.0\.0\.1:(\d+)\s`)
+)
+
+// run runs one command. The default port in it is replaced with the one that the daemon has reported.
+func (p *pageTerminal) run(command string) string {
+	p.T.Helper()
+	if m := backgroundRun.FindStringSubmatch(command); m != nil {
+		p.start(m[1])
+		return ""
+	}
+	const defaultPort = "8543"
+	if strings.Contains(command, defaultPort) && p.port == "" {
+		p.T.Fatalf("%s: the page has not started a daemon", command)
+	}
+	return p.Shell(p.env)(strings.ReplaceAll(command, defaultPort, p.port))
+}
+
+// start runs a pipeline until the test ends, and waits until it is ready.
+func (p *pageTerminal) start(file string) {
+	p.T.Helper()
+	var log e2e.LockedBuffer
+	cmd := p.ShellCommand("exec tridentd run "+file+" "+e2e.AnyPostgresPort, p.env)
+	cmd.Stderr = &log
+	if err := cmd.Start(); err != nil {
+		p.T.Fatal(err)
+	}
+	p.T.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+	for deadline := time.Now().Add(e2e.Patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		m := servedPort.FindStringSubmatch(log.String())
+		if m != nil && p.ShellCommand("tridentd status "+file+" | grep -x ready", p.env).Run() == nil {
+			p.port = m[1]
+			return
+		}
+	}
+	p.T.Fatalf("%s is not ready within %s:\n%s", file, e2e.Patience, log.String())
+}

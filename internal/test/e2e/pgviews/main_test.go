@@ -1,0 +1,11 @@
+//go:build realsql
+
+package pgviews_test
+
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }
