@@ -18,7 +18,7 @@ import (
 	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
-func server(t *testing.T) place { return place{url: testenv.Postgres(t).Database(t)} }
+func server(t *testing.T) place { return place{url: testenv.PostgresWithoutSlots(t).Database(t)} }
 
 func TestConformancePostgres(t *testing.T) {
 	sinktest.Run(t, func(t *testing.T) sinktest.Target { return newTable(t, server(t)) })
@@ -130,7 +130,7 @@ func TestCheckPostgres(t *testing.T) {
 
 // TestCommitCutOff loses the connection before COMMIT reaches the server, and when its answer is on the way.
 func TestCommitCutOff(t *testing.T) {
-	server := testenv.Postgres(t)
+	server := testenv.PostgresWithoutSlots(t)
 	p := place{url: server.Database(t)}
 	p.exec(t, "CREATE TABLE t (v integer)")
 	for txid, before := range []bool{true, false} {
@@ -228,7 +228,7 @@ func TestNothingLeftInSession(t *testing.T) {
 }
 
 func TestFailuresPostgres(t *testing.T) {
-	server := testenv.Postgres(t)
+	server := testenv.PostgresWithoutSlots(t)
 	at := server.Database(t)
 	place{url: at}.exec(t, "CREATE TABLE t (v integer)")
 	for _, c := range []struct {

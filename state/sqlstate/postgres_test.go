@@ -9,7 +9,9 @@ import (
 	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
-func server(t *testing.T) place { return place{t, Postgres(testenv.Postgres(t).Database(t))} }
+func server(t *testing.T) place {
+	return place{t, Postgres(testenv.PostgresWithoutSlots(t).Database(t))}
+}
 
 func TestConformancePostgres(t *testing.T) {
 	sinktest.RunTables(t, func(t *testing.T) sinktest.Tables { return server(t) })

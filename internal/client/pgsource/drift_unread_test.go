@@ -14,7 +14,7 @@ import (
 
 func TestASkippedDriftCheckIsReported(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, 0)
+	f := ownFixture(t, 0)
 	f.sql("CREATE VIEW v AS SELECT id FROM a")
 	name, _ := relname.Parse("v")
 	f.tables[0].Namesakes = []receiver.Namesake{{Name: name, Digest: "file"}}

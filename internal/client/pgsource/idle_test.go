@@ -69,7 +69,7 @@ func TestSlotOfAnotherStoreIsNotAdvanced(t *testing.T) {
 
 func TestLockedTableIsUnpublishedLater(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, 100*time.Millisecond)
+	f := ownFixture(t, 100*time.Millisecond)
 	f.catchUpAndStop()
 	commit := f.begin("LOCK b IN SHARE MODE")
 	f.tables = f.tables[:1]
@@ -92,7 +92,7 @@ func (f *fixture) idleSession() *idleSession {
 
 func TestPauseOfTheSlotDoesNotDelayUnpublishing(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, time.Hour)
+	f := ownFixture(t, time.Hour)
 	f.catchUpAndStop()
 	s := f.idleSession()
 	s.lockedOut = time.Now() // so that it gives up on the lock quickly

@@ -14,7 +14,7 @@ import (
 // A migration has locked b, and needs a while we wait for b.
 func TestPublishingHoldsNoLockWhileItWaits(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, time.Hour)
+	f := ownFixture(t, time.Hour)
 	f.sql("CREATE TABLE c (id int PRIMARY KEY)")
 	c := receiver.Table{Source: "c", Name: "public.c", Columns: []string{"id"}, Key: []string{"id"}}
 	for _, step := range []struct {
@@ -39,7 +39,7 @@ func TestPublishingHoldsNoLockWhileItWaits(t *testing.T) {
 
 func TestTheAdministratorsScriptHoldsNoLockWhileItWaits(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, time.Hour)
+	f := ownFixture(t, time.Hour)
 	commit := f.begin("LOCK b IN SHARE MODE")
 	administer := f.begin("COMMIT")
 	var running sync.WaitGroup

@@ -14,6 +14,12 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
+// ownFixture is like newFixture on a server of its own, for a test that keeps a transaction open.
+func ownFixture(t *testing.T, poll time.Duration) *fixture {
+	t.Helper()
+	return fixtureOn(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")), poll)
+}
+
 // begin opens a transaction with some statements on another connection. end runs further ones, and commits.
 func (f *fixture) begin(statements string) (end func(string)) {
 	f.t.Helper()
@@ -83,7 +89,7 @@ func addsTableDuringAWrite(t *testing.T, f *fixture) {
 
 func TestTheStreamStartsAgainAtTheCopyOfAnAddedTable(t *testing.T) {
 	t.Parallel()
-	addsTableDuringAWrite(t, newFixture(t, 0))
+	addsTableDuringAWrite(t, ownFixture(t, 0))
 }
 
 func TestAnAddedTableOnAServerThatCachesItAsUnpublished(t *testing.T) {

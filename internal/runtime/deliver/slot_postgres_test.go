@@ -17,7 +17,7 @@ import (
 )
 
 func database(t *testing.T) (url string, conn *pgx.Conn) {
-	url = testenv.Postgres(t).Database(t)
+	url = testenv.PostgresWithoutSlots(t).Database(t)
 	conn, err := pgx.Connect(t.Context(), url)
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.WithoutCancel(t.Context())) })

@@ -35,6 +35,13 @@ func NewReplicated(t *testing.T, statements string) *Replicated {
 	return ReplicatedOn(t, testenv.Postgres(t), statements)
 }
 
+// OwnReplicated is like NewReplicated on a server of the test's own. Use it to keep a transaction open, which on the
+// shared server would delay the new replication slots of other tests.
+func OwnReplicated(t *testing.T, statements string) *Replicated {
+	t.Helper()
+	return ReplicatedOn(t, OwnLogicalServer(t), statements)
+}
+
 // ReplicatedOn is like NewReplicated for a given server.
 func ReplicatedOn(t *testing.T, server *testenv.PostgresServer, statements string) *Replicated {
 	t.Helper()

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	usesServer = regexp.MustCompile(`testenv\.(Own)?(Kafka|ZooKeeper|Postgres|Redis)\(`)
+	usesServer = regexp.MustCompile(`testenv\.(Own)?(Kafka|ZooKeeper|Postgres|PostgresWithoutSlots|Redis)\(`)
 	buildTag   = regexp.MustCompile(`(?m)^//go:build .*\b(realkafka|realzk|realsql|realredis|crash)\b`)
 )
 

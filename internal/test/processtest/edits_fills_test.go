@@ -155,9 +155,9 @@ func (s *scenario) isReplicated(f *sqlFile, st *statement) bool {
 }
 
 // replicatedTables returns a running scenario that reads t1 from PostgreSQL, with a view and a sink.
-func replicatedTables(t *testing.T) *scenario {
+func replicatedTables(t *testing.T, pg *testenv.PostgresServer) *scenario {
 	s := &scenario{t: t, mode: alone, rng: rand.New(rand.NewPCG(1, 0))}
-	s.data = newDataset(t, testenv.Kafka(t), testenv.Postgres(t).Database(t, testenv.CollationC))
+	s.data = newDataset(t, testenv.Kafka(t), pg.Database(t, testenv.CollationC))
 	for _, name := range tableNames {
 		s.data.createTable(name, replication)
 		s.data.exec("INSERT INTO " + name + " VALUES (100, 1, 2, 3)") // which no write deletes
@@ -191,7 +191,7 @@ func (s *scenario) addDivisions(f *sqlFile) {
 
 func TestMigrateCopiesBeforeItJudgesAQuery(t *testing.T) {
 	t.Parallel()
-	s := replicatedTables(t)
+	s := replicatedTables(t, testenv.Postgres(t))
 	s.mustEdit(func(f *sqlFile) error {
 		r := s.replicas[0]
 		s.stop(r)
@@ -205,7 +205,7 @@ func TestMigrateCopiesBeforeItJudgesAQuery(t *testing.T) {
 // A lock keeps the new table from being published, so the fill lasts for as long as the test wants.
 func TestViewsAdvanceWhileAFillWaitsForItsCopy(t *testing.T) {
 	t.Parallel()
-	s := replicatedTables(t)
+	s := replicatedTables(t, testenv.OwnPostgres(t, testenv.Set("wal_level", "logical")))
 	r := s.replicas[0]
 	locker, err := pgx.Connect(t.Context(), s.data.url)
 	s.must(err)
@@ -241,7 +241,7 @@ func TestViewsAdvanceWhileAFillWaitsForItsCopy(t *testing.T) {
 // The recorded batches lack the rows that a fill has copied.
 func TestAFillFromRecordedBatchesHasTheTablesThatWereCopied(t *testing.T) {
 	t.Parallel()
-	s := replicatedTables(t)
+	s := replicatedTables(t, testenv.Postgres(t))
 	s.data.createTable("events", appendedEvents)
 	s.data.write(s.rng, "events", 8)
 	s.mustEdit(s.reload, func(f *sqlFile) {

@@ -136,17 +136,8 @@ SET timezone = 'UTC';
 SET jit = off;
 `
 
-// oracleServer returns the server that scripts/test starts for this package, if there is one. The oracle keeps its
-// transaction open for a whole case, and on the shared server the new replication slots of other tests would wait for it.
-func oracleServer(t *testing.T) *testenv.PostgresServer {
-	if url := os.Getenv("TRIDENTD_TEST_ORACLE"); url != "" {
-		return &testenv.PostgresServer{URL: url}
-	}
-	return testenv.Postgres(t)
-}
-
 func newOracle(t *testing.T) *pgx.Conn {
-	conn, err := pgx.Connect(t.Context(), oracleServer(t).Database(t, testenv.CollationC))
+	conn, err := pgx.Connect(t.Context(), testenv.PostgresWithoutSlots(t).Database(t, testenv.CollationC))
 	if err != nil {
 		t.Fatal(err)
 	}

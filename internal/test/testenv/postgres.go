@@ -15,6 +15,9 @@ import (
 // PostgresVar holds the URL of a PostgreSQL server that all tests of the run share, with a user who may make databases.
 const PostgresVar = "TRIDENTD_TEST_POSTGRES"
 
+// oracleVar holds the URL of the server of PostgresWithoutSlots.
+const oracleVar = "TRIDENTD_TEST_ORACLE"
+
 const postgresScript = "postgres.sh"
 
 // PostgresServer is a PostgreSQL server.
@@ -26,12 +29,25 @@ type PostgresServer struct {
 
 // Postgres returns the server that the tests of this run share. If there is none, it starts one for this test. Use
 // Database to keep the test's data apart from that of other tests.
+//
+// A new replication slot waits for the open transactions of all databases on its server. A test that keeps one open
+// must therefore use OwnPostgres or PostgresWithoutSlots.
 func Postgres(tb testing.TB) *PostgresServer {
 	tb.Helper()
 	if at := os.Getenv(PostgresVar); at != "" {
 		return &PostgresServer{URL: at, process: process{script: postgresScript}}
 	}
 	return OwnPostgres(tb, Set("wal_level", "logical")) // as scripts/test starts the shared one
+}
+
+// PostgresWithoutSlots returns a second shared server, on which tests may keep transactions open but create no
+// replication slots. If the run has no such server, it is like Postgres.
+func PostgresWithoutSlots(tb testing.TB) *PostgresServer {
+	tb.Helper()
+	if at := os.Getenv(oracleVar); at != "" {
+		return &PostgresServer{URL: at, process: process{script: postgresScript}}
+	}
+	return Postgres(tb)
 }
 
 // OwnPostgres starts a server for this test alone.

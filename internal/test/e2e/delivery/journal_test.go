@@ -239,7 +239,7 @@ savepoints: {to: saved}
 sources: {in: {file: {paths: [in-*.txt]}, decode: string}}
 streams: {counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}}
 `
-	text := local + `ledger: {postgres: {url: "` + testenv.Postgres(t).Database(t) + `"}}` + "\n"
+	text := local + `ledger: {postgres: {url: "` + testenv.PostgresWithoutSlots(t).Database(t) + `"}}` + "\n"
 	j := e2e.NewJob(t, nil, local)
 	j.Put("in-1.txt", "a\n")
 	j.Run(0)

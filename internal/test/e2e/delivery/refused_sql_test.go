@@ -21,7 +21,7 @@ type refusingDB struct {
 }
 
 func newRefusingDB(t *testing.T, schema string) refusingDB {
-	url := testenv.Postgres(t).Database(t)
+	url := testenv.PostgresWithoutSlots(t).Database(t)
 	db, err := sqldb.OpenPostgres(url, "")
 	if err != nil {
 		t.Fatal(err)

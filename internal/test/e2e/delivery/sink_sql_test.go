@@ -32,7 +32,7 @@ type tables struct {
 // tablesOf are the databases to test with: PostgreSQL, and a file of SQLite.
 var tablesOf = map[string]func(t *testing.T) tables{
 	"postgres": func(t *testing.T) tables {
-		at := testenv.Postgres(t).Database(t)
+		at := testenv.PostgresWithoutSlots(t).Database(t)
 		db, err := sqldb.OpenPostgres(at, "")
 		if err != nil {
 			t.Fatal(err)

@@ -41,7 +41,7 @@ func advancesBeforeItIsReady(r *e2e.Replicated, p *e2e.Pod, customer string) {
 
 func TestPostgresViewsAdvanceWhileATakeoverFills(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, e2e.CreateShop)
+	r := e2e.OwnReplicated(t, e2e.CreateShop)
 	settings := r.WithJournal("60s")
 	r.DeclareShop(settings)
 	old := r.StartReplica()
@@ -80,7 +80,7 @@ func TestATakeoverWhoseFillFailsRunsThePreviousVersion(t *testing.T) {
 func TestPostgresViewsAdvanceWhileAStartFills(t *testing.T) {
 	t.Parallel()
 	const auto = "SET migration.auto = true;"
-	r := e2e.NewReplicated(t, e2e.CreateShop)
+	r := e2e.OwnReplicated(t, e2e.CreateShop)
 	r.DeclareShop(auto)
 	r.CatchesUp()
 	release := beginsToAddPayments(r, auto)
@@ -98,7 +98,7 @@ func TestPostgresViewsAdvanceWhileAStartFills(t *testing.T) {
 func TestAStartFillsAgainAfterARefusedReload(t *testing.T) {
 	t.Parallel()
 	const auto = "SET migration.auto = true;"
-	r := e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY CHECK (id < 0))")
+	r := e2e.OwnReplicated(t, e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY CHECK (id < 0))")
 	r.DeclareShop(auto)
 	r.CatchesUp()
 	release := beginsToAddPayments(r, auto)
@@ -178,7 +178,7 @@ const sunkSink = "CREATE TABLE sunk (id int PRIMARY KEY) WITH (connector = 'post
 
 func TestViewsAdvanceWhileTheRowsOfAChangedSinkAreTried(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE removed (id int PRIMARY KEY)")
+	r := e2e.OwnReplicated(t, e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE removed (id int PRIMARY KEY)")
 	removed := strings.ReplaceAll(sunkSink, "sunk", "removed") + "SELECT id FROM orders;"
 	r.DeclareShop(removed + sunkSink + "SELECT id FROM orders WHERE id < 3;")
 	r.Start()

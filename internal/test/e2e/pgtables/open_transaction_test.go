@@ -11,7 +11,7 @@ import (
 // The leader has confirmed positions beyond the first changes of the transaction, and its successor still needs those.
 func TestPostgresTakeoverDuringALargeTransaction(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, "CREATE TABLE items (id int PRIMARY KEY)")
+	r := e2e.OwnReplicated(t, "CREATE TABLE items (id int PRIMARY KEY)")
 	r.SQL(e2e.SpillSoon)
 	r.Declare(r.WithJournal("60s"), []string{"items (id int PRIMARY KEY)"}, "total", "SELECT count(*) AS n, sum(id) AS s FROM items")
 	old := r.StartReplica()

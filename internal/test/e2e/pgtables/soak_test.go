@@ -120,7 +120,7 @@ type soak struct {
 }
 
 func newSoak(t *testing.T) *soak {
-	s := &soak{Replicated: e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createBank)}
+	s := &soak{Replicated: e2e.OwnReplicated(t, createBank)}
 	s.proxy = testenv.NewProxy(t, s.Server.Addr(t))
 	s.PipelineURL = testenv.Through(t, s.URL, s.proxy)
 	// The journal is on another server, so that the ledger can be verified without the bank.

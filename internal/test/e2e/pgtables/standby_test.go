@@ -67,7 +67,7 @@ func TestPostgresRolloutAndRollback(t *testing.T) {
 
 func TestPostgresSlotIsTakenFromAHungLeader(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, e2e.CreateShop+"; ALTER TABLE orders ADD filler text; ALTER TABLE orders ALTER filler SET STORAGE EXTERNAL")
+	r := e2e.OwnReplicated(t, e2e.CreateShop+"; ALTER TABLE orders ADD filler text; ALTER TABLE orders ALTER filler SET STORAGE EXTERNAL")
 	r.DeclareShop(r.WithJournal("3s"))
 	hung := r.StartReplica()
 	r.FollowsOn(hung)

@@ -145,7 +145,7 @@ func TestPostgresNoticesAColumnBetweenInitAndTheFirstRun(t *testing.T) {
 
 func TestPostgresReloadCorrectsATableBeforeTheSlotExists(t *testing.T) {
 	t.Parallel()
-	f := &following{Replicated: e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), e2e.CreateShop+"; CREATE VIEW documents AS "+wholeOrders)}
+	f := &following{Replicated: e2e.OwnReplicated(t, e2e.CreateShop+"; CREATE VIEW documents AS "+wholeOrders)}
 	f.Initialize("--views")
 	f.Views["documents"] = wholeOrders
 	f.SQL(addColumn)

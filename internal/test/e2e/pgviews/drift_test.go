@@ -140,7 +140,7 @@ func TestPostgresDriftOfSmallChanges(t *testing.T) {
 
 func TestPostgresDriftDoesNotWaitForALock(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, e2e.CreateShop+";"+pastedViews)
+	r := e2e.OwnReplicated(t, e2e.CreateShop+";"+pastedViews)
 	r.DeclareShop(checkSoon + pastedViews)
 	r.CatchesUp()
 	r.SQL(replacing(pastedLarge, "10", "20") + replacing(pastedFee, "2", "3"))

@@ -21,7 +21,7 @@ func newServerPair(t *testing.T, statements string) *serverPair {
 	t.Helper()
 	spare := testenv.OwnPostgres(t)
 	spare.Stop(t)
-	p := &serverPair{Replicated: e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), statements), spare: spare}
+	p := &serverPair{Replicated: e2e.OwnReplicated(t, statements), spare: spare}
 	p.PipelineURL = strings.Replace(p.URL, "@", "@"+spare.Addr(t)+",", 1)
 	p.URL = p.PipelineURL + "&target_session_attrs=primary"
 	return p

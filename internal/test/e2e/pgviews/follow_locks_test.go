@@ -14,7 +14,7 @@ func TestPostgresLockLetsNoFreshReadUseAnOldDefinition(t *testing.T) {
 		CREATE TABLE wide (id int PRIMARY KEY, x int, y int, z int); INSERT INTO wide VALUES (1, 2, 3, 4);
 		CREATE VIEW reports.kept AS SELECT y, z FROM wide;
 		CREATE VIEW reports.aliased AS SELECT b FROM wide w (id, a, b, c)`
-	f := followReports(e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), schema), e2e.CheckNever)
+	f := followReports(e2e.OwnReplicated(t, schema), e2e.CheckNever)
 	f.serve()
 	f.equalOn(f.Job, "reports.aliased")
 	locker := f.ExecOn()

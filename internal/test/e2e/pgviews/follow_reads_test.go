@@ -68,7 +68,7 @@ func (f *following) copiesTotals() {
 
 func TestPostgresMigrationsFailNoPlainRead(t *testing.T) {
 	t.Parallel()
-	f := followReports(e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createDeployed), checkSoon+copyTotals)
+	f := followReports(e2e.OwnReplicated(t, createDeployed), checkSoon+copyTotals)
 	f.serve()
 	views := []string{"reports.totals", "reports.statuses", "reports.items", "reports.ticked"}
 	stop := f.keepReading(views...)
@@ -116,7 +116,7 @@ func TestPostgresMigrationsFailNoPlainRead(t *testing.T) {
 
 func TestPostgresPendingChangeKeepsTheLimitsOfReads(t *testing.T) {
 	t.Parallel()
-	r := e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createDeployed)
+	r := e2e.OwnReplicated(t, createDeployed)
 	owner := r.AsUser("")
 	r.PipelineURL = r.URL
 	r.SQL("GRANT SELECT ON orders TO " + owner + "; ALTER VIEW reports.items OWNER TO " + owner)

@@ -8,15 +8,16 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/server"
 )
 
 // This file checks rollouts of a file that follows the database's views.
 
 // leadReports starts the first replica of a file that follows the schema reports.
-func leadReports(t *testing.T, statements string) (*following, *e2e.Pod) {
+func leadReports(t *testing.T, pg *testenv.PostgresServer, statements string) (*following, *e2e.Pod) {
 	t.Helper()
-	r := e2e.NewReplicated(t, createReports)
+	r := e2e.ReplicatedOn(t, pg, createReports)
 	f := followReports(r, checkSoon+"SET ledger.postgres.url = '"+r.Server.Database(t)+"';"+statements)
 	leader := f.StartReplica()
 	leader.Job.Await("the load", func(st *server.Status) bool { return st.Committed > 0 })
@@ -46,7 +47,7 @@ func (f *following) takesOverUntil(old *e2e.Pod, reason string) *e2e.Pod {
 
 func TestPostgresFollowedViewsAdvanceWhileARolloutFills(t *testing.T) {
 	t.Parallel()
-	f, old := leadReports(t, "")
+	f, old := leadReports(t, e2e.OwnLogicalServer(t), "")
 	f.SQL("CREATE TABLE " + e2e.PaymentsTable + "; INSERT INTO payments VALUES (1), (99)")
 	locker := f.Session()
 	f.ValueOn(locker, "BEGIN; LOCK payments IN SHARE UPDATE EXCLUSIVE MODE; SELECT 1")
@@ -64,7 +65,7 @@ func TestPostgresFollowedViewsAdvanceWhileARolloutFills(t *testing.T) {
 
 func TestPostgresFollowedViewsOutliveARolloutWhoseFillFails(t *testing.T) {
 	t.Parallel()
-	f, old := leadReports(t, "SET on_bad_record = 'stop';")
+	f, old := leadReports(t, testenv.Postgres(t), "SET on_bad_record = 'stop';")
 	f.Add("CREATE MATERIALIZED VIEW shares AS SELECT 1 / (id - 1) AS n FROM orders;")
 	next := f.takesOverUntil(old, "division by zero")
 	f.advancesOn(next, "after")

@@ -250,7 +250,7 @@ func TestPostgresFollowedViewsNeedTheirOwnersRights(t *testing.T) {
 
 func TestPostgresFollowedViewsWithoutTheirDatabase(t *testing.T) {
 	t.Parallel()
-	f := followReports(e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createReports), checkSoon)
+	f := followReports(e2e.OwnReplicated(t, createReports), checkSoon)
 	f.Run(0)
 	f.SQL(tripleTax)
 	f.Run(0)
@@ -308,7 +308,7 @@ func TestPostgresStandbyHasFollowedViews(t *testing.T) {
 
 func TestPostgresFollowedViewsWhileTheyAreFilled(t *testing.T) {
 	t.Parallel()
-	f := followReports(e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f := followReports(e2e.OwnReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
 	f.serve()
 	writer := f.ExecOn()
 	writer("BEGIN; SELECT pg_current_xact_id()") // a copy waits for it
@@ -347,7 +347,7 @@ func TestPostgresUnpublishedTableHoldsUpNoFollowedView(t *testing.T) {
 
 func TestPostgresEveryReaderLearnsOfAReplacedView(t *testing.T) {
 	t.Parallel()
-	r := e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)")
+	r := e2e.OwnReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)")
 	f := followReports(r, checkSoon+r.WithJournal("60s")+"CREATE MATERIALIZED VIEW best AS SELECT max(total) FROM reports.revenue;")
 	hasLoaded := func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 }
 	leader := f.StartReplica()
@@ -425,7 +425,7 @@ func TestPostgresReloadKeepsAViewWithAMisspelledSource(t *testing.T) {
 
 func TestPostgresLockHoldsUpNoFollowedView(t *testing.T) {
 	t.Parallel()
-	r := e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t),
+	r := e2e.OwnReplicated(t,
 		createReports+"CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more")
 	owner := r.AsUser("")
 	r.PipelineURL = r.URL

@@ -77,7 +77,8 @@ func TestPostgresWiderIntegersHoldOnlyTheSink(t *testing.T) {
 
 func TestPostgresLockedTableHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
-	f := newFollowing(t, checkSoon)
+	f := &following{Replicated: e2e.OwnReplicated(t, createApp)}
+	f.write(checkSoon)
 	f.CatchesUp()
 	migration := f.Session()
 	run := func(statements string) {

@@ -58,7 +58,7 @@ func TestPostgresLoginActsAsTheOwner(t *testing.T) {
 }
 
 // withGeneratedColumns returns a stopped pipeline with a view of generated columns, and one of another table.
-func withGeneratedColumns(t *testing.T) *following {
+func withGeneratedColumns(t *testing.T, pg *testenv.PostgresServer) *following {
 	t.Helper()
 	const (
 		ticks = "ticks (id serial PRIMARY KEY)"
@@ -66,7 +66,7 @@ func withGeneratedColumns(t *testing.T) *following {
 			gross numeric(14,1) GENERATED ALWAYS AS (n * 1.19) STORED, tag varchar(3) GENERATED ALWAYS AS (n::text) STORED,
 			unread int GENERATED ALWAYS AS (n + 1) STORED)`
 	)
-	f := &following{Replicated: e2e.NewReplicated(t, "CREATE TABLE "+ticks+"; CREATE TABLE "+lines+"; INSERT INTO lines VALUES (1, 7)")}
+	f := &following{Replicated: e2e.ReplicatedOn(t, pg, "CREATE TABLE "+ticks+"; CREATE TABLE "+lines+"; INSERT INTO lines VALUES (1, 7)")}
 	f.Declare(followSchema+checkSoon, []string{ticks, lines},
 		"listed", "SELECT id, twice, gross::text, tag FROM lines", "ticked", "SELECT count(*) AS n FROM ticks")
 	f.CatchesUp()
@@ -75,7 +75,7 @@ func withGeneratedColumns(t *testing.T) *following {
 
 func TestPostgresLockedGeneratedColumnsHoldUpNoOtherTable(t *testing.T) {
 	t.Parallel()
-	f := withGeneratedColumns(t)
+	f := withGeneratedColumns(t, e2e.OwnLogicalServer(t))
 	migration := f.ExecOn()
 	f.SQL("ALTER TABLE lines ADD more int, DROP note, ADD note int GENERATED ALWAYS AS (id) STORED")
 	migration("BEGIN; LOCK lines")
@@ -100,7 +100,7 @@ func TestPostgresLockedGeneratedColumnsHoldUpNoOtherTable(t *testing.T) {
 
 func TestPostgresAdoptsWiderGeneratedColumns(t *testing.T) {
 	t.Parallel()
-	f := withGeneratedColumns(t)
+	f := withGeneratedColumns(t, testenv.Postgres(t))
 	f.launch()
 	f.SQL("ALTER TABLE lines ALTER tag TYPE text; INSERT INTO lines VALUES (2, 12345)")
 	f.awaitNo(f.Difference)

@@ -117,7 +117,7 @@ func TestPostgresReplacedViewOnReadWarns(t *testing.T) {
 		create  = "CREATE VIEW reports.timed AS SELECT id, now() - id * interval '1 day' AS at FROM orders;"
 		warning = "reports.timed is affected by a change in the database"
 	)
-	f := followReports(e2e.NewReplicated(t, createReports+create+"CREATE TABLE later (id int PRIMARY KEY)"), checkSoon)
+	f := followReports(e2e.OwnReplicated(t, createReports+create+"CREATE TABLE later (id int PRIMARY KEY)"), checkSoon)
 	f.serve()
 	f.equalOn(f.Job, "reports.counted")
 	f.Tells(f.Succeeds("query", "--sql", "EXPLAIN TABLE reports.timed"), "computed on read from orders,")

@@ -30,7 +30,7 @@ func (f *following) blockCopies(table string) (release func()) {
 
 func TestPostgresChangesOvertakeABlockedCopy(t *testing.T) {
 	t.Parallel()
-	f := followReports(e2e.ReplicatedOn(t, e2e.OwnLogicalServer(t), createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f := followReports(e2e.OwnReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
 	f.serve()
 	f.equalOn(f.Job, "reports.counted")
 	writer := f.ExecOn()
@@ -58,7 +58,7 @@ func TestPostgresChangesOvertakeABlockedCopy(t *testing.T) {
 
 func TestPostgresReloadExcludesAViewThatIsBeingFilled(t *testing.T) {
 	t.Parallel()
-	f := followReports(e2e.NewReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
+	f := followReports(e2e.OwnReplicated(t, createReports+"CREATE TABLE more (id int PRIMARY KEY)"), checkSoon)
 	f.serve()
 	defer f.blockCopies("more")()
 	f.SQL("CREATE VIEW reports.more AS TABLE more")
@@ -110,7 +110,8 @@ func TestPostgresImportedViewExceedsTheMemoryAlone(t *testing.T) {
 
 func TestPostgresAdoptsATypeDuringAnUnrelatedFill(t *testing.T) {
 	t.Parallel()
-	f := newFollowing(t, checkSoon)
+	f := &following{Replicated: e2e.OwnReplicated(t, createApp)}
+	f.write(checkSoon)
 	f.launch()
 	f.heals()
 	f.SQL("CREATE TABLE " + e2e.PaymentsTable)

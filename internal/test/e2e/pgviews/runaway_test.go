@@ -34,7 +34,12 @@ const (
 // newCallers returns a pipeline with the view twins, which can run away, and two views that cannot.
 func newCallers(t *testing.T, statements string) *following {
 	t.Helper()
-	f := &following{Replicated: e2e.NewReplicated(t, "CREATE TABLE ticks (id serial PRIMARY KEY)"+createCallers)}
+	return callersOn(t, testenv.Postgres(t), statements)
+}
+
+func callersOn(t *testing.T, pg *testenv.PostgresServer, statements string) *following {
+	t.Helper()
+	f := &following{Replicated: e2e.ReplicatedOn(t, pg, "CREATE TABLE ticks (id serial PRIMARY KEY)"+createCallers)}
 	f.declareCallers(statements, "twins", twinRows)
 	return f
 }
@@ -214,7 +219,7 @@ func TestPostgresHealingLeavesOutNoFailingRow(t *testing.T) {
 
 func TestPostgresKillBeforeASuspensionCommits(t *testing.T) {
 	t.Parallel()
-	f := newCallers(t, shortTimeout+twinsSink+`
+	f := callersOn(t, e2e.OwnLogicalServer(t), shortTimeout+twinsSink+`
 		CREATE TABLE tridentd_ids (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'tridentd_ids');
 		INSERT INTO tridentd_ids SELECT id FROM callers WHERE id < 100;
 		CREATE TABLE tridentd_last (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'tridentd_last');
