@@ -54,6 +54,7 @@ var orderedQueries = []string{
 
 // The ad hoc queries read the tables that have a primary key, and a view in place of each stream.
 func TestAdHoc(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 4

@@ -59,6 +59,7 @@ func alternativeViews(r *rand.Rand) (all []view) {
 }
 
 func TestAlternativeKeys(t *testing.T) {
+	t.Parallel()
 	pg, adHocOracle := newOracle(t), newOracle(t)
 	for _, seed := range chosenSeeds(t, max(*seeds, 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -80,6 +81,7 @@ func TestAlternativeKeys(t *testing.T) {
 
 // A key fails a view only if the OR reaches it for some pair of rows.
 func TestAlternativeKeysThatFail(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, query := range []string{
 		"SELECT a.id, b.id AS other FROM a JOIN b ON b.aid = a.id OR b.id = 12 / (a.x + a.id - 3)",

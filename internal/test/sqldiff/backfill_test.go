@@ -27,6 +27,7 @@ var readsMore = regexp.MustCompile(`\b([etu]|v\d+)\b`)
 // A view or a sink over tables with keys is filled without their input, and then follows it. So it is after its query has
 // changed, also if a second migration comes before the next batch.
 func TestBackfill(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	for _, seed := range chosenSeeds(t, max(*seeds, 2)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 
 // This is TestGenerated with many conditions on the clock, and on subqueries that do not read the row.
 func TestGeneratedWithMovingBounds(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 6

@@ -106,6 +106,7 @@ func insertGetsSlower(t *testing.T, statements string) bool {
 }
 
 func TestReportedCostsAreRealAndTheirRemediesWork(t *testing.T) {
+	t.Parallel()
 	for _, tc := range costlyQueries {
 		view := tc.hints + "CREATE MATERIALIZED VIEW v AS "
 		costs := costsOf(t, view+tc.query)
@@ -127,6 +128,7 @@ func TestReportedCostsAreRealAndTheirRemediesWork(t *testing.T) {
 }
 
 func TestNoCostsAreReportedForSmallSidesAndSeeks(t *testing.T) {
+	t.Parallel()
 	for _, query := range []string{
 		"SELECT id, a / (SELECT sum(a) FROM t) AS share FROM t",
 		"SELECT id, sum(a) OVER () FROM t",
@@ -151,6 +153,7 @@ func TestNoCostsAreReportedForSmallSidesAndSeeks(t *testing.T) {
 }
 
 func TestCostsBelongToTheViewThatMaintainsThem(t *testing.T) {
+	t.Parallel()
 	const pairs = "SELECT x.id FROM t x, t y"
 	for _, query := range []string{pairs, strings.Repeat(pairs+" UNION ALL ", 40) + pairs} {
 		views := "VIEW w AS\n" + query + ";\nCREATE MATERIALIZED VIEW v AS TABLE w UNION ALL TABLE w"

@@ -10,6 +10,7 @@ import (
 
 // A comma binds less tightly than JOIN, so the planner regroups these joins.
 func TestJoinsOfElementsAfterAComma(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, rest := range []string{
 		"u (n) JOIN b ON b.id = u.n",

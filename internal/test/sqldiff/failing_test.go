@@ -158,6 +158,7 @@ func compareFailures(t *testing.T, pg *pgx.Conn, snap *pebblestate.Snapshot, vie
 
 // A view fails exactly while its query fails in PostgreSQL, also with restarts, spilling, crashes and on a cluster.
 func TestFailingPlaces(t *testing.T) {
+	t.Parallel()
 	pg, views, seen := newOracle(t), failingViews(), newRecoveries()
 	text := failingFile("", views)
 	for seed := *first; seed < *first+max(*seeds, 3); seed++ {
@@ -205,6 +206,7 @@ func onCluster(t *testing.T, text string, h history) {
 
 // A view that a migration adds fails for the rows that are stored, also if it shares operators that have seen them.
 func TestFailingBackfill(t *testing.T) {
+	t.Parallel()
 	pg, seen := newOracle(t), newRecoveries()
 	views := failingViews()
 	var early, derivable []view
@@ -298,6 +300,7 @@ var aliasedTable = regexp.MustCompile(`\b([abc] r\d+)\b`)
 //   - If no row is poisoned, the view must not fail.
 //   - All input in one batch must give the same error as the batches have left.
 func TestGeneratedFailures(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 4

@@ -261,6 +261,7 @@ func (c *indexedCase) matching(rel *indexedRelation, column string) (*indexedRel
 
 // Queries that use keys and indexes give PostgreSQL's rows after each batch.
 func TestIndexes(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 3

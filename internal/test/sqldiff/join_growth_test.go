@@ -54,6 +54,7 @@ func workOfLoadAndInsert(t *testing.T, statements string, n int) (load, insert i
 }
 
 func TestPlannedJoinsCostWhatChanged(t *testing.T) {
+	t.Parallel()
 	const byTenant = "SELECT z.id FROM t x JOIN t y ON y.c = x.c JOIN t z ON z.a = x.b AND z.note = y.note"
 	for _, tc := range []struct{ hints, query string }{
 		{"ALTER TABLE t ADD UNIQUE (b);", byTenant},

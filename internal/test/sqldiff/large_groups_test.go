@@ -77,6 +77,7 @@ func (g *generator) runningCounts() string {
 }
 
 func TestLargeGroups(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	for _, seed := range chosenSeeds(t, max(*seeds, 4)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -95,6 +96,7 @@ func TestLargeGroups(t *testing.T) {
 }
 
 func TestFailingOrderedAggregates(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, query := range []string{
 		"SELECT s, percentile_cont(0.5) WITHIN GROUP (ORDER BY 12 / (x + id - 3)) FROM a GROUP BY s",

@@ -25,6 +25,7 @@ func asLayers(views []view) []view {
 }
 
 func TestLayers(t *testing.T) {
+	t.Parallel()
 	n := cmp.Or(*seeds, 1)
 	if testenv.Full() {
 		n = cmp.Or(*seeds, 100)

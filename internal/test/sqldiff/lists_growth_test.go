@@ -115,6 +115,7 @@ CREATE MATERIALIZED VIEW v AS `
 }
 
 func TestSubqueriesOfOneRowHaveNoState(t *testing.T) {
+	t.Parallel()
 	want := len(planOverLists(t, "SELECT id FROM orders").Exchanges)
 	for _, query := range statelessListQueries {
 		if pl := planOverLists(t, query); len(pl.Exchanges) != want {
@@ -171,6 +172,7 @@ func bytesForOrder(t *testing.T, pl *plan.Plan, n int) (size int) {
 }
 
 func TestStatesAreLinearInTheList(t *testing.T) {
+	t.Parallel()
 	for i, query := range statefulListQueries {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			pl := planOverLists(t, query)
@@ -185,6 +187,7 @@ func TestStatesAreLinearInTheList(t *testing.T) {
 
 // A copy of the list for each element would exceed the memory for one record, and stop the run.
 func TestLongListsFitInOneRecord(t *testing.T) {
+	t.Parallel()
 	for i, query := range statelessListQueries {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { bytesForOrder(t, planOverLists(t, query), 1500) })
 	}
@@ -197,12 +200,14 @@ func TestUnionOfLongListsFitsInOneRecord(t *testing.T) {
 
 // A tuple for each element would exceed the memory for one record, and stop the run.
 func TestLeftJoinWithLongSeriesFitsInOneRecord(t *testing.T) {
+	t.Parallel()
 	const query = "SELECT count(*), sum(x) FROM orders LEFT JOIN LATERAL generate_series(1, id * 400000) x ON true"
 	bytesForOrder(t, planOverLists(t, query), 1)
 }
 
 // The rate is not an array, so reading its elements would stop the run.
 func TestListsOfRowsWithoutPartnerDoNotFail(t *testing.T) {
+	t.Parallel()
 	const elements = "jsonb_array_elements(doc -> 'rate') e"
 	for i, query := range []string{
 		"SELECT o.id, e FROM orders o, goods g, " + elements,

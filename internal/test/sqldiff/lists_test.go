@@ -23,6 +23,7 @@ const ordersWithLists = `WITH goods AS (SELECT id, s AS name FROM b), orders AS 
 	FROM a) `
 
 func TestListsEqualPostgres(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, query := range slices.Concat(statelessListQueries, statefulListQueries) {
 		views = append(views, view{name: fmt.Sprint("v", i), query: ordersWithLists + spellItems.Replace(query)})
@@ -34,6 +35,7 @@ func TestListsEqualPostgres(t *testing.T) {
 }
 
 func TestAdHocListsEqualPostgres(t *testing.T) {
+	t.Parallel()
 	answer := adHocCase(t, newOracle(t), rand.New(rand.NewPCG(*first, 2)))
 	for _, query := range slices.Concat(statelessListQueries, statefulListQueries) {
 		text := ordersWithLists + spellItems.Replace(query)

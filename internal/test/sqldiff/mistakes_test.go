@@ -15,6 +15,7 @@ var operand = regexp.MustCompile(`r\d+\.\w+|\b\d+\b|\bc\d\b|\b[abce] r\d+`)
 
 // The binder continues after a mistake, so every part of it must take values and relations that are missing.
 func TestMistakesAreProblems(t *testing.T) {
+	t.Parallel()
 	wrong := []string{"nope", "r1.nope", "nope r1", "NULL", "'x'", "count(*)", "rank() OVER ()", "(SELECT 1, 2)", "r1.*", "unnest(nope)", "1"}
 	refused := 0
 	for seed := *first; seed < *first+max(*seeds, 300); seed++ {

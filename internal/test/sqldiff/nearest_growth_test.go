@@ -3,6 +3,7 @@ package sqldiff
 import "testing"
 
 func TestNearestRowsCostWhatChanged(t *testing.T) {
+	t.Parallel()
 	for _, query := range []string{
 		"SELECT x.id, l.* FROM t x LEFT JOIN LATERAL (SELECT note FROM t WHERE c = x.c AND a <= x.b ORDER BY a DESC LIMIT 1) l ON true",
 		"SELECT x.id, l.* FROM t x, LATERAL (SELECT b / x.a FROM t WHERE a > x.a + 1 ORDER BY a, id DESC LIMIT 3) l",

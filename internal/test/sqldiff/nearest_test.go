@@ -85,6 +85,7 @@ func newNearestQuery(r *rand.Rand) string {
 }
 
 func TestNearestRows(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	for i, seed := range chosenSeeds(t, max(*seeds, 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -100,6 +101,7 @@ func TestNearestRows(t *testing.T) {
 
 // A position fails a view only while its row has a partner, and a result only if its row is the nearest.
 func TestFailingNearestRows(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, q := range []string{
 		"SELECT a.id, max(4 / b.x) FROM a JOIN b ON b.aid = a.id AND 4 / b.x < a.x GROUP BY a.id",

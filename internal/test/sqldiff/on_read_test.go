@@ -103,6 +103,7 @@ func eachSeed(t *testing.T, few, many uint64, test func(t *testing.T, pg *pgx.Co
 }
 
 func TestSlowValuesOfTheClockAreMaintained(t *testing.T) {
+	t.Parallel()
 	eachSeed(t, 2, 12, func(t *testing.T, pg *pgx.Conn, seed uint64) {
 		pl := compareReads(t, pg, seed, numbered(slowViews), false)
 		if views := pl.Outline.ComputedOnRead(); views != nil {
@@ -112,6 +113,7 @@ func TestSlowValuesOfTheClockAreMaintained(t *testing.T) {
 }
 
 func TestViewsComputedOnRead(t *testing.T) {
+	t.Parallel()
 	eachSeed(t, 1, 12, func(t *testing.T, pg *pgx.Conn, seed uint64) {
 		pl := compareReads(t, pg, seed, numbered(viewsOnRead), false)
 		if views := pl.Outline.ComputedOnRead(); len(views) != len(viewsOnRead) {
@@ -121,6 +123,7 @@ func TestViewsComputedOnRead(t *testing.T) {
 }
 
 func TestPlainReadsFollowTheOrderOfTheView(t *testing.T) {
+	t.Parallel()
 	eachSeed(t, 1, 12, func(t *testing.T, pg *pgx.Conn, seed uint64) {
 		compareReads(t, pg, seed, numbered(orderedViews), true)
 	})
@@ -128,6 +131,7 @@ func TestPlainReadsFollowTheOrderOfTheView(t *testing.T) {
 
 // The clock is put below or above generated queries, so that they are split at all kinds of nodes.
 func TestGeneratedWithValuesOfTheClock(t *testing.T) {
+	t.Parallel()
 	forms := []string{
 		"SELECT q.*, now() AS seen FROM (%s\n) q",
 		"SELECT q.*, current_date AS seen FROM (%s\n) q",
@@ -229,6 +233,7 @@ func normalize(t *testing.T, of *plan.Relation, rows []string, inOrder bool) {
 
 // An idle pipeline starts a batch for each timer, so each must be a change of the value.
 func TestTimersAreTheChangesOfValues(t *testing.T) {
+	t.Parallel()
 	start := time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC) // the next day has 23 hours in Oslo
 	for expression, hours := range map[string][]float64{
 		"age(at)":                                    {11, 34, 58},

@@ -18,6 +18,7 @@ import (
 
 // An aggregate of floats fails where it does in PostgreSQL, and takes infinite values where PostgreSQL does.
 func TestFloatOverflow(t *testing.T) {
+	t.Parallel()
 	pg, pl := newOracle(t), compile(t, pipelineFile([]view{{name: "v", query: "SELECT id FROM a"}}))
 	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {

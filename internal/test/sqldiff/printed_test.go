@@ -17,6 +17,7 @@ import (
 
 // Views that come from a database are spelled by pg_get_viewdef. Only a full run takes the queries of all files.
 func TestQueriesAsPostgresPrintsThem(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	files, err := os.ReadDir("testdata")
 	if err != nil {

@@ -120,6 +120,7 @@ var readsStream = regexp.MustCompile(`\b[etu]\b`)
 // Through the protocol, queries have PostgreSQL's types and bytes, in text and in binary. The queries are those that
 // use keys and indexes with parameters, and random ones.
 func TestProtocol(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 3

@@ -3,6 +3,7 @@ package sqldiff
 import "testing"
 
 func TestRangesCostWhatChanged(t *testing.T) {
+	t.Parallel()
 	for _, query := range []string{
 		"SELECT id FROM t x WHERE a > coalesce((SELECT avg(a) FROM t WHERE c = x.c), 0)",
 		"SELECT id FROM t x WHERE a > (SELECT count(*) FROM t WHERE c = x.c)",

@@ -71,6 +71,7 @@ func newRangeQuery(r *rand.Rand) string {
 }
 
 func TestRangeJoins(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	for i, seed := range chosenSeeds(t, max(*seeds, 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -85,6 +86,7 @@ func TestRangeJoins(t *testing.T) {
 }
 
 func TestEachSpellingOfARangeSeeks(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for _, spelling := range rangeSpellings {
 		views = append(views, view{name: "v", query: fmt.Sprintf(spelling, "a", "b", "r.aid BETWEEN l.y - 1 AND l.y")})
@@ -98,6 +100,7 @@ func TestEachSpellingOfARangeSeeks(t *testing.T) {
 
 // An operand fails a view only while its row has a partner, although the join computes it for every row.
 func TestFailingBounds(t *testing.T) {
+	t.Parallel()
 	var views []view
 	for i, q := range []string{
 		"SELECT a.id, b.id AS other FROM a JOIN b ON b.aid = a.id AND b.x < 12 / a.x",
@@ -131,6 +134,7 @@ func TestFailingBounds(t *testing.T) {
 
 // An edited view is filled from the stored rows of its join, while the tables change.
 func TestRangeJoinsAreReloaded(t *testing.T) {
+	t.Parallel()
 	const edits = 2
 	pg := newOracle(t)
 	for seed := *first; seed < *first+max(*seeds, 1); seed++ {

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ import (
 )
 
 func TestGenerated(t *testing.T) {
+	t.Parallel()
 	n := *seeds
 	if n == 0 {
 		n = 20
@@ -71,6 +73,7 @@ func (c *tally) add(views [][]map[string]int) {
 // Each file in testdata has queries that end in semicolons. A comment "-- waits" sets view.waits, and the query after a
 // comment "-- in PostgreSQL" is view.oracle.
 func TestWritten(t *testing.T) {
+	t.Parallel()
 	pg := newOracle(t)
 	files, err := os.ReadDir("testdata")
 	if err != nil {
@@ -98,6 +101,7 @@ func viewsIn(t *testing.T, file string) (views []view) {
 
 // Once the watermark has passed all windows, no join and no top-N has a row. An aggregate keeps its results for a while.
 func TestClosedWindowsAreForgotten(t *testing.T) {
+	t.Parallel()
 	r := rand.New(rand.NewPCG(*first, 1))
 	text := pipelineFile(viewsIn(t, "closing.sql"))
 	for _, line := range compile(t, text).Lines {
@@ -216,11 +220,16 @@ func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 	return o
 }
 
+// verifying is held during scripted.Input.Verify, which changes GOMAXPROCS and then restores it.
+var verifying sync.Mutex
+
 // crash runs the batches under several schedules, and with crashes that lose what has not been synced.
 func crash(t *testing.T, text string, h history) {
 	pl := compile(t, text)
 	script := h.script(t, pl)
 	build := func() (*plan.Plan, error) { return script.Plan(pl), nil }
+	verifying.Lock()
+	defer verifying.Unlock()
 	if diffs, err := script.Input().Verify(t.Context(), build, scripted.Options{Crashes: 2}); diffs != nil || err != nil {
 		t.Fatalf("with crashes: %q %v\n%s", diffs, err, text)
 	}

@@ -41,6 +41,7 @@ func withPrivateJoins(t *testing.T, pl *plan.Plan, joins int) *plan.Plan {
 
 // The first batch is a load, in which a join gets only the keys of its own side. The second is as large.
 func TestSharedSidesGiveWhatPrivateOnesDo(t *testing.T) {
+	t.Parallel()
 	const loaded = 400
 	r := rand.New(rand.NewPCG(1, 66))
 	newRow := func(id int) updatedRow { return updatedRow{id, r.IntN(8), r.IntN(3), r.IntN(3), r.IntN(3)} }
@@ -83,6 +84,7 @@ func TestSharedSidesGiveWhatPrivateOnesDo(t *testing.T) {
 }
 
 func TestJoinsBeyondTheMaskStayPrivate(t *testing.T) {
+	t.Parallel()
 	var views strings.Builder
 	for n := range plan.MaxJoinReaders + 2 {
 		fmt.Fprintf(&views, "CREATE MATERIALIZED VIEW v%d AS SELECT x.id, y.b FROM t x LEFT JOIN t y ON y.a = x.id AND y.c <> %[1]d;", n)

@@ -14,6 +14,7 @@ import (
 
 // Whatever keys a view has, a sink must accept it, and give its table the rows that PostgreSQL computes.
 func TestGeneratedViewsAsSinks(t *testing.T) {
+	t.Parallel()
 	eachSeed(t, 1, 20, func(t *testing.T, _ *pgx.Conn, seed uint64) {
 		pg := newOracle(t) // the sinks commit, so each seed needs a database
 		exec := func(sql string) {

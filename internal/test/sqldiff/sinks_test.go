@@ -20,6 +20,7 @@ import (
 // Each table that a sink upserts must equal its query, which the same database computes from the same rows. The sinks
 // are added while the pipeline is under way, and their queries change later.
 func TestUpsertsIntoPostgreSQL(t *testing.T) {
+	t.Parallel()
 	sinks := []struct{ key, query string }{
 		{"x", "SELECT x, count(*), avg(aid), max(born) AS born, array_agg(s ORDER BY id) AS texts FROM b GROUP BY x"},
 		{"id", "SELECT b.id, a.n, a.at, b.doc, b.ok FROM b LEFT JOIN a ON a.id = b.aid"},

@@ -89,6 +89,7 @@ func (u updatedTable) run(t *testing.T, pl *plan.Plan, version txstate.Semantics
 }
 
 func TestUpdateReachesOnlyTheReadersOfItsColumns(t *testing.T) {
+	t.Parallel()
 	const views = `
 CREATE MATERIALIZED VIEW of_a AS SELECT id, a FROM t;
 CREATE MATERIALIZED VIEW of_b AS SELECT id FROM t WHERE b > 0;
@@ -140,6 +141,7 @@ func (o countedOperator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byt
 
 // Semantics version 4 passes every update through all steps. The states of failing rows are compared too.
 func TestSkippedUpdatesChangeNoState(t *testing.T) {
+	t.Parallel()
 	const views = `
 CREATE MATERIALIZED VIEW sums AS SELECT a, sum(10 / b) AS total FROM t GROUP BY a;
 CREATE MATERIALIZED VIEW extremes AS SELECT max(c) AS most, sum(c::float8 / 7) AS total FROM t;
