@@ -1,5 +1,5 @@
 # Shared by the scripts of servers that are one process; sourced behind lib.sh, not run. Such a script sets PROG and defines usage, up,
-# ready, start, stop and address.
+# ready, find_server, start, stop and address.
 
 # options DEFAULT_PORT MARK ARG...: leaves the command in $CMD and what goes with it in $PORT, $DIR and $SETS (each K=V). MARK is the
 # server's part of file names.
@@ -80,6 +80,7 @@ obey() {
     stop) if [[ -d $DIR ]]; then locked stop; else stop; fi;;
     status) status;;
     address) address;;
+    prepare) find_server;;
     pause) signal STOP paused;;
     resume) signal CONT resumed;;
     kill) [[ -d $DIR ]] || die "no $DIR"; locked crash;;

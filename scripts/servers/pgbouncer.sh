@@ -10,7 +10,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: pgbouncer.sh start|stop|status|address|kill|pause|resume|clean [options]
+usage: pgbouncer.sh start|stop|status|address|kill|pause|resume|prepare|clean [options]
   The commands are those of postgres.sh. Clients need no password, and address prints HOST:PORT.
 options:
   --port N      port (16432), or "auto" for a free one

@@ -10,7 +10,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: postgres.sh start|stop|status|address|psql|kill|pause|resume|clean [options]
+usage: postgres.sh start|stop|status|address|psql|kill|pause|resume|prepare|clean [options]
   start       start the server, wait until it takes connections
   stop        a fast shutdown: clients are sent away; data stay
   status      one line; exit 0 if it is up, 3 if not
@@ -18,6 +18,7 @@ usage: postgres.sh start|stop|status|address|psql|kill|pause|resume|clean [optio
   psql        run the statements of standard input in that database
   kill        SIGKILL (a crash)
   pause       SIGSTOP (a hang: connections stay open, nothing answers); resume lets it go on
+  prepare     fetch the server, unless it is installed or cached
   clean       stop, then remove the data directory
 options:
   --port N      port (15432), or "auto" for a free one
@@ -55,8 +56,8 @@ conda_bin() {
   exec 8>&-
 }
 
-# find_bin leaves the folder of the server's programs in $BIN.
-find_bin() {
+# find_server leaves the folder of the server's programs in $BIN.
+find_server() {
   local d
   if [[ -n ${PG_VERSION:-} ]]; then conda_bin; return 0; fi
   for d in ${PG_BIN:+"$PG_BIN"} "$(dirname "$(readlink -f "$(command -v postgres || echo /none/postgres)")")" $(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV); do
@@ -97,7 +98,7 @@ copy_primary() {
 
 start() {
   own_port
-  find_bin
+  find_server
   if up && ready; then say "already running: $(address)"; return 0; fi
   up || free_port_or_die "$PORT" "PostgreSQL"
   echo "$PORT" >"$DIR/port"
@@ -138,7 +139,7 @@ status() {
 address() { echo "postgres://tridentd:tridentd@127.0.0.1:$PORT/postgres?sslmode=disable"; }
 
 if [[ $CMD == psql ]]; then
-  find_bin
+  find_server
   # Debian's packages, if only the server had to be unpacked, leave the client where it is installed.
   exec "$(PATH=$BIN:$PATH command -v psql || echo psql)" -X -q -v ON_ERROR_STOP=1 "$(address)"
 fi

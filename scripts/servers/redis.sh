@@ -10,13 +10,14 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 usage() {
   cat <<'U'
-usage: redis.sh start|stop|status|address|kill|pause|resume|clean [options]
+usage: redis.sh start|stop|status|address|kill|pause|resume|prepare|clean [options]
   start       start the server, wait until it answers PING
   stop        SIGTERM, wait until it is gone; data stay
   status      one line; exit 0 if it is up, 3 if not
   address     print host:port
   kill        SIGKILL (a crash)
   pause       SIGSTOP (a hang: connections stay open, nothing answers); resume lets it go on
+  prepare     fetch the server, unless it is installed or cached
   clean       stop, then remove the data directory
 options:
   --port N      port (16379), or "auto" for a free one

@@ -12,13 +12,14 @@ VERSION=4.18
 
 usage() {
   cat <<'U'
-usage: seaweedfs.sh start|stop|status|address|kill|pause|resume|clean [options]
+usage: seaweedfs.sh start|stop|status|address|kill|pause|resume|prepare|clean [options]
   start       start the server, wait until it serves S3
   stop        SIGTERM, wait until it is gone; data stay
   status      one line; exit 0 if it is up, 3 if not
   address     print the S3 endpoint; the access key and the secret key are both "tridentd"
   kill        SIGKILL (a crash)
   pause       SIGSTOP (a hang: connections stay open, nothing answers); resume continues it
+  prepare     fetch the server, unless it is installed or cached
   clean       stop, then remove the data directory
 options:
   --port N      S3 port (18333), or "auto" for a free one; the server also uses N+1 to N+7
