@@ -1,7 +1,6 @@
 package daemon_test
 
 import (
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -22,7 +21,7 @@ import (
 // TestStopWithoutABroker: a stop is over in time although the broker is gone, and nothing is counted twice or lost.
 func TestStopWithoutABroker(t *testing.T) {
 	t.Parallel()
-	d := &e2e.DiskBrokers{T: t, Dir: filepath.Join(t.TempDir(), "kafka"), Addrs: map[string]string{}}
+	d := e2e.NewDiskBrokers(t)
 	b := d.Open()
 	b.Topic("t", 1)
 	b.Produce("t", e2e.Times(10, "a")...)

@@ -42,7 +42,8 @@ func awaitOwners(p *e2e.Pod, want ...string) {
 			owners = append(owners, s.Worker)
 		}
 		slices.Sort(owners)
-		return e2e.AllSlotsReady(&st) && slices.Equal(slices.Compact(owners), want) && slices.Contains(want, st.Cluster.Master)
+		return e2e.AllSlotsReady(&st) && slices.Equal(slices.Compact(owners), want) &&
+			slices.Contains(want, st.Cluster.Master)
 	})
 }
 
@@ -122,7 +123,8 @@ func TestClusterStallsOnAnIncompatibleChangeUntilItDeclaresAMigration(t *testing
 	b.Produce("t", "a", "b")
 	b.Topic("out", 1)
 	// A migration needs the slots to have delivered all their output.
-	j := e2e.NewJob(t, b, strings.Replace(countsOnCluster, "file: {dir: out}", "kafka: {topic: out}, delivered_by: slots", 1))
+	j := e2e.NewJob(t, b,
+		strings.Replace(countsOnCluster, "file: {dir: out}", "kafka: {topic: out}, delivered_by: slots", 1))
 	old := startWorker(j, "old")
 	old.AwaitRows("a,1", "b,1")
 

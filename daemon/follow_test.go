@@ -13,7 +13,8 @@ import (
 // TestLedgerIsFollowed: what the daemon commits is printed while it runs; the end of the daemon is that of the list.
 func TestLedgerIsFollowed(t *testing.T) {
 	t.Parallel()
-	j := e2e.NewJob(t, nil, strings.Replace(e2e.LinesFile, "file: {paths: [lines.txt]}", "generate: {kind: words, rate: 100}", 1))
+	j := e2e.NewJob(t, nil,
+		strings.Replace(e2e.LinesFile, "file: {paths: [lines.txt]}", "generate: {kind: words, rate: 100}", 1))
 	run := j.Spawn(j.RunArgs()...)
 	j.Await("a first batch", func(st *server.Status) bool { return st.Committed > 0 })
 	list := j.Spawn("ledger", "--follow", "--format", "csv")

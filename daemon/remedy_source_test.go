@@ -99,7 +99,7 @@ func TestRemedyForTopicMissing(t *testing.T) {
 
 func TestRemedyForLogTruncated(t *testing.T) {
 	t.Parallel()
-	disk := &e2e.DiskBrokers{T: t, Dir: filepath.Join(t.TempDir(), "kafka"), Addrs: map[string]string{}}
+	disk := e2e.NewDiskBrokers(t)
 	b := disk.Open()
 	b.Topic("t", 2)
 	produceTo(b, 0, 2, "a")
@@ -126,7 +126,7 @@ func TestRemedyForLogTruncated(t *testing.T) {
 // The remedy for records lost to retention must not rewind a partition that was truncated.
 func TestRemedyForOutOfRangeLeavesATruncatedPartition(t *testing.T) {
 	t.Parallel()
-	disk := &e2e.DiskBrokers{T: t, Dir: filepath.Join(t.TempDir(), "kafka"), Addrs: map[string]string{}}
+	disk := e2e.NewDiskBrokers(t)
 	b := disk.Open()
 	b.Topic("t", 2)
 	produceTo(b, 0, 1, "a")

@@ -11,7 +11,8 @@ import (
 
 func TestRolloutWithTheLedgerInKafka(t *testing.T) {
 	t.Parallel()
-	e2e.CheckRollout(e2e.NewJob(t, e2e.FakeBrokers(t), e2e.CountingFile("ledger: {kafka: {brokers: BROKERS, lease: 60s}}")))
+	e2e.CheckRollout(e2e.NewJob(t, e2e.FakeBrokers(t),
+		e2e.CountingFile("ledger: {kafka: {brokers: BROKERS, lease: 60s}}")))
 }
 
 func TestAHeldProcessServesTheCommittedData(t *testing.T) {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -209,14 +210,19 @@ func (x *Transaction) End(how kgo.TransactionEndTry) {
 
 // DiskBrokers are two brokers that keep their data and their addresses over restarts.
 type DiskBrokers struct {
-	T     *testing.T
+	t     *testing.T
 	Dir   string
-	Addrs map[string]string // what was listened on, by the order of the listeners
+	addrs map[string]string // what was listened on, by the order of the listeners
+}
+
+// NewDiskBrokers returns brokers without data, which have not been started.
+func NewDiskBrokers(t *testing.T) *DiskBrokers {
+	return &DiskBrokers{t: t, Dir: filepath.Join(t.TempDir(), "kafka"), addrs: map[string]string{}}
 }
 
 // Open starts the brokers, with the data and the addresses of their previous run.
 func (d *DiskBrokers) Open() *Brokers {
-	d.T.Helper()
+	d.t.Helper()
 	var mu sync.Mutex
 	n := 0
 	listen := func(_, _ string) (net.Listener, error) {
@@ -224,13 +230,13 @@ func (d *DiskBrokers) Open() *Brokers {
 		defer mu.Unlock()
 		id := strconv.Itoa(n)
 		n++
-		if addr, known := d.Addrs[id]; known {
+		if addr, known := d.addrs[id]; known {
 			return testenv.ListenAgain(addr)
 		}
-		l := testenv.Listen(d.T)
-		d.Addrs[id] = l.Addr().String()
+		l := testenv.Listen(d.t)
+		d.addrs[id] = l.Addr().String()
 		return l, nil
 	}
-	b := FakeBrokers(d.T, kfake.NumBrokers(2), kfake.DataDir(d.Dir), kfake.ListenFn(listen))
+	b := FakeBrokers(d.t, kfake.NumBrokers(2), kfake.DataDir(d.Dir), kfake.ListenFn(listen))
 	return b
 }

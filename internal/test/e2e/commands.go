@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 )
 
-// Command runs a command of tridentd on the job: args[0] is the command, the others go behind the file.
+// Command runs a command of tridentd on the job: args[0] is the command, the others follow the file.
 func (j *Job) Command(args ...string) (code int, out, errs string) {
 	var stdout, stderr LockedBuffer
 	code = daemon.Execute(j.T.Context(), j.Args(args...), &stdout, &stderr, j.Pipelines...)
@@ -145,7 +145,7 @@ func (j *Job) Lag(want int, figures string, texts ...string) {
 	j.Tells(out+errs, texts...)
 }
 
-// Tells checks that a text holds all of texts, and no panic.
+// Tells checks that a text contains all of texts, and no panic.
 func (j *Job) Tells(got string, texts ...string) {
 	j.T.Helper()
 	for _, want := range texts {
@@ -158,7 +158,7 @@ func (j *Job) Tells(got string, texts ...string) {
 	}
 }
 
-// Lacks checks that a text holds none of texts.
+// Lacks checks that a text contains none of texts.
 func (j *Job) Lacks(got string, texts ...string) {
 	j.T.Helper()
 	for _, text := range texts {

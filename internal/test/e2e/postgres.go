@@ -97,7 +97,7 @@ func (r *Replicated) try(statements string) (first string, _ error) {
 	return first, err
 }
 
-// SQL is like Try for statements that must succeed. Each argument is a transaction of its own.
+// SQL runs each argument as a transaction, which must succeed. It returns the first value of the last result.
 func (r *Replicated) SQL(transactions ...string) (first string) {
 	r.T.Helper()
 	for _, statements := range transactions {

@@ -32,7 +32,7 @@ func (j *Job) CopyOfData() (data string) {
 	return data
 }
 
-// StoreFile is the file of a data directory that a pattern matches, of several the largest.
+// StoreFile returns the largest file of a data directory that matches a pattern.
 func StoreFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -59,7 +59,7 @@ func CurrentManifest(t *testing.T, dir string) string {
 	return filepath.Join(dir, "db", "MANIFEST-"+name)
 }
 
-// FileContents is the content of every file below a directory, but of those that tell of running processes.
+// FileContents returns the content of every regular file below a directory.
 func FileContents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}

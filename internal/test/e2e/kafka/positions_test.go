@@ -228,7 +228,7 @@ func TestTruncatedLogIsDetected(t *testing.T) {
 	for _, running := range []bool{false, true} {
 		t.Run(fmt.Sprintf("running %v", running), func(t *testing.T) {
 			t.Parallel()
-			d := &e2e.DiskBrokers{T: t, Dir: filepath.Join(t.TempDir(), "kafka"), Addrs: map[string]string{}}
+			d := e2e.NewDiskBrokers(t)
 			b := d.Open()
 			b.Topic("t", 1)
 			lead := func(b *e2e.Brokers, node int32) {

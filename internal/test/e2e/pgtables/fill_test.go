@@ -148,7 +148,8 @@ func TestAStartDoesWithoutAPreviousVersionThatFails(t *testing.T) {
 	j := e2e.ShopJob(t)
 	j.Add("SET migration.auto = true; CREATE MATERIALIZED VIEW shares AS SELECT 12 / amount AS n FROM orders;")
 	j.Run(0)
-	j.Put("orders.jsonl", e2e.Lines(`{"id":1,"shop":"a","amount":4}`, `{"id":2,"shop":"b","amount":6}`, `{"id":3,"amount":0}`))
+	j.Put("orders.jsonl",
+		e2e.Lines(`{"id":1,"shop":"a","amount":4}`, `{"id":2,"shop":"b","amount":6}`, `{"id":3,"amount":0}`))
 	j.Replace("12 / amount", "12 / (amount - 4)")
 	p := j.Holding()
 	p.AwaitStop(batch.CodeBadRecord)
@@ -178,7 +179,8 @@ const sunkSink = "CREATE TABLE sunk (id int PRIMARY KEY) WITH (connector = 'post
 
 func TestViewsAdvanceWhileTheRowsOfAChangedSinkAreTried(t *testing.T) {
 	t.Parallel()
-	r := e2e.OwnReplicated(t, e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE removed (id int PRIMARY KEY)")
+	r := e2e.OwnReplicated(t,
+		e2e.CreateShop+"; CREATE TABLE sunk (id int PRIMARY KEY); CREATE TABLE removed (id int PRIMARY KEY)")
 	removed := strings.ReplaceAll(sunkSink, "sunk", "removed") + "SELECT id FROM orders;"
 	r.DeclareShop(removed + sunkSink + "SELECT id FROM orders WHERE id < 3;")
 	r.Start()

@@ -78,7 +78,8 @@ func TestPostgresDeferrableKeyAsATableWithoutOne(t *testing.T) {
 // An inheritance child has no replica identity of its own, so it must not be published with its parent.
 func TestPostgresLeavesInheritanceChildrenAlone(t *testing.T) {
 	t.Parallel()
-	r := e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE old () INHERITS (orders); INSERT INTO old VALUES (1, 'old', 1)")
+	r := e2e.NewReplicated(t,
+		e2e.CreateShop+"; CREATE TABLE old () INHERITS (orders); INSERT INTO old VALUES (1, 'old', 1)")
 	r.DeclareShop("")
 	r.Views["revenue"] = strings.Replace(e2e.RevenueByCustomer, "FROM orders", "FROM ONLY orders", 1)
 	r.Tells(r.CatchesUp(), "inheritance children")

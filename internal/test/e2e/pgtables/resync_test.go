@@ -27,7 +27,8 @@ func TestPostgresResyncInTheBackground(t *testing.T) {
 	own := e2e.OwnLogicalServer(t)
 	// begin returns a running pipeline whose table orders is suspended. The query is that of a sink.
 	begin := func(t *testing.T, query string) (_ *e2e.Replicated, _ *e2e.Process, release func()) {
-		r := e2e.ReplicatedOn(t, own, e2e.CreateShop+"; CREATE TABLE "+e2e.PaymentsTable+"; CREATE TABLE sunk (id int PRIMARY KEY)")
+		r := e2e.ReplicatedOn(t, own,
+			e2e.CreateShop+"; CREATE TABLE "+e2e.PaymentsTable+"; CREATE TABLE sunk (id int PRIMARY KEY)")
 		sink := "CREATE TABLE sunk (id int PRIMARY KEY) WITH (connector = 'postgres', table = 'sunk'); INSERT INTO sunk " + query + ";"
 		r.Declare(e2e.CheckOften+e2e.ResyncOnGap+sink, []string{e2e.OrdersTable, e2e.PaymentsTable},
 			"revenue", e2e.RevenueByCustomer, "paid", "SELECT count(*) AS n FROM payments", "orphans", e2e.OrphansView)

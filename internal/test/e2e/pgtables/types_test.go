@@ -104,7 +104,8 @@ func TestPostgresRefusesATypeThatChangesWithoutARewrite(t *testing.T) {
 			r.SQL("INSERT INTO t VALUES (1, '" + c.first + "')")
 			r.Follows()
 			r.SQL("SET timezone = 'UTC'; ALTER TABLE t ALTER x TYPE " + c.is + "; INSERT INTO t VALUES (2, '" + c.second + "')")
-			r.AdviceIn(batch.CodeConfiguration, p.Exit(e2e.Patience), p.Log.String()).Says(c.says, "declare it as in the database")
+			r.AdviceIn(batch.CodeConfiguration, p.Exit(e2e.Patience), p.Log.String()).
+				Says(c.says, "declare it as in the database")
 			if rows := r.Rows("t"); len(rows) != 1 {
 				t.Errorf("the table has %q", rows)
 			}

@@ -368,7 +368,8 @@ func TestLockDeposedMaster(t *testing.T) {
 		}
 		w.Tells(p.Log.String(), "is lost", "run the pipeline again")
 		if after := w.outside(); len(e2e.DifferingFiles(before, after)) > 0 {
-			t.Errorf("the deposed master has changed %v\nbefore: %v\nafter: %v", e2e.DifferingFiles(before, after), before, after)
+			t.Errorf("the deposed master has changed %v\nbefore: %v\nafter: %v",
+				e2e.DifferingFiles(before, after), before, after)
 		}
 		if err := lock.Close(ctx); err != nil {
 			t.Error(err)
