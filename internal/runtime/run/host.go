@@ -3,7 +3,9 @@ package run
 import (
 	"context"
 	"errors"
+	"runtime/debug"
 	"sync"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -87,9 +89,21 @@ func (h host) Apply(ctx context.Context, step reconcile.Step) (reconcile.Result,
 			return reconcile.Result{}, err
 		}
 		result, err := requestSwitch(s, w, h.over)
+		if err == nil {
+			releasePrevious(step.Plan)
+		}
 		if !errors.Is(err, migrate.ErrFillAgain) {
 			return result, err
 		}
+	}
+}
+
+// releasePrevious returns the memory of the version before a large plan to the system, once its readers are likely to
+// have ended. Go has sized the heap for both versions, and in a quiet pipeline takes minutes to shrink it.
+func releasePrevious(p *plan.Plan) {
+	const manyExchanges, readersEnd = 750, 3 * time.Second
+	if len(p.Exchanges) >= manyExchanges {
+		time.AfterFunc(readersEnd, debug.FreeOSMemory)
 	}
 }
 
