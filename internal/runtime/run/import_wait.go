@@ -17,6 +17,8 @@ import (
 // query.Pipeline.AwaitViews.
 func AwaitImport(ctx context.Context, s *Supervisor, needed func(outdated []string) []string) (*plan.Import, error) {
 	const rereadAfter = 500 * time.Millisecond
+	const waitedPerPause = 20 // a check takes time in proportion to the views, so a long wait has fewer
+	called := time.Now()
 	for p := PlanOf(s); p.Following.Views != nil; p = PlanOf(s) {
 		found, err := s.changes.ReadViews(ctx, p)
 		if err != nil {
@@ -28,7 +30,8 @@ func AwaitImport(ctx context.Context, s *Supervisor, needed func(outdated []stri
 			if over, err := w.isOver(ctx); over || err != nil {
 				return w.checked, err
 			}
-			if !expires(stalledPoll, ctx.Done()) {
+			pause := min(max(time.Since(called)/waitedPerPause, stalledPoll), rereadAfter/2)
+			if !expires(pause, ctx.Done()) {
 				return nil, ctx.Err()
 			}
 		}
