@@ -20,32 +20,29 @@ var kinds = []Node{
 }
 
 // storedPlan is the JSON form of a Plan. It refers to a node by its position in Nodes, from 1.
-type storedPlan struct {
+// S is Node for encoding, and json.RawMessage for decoding.
+type storedPlan[S any] struct {
 	Version int
-	Nodes   []storedNode
+	Nodes   []storedNode[S]
 	Tables  []int
 	Flows   []storedFlow // that of the pipeline, then one for each query
 	Queries []*Query
 }
 
-type storedNode struct {
+type storedNode[S any] struct {
 	Kind     string
 	Links    []int `json:",omitempty"` // in the order of Node.link; 0 for nil
-	Settings json.RawMessage
+	Settings S
 }
 
 type storedFlow struct{ Sources, Operators, Outputs []int }
 
 // Marshal returns the stored form of the plan.
 func (p *Plan) Marshal() ([]byte, error) {
-	s, numbers := storedPlan{Version: storedVersion, Queries: p.Queries}, map[Node]int{}
+	s, numbers := storedPlan[Node]{Version: storedVersion, Queries: p.Queries}, map[Node]int{}
 	for i, n := range p.Nodes() {
 		numbers[n] = i + 1
-		settings, err := json.Marshal(n)
-		if err != nil {
-			return nil, err
-		}
-		stored := storedNode{Kind: kindOf(n), Settings: settings}
+		stored := storedNode[Node]{Kind: kindOf(n), Settings: n}
 		clone(n).link(func(to Node) Node {
 			stored.Links = append(stored.Links, numbers[to])
 			return to
@@ -79,7 +76,7 @@ func numbersOf[N Node](nodes []N, numbers map[Node]int) (all []int) {
 // Unmarshal reads what Plan.Marshal has returned. functions are the Go functions that the plan may call. It does not
 // check the types again, so the caller must protect the text against corruption.
 func Unmarshal(text []byte, functions *scalar.Functions) (p *Plan, err error) {
-	var s storedPlan
+	var s storedPlan[json.RawMessage]
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, fmt.Errorf("stored plan: %w", err)
 	}
@@ -93,7 +90,7 @@ func Unmarshal(text []byte, functions *scalar.Functions) (p *Plan, err error) {
 	}()
 	nodes := []Node{nil}
 	for i, stored := range s.Nodes {
-		n, err := stored.read(nodes, functions)
+		n, err := readNode(stored, nodes, functions)
 		if err != nil {
 			return nil, fmt.Errorf("stored plan: node %d (%s): %w", i+1, stored.Kind, err)
 		}
@@ -107,7 +104,7 @@ func Unmarshal(text []byte, functions *scalar.Functions) (p *Plan, err error) {
 	return p, nil
 }
 
-func (s storedNode) read(before []Node, functions *scalar.Functions) (Node, error) {
+func readNode(s storedNode[json.RawMessage], before []Node, functions *scalar.Functions) (Node, error) {
 	kind := slices.IndexFunc(kinds, func(n Node) bool { return kindOf(n) == s.Kind })
 	if kind < 0 {
 		return nil, errors.New("this build has no such node")

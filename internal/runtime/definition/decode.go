@@ -109,8 +109,9 @@ func unshare(v reflect.Value) {
 	switch kind := v.Kind(); {
 	case !v.CanSet(), v.Type() == reflect.TypeFor[json.RawMessage]():
 	case kind == reflect.Struct:
-		for _, field := range v.Fields() {
-			unshare(field)
+		fields := v.NumField() // Value.Fields would also describe each, which is slow
+		for i := range fields {
+			unshare(v.Field(i))
 		}
 	case kind == reflect.Pointer && !v.IsNil():
 		v.Set(unshared(v.Elem()).Addr())

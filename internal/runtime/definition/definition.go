@@ -216,6 +216,9 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	recorded := c.Is
 	recorded.Roles = c.RolesAfter(everyState)
 	recorded.Types = c.adoptedTypes()
+	if known && have.Sum == a.Sum && isStoredAs(recorded, have.Definition) {
+		return schemas, nil
+	}
 	now := PlanFor(a.Sum, recorded)
 	if known && have.Sum == now.Sum && string(have.Definition) == string(now.Definition) {
 		return schemas, nil

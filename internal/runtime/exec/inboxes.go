@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/receiver"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,12 +22,14 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 	if p.cfg.Overrides.Sources != nil {
 		return nil
 	}
-	attached, err := inbox.Attached(ctx, p.db())
+	isIdle := func(c plan.Connection) bool { return len(c.Sources) == 0 }
+	inUse := slices.DeleteFunc(slices.Clone(p.plan.Connections()), isIdle)
+	attached, err := inbox.AttachedExcept(ctx, p.db(), inUse)
 	if err != nil {
 		return err
 	}
 	for _, c := range p.plan.Connections() {
-		if len(c.Sources) == 0 && !slices.Contains(attached, c.Server.Name()) { // there is no slot to advance
+		if isIdle(c) && !slices.Contains(attached, c.Server.Name()) { // there is no slot to advance
 			continue
 		}
 		in, err := inbox.Open(ctx, inbox.Config{

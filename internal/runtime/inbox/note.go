@@ -123,11 +123,24 @@ func SavedBy(ctx context.Context, db *pebblestate.DB) (map[string]receiver.Saved
 	return saved, err
 }
 
-// Attached lists the servers for which a store has the state of a receiver, sorted.
-func Attached(ctx context.Context, db *pebblestate.DB) (servers []string, _ error) {
-	notes, err := notesOf(ctx, db)
-	for _, name := range slices.Sorted(maps.Keys(notes)) {
-		if notes[name].State != nil {
+// AttachedExcept lists the servers for which a store has the state of a receiver, sorted.
+// It skips some connections without decoding their notes, which grow with their tables.
+func AttachedExcept(ctx context.Context, db *pebblestate.DB, except []plan.Connection) (servers []string, _ error) {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	stored, err := snap.InputNotes(ctx)
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		if slices.ContainsFunc(except, func(c plan.Connection) bool { return c.Server.Name() == name }) {
+			continue
+		}
+		var n note
+		if err := json.Unmarshal(stored[name], &n); err != nil {
+			return nil, corrupt(name, err)
+		}
+		if n.State != nil {
 			servers = append(servers, name)
 		}
 	}

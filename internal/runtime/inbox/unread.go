@@ -3,7 +3,6 @@ package inbox
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -11,14 +10,11 @@ import (
 
 // SlotWarnings returns a warning for each server that a store is attached to, but that p no longer reads.
 func SlotWarnings(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (warnings []string, _ error) {
-	attached, err := Attached(ctx, db)
+	attached, err := AttachedExcept(ctx, db, p.Connections())
 	for _, server := range attached {
-		reads := func(c plan.Connection) bool { return c.Server.Name() == server }
-		if !slices.ContainsFunc(p.Connections(), reads) {
-			warnings = append(warnings, fmt.Sprintf("connection %s is no longer read, but its replication slot remains, for which "+
-				"the server keeps its log; to remove the slot, stop the pipeline and run `tridentd detach` with a version of the "+
-				"file that reads only this connection", server))
-		}
+		warnings = append(warnings, fmt.Sprintf("connection %s is no longer read, but its replication slot remains, for which "+
+			"the server keeps its log; to remove the slot, stop the pipeline and run `tridentd detach` with a version of the "+
+			"file that reads only this connection", server))
 	}
 	return warnings, err
 }

@@ -27,7 +27,6 @@ const (
 type token struct {
 	start, end int
 	word       string // the text in lower case, with its quotes if it has any
-	reserved   bool
 }
 
 // statement is the tokens between two semicolons, without comments. There is at least one.
@@ -80,7 +79,7 @@ func scan(text string) (all []token, err error) {
 	for _, t := range result.Tokens {
 		if t.Token != ast.Token_SQL_COMMENT && t.Token != ast.Token_C_COMMENT {
 			start, end := int(t.Start), int(max(t.End, t.Start))
-			all = append(all, token{start, end, strings.ToLower(text[start:end]), t.KeywordKind > ast.KeywordKind_UNRESERVED_KEYWORD})
+			all = append(all, token{start, end, strings.ToLower(text[start:end])})
 		}
 	}
 	return all, nil
@@ -159,8 +158,7 @@ func (s statement) checkLimits(budget *int) *Error {
 
 // IsReserved reports whether a word is a keyword that needs quotes in some of the places where a name can stand.
 func IsReserved(word string) bool {
-	tokens, err := scan(word)
-	return err == nil && len(tokens) == 1 && tokens[0].reserved
+	return Keywords()[strings.ToLower(word)] > ast.KeywordKind_UNRESERVED_KEYWORD
 }
 
 var plainName = regexp.MustCompile(`^[a-z_][a-z0-9_]*$`)

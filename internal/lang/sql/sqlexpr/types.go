@@ -113,7 +113,7 @@ func (b *Binder) FindType(list []*ast.Node) (relname.Name, *DeclaredType) {
 func (b *Binder) ColumnType(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name := unqualified(n.Names)
 	_, builtIn := sqltype.BuiltIn(name)
-	misspelled := len(n.Names) == 1 && Suggest(name, typeNames) != "" && !slices.Contains(extensionTypes, name)
+	misspelled := !builtIn && len(n.Names) == 1 && Suggest(name, typeNames) != "" && !slices.Contains(extensionTypes, name)
 	if full, declared := b.FindType(n.Names); declared == nil && !builtIn && !misspelled && replacements[name] == "" {
 		b.Types[full] = &DeclaredType{Type: sqltype.Opaque(full.String())}
 	}
