@@ -133,6 +133,9 @@ func (v *view) endsInOperand(shard int, key []byte) bool {
 
 // Get implements state.Reader.
 func (v *view) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	if len(v.overlays) == 0 {
+		return v.base.Get(ctx, key)
+	}
 	return v.get(ctx, state.ShardOf(key, v.shards), key)
 }
 
