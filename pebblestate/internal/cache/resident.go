@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"bytes"
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/agg"
@@ -136,24 +137,48 @@ func (c *Cache) commitCopy(s *cacheShard, number uint64, writes []state.Write) {
 
 // apply applies writes to the rows, with the same result as in Pebble. If it returns false, the rows are incomplete.
 func (r *sortedRows) apply(merge MergeFunc, writes []state.Write) bool {
+	var p place
+	placed := false // p is still the place of the previous key
 	for i := range writes {
 		w := &writes[i]
-		if w.Op == state.Delete {
-			r.delete(w.Key)
-			continue
+		var found bool
+		if placed && bytes.Compare(writes[i-1].Key, w.Key) < 0 {
+			p, found = r.findFrom(p, w.Key)
+		} else {
+			p, found = r.find(w.Key)
 		}
-		value := w.Value
-		if w.Op == state.Merge {
-			var err error
-			if value, err = merged(merge, r.get(w.Key), value); err != nil {
-				return false // Pebble reports it to the reader of the key
-			}
-		}
-		if !r.takes(w.Key, value) {
+		leaves := len(r.leaves)
+		if !r.applyAt(p, found, merge, w) {
 			return false
 		}
-		r.put(w.Key, value)
+		placed = leaves > 0 && len(r.leaves) == leaves
 	}
+	return true
+}
+
+// applyAt is apply for one write, given the results of find.
+func (r *sortedRows) applyAt(p place, found bool, merge MergeFunc, w *state.Write) bool {
+	if w.Op == state.Delete {
+		if found {
+			r.deleteAt(p)
+		}
+		return true
+	}
+	value := w.Value
+	if w.Op == state.Merge {
+		var stored []byte
+		if found {
+			_, stored = r.from(p)
+		}
+		var err error
+		if value, err = merged(merge, stored, value); err != nil {
+			return false // Pebble reports it to the reader of the key
+		}
+	}
+	if !r.takes(w.Key, value) {
+		return false
+	}
+	r.putAt(p, found, w.Key, value)
 	return true
 }
 

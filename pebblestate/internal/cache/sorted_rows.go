@@ -3,6 +3,7 @@ package cache
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
@@ -12,9 +13,14 @@ import (
 // beyond its key and value, the garbage collector has nothing to scan, and a search touches few cache lines. Writes
 // change the leaves in place, so the slices that reads return are valid only until the next write.
 type sortedRows struct {
-	heads  []keyHead // the head of the first key of each leaf
-	leaves [][]byte  // rows in key order; none is empty
-	bytes  int64     // the memory in use
+	leaves []leafEntry // in key order
+	bytes  int64       // the memory in use
+}
+
+// leafEntry keeps a leaf next to its head, so that a search has loaded both when it ends.
+type leafEntry struct {
+	head keyHead // of the first key
+	rows []byte  // in key order; never empty
 }
 
 // A row is the lengths of its key and its value in two bytes each, the key, and the value.
@@ -25,7 +31,7 @@ const (
 	leafBytes    = 448 // the size up to which add fills a leaf
 	maxLeafBytes = 768 // the size beyond which a leaf is split
 	leafSlack    = 64  // the least room to grow that a leaf is given
-	leafOverhead = 64  // the size of a leaf's entries in heads and leaves, with their spare capacity
+	leafOverhead = 64  // the size of a leafEntry, with its share of the spare capacity
 	// maxLeaves bounds what a split must move.
 	maxLeaves = 32 << 10
 )
@@ -34,9 +40,22 @@ const (
 type keyHead struct{ high, low uint64 }
 
 func headOf(key []byte) keyHead {
-	var b [16]byte
-	copy(b[:], key)
-	return keyHead{binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint64(b[8:])}
+	const word = 8
+	if len(key) < word {
+		var padded [word]byte
+		copy(padded[:], key)
+		return keyHead{high: binary.BigEndian.Uint64(padded[:])}
+	}
+	n := min(len(key), 2*word)
+	last := binary.BigEndian.Uint64(key[n-word : n]) // it may overlap the first word
+	return keyHead{binary.BigEndian.Uint64(key), last << (8 * uint(2*word-n))}
+}
+
+// atMost returns 1 if h is not greater than other, and otherwise 0. It does not branch.
+func (h keyHead) atMost(other keyHead) int {
+	_, borrow := bits.Sub64(other.low, h.low, 0)
+	_, borrow = bits.Sub64(other.high, h.high, borrow)
+	return 1 - int(borrow)
 }
 
 // rowAt returns the row that starts at leaf[at], and its end.
@@ -62,18 +81,43 @@ type place struct{ leaf, at int }
 
 // startsAfter reports whether the first key of a leaf is greater than key, whose head is given.
 func (r *sortedRows) startsAfter(leaf int, head keyHead, key []byte) bool {
-	if h := r.heads[leaf]; h != head {
+	if h := r.leaves[leaf].head; h != head {
 		return h.high > head.high || h.high == head.high && h.low > head.low
 	}
-	first, _, _ := rowAt(r.leaves[leaf], 0)
+	first, _, _ := rowAt(r.leaves[leaf].rows, 0)
 	return bytes.Compare(first, key) > 0
 }
 
-// find returns the place at which a key is, or would be inserted. REQUIRES: there is a leaf.
-func (r *sortedRows) find(key []byte) (p place, found bool) {
-	head := headOf(key)
+// leafFor returns the last leaf whose head is not greater than head, or the first leaf.
+//
+// The heads are rarely in the processor's cache. Each step therefore compares three, whose loads overlap.
+func (r *sortedRows) leafFor(head keyHead) int {
+	leaves := r.leaves
 	low := 0
-	high := len(r.leaves)
+	n := len(leaves) // the result is among the n leaves from low on
+	for n >= 4 {
+		step := n / 4
+		passed := leaves[low+step].head.atMost(head)
+		passed += leaves[low+2*step].head.atMost(head)
+		passed += leaves[low+3*step].head.atMost(head)
+		low += passed * step
+		n -= 3 * step
+	}
+	for ; n > 1; n-- {
+		low += leaves[low+1].head.atMost(head)
+	}
+	return low
+}
+
+// leafOf returns the last leaf that does not start after a key, or the first leaf.
+func (r *sortedRows) leafOf(key []byte) int {
+	head := headOf(key)
+	low := r.leafFor(head)
+	high := low + 1
+	// If several leaves have the key's head, their first keys decide.
+	for step := 1; low > 0 && r.leaves[low].head == head; step *= 2 {
+		low = max(low-step, 0)
+	}
 	for high-low > 1 {
 		if middle := (low + high) / 2; r.startsAfter(middle, head, key) {
 			high = middle
@@ -81,8 +125,17 @@ func (r *sortedRows) find(key []byte) (p place, found bool) {
 			low = middle
 		}
 	}
-	mem.Prefetch(r.leaves[low]) // otherwise the scan would wait for each cache line in turn
-	return r.scan(place{leaf: low}, key)
+	return low
+}
+
+// find returns the place at which a key is, or would be inserted.
+func (r *sortedRows) find(key []byte) (p place, found bool) {
+	if len(r.leaves) == 0 {
+		return place{}, false
+	}
+	leaf := r.leafOf(key)
+	mem.Prefetch(r.leaves[leaf].rows) // otherwise the scan would wait for each cache line in turn
+	return r.scan(place{leaf: leaf}, key)
 }
 
 // findFrom is find for a key that is greater than all rows before p. It is faster if the key is in the leaf of p.
@@ -95,7 +148,7 @@ func (r *sortedRows) findFrom(p place, key []byte) (_ place, found bool) {
 
 // scan moves to the first row of the leaf whose key is not less than key, or to its end.
 func (r *sortedRows) scan(p place, key []byte) (_ place, found bool) {
-	for leaf := r.leaves[p.leaf]; p.at < len(leaf); {
+	for leaf := r.leaves[p.leaf].rows; p.at < len(leaf); {
 		k, _, end := rowAt(leaf, p.at)
 		if order := bytes.Compare(k, key); order >= 0 {
 			return p, order == 0
@@ -107,11 +160,11 @@ func (r *sortedRows) scan(p place, key []byte) (_ place, found bool) {
 
 // from returns the first row at or after a place. The key is nil if there is none.
 func (r *sortedRows) from(p place) (key, value []byte) {
-	if p.at == len(r.leaves[p.leaf]) {
+	if p.at == len(r.leaves[p.leaf].rows) {
 		p = place{leaf: p.leaf + 1}
 	}
 	if p.leaf < len(r.leaves) {
-		key, value, _ = rowAt(r.leaves[p.leaf], p.at)
+		key, value, _ = rowAt(r.leaves[p.leaf].rows, p.at)
 	}
 	return key, value
 }
@@ -119,19 +172,16 @@ func (r *sortedRows) from(p place) (key, value []byte) {
 // before returns the last row before a place. The key is nil if there is none.
 func (r *sortedRows) before(p place) (key, value []byte) {
 	if p.at == 0 && p.leaf > 0 {
-		p = place{p.leaf - 1, len(r.leaves[p.leaf-1])}
+		p = place{p.leaf - 1, len(r.leaves[p.leaf-1].rows)}
 	}
 	for at := 0; at < p.at; {
-		key, value, at = rowAt(r.leaves[p.leaf], at)
+		key, value, at = rowAt(r.leaves[p.leaf].rows, at)
 	}
 	return key, value
 }
 
 // get returns the value of a key, or nil.
 func (r *sortedRows) get(key []byte) (value []byte) {
-	if len(r.leaves) == 0 {
-		return nil
-	}
 	if p, found := r.find(key); found {
 		_, value = r.from(p)
 	}
@@ -141,21 +191,20 @@ func (r *sortedRows) get(key []byte) (value []byte) {
 // add appends a row whose key is greater than all others.
 func (r *sortedRows) add(key, value []byte) {
 	last, size := len(r.leaves)-1, rowHeader+len(key)+len(value)
-	if last >= 0 && len(r.leaves[last])+size <= leafBytes {
-		r.leaves[last] = appendRow(r.leaves[last], key, value)
+	if last >= 0 && len(r.leaves[last].rows)+size <= leafBytes {
+		r.leaves[last].rows = appendRow(r.leaves[last].rows, key, value)
 		return
 	}
 	r.insertLeaf(last+1, appendRow(newLeaf(nil, max(size, leafBytes)), key, value))
 }
 
-// put sets the value of a key. The value must not be a part of a leaf.
-func (r *sortedRows) put(key, value []byte) {
+// putAt sets the value of a key, given the results of find. The value must not be a part of a leaf.
+func (r *sortedRows) putAt(p place, found bool, key, value []byte) {
 	if len(r.leaves) == 0 {
 		r.insertLeaf(0, appendRow(newLeaf(nil, rowHeader+len(key)+len(value)), key, value))
 		return
 	}
-	p, found := r.find(key)
-	leaf, end := r.leaves[p.leaf], p.at
+	leaf, end := r.leaves[p.leaf].rows, p.at
 	if found {
 		_, _, end = rowAt(leaf, p.at)
 	}
@@ -179,15 +228,9 @@ func (r *sortedRows) put(key, value []byte) {
 	}
 }
 
-func (r *sortedRows) delete(key []byte) {
-	if len(r.leaves) == 0 {
-		return
-	}
-	p, found := r.find(key)
-	if !found {
-		return
-	}
-	leaf := r.leaves[p.leaf]
+// deleteAt removes the row at a place.
+func (r *sortedRows) deleteAt(p place) {
+	leaf := r.leaves[p.leaf].rows
 	_, _, end := rowAt(leaf, p.at)
 	leaf = append(leaf[:p.at], leaf[end:]...)
 	switch {
@@ -207,32 +250,31 @@ func newLeaf(rows []byte, size int) []byte {
 
 // setLeaf stores a leaf that has changed at p.
 func (r *sortedRows) setLeaf(p place, leaf []byte) {
-	r.bytes += int64(cap(leaf) - cap(r.leaves[p.leaf]))
-	r.leaves[p.leaf] = leaf
+	r.bytes += int64(cap(leaf) - cap(r.leaves[p.leaf].rows))
+	r.leaves[p.leaf].rows = leaf
 	if p.at == 0 {
 		first, _, _ := rowAt(leaf, 0)
-		r.heads[p.leaf] = headOf(first)
+		r.leaves[p.leaf].head = headOf(first)
 	}
 }
 
 func (r *sortedRows) insertLeaf(i int, leaf []byte) {
 	first, _, _ := rowAt(leaf, 0)
-	r.heads, r.leaves = slices.Insert(r.heads, i, headOf(first)), slices.Insert(r.leaves, i, leaf)
+	r.leaves = slices.Insert(r.leaves, i, leafEntry{headOf(first), leaf})
 	r.bytes += int64(cap(leaf)) + leafOverhead
 }
 
 func (r *sortedRows) deleteLeaf(i int) {
-	r.bytes -= int64(cap(r.leaves[i])) + leafOverhead
-	r.heads, r.leaves = slices.Delete(r.heads, i, i+1), slices.Delete(r.leaves, i, i+1)
+	r.bytes -= int64(cap(r.leaves[i].rows)) + leafOverhead
+	r.leaves = slices.Delete(r.leaves, i, i+1)
 	if len(r.leaves) < cap(r.leaves)/3 { // bytes counts only a little spare capacity
-		r.heads = append([]keyHead(nil), r.heads...)
-		r.leaves = append([][]byte(nil), r.leaves...)
+		r.leaves = append([]leafEntry(nil), r.leaves...)
 	}
 }
 
 // split divides a leaf near its middle, unless it has only one row.
 func (r *sortedRows) split(i int) {
-	leaf, cut := r.leaves[i], 0
+	leaf, cut := r.leaves[i].rows, 0
 	for cut < len(leaf)/2 {
 		_, _, end := rowAt(leaf, cut)
 		if end == len(leaf) {

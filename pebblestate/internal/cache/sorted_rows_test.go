@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/state"
 )
 
 func TestSortedRowsEqualAMap(t *testing.T) {
-	// The last prefix gives all keys the same head.
-	for seed, prefix := range []string{"", "\x00", strings.Repeat("p", 20)} {
+	// The keys end around each word of their heads. The last prefix gives all keys the same head.
+	for seed, prefix := range []string{"", "\x00", "prefix", strings.Repeat("\xff", 14), strings.Repeat("p", 20)} {
 		rng := rand.New(rand.NewPCG(1, uint64(seed)))
 		randomKey := func() []byte {
 			return append(fmt.Append([]byte(prefix), rng.IntN(200)), make([]byte, rng.IntN(3))...)
@@ -23,26 +25,48 @@ func TestSortedRowsEqualAMap(t *testing.T) {
 			r.add([]byte(key), []byte("added"))
 			want[key] = "added"
 		}
+		var writes []state.Write
 		for step := range 6000 {
 			key := randomKey()
 			if deletes := []int{2, 10, 5}[step/2000]; rng.IntN(10) < deletes {
-				r.delete(key)
+				writes = append(writes, state.Write{Op: state.Delete, Key: key})
 				delete(want, string(key))
 			} else {
 				value := bytes.Repeat([]byte{byte(step)}, rng.IntN([]int{1, 30, 30, 30, 1000}[rng.IntN(5)]))
-				r.put(key, value)
+				writes = append(writes, state.Write{Op: state.Set, Key: key, Value: value})
 				want[string(key)] = string(value)
 			}
-			if step%10 == 0 && len(want) > 0 {
+			if step%20 != 19 {
+				continue
+			}
+			if rng.IntN(4) > 0 { // as in a commit
+				slices.SortStableFunc(writes, func(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) })
+			}
+			mustApply(t, r, writes...)
+			for _, w := range writes {
+				value, exists := want[string(w.Key)]
+				if got := r.get(w.Key); (got != nil) != exists || string(got) != value {
+					t.Fatalf("%q has the value %q, want %q", w.Key, got, value)
+				}
+			}
+			writes = nil
+			if len(want) > 0 {
 				checkSortedRows(t, r, want, randomKey(), randomKey())
 			}
 		}
 		for key := range want {
-			r.delete([]byte(key))
+			mustApply(t, r, state.Write{Op: state.Delete, Key: []byte(key)})
 		}
 		if r.bytes != 0 || len(r.leaves) != 0 || cap(r.leaves) > 2 || r.get(randomKey()) != nil {
 			t.Errorf("without rows, %d of %d leaves take %d bytes", len(r.leaves), cap(r.leaves), r.bytes)
 		}
+	}
+}
+
+func mustApply(t *testing.T, r *sortedRows, writes ...state.Write) {
+	t.Helper()
+	if !r.apply(nil, writes) {
+		t.Fatal("the writes were refused")
 	}
 }
 
