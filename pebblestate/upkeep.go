@@ -17,14 +17,15 @@ func (db *DB) startUpkeep() {
 		BaseLevelBytes: db.opts.baseLevelBytes, MaxLevel0: l0FileThreshold, MaxDepth: min(l0Threshold, db.opts.MaxSublevels) / 2,
 	}
 	upkeep.Start(db.upkeep, upkeep.Store{
-		Pebble:       pebbleOf(db),
-		Layout:       layout,
-		CacheSize:    &db.cacheSize,
-		Logger:       db.opts.Logger,
-		Guard:        db.background,
-		HasRoom:      func(bytes int64) bool { return checkFree(&db.opts, bytes) == nil },
-		ShardsWanted: db.residency.TakeWanted,
-		LoadShards:   db.loadShards,
+		Pebble:         pebbleOf(db),
+		Layout:         layout,
+		CacheSize:      &db.cacheSize,
+		Logger:         db.opts.Logger,
+		Guard:          db.background,
+		HasRoom:        func(bytes int64) bool { return checkFree(&db.opts, bytes) == nil },
+		ShardsCanServe: db.residency.CanServe,
+		ShardsWanted:   db.residency.TakeWanted,
+		LoadShards:     db.loadShards,
 	})
 }
 
@@ -39,14 +40,15 @@ func splitAtRows(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 
 func precedesRows(key []byte) bool { return len(key) == 0 || key[0] < kindRow }
 
-// noteScan reports to the upkeep how many obsolete entries an iterator has stepped over in the state with the given
-// prefix. It is called before the iterator is closed.
+// noteScan reports to the upkeep what an iterator has read in the state with the given prefix, and how many obsolete
+// entries it has stepped over. It is called before the iterator is closed.
 func noteScan(db *DB, prefix []byte, it *pebble.Iterator) {
 	const asked, done = pebble.InterfaceCall, pebble.InternalIterCall
 	s := it.Stats()
 	steps := s.ForwardStepCount[done] + s.ReverseStepCount[done]
 	needed := s.ForwardStepCount[asked] + s.ReverseStepCount[asked] + s.ForwardSeekCount[asked] + s.ReverseSeekCount[asked]
 	db.rowStore().upkeep.NoteObsolete(prefix, int64(steps-needed))
+	db.rowStore().upkeep.NoteScan(int64(s.ForwardSeekCount[done]+s.ReverseSeekCount[done]), int64(steps))
 }
 
 // NoteBacklog notifies the database whether the batch that is planned as txid is part of a backlog. A database starts

@@ -145,6 +145,61 @@ func TestReadsPayForACompaction(t *testing.T) {
 	}
 }
 
+// readBacklog returns a database after a backlog that has read enough for all shards to become resident.
+func readBacklog(t *testing.T, residentBytes int64) *loaded {
+	l := openLoaded(t, func(o *Options) { o.ResidentBytes = residentBytes })
+	l.load(12, 64<<10, true)
+	r, err := l.State("s")
+	for i := 0; i < 4000 && err == nil; i++ {
+		_, _, err = r.Get(t.Context(), fmt.Append(nil, "absent", i))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.NoteBacklog(l.txid+1, false)
+	return l
+}
+
+func TestResidentShardsPostponeTheCompaction(t *testing.T) {
+	scan := func(l *loaded) error {
+		s, err := l.Snapshot()
+		if err != nil {
+			return err
+		}
+		for i := 0; i < 60 && err == nil; i++ {
+			_, err = ReadStored(s, "s", nil, func(_, _ []byte) bool { return true })
+		}
+		return also(err, s.Close())
+	}
+	exit := func(l *loaded) error { return l.CompactForReads(l.t.Context()) }
+	for name, end := range map[string]func(*loaded) error{"until scans": scan, "until the run ends": exit} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := readBacklog(t, 16<<20)
+				depth := l.depth()
+				if n := residentShards(l.DB, "s"); depth < 11 || n != l.Shards() {
+					t.Fatalf("after the backlog, level 0 is %d deep, and %d shards are resident", depth, n)
+				}
+				if err := end(l); err != nil {
+					t.Fatal(err)
+				}
+				if depth := l.depth(); depth != 0 {
+					t.Errorf("level 0 is still %d deep", depth)
+				}
+				mustHold(t, l.DB, l.model)
+			})
+		})
+	}
+}
+
+func TestRowsThatCannotAllBeResidentAreCompacted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if depth := readBacklog(t, 512<<10).depth(); depth != 0 {
+			t.Errorf("after the backlog, level 0 is %d deep", depth)
+		}
+	})
+}
+
 func TestCompactForReadsLeavesTheLowerLevelsAlone(t *testing.T) {
 	l := openLoaded(t, func(o *Options) { o.baseLevelBytes = 2 << 20 })
 	compact := func() (bottom uint64) {

@@ -41,6 +41,14 @@ func NewResidency(limit int64, merge MergeFunc, signal func()) *Residency {
 // Used returns the bytes that the resident shards take.
 func (r *Residency) Used() int64 { return r.used.Load() }
 
+// bytesPerStored is a generous estimate of the memory that resident rows take for each byte of their tables.
+const bytesPerStored = 4
+
+// CanServe reports whether some shards are resident or due, and rows of the given size on disk would all fit.
+func (r *Residency) CanServe(storedBytes int64) bool {
+	return (r.Used() > 0 || r.wanted.Load()) && bytesPerStored*storedBytes <= r.limit
+}
+
 // TakeWanted reports whether a shard has become due to be loaded since the last call.
 func (r *Residency) TakeWanted() bool { return r.wanted.Swap(false) }
 

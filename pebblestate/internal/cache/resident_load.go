@@ -75,19 +75,35 @@ func (c *Cache) LoadShards(ctx context.Context, from Stored, interrupted func() 
 		c.averageBytes = from.Bytes() / int64(c.shards.count)
 	}
 	c.loadRounds++
+	statePaid := c.isStatePaid(from)
 	for shard := range c.shards.all() {
 		if interrupted() {
 			c.want()
 			return nil
 		}
-		if err := cmp.Or(ctx.Err(), c.loadIfPaid(ctx, from, shard)); err != nil {
+		if err := cmp.Or(ctx.Err(), c.loadIfPaid(ctx, from, shard, statePaid)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
+// isStatePaid reports whether the misses of the shards that are due would pay for loading the whole state, as they
+// usually do after a backlog. The sizes of single shards then do not matter.
+func (c *Cache) isStatePaid(from Stored) bool {
+	var misses int64
+	for _, s := range c.shards.all() {
+		s.mu.Lock()
+		if s.isDue() {
+			misses += int64(s.misses)
+		}
+		s.mu.Unlock()
+	}
+	affordable := min(misses*loadedPerMiss, c.budget.residency.room()/bytesPerStored)
+	return c.averageBytes*int64(c.shards.count) <= affordable && from.Bytes() <= affordable // the average may be old
+}
+
+func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int, statePaid bool) error {
 	s := c.shards.get(shard)
 	s.mu.Lock()
 	due, misses := s.isDue(), s.misses
@@ -98,14 +114,14 @@ func (c *Cache) loadIfPaid(ctx context.Context, from Stored, shard int) error {
 	affordable := min(int64(misses)*loadedPerMiss, c.budget.residency.room())
 	// Estimating a shard's size costs several reads, so that waits until an average shard would be affordable.
 	size := c.averageBytes
-	if size <= affordable {
+	if size <= affordable && !statePaid {
 		var err error
 		if size, err = from.ShardBytes(shard); err != nil {
 			return err
 		}
 	}
 	next := max(int(size/loadedPerMiss), 2*misses)
-	if size <= affordable {
+	if size <= affordable || statePaid {
 		defer runtime.Gosched() // a batch may be waiting for this core
 		loaded, err := c.LoadShard(ctx, from, shard)
 		if err != nil || loaded {

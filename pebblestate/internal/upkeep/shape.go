@@ -42,14 +42,17 @@ func (l Layout) hasNoRows(t pebble.SSTableInfo) bool {
 
 // shape says what compacting the rows of level 0 into the level below it would cost, and what it would save.
 type shape struct {
-	size int64 // the size of all tables
-	cost int64
+	size     int64 // the size of all tables
+	rowBytes int64 // the size of those with rows
+	cost     int64
 	// excess is the number of SSTable lookups that the compaction would save each read.
 	excess int64
 	// expected estimates what future reads will waste without the compaction. It assumes one more read for each row in
 	// level 0, at the depth at which the row was written, and expectedScans over each tombstone. It uses no
 	// counters, so it also covers what earlier processes have written.
 	expected int64
+	// tombstones is the part of expected that is due to tombstones.
+	tombstones int64
 }
 
 // shapeOf computes the shape of Pebble's tables, which are given by level.
@@ -57,6 +60,8 @@ func shapeOf(levels [][]pebble.SSTableInfo, layout Layout) shape {
 	var s shape
 	for _, level := range levels {
 		s.size += sizeOfLevel(level)
+		rows, _ := layout.rows().tablesIn(level)
+		s.rowBytes += rows
 	}
 	base := baseLevel(levels, layout)
 	upper, covered := layout.rows().closureIn(levels[0])
@@ -79,8 +84,9 @@ func shapeOf(levels [][]pebble.SSTableInfo, layout Layout) shape {
 		}
 		s.excess = max(s.excess, depths[i])
 		s.expected += depths[i] * int64(tables[i].Size)
-		s.expected += expectedScans * StepBytes * int64(tables[i].TableStats.NumDeletions) // 0 until Pebble has loaded it
+		s.tombstones += expectedScans * StepBytes * int64(tables[i].TableStats.NumDeletions) // 0 until Pebble has loaded it
 	}
+	s.expected += s.tombstones
 	return s
 }
 

@@ -34,6 +34,10 @@ func priceOf(cost int64, caughtUp bool) int64 {
 	return cost * backlogMarkup
 }
 
+// postponedDiscount divides the price of a compaction that has been postponed in favour of resident shards. Reads that
+// waste this fraction of the price show that those shards do not serve them.
+const postponedDiscount = 4
+
 // endless is Upkeep.backlogEnd while the end is not known.
 const endless = math.MaxUint64
 
@@ -51,6 +55,9 @@ type Upkeep struct {
 	// wasted is the extra cost of reads due to the depth of level 0, since it was last compacted. A compaction is
 	// worthwhile when wasted reaches due. excess is the current shape.excess.
 	wasted, due, excess atomic.Int64
+
+	// postponed is set while level 0 would be compacted if there were no resident shards.
+	postponed atomic.Bool
 
 	scans scanWaste
 
@@ -90,6 +97,16 @@ func (u *Upkeep) NoteReads(n int64) {
 	}
 	if total, due := u.wasted.Add(waste), u.due.Load(); total >= due && total-waste < due {
 		u.Wake()
+	}
+}
+
+// stepsPerSeek is how many steps of a scan lose as much to a further table as one seek does.
+const stepsPerSeek = 8
+
+// NoteScan counts a scan towards a postponed compaction. Resident shards do not serve scans.
+func (u *Upkeep) NoteScan(seeks, steps int64) {
+	if u.postponed.Load() {
+		u.NoteReads(seeks + steps/stepsPerSeek)
 	}
 }
 

@@ -20,6 +20,8 @@ type Store struct {
 	Guard func(func() error) error
 	// HasRoom reports whether the device can take further bytes.
 	HasRoom func(bytes int64) bool
+	// ShardsCanServe reports whether resident shards can take over the reads of rows with this size on disk.
+	ShardsCanServe func(bytes int64) bool
 	// ShardsWanted reports whether there has been a reason to call LoadShards since the last call.
 	ShardsWanted func() bool
 	LoadShards   func(context.Context) error
@@ -59,7 +61,7 @@ func (w *worker) run(ctx context.Context) error {
 		if err := w.compactScanned(ctx, caughtUp); err != nil {
 			return err
 		}
-		size, busy, err := w.compactIfPaid(ctx, caughtUp)
+		size, busy, err := w.compactIfPaid(ctx, caughtUp, w.store.ShardsCanServe)
 		if err != nil {
 			return err
 		}
@@ -88,18 +90,30 @@ func (w *worker) run(ctx context.Context) error {
 
 // compactIfPaid starts a compaction of level 0 if that costs less than it saves. It returns the size of all tables,
 // and whether a compaction runs.
-func (w *worker) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, busy bool, _ error) {
+func (w *worker) compactIfPaid(
+	ctx context.Context, caughtUp bool, shardsCanServe func(bytes int64) bool,
+) (size int64, busy bool, _ error) {
 	tables, busy, err := w.survey()
 	if err != nil {
 		return 0, false, err
 	}
 	s := shapeOf(tables, w.store.Layout)
 	due := priceOf(s.cost, caughtUp)
+	expectedToPay := caughtUp && s.expected >= due
+	postponed := expectedToPay && s.tombstones < due && shardsCanServe(s.rowBytes)
+	if postponed {
+		due /= postponedDiscount
+	}
+	if was := w.postponed.Swap(postponed); postponed && !was && w.store.HasRoom(s.cost) {
+		if err := w.store.Guard(w.startFlush); err != nil {
+			return 0, false, err
+		}
+	}
 	w.due.Store(due)
 	if w.excess.Swap(s.excess) > s.excess { // level 0 has been compacted
 		w.wasted.Store(0)
 	}
-	pays := w.wasted.Load() >= due || caughtUp && s.expected >= due
+	pays := w.wasted.Load() >= due || expectedToPay && !postponed
 	// The new tables exist before the old ones are removed.
 	if busy || s.excess == 0 || !pays || !w.store.HasRoom(2*s.cost) {
 		return s.size, busy, nil
@@ -107,6 +121,13 @@ func (w *worker) compactIfPaid(ctx context.Context, caughtUp bool) (size int64, 
 	w.wasted.Store(0)
 	w.store.Logger.Debug("compacting for reads", "bytes", s.cost, "depth", s.excess, "caught_up", caughtUp)
 	return s.size, true, w.compactLevel0(ctx)
+}
+
+// startFlush writes the end of a backlog to a table, as the postponed compaction would have. Otherwise the next batches
+// would insert their rows among those, and a restart would replay them.
+func (w *worker) startFlush() error {
+	_, err := w.store.Pebble.AsyncFlush()
+	return err
 }
 
 // Between two compactions, Pebble's metrics show that one is due although none is running. survey then retries.
@@ -169,8 +190,9 @@ func (w *worker) compactLevel0(ctx context.Context) error {
 
 // finishCompactions compacts as at the end of a backlog, until no compaction is left to do.
 func (w *worker) finishCompactions(ctx context.Context) error {
+	noShards := func(int64) bool { return false } // the next process starts without them
 	for {
-		_, busy, err := w.compactIfPaid(ctx, true)
+		_, busy, err := w.compactIfPaid(ctx, true, noShards)
 		if err != nil || !busy {
 			return err
 		}
