@@ -289,7 +289,7 @@ func (f *fetcher) fetch(s survey) {
 		f.wait = minWait
 		e.signal()
 	} else {
-		f.wait = min(2*f.wait, maxWait)
+		f.wait = delay.Next(f.wait, minWait, maxWait)
 	}
 	if lists {
 		_ = delay.Sleep(e.ctx, f.listingPause(s)) // the caller checks the context

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/names"
 )
 
@@ -252,15 +253,14 @@ func (e *Emitter) updateLeader(p *partition, mp *kmsg.MetadataResponseTopicParti
 // watch refreshes the metadata every Config.DiscoverEvery, and more often while there are errors.
 func (e *Emitter) watch() {
 	defer e.wg.Done()
-	pause := minBackoff
+	pauses := delay.Doubling(minBackoff, maxBackoff)
 	silent := false // the last request failed
 	for {
 		wait := e.cfg.DiscoverEvery
 		if e.troubled() {
-			wait = min(pause, wait)
-			pause = min(2*pause, maxBackoff)
+			wait = min(pauses.NextBackOff(), wait)
 		} else {
-			pause = minBackoff
+			pauses.Reset()
 		}
 		timer := time.NewTimer(wait)
 		select {

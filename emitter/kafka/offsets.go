@@ -183,7 +183,8 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 // retryWithMetadata calls try until it succeeds, the emitter fails or ctx is done. It requests new metadata after each
 // failure.
 func (e *Emitter) retryWithMetadata(ctx context.Context, try func() error) error {
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+	pauses := delay.Doubling(minBackoff, maxBackoff)
+	for {
 		err := try()
 		if err == nil {
 			return nil
@@ -192,7 +193,7 @@ func (e *Emitter) retryWithMetadata(ctx context.Context, try func() error) error
 			return fatal
 		}
 		e.askMetadata()
-		if delay.Sleep(ctx, pause) != nil {
+		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // state is the progress of a partition from its discovery to its admission.
@@ -91,7 +92,7 @@ func (p *partition) fail(err *batch.Error, now time.Time) {
 		offset = p.buf.next
 	}
 	p.err = err.At(p.id, offset)
-	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+	p.backoff = delay.Next(p.backoff, minBackoff, maxBackoff)
 	p.retryAt = now.Add(p.backoff)
 }
 

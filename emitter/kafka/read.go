@@ -301,7 +301,7 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 	l := y.take(r, next)
 	at := y.placeOf(r)
 	deadline := y.e.now().Add(y.e.cfg.Timeout) // extended whenever records arrive
-	pause := minBackoff
+	pauses := delay.Doubling(minBackoff, maxBackoff)
 	for {
 		var segs []segment
 		if l != nil && next < r.End && next < l.buf.next {
@@ -318,7 +318,8 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 		}
 		if segs != nil {
 			out <- segs
-			deadline, pause = y.e.now().Add(y.e.cfg.Timeout), minBackoff
+			deadline = y.e.now().Add(y.e.cfg.Timeout)
+			pauses.Reset()
 		}
 		if l != nil {
 			// An error here recurs when the batch is fetched again, unless the network caused it.
@@ -362,10 +363,9 @@ func (y *replayer) gather(ctx context.Context, r batch.Range, out chan<- []segme
 				return err
 			}
 		}
-		if err := delay.Sleep(ctx, pause); err != nil {
+		if err := delay.Sleep(ctx, pauses.NextBackOff()); err != nil {
 			return err
 		}
-		pause = min(2*pause, maxBackoff)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -52,7 +53,7 @@ func (e *poller) run(ctx context.Context) {
 
 // longer returns the pause after one more failure.
 func (e *poller) longer(pause time.Duration) time.Duration {
-	return max(e.interval, min(2*pause, maxBackoff))
+	return delay.Next(pause, e.interval, max(e.interval, maxBackoff))
 }
 
 // refresh lists the partitions, and checks that the admitted ones can be continued.

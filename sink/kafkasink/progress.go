@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -97,16 +98,13 @@ var unsettled = []error{
 // retryUntilSettled retries send while the brokers are completing an earlier transaction or have no coordinator. If ctx
 // ends first, it returns the last error.
 func retryUntilSettled(ctx context.Context, send func() error) error {
-	for pause := transactionBackoff; ; pause = min(2*pause, maxSettleBackoff) {
+	pauses := delay.Doubling(transactionBackoff, maxSettleBackoff)
+	for {
 		err := send()
 		if !slices.ContainsFunc(unsettled, func(u error) bool { return errors.Is(err, u) }) {
 			return err
 		}
-		t := time.NewTimer(pause)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return err
 		}
 	}

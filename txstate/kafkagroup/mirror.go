@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/txstate"
@@ -271,7 +272,7 @@ func (m *Mirror) runRound() {
 	if err != nil {
 		// A failed request may still have been applied, so the next round must reread the group.
 		m.known = false
-		m.backoff = min(max(2*m.backoff, m.cfg.RetryMin), m.cfg.RetryMax)
+		m.backoff = delay.Next(m.backoff, m.cfg.RetryMin, m.cfg.RetryMax)
 		m.retryAt = now.Add(m.backoff)
 		standing = append(standing, failure(m.cfg.Group, err))
 		m.count(standing[len(standing)-1])

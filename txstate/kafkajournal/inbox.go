@@ -268,7 +268,7 @@ func (in *inboxes) relocate(l *listener, cause error) {
 		in.alarm.raise(t.failure("receiving", cause))
 	}
 	for {
-		l.backoff = min(max(2*l.backoff, retryPause), maxBackoff)
+		l.backoff = delay.Next(l.backoff, retryPause, maxBackoff)
 		if delay.Sleep(in.ctx, l.backoff) != nil || l.stopped.Load() {
 			return
 		}

@@ -134,12 +134,13 @@ func (r *reader) findOnce(ctx context.Context, settle bool) (tip, error) {
 func (r *reader) awaitStable(ctx context.Context, offset int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
-	for wait := time.Millisecond; ; wait = min(2*wait, 4*retryPause) {
+	pauses := delay.Doubling(time.Millisecond, 4*retryPause)
+	for {
 		stable, err := r.topic.offset(ctx, lastStable)
 		if err != nil || stable >= offset {
 			return stable, err
 		}
-		if delay.Sleep(ctx, wait) != nil {
+		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return 0, r.topic.unavailable("the transaction at offset %d is still open: %w", stable, ctx.Err())
 		}
 	}

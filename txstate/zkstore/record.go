@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -462,7 +463,7 @@ func (r *Record) signal() {
 func (r *Record) fail(err error) {
 	now := r.cfg.Now()
 	r.known, r.roundAt = false, now
-	r.backoff = min(max(2*r.backoff, r.cfg.RetryMin), r.cfg.RetryMax)
+	r.backoff = delay.Next(r.backoff, r.cfg.RetryMin, r.cfg.RetryMax)
 	e := failure(err)
 	// An oversized request breaks the connection itself, so reconnecting is no reason to skip the backoff.
 	r.retryAt, r.wasDown = now.Add(r.backoff), r.connectionError() != nil && e.Code != batch.CodeZKTooLarge

@@ -1,4 +1,4 @@
-// Package delay waits for a time that a context can cut short.
+// Package delay computes the pauses between retries, and waits for a time that a context can cut short.
 package delay
 
 import (

@@ -16,7 +16,14 @@ import (
 type restarts struct {
 	count int
 	cause error
+	pause time.Duration // before the next attempt; zero until the second restart
 }
+
+// The bounds of the backoff between restarts.
+const (
+	firstRestartPause = 250 * time.Millisecond
+	maxRestartPause   = 32 * time.Second
+)
 
 // maxForkRestarts limits the abandoned copies that a fork keeps, in order not to lose the tables that it has finished.
 const maxForkRestarts = 2
@@ -25,6 +32,9 @@ const maxForkRestarts = 2
 // continue with a new snapshot. Ending the session frees those rows.
 func (s *session) restartCopy(t receiver.Table, rows int64) error {
 	s.restarts.count++
+	if s.restarts.count > 1 {
+		s.restarts.pause = delay.Next(s.restarts.pause, firstRestartPause, maxRestartPause)
+	}
 	s.restarts.cause = batch.NewError(batch.Transient, batch.CodeUnavailable, "copy",
 		fmt.Errorf("table %s or one of its partitions was truncated, rewritten, attached or dropped, so its copy starts again", t.Source),
 		"if a job does that regularly, pause the job until the table is copied")
@@ -37,11 +47,10 @@ func (s *session) restartCopy(t receiver.Table, rows int64) error {
 
 // pauseAfterRestarts backs off from the second restart on, and shows why.
 func (s *session) pauseAfterRestarts(ctx context.Context) error {
-	const firstPause, maxDoublings = 250 * time.Millisecond, 7
-	if s.restarts.count < 2 {
+	if s.restarts.pause == 0 {
 		return nil
 	}
 	s.setBlocked(s.restarts.cause.Error())
 	defer s.setBlocked("")
-	return delay.Sleep(ctx, firstPause<<min(s.restarts.count-2, maxDoublings))
+	return delay.Sleep(ctx, s.restarts.pause)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/fabric"
 )
 
@@ -306,7 +307,7 @@ func (w *Worker) keepOffering(ctx context.Context) {
 			w.forgive()
 			retry = nil
 			if w.Fault().Err == nil {
-				backoff = min(2*backoff, offerRetryMax)
+				backoff = delay.Next(backoff, offerRetryMin, offerRetryMax)
 			}
 		case <-ctx.Done():
 			return

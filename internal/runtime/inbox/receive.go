@@ -39,7 +39,7 @@ func (in *Inbox) Start() {
 }
 
 func (in *Inbox) receive(ctx context.Context) {
-	pause := minRetry
+	pauses := delay.Doubling(minRetry, maxRetry)
 	for {
 		err := in.interruptibly(ctx, func(ctx context.Context) error { return in.receiver.Run(ctx, writer{in}) })
 		if ctx.Err() != nil {
@@ -54,15 +54,15 @@ func (in *Inbox) receive(ctx context.Context) {
 			in.cfg.Wake()
 			return
 		case previous == nil:
-			pause = minRetry
+			pauses.Reset()
 		}
 		if previous == nil || previous.Error() != err.Error() {
 			in.cfg.Logger.Warn("the source cannot be read, and is retried", "error", err)
 		}
+		pause := pauses.NextBackOff()
 		if err := in.interruptibly(ctx, func(ctx context.Context) error { return delay.Sleep(ctx, pause) }); err != nil {
 			return
 		}
-		pause = min(2*pause, maxRetry)
 	}
 }
 
@@ -332,14 +332,15 @@ func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
 
 // write retries a write until it succeeds or fails permanently. The executor reopens a store that has failed.
 func (in *Inbox) write(ctx context.Context, write pebblestate.Input) error {
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	pauses := delay.Doubling(minRetry, maxRetry)
+	for {
 		err := in.cfg.DB().WriteInput(ctx, write)
 		reopens := errors.Is(err, pebblestate.ErrClosed) || errors.Is(err, pebblestate.ErrUnknownOutcome)
 		if err == nil || !reopens && batch.KindOf(err) == batch.Permanent {
 			return err
 		}
 		in.cfg.Wake()
-		if delay.Sleep(ctx, pause) != nil {
+		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ const maxResyncRetry = time.Minute
 
 // resyncAll resyncs the suspended tables that have no fault, until ctx ends.
 func (in *Inbox) resyncAll(ctx context.Context) {
-	pause := minRetry
+	pauses := delay.Doubling(minRetry, maxResyncRetry)
 	for {
 		select {
 		case <-in.resyncDue:
@@ -51,17 +51,16 @@ func (in *Inbox) resyncAll(ctx context.Context) {
 		in.resyncFailure = err
 		in.mu.Unlock()
 		if err == nil {
-			pause = minRetry
+			pauses.Reset()
 			continue
 		}
 		if previous == nil || previous.Error() != err.Error() {
 			in.cfg.Logger.Warn("a resync has failed, and is retried", "error", err)
 		}
-		if delay.Sleep(ctx, pause) != nil {
+		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return
 		}
 		signal(in.resyncDue)
-		pause = min(2*pause, maxResyncRetry)
 	}
 }
 

@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"slices"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -217,7 +219,7 @@ func (m *Changes) End(now time.Time, ending Ending) (pause time.Duration) {
 			g.lost = max(g.lost, now.Sub(m.since))
 		}
 	} else {
-		pause = min(max(2*g.pause, firstChangePause), maxChangePause)
+		pause = delay.Next(g.pause, firstChangePause, maxChangePause)
 		if ending == Unreachable {
 			pause = min(pause, maxOutagePause)
 		}

@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"slices"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 const (
@@ -77,7 +79,7 @@ func (h *Healing) Observe(now time.Time, suspended []string) (relapses []Relapse
 			h.operators = append(h.operators, healingOperator{name: name, due: now, urgent: true, patience: 1})
 		case !o.healed.IsZero():
 			o.healed = time.Time{}
-			o.relapsePause = min(max(2*o.relapsePause, firstRelapsePause), maxRelapsePause)
+			o.relapsePause = delay.Next(o.relapsePause, firstRelapsePause, maxRelapsePause)
 			o.due = now.Add(o.relapsePause)
 			relapses = append(relapses, Relapse{Operator: name, Pause: o.relapsePause})
 		}
@@ -131,7 +133,7 @@ func (h *Healing) End(now time.Time, outcome Outcome) (pause time.Duration) {
 	if outcome == TryTimedOut {
 		o.patience *= 2
 	}
-	o.tryPause = min(max(2*o.tryPause, firstTryPause), maxTryPause)
+	o.tryPause = delay.Next(o.tryPause, firstTryPause, maxTryPause)
 	o.due = now.Add(o.tryPause)
 	if rested := now.Add(restFactor * now.Sub(h.began)); rested.After(h.restUntil) {
 		h.restUntil = rested

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // The pause before refused rows are retried doubles between these limits.
@@ -192,7 +193,7 @@ func (ev Failed) apply(m *Sinks) (actions []Action) {
 	for _, name := range names {
 		s := m.states[name]
 		s.refusal = Cause{Kind: kind, Subject: name, Detail: ev.Detail}
-		s.pause = min(max(2*s.pause, firstPause), longest)
+		s.pause = delay.Next(s.pause, firstPause, longest)
 		s.retry = ev.Now.Add(s.pause)
 		m.states[name] = s
 		actions = append(actions, Action{Name: name, Cause: s.refusal, RetryIn: s.pause})

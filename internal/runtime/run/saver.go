@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/savepoint"
 )
@@ -136,7 +137,7 @@ func (s *saver) turn(ctx context.Context) time.Duration {
 	case errors.Is(err, errReopening), errors.Is(err, errEnded): // the failed commit reports these
 		return time.Second
 	}
-	s.wait = min(max(2*s.wait, s.retry), s.Every)
+	s.wait = delay.Next(s.wait, s.retry, s.Every)
 	s.note(err)
 	s.log.Error("creating a savepoint failed; batches continue",
 		"place", s.where(), "error", err, "code", string(batch.CodeOf(err)), "again_in", s.wait)

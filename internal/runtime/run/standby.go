@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -98,7 +99,7 @@ func (s *Supervisor) watchDirectory(ctx context.Context, lock txstate.Lock, refu
 			refuse(err)
 			return
 		}
-		pause = min(2*pause, directoryCheckMax)
+		pause = delay.Next(pause, holderPoll, directoryCheckMax)
 	}
 }
 
