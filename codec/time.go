@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
@@ -123,7 +124,7 @@ func timeFormatOf(tag reflect.StructTag) (_ *timefmt.Format, text string, err er
 		if f.Zone, err = timefmt.LoadZone(zone); err != nil {
 			return nil, "", err
 		}
-		text += " zone " + zone
+		text += described.Zone + zone
 	}
 	if text == "" {
 		return nil, "", nil

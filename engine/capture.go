@@ -251,7 +251,7 @@ func transactionsOf(decoder any) *debezium.Transactions {
 func (p *Pipeline) checkTransactions() (errs []error) {
 	for _, s := range p.sources {
 		t := s.transactions
-		if t != nil && !slices.ContainsFunc(p.sources, func(c *sourceDef) bool { return c.plan.ID == t.Commits && !c.readsChanges() }) {
+		if t != nil && !slices.ContainsFunc(p.sources, func(c *sourceDef) bool { return c.plan.ID == t.Commits && !c.format.Debezium }) {
 			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 				fmt.Errorf("source %s: Transactions: there is no source %s for the transaction topic", s.plan.ID, t.Commits),
 				"read the topic PREFIX.transaction with engine.From and codec.Bytes"))

@@ -3,7 +3,6 @@ package engine
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -139,7 +138,7 @@ func (p *Pipeline) definition() *plan.Definition {
 			{Name: "decode", Value: s.decode},
 			{Name: "on_bad_record", Value: p.onBad.String(), Policy: true},
 		}}
-		if s.readsChanges() && strings.Contains(s.decode, " zone ") {
+		if s.format.Debezium && s.format.Zone {
 			part.Settings = append(part.Settings, cdc.ZoneSetting)
 		}
 		if s.skipTombstones {
@@ -159,10 +158,6 @@ func (p *Pipeline) definition() *plan.Definition {
 	}
 	return d
 }
-
-// readsChanges reports whether the source decodes with a debezium.Format. It checks the format's description, so it
-// also recognizes a format that the user has wrapped.
-func (s *sourceDef) readsChanges() bool { return strings.Contains(s.decode, "debezium ") }
 
 func or(d, def time.Duration) time.Duration {
 	if d == 0 {

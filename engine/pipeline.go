@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -94,7 +95,8 @@ type sourceDef struct {
 	plan   *plan.Source
 	desc   string
 	decode string
-	inputs []string // the individual inputs that desc lists
+	format described.Traits // of the decoder, even if the user has wrapped it
+	inputs []string         // the individual inputs that desc lists
 
 	timeVersion string // ends the description of its event time; empty if that has no version
 
@@ -328,10 +330,10 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		at[s] = i
 		s.plan.OnBad = p.onBad
 		pl.Sources = append(pl.Sources, s.plan)
-		if strings.Contains(s.decode, "ids of a registry") { // a schema.Format, even one that the user has wrapped
+		if s.format.RegistryIDs {
 			pl.Correct(plan.SchemaResolution)
 		}
-		if s.readsChanges() {
+		if s.format.Debezium {
 			pl.Correct(cdc.Correction)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -83,11 +83,12 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 		Framing: framing,
 		Open:    func(env plan.Env) (emitter.Emitter, error) { return src.Open(id, framing, env) },
 	}}
+	def.format = described.TraitsOf(def.decode)
 	def.plan.Partitioned = isPartitioned(src, dec)
 	def.plan.NewTask = func() plan.Task {
 		return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New(), skipTombstones: def.skipTombstones}
 	}
-	if (def.readsChanges() || strings.HasPrefix(def.decode, "avro schema ")) && dec.Err() == nil {
+	if (def.format.Debezium || def.format.Avro) && dec.Err() == nil {
 		sample := dec.New()
 		def.plan.Fields, def.transactions = fieldsOf(sample), transactionsOf(sample)
 		if d, ok := sample.(changeDecoder); ok {

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
@@ -42,9 +43,9 @@ type form[T any] interface {
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
 
-func newFormat[T any](f form[T], name, schema string) Format[T] {
+func newFormat[T any](f form[T], prefix, schema string) Format[T] {
 	sum := sha256.Sum256([]byte(schema))
-	return Format[T]{form: f, text: fmt.Sprintf("%s schema %x as %s", name, sum[:8], reflect.TypeFor[T]())}
+	return Format[T]{form: f, text: fmt.Sprintf("%s%x as %s", prefix, sum[:8], reflect.TypeFor[T]())}
 }
 
 // Registry sets the schema registry. Records then begin with their schema's ID in r.
@@ -60,7 +61,7 @@ func (f Format[T]) Register() Format[T] { f.register = true; return f }
 // Describe implements codec.Decoder.
 func (f Format[T]) Describe() string {
 	if f.registry != nil {
-		return f.text + ", ids of a registry"
+		return f.text + ", " + described.RegistryIDs
 	}
 	return f.text
 }

@@ -90,7 +90,7 @@ func (s *script) addQuery(l *lower.Lowerer, q *query) {
 		s.checkConstantInput(q)
 		sources = []string{plan.ConstantRows}
 	}
-	q.paths = waysFrom(sources, "query "+q.chosen.Query)
+	q.paths = waysFrom(sources, plan.QueryStep(q.chosen))
 }
 
 // newChangesStream returns the stream that turns the results of a sink's query into events.

@@ -46,7 +46,7 @@ func storedTypes(t *sqlfile.Table) (all []plan.Setting) {
 		return nil
 	}
 	for _, c := range t.Columns {
-		all = append(all, plan.Setting{Name: "type of column " + c.Name, Value: storedType(t, c), Optional: true})
+		all = append(all, plan.Setting{Name: plan.TypeSetting(c.Name), Value: storedType(t, c), Optional: true})
 	}
 	return all
 }

@@ -93,13 +93,10 @@ func ColumnIndex(columns []state.Column, name string) int {
 	return slices.IndexFunc(columns, func(c state.Column) bool { return c.Name == name })
 }
 
-// typeSetting begins the name of a source's setting that has the type in SQL of one column.
-const typeSetting = "type of column "
-
 // widens reports whether an integer column becomes a numeric or a double precision. Other wider types are stored as the
 // narrower ones are.
 func widens(was, is state.Column, source *plan.Part) bool {
-	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(typeSetting+is.Name) != "real")
+	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(plan.TypeSetting(is.Name)) != "real")
 }
 
 // differsOnlyInColumns reports whether a table has the same steps and the same companions as before, apart from its
@@ -132,7 +129,7 @@ func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 	for i := range was.Settings {
 		s := &was.Settings[i]
 		now := source.Setting(s.Name)
-		column, isType := strings.CutPrefix(s.Name, typeSetting)
+		column, isType := plan.TypedColumn(s.Name)
 		if isType && a.alters(column) || s.Name == "decode" && a.explains(s.Value, now) {
 			s.Value = now
 		}

@@ -54,6 +54,8 @@ type Difference struct {
 	Order []int
 	// Type is set if a Go type that the state stores has been edited.
 	Type *TypeEdit
+	// Retypes says that a column of the source has another type in SQL.
+	Retypes bool
 	// Sink names the sink in SQL whose rows the state holds. Messages name that instead.
 	Sink string
 	// KeepsRetractions says that the state can still compute the retractions of its rows if the difference is accepted.
@@ -154,6 +156,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			continue
 		}
 		d := Difference{Kind: kind, Name: was.Name, Aspect: name, Was: w.Value, Is: i.Value}
+		_, d.Retypes = plan.TypedColumn(name)
 		switch {
 		case w.Policy || i.Policy:
 			d.Means = "it counts from now on"
@@ -161,7 +164,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			d.Means = "only the order of the fields differs"
 		case kind == Source && sameList(w, i):
 			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
-		case strings.HasPrefix(name, typeSetting) && c.keepsKeylessTable(was.Name):
+		case d.Retypes && c.keepsKeylessTable(was.Name):
 			d.Need, d.States = Rebuild, feeds
 			d.Means = "the table has no primary key, so updates and deletes would no longer find its stored rows"
 		case len(feeds) > 0:
@@ -463,7 +466,7 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 				at, w, i := middle(ws[n].Steps, is[n].Steps)
 				d.Aspect = fmt.Sprintf("step %d from %s", at+1, source)
 				d.Was, d.Is = stepsText(w), stepsText(i)
-				if strings.HasPrefix(d.Was, "query ") && strings.HasPrefix(d.Is, "query ") { // the rest is a hash
+				if beginsWithQuery(&c.was, w) && beginsWithQuery(&c.is, i) { // their digests would mean nothing to the user
 					d.Aspect = "its query of " + source + " has changed"
 					d.Was = ""
 					d.Is = ""
@@ -472,6 +475,12 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 			c.add(d)
 		}
 	}
+}
+
+// beginsWithQuery reports whether the first of some steps stands for one of a definition's queries in SQL.
+func beginsWithQuery(d *plan.Definition, steps []string) bool {
+	isFirst := func(q plan.QueryPlan) bool { return plan.QueryStep(q) == steps[0] }
+	return len(steps) > 0 && slices.ContainsFunc(d.Queries, isFirst)
 }
 
 // addedSource returns a source that feeds only the second definition of a state, or "".

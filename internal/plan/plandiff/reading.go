@@ -1,8 +1,6 @@
 package plandiff
 
 import (
-	"strings"
-
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -55,7 +53,7 @@ func mismatchOf(d *Difference, was, is *plan.StateDefinition, migrates bool) Mis
 		return OneSided
 	case d.Need == Nothing && (d.Type == nil || !d.Type.isUnreadable()):
 		return Matches
-	case is.NeedsAllInput && (d.Kind == State || strings.HasPrefix(d.Aspect, typeSetting)):
+	case is.NeedsAllInput && (d.Kind == State || d.Retypes):
 		return NotComputed // the types of SQL come from the reader's file
 	}
 	return AsStored
