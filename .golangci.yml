@@ -97,14 +97,18 @@ linters:
         - (*github.com/cespare/xxhash/v2.Digest).Write
         - (*github.com/cespare/xxhash/v2.Digest).WriteString
         - (io.ReadCloser).Close
-    # Left out are kinds of values and causes, of which a function handles those that it has to do with.
+    # A switch that must handle every column type (vec.Kind, value.Kind) has no default, so that a new type is reported.
+    # The ignored types are tags and causes, of which a function handles only a few.
     exhaustive:
       default-signifies-exhaustive: true
       ignore-types:
         - ^reflect\.Kind$
-        - /(agg|internal/(compile/scalar|format/jsonscan|base/value|base/vec))\.
+        - /(agg|internal/(compile/scalar|format/jsonscan))\.
+        - /base/value\.nullability$
         - /batch\.Code$
         - /errorfs\.
+      ignore-constants:
+        - /base/vec\.Object$ # no column has this kind
     forbidigo:
       analyze-types: true
       forbid:

@@ -74,8 +74,9 @@ func (h *histogram) Add(x, _ value.Value) error {
 		return h.add(x.Float())
 	case value.Decimal:
 		return h.add(x.Decimal().Float64())
+	default:
+		return errNoNumber
 	}
-	return errNoNumber
 }
 
 func (h *histogram) add(f float64) error {

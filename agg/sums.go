@@ -252,8 +252,9 @@ func (s *NumberSum) Add(v value.Value) error {
 		return s.AddFloat(v.Float())
 	case value.Decimal:
 		return s.AddDecimal(v.Decimal())
+	default:
+		return fmt.Errorf("a %s can't be added up", v.Kind())
 	}
-	return fmt.Errorf("a %s can't be added up", v.Kind())
 }
 
 // Merge adds the numbers of o, which come after those of s.

@@ -269,6 +269,7 @@ func equal(v value.Value, l *spec.Literal, typ string) bool {
 		switch v.Kind() {
 		case value.String, value.Int, value.Bool:
 			return false
+		default:
 		}
 	}
 	text := string(value.AppendText(nil, v))
@@ -283,6 +284,7 @@ func equal(v value.Value, l *spec.Literal, typ string) bool {
 		return err == nil && at.Equal(v.Time())
 	case value.Bytes:
 		return text == l.Text || string(v.Bytes()) == l.Text
+	default:
 	}
 	if typ == partOfText {
 		return strings.Contains(text, l.Text)

@@ -104,9 +104,9 @@ func (c Class) Has(k vec.Kind) bool {
 		return c != Condition
 	case vec.String, vec.Time:
 		return c == Anything || c == Ordered
-	default:
-		return c == Anything
+	case vec.Null, vec.Bytes, vec.List, vec.Object:
 	}
+	return c == Anything
 }
 
 // Constant names a constant argument: Share, or a number of values or rows.

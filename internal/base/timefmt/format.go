@@ -140,8 +140,9 @@ func (f *Format) FromValue(v value.Value) (value.Instant, error) {
 	case value.Float:
 		var buf [32]byte
 		return f.Parse(strconv.AppendFloat(buf[:0], v.Float(), 'f', -1, 64))
+	default:
+		return f.Parse(value.AppendText(nil, v))
 	}
-	return f.Parse(value.AppendText(nil, v))
 }
 
 func refused(text []byte, err error) error {

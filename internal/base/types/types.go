@@ -71,8 +71,9 @@ func Article(t vec.Type) string {
 		return "nil"
 	case vec.Any:
 		return "a value of unknown type"
+	default:
+		return t.Article()
 	}
-	return t.Article()
 }
 
 // IsNumber reports whether values of the kind are numbers.

@@ -77,9 +77,8 @@ func AppendBinary(dst []byte, v Value) []byte {
 			dst = AppendBinary(dst, e)
 		}
 		return dst
-	default:
-		panic("value: unknown " + v.kind.String())
 	}
+	panic("value: unknown " + v.kind.String())
 }
 
 // AppendBinaryInt appends an int as AppendBinary does.

@@ -98,9 +98,8 @@ func AppendKey(dst []byte, v Value) []byte {
 		return AppendKeyInstant(dst, v.Instant())
 	case List, Object:
 		return appendKeyNested(dst, v, AppendKey)
-	default:
-		panic("value: unknown " + v.kind.String())
 	}
+	panic("value: unknown " + v.kind.String())
 }
 
 func appendKeyNested(dst []byte, v Value, element func([]byte, Value) []byte) []byte {
@@ -123,6 +122,7 @@ func AppendUntypedKey(dst []byte, v Value) []byte {
 		v = Canonical(v)
 	case List, Object:
 		return appendKeyNested(dst, v, AppendUntypedKey)
+	case Null, Bool, Int, String, Bytes, Time:
 	}
 	return AppendKey(dst, v)
 }
@@ -155,6 +155,7 @@ func canonical(v Value) (_ Value, changed bool) {
 			}
 			v.ref.Slice()[i] = c
 		}
+	case Null, Bool, Int, String, Bytes, Time:
 	}
 	return v, changed
 }

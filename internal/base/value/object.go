@@ -121,6 +121,7 @@ func Measure(v Value, limit int) (size, depth int) {
 			}
 		}
 		return size, depth + 1
+	case Null, Bool, Int, Float, Decimal, Time:
 	}
 	return Size, 0
 }

@@ -65,9 +65,8 @@ func AppendJSON(dst []byte, v Value) []byte {
 			dst = AppendJSON(append(appendQuoted(dst, p[i].Str()), ':'), p[i+1])
 		}
 		return append(dst, '}')
-	default:
-		panic("value: unknown " + v.kind.String())
 	}
+	panic("value: unknown " + v.kind.String())
 }
 
 // appendOnOneLine appends JSON text with spaces for its line breaks, which can only be between its tokens.

@@ -218,6 +218,7 @@ func (v Value) Clone() Value {
 			vs[i] = e.Clone()
 		}
 		v.ref = mem.SliceRef[Value, decimal.Decimal](vs)
+	case Null, Bool, Int, Float, Decimal, Time:
 	}
 	return v
 }
@@ -255,9 +256,8 @@ func Compare(a, b Value) int {
 			}
 		}
 		return order(len(x), len(y))
-	default:
-		panic("value: unknown " + a.kind.String())
 	}
+	panic("value: unknown " + a.kind.String())
 }
 
 func (v Value) number() bool { return v.kind == Int || v.kind == Float || v.kind == Decimal }

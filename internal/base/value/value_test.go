@@ -187,6 +187,7 @@ func rat(v value.Value) (*big.Rat, bool) {
 		return new(big.Rat).SetInt64(v.Int()), true
 	case value.Decimal:
 		return v.Decimal().Rat(), true
+	default:
 	}
 	r := new(big.Rat).SetFloat64(v.Float())
 	return r, r != nil
@@ -360,6 +361,7 @@ func TestJSONIsRead(t *testing.T) {
 			if err := json.Unmarshal(b, &s); err != nil || s != strings.ToValidUTF8(v.Str(), "\ufffd") && utf8.ValidString(v.Str()) {
 				t.Fatalf("%q gives %s: %q, %v", v.Str(), b, s, err)
 			}
+		default:
 		}
 	})
 }
@@ -477,6 +479,7 @@ func of(k value.Kind) *rapid.Generator[value.Value] {
 		return rapid.Map(texts, func(s string) value.Value { return value.BytesOf([]byte(s)) })
 	case value.Time:
 		return rapid.Map(ints, value.TimeOf)
+	default:
 	}
 	// Elements of one kind: across kinds the order of keys and values differ on purpose.
 	return rapid.Map(rapid.SliceOfN(nullable(value.String), 0, 3), value.ListOf)

@@ -99,6 +99,7 @@ func (c *Column) Reserve(n int) {
 		c.Str = reserve(c.Str, n)
 	case Any:
 		c.Any = reserve(c.Any, n)
+	case Null, Bool, Int, Float, Decimal, Time, List:
 	}
 }
 
@@ -173,6 +174,7 @@ func (c *Column) AppendNull() {
 		c.Any = grow(c.Any)
 	case List:
 		c.List = grow(c.List)
+	case Null:
 	}
 	c.extend()
 	c.SetNull(c.n - 1)
@@ -296,6 +298,7 @@ func (c *Column) Gather(src *Column, rows []int32) {
 				c.Elems.AppendFrom(src.Elems, int(from.Start+j))
 			}
 		}
+	case Null:
 	}
 	if len(src.Null) == 0 && !missing {
 		return
@@ -346,7 +349,7 @@ func (c *Column) AppendFrom(src *Column, i int) {
 			c.Elems.AppendFrom(src.Elems, int(from.Start+j))
 		}
 		c.AppendSpan(start)
-	default:
+	case Null, Object:
 		panic("vec: a row that is not null in a column of nulls")
 	}
 }
@@ -384,6 +387,7 @@ func (c *Column) CopyRows(src *Column, sel []int32) {
 				c.Elems.AppendFrom(src.Elems, int(from.Start+j))
 			}
 		}
+	case Null:
 	}
 	switch {
 	case len(src.Null) != 0:
@@ -433,6 +437,7 @@ func (c *Column) Value(i int) value.Value {
 			vs[j] = c.Elems.Value(int(s.Start) + j)
 		}
 		return value.ListOf(vs)
+	case Null:
 	}
 	return value.NullValue()
 }
@@ -487,6 +492,7 @@ func (c *Column) SetValue(i int, v value.Value) error {
 			}
 		}
 		c.EndList(i, start)
+	case Null:
 	}
 	return nil
 }
@@ -512,6 +518,7 @@ func KindOf(v value.Value) Kind {
 		return List
 	case value.Object:
 		return Object
+	case value.Null:
 	}
 	return Null
 }

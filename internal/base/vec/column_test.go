@@ -48,6 +48,7 @@ func drawValue(t *rapid.T, typ Type) value.Value {
 		return value.BytesOf(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes"))
 	case Time:
 		return value.TimeOf(rapid.Int64().Draw(t, "time"))
+	default:
 	}
 	vs := make([]value.Value, rapid.IntRange(0, 3).Draw(t, "length"))
 	for i := range vs {

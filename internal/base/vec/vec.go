@@ -57,8 +57,9 @@ func (t Type) Article() string {
 		return "an object"
 	case Bytes:
 		return "bytes"
+	default:
+		return "a " + t.String()
 	}
-	return "a " + t.String()
 }
 
 // Rows is a chunk of rows. All its columns have N rows; unused columns may be nil.

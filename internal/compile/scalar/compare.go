@@ -448,6 +448,7 @@ func (k *compareKernel) filter(m *machine, sel, dst []int32) []int32 {
 		return filterConst(dst, a.Float, k.val.Float(), sel, k.op)
 	case vec.String:
 		return filterString(dst, a.Str, k.val.Str(), sel, k.op)
+	default:
 	}
 	return truths(k.compare(m, a, sel, &k.result), sel, dst)
 }

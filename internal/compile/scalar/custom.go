@@ -411,7 +411,7 @@ func setScalar(v reflect.Value, c *vec.Column, r int) {
 		v.Set(reflect.ValueOf(c.Dec[r]))
 	case vec.Time:
 		v.Set(reflect.ValueOf(c.Instant(r).Time()))
-	default:
+	case vec.Null, vec.Any, vec.List, vec.Object:
 		panic("scalar: no argument of " + c.Type.String())
 	}
 }
@@ -469,6 +469,7 @@ func scalarOf(v reflect.Value, k vec.Kind) (value.Value, error) {
 		return value.DecimalOf(v.Interface().(decimal.Decimal)), nil
 	case vec.Time:
 		return value.FromTime(v.Interface().(time.Time))
+	case vec.Null, vec.Any, vec.List:
 	}
 	panic("scalar: no result of " + k.String())
 }

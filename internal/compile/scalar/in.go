@@ -86,6 +86,7 @@ func (k *inSet) prepare(x vec.Kind, list value.Value) {
 		}
 	case vec.Int, vec.Time:
 		k.ints = ints
+	default:
 	}
 }
 
@@ -183,6 +184,7 @@ func (k *inKernel) search(m *machine, x *vec.Column, sel []int32, out *vec.Colum
 			for _, e := range l.List() {
 				k.try(m, r, v, e, out)
 			}
+		default:
 		}
 	}
 }

@@ -63,6 +63,7 @@ func (k *constKernel) eval(m *machine, _ []int32, _ *vec.Column) *vec.Column {
 		repeat(c.Any)
 	case vec.List:
 		repeat(c.List)
+	case vec.Null:
 	}
 	return c
 }
@@ -310,8 +311,9 @@ func articleOf(v value.Value) string {
 		return "a list of other values"
 	case value.Object:
 		return "an object"
+	default:
+		return fmt.Sprintf("%s (%s)", types.Article(vec.Type{Kind: vec.KindOf(v)}), quote(v))
 	}
-	return fmt.Sprintf("%s (%s)", types.Article(vec.Type{Kind: vec.KindOf(v)}), quote(v))
 }
 
 // quote writes a value for a message, cut to a readable length.

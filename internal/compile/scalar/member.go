@@ -106,8 +106,9 @@ func mismatchedIndex(base, index value.Value) string {
 			return "expected an object, found a list"
 		}
 		return "expected an object, found " + articleOf(base)
+	default:
+		return "[ ] needs an int or a string, found " + articleOf(index)
 	}
-	return "[ ] needs an int or a string, found " + articleOf(index)
 }
 
 // position returns the element that an index stands for in a list of n.

@@ -144,6 +144,7 @@ func numbersUnquoted(v value.Value) value.Value {
 		return value.ListOf(each(v.List()))
 	case value.Object:
 		v, _ = value.ObjectOf(each(v.Pairs())) // the names are those of an object
+	default:
 	}
 	return v
 }

@@ -53,8 +53,9 @@ func (p *placeholder) matches(v value.Value) bool {
 	case value.List:
 		list := v.List()
 		return len(list) == 1 && p.matches(list[0]) || len(list) == len(p.text) && p.spelledBy(list)
+	default:
+		return false
 	}
-	return false
 }
 
 // spelledBy reports whether the elements of an array of integers are the bytes of the text.

@@ -439,7 +439,7 @@ func isFiller(v value.Value) bool {
 		return v.Str() == "" || v.Str() == "00000000-0000-0000-0000-000000000000" || strings.HasPrefix(v.Str(), "1970-01-01T00")
 	case value.Time: // in any zone
 		return v.Time().Sub(time.Unix(0, 0)).Abs() < day
-	default:
-		return false
+	case value.Null, value.List, value.Object:
 	}
+	return false
 }

@@ -136,6 +136,7 @@ func scan(s scanner, v value.Value) error {
 		return s.Scan(v.Float())
 	case value.Bytes:
 		return s.Scan(v.Bytes())
+	default:
 	}
 	t, isTime := timeOf(v)
 	if isTime && v.Kind() == value.Time {
@@ -156,8 +157,9 @@ func timeOf(v value.Value) (time.Time, bool) {
 	case value.String:
 		t, err := time.Parse(time.DateOnly, v.Str())
 		return t, err == nil
+	default:
+		return time.Time{}, false
 	}
-	return time.Time{}, false
 }
 
 func decimalOf(v value.Value) (decimal.Decimal, bool) {
@@ -166,8 +168,9 @@ func decimalOf(v value.Value) (decimal.Decimal, bool) {
 		return v.Decimal(), true
 	case value.Int:
 		return decimal.FromInt(v.Int()), true
+	default:
+		return decimal.Decimal{}, false
 	}
-	return decimal.Decimal{}, false
 }
 
 // bytesOf returns the bytes of a value. It also decodes a bytea, which a view stores as PostgreSQL's text.
@@ -179,6 +182,7 @@ func bytesOf(v value.Value) ([]byte, bool) {
 		digits, isBytea := strings.CutPrefix(v.Str(), `\x`)
 		b, err := hex.DecodeString(digits)
 		return b, isBytea && err == nil
+	default:
+		return nil, false
 	}
-	return nil, false
 }

@@ -142,6 +142,7 @@ func BenchmarkWriteAvro(b *testing.B) {
 				members[name] = native(m)
 			}
 			return members
+		default:
 		}
 		return nil
 	}

@@ -408,9 +408,9 @@ func (s *protoShape) isZero(v value.Value) bool {
 		return v.Str() == s.zero
 	case value.Bytes:
 		return len(v.Bytes()) == 0
-	default:
-		return false
+	case value.Null, value.Decimal, value.Time, value.List, value.Object:
 	}
+	return false
 }
 
 // appendProto appends a value of a field, without its tag.

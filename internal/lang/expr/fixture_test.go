@@ -128,6 +128,7 @@ func literalText(v value.Value) string {
 			parts = append(parts, literalText(e))
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
+	default:
 	}
 	return string(value.AppendText(nil, v))
 }

@@ -147,6 +147,7 @@ func (g *generator) expr(k vec.Kind, depth int) string {
 			return fmt.Sprintf("((%s) in [%s, %s, %s])", g.expr(vec.String, d), g.leaf(vec.String), g.leaf(vec.String), g.leaf(vec.String))
 		}
 		return fmt.Sprintf("((%s) not in [%s, %s])", g.expr(vec.Int, d), g.leaf(vec.Int), g.leaf(vec.Int))
+	default:
 	}
 	panic("no expressions of kind " + k.String())
 }
@@ -167,6 +168,7 @@ func (g *generator) leaf(k vec.Kind) string {
 		return g.pick("string", `""`, `"o"`, `"World"`, `"grüße"`, `"l"`)
 	case vec.Bool:
 		return g.pick("bool", "true", "false")
+	default:
 	}
 	return g.field(k)
 }
@@ -244,6 +246,7 @@ func native(v value.Value) any {
 		return v.Float()
 	case value.String:
 		return v.Str()
+	default:
 	}
 	return nil
 }

@@ -89,8 +89,9 @@ func TypeText(t types.Type) string {
 		return "of no declared type"
 	case vec.Null:
 		return "always null"
+	default:
+		return t.Article()
 	}
-	return t.Article()
 }
 
 // SetFields adds a node that sets fields. Its expressions see the row as it was before.

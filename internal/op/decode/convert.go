@@ -68,7 +68,7 @@ func SetText(c *vec.Column, i int, text []byte) error {
 		c.SetInstant(i, t)
 	case vec.Any:
 		return errors.New("the semantics of the batch cannot read text as jsonb or as an array")
-	default:
+	case vec.Null, vec.List, vec.Object:
 		panic("decode: a text for a column of type " + c.Type.String())
 	}
 	return nil
@@ -210,9 +210,9 @@ func setJSON(c *vec.Column, i int, f *jsonscan.Field, mem *jsonMemory) error {
 		}
 		c.Str[i] = b[:n:n]
 		return nil
-	default:
-		panic("decode: a JSON field for a column of type " + c.Type.String())
+	case vec.Null, vec.List:
 	}
+	panic("decode: a JSON field for a column of type " + c.Type.String())
 }
 
 func due(f *jsonscan.Field, want string) error { return fmt.Errorf("%s where %s is due", f.Kind, want) }

@@ -234,6 +234,7 @@ func cellKind(k vec.Kind) csvscan.Kind {
 		return csvscan.Bool
 	case vec.Time:
 		return csvscan.Scalar
+	case vec.Null, vec.Any, vec.String, vec.Bytes, vec.List:
 	}
 	return csvscan.Text
 }

@@ -94,6 +94,7 @@ func isNumber(c *vec.Column, i int) bool {
 	switch c.Value(i).Kind() {
 	case value.Int, value.Float, value.Decimal:
 		return true
+	default:
+		return false
 	}
-	return false
 }
