@@ -21,7 +21,7 @@ import (
 type QueryStream[A, R any] struct {
 	name string
 	plan *plan.Query
-	gate func() (*query.Gate, error)
+	gate func() (*query.ReadGate, error)
 }
 
 // Query declares a named query, like a DRPC stream in Trident. f builds the stream of answers from the stream of
@@ -34,12 +34,12 @@ type QueryStream[A, R any] struct {
 // A is a struct whose fields are the arguments, named as by codec.JSON. R follows the rules for the rows of
 // [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
-	q := &QueryStream[A, R]{name: name, gate: sync.OnceValues(func() (*query.Gate, error) {
+	q := &QueryStream[A, R]{name: name, gate: sync.OnceValues(func() (*query.ReadGate, error) {
 		pl, err := p.runnable()
 		if err != nil {
 			return nil, err
 		}
-		return query.NewGate(pl, query.GateOptions{}), nil
+		return query.NewReadGate(pl, query.ReadGateOptions{}), nil
 	})}
 	p.checkName("query", name)
 	if slices.ContainsFunc(p.queries, func(o *queryDef) bool { return o.plan.Name == name }) {

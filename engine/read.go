@@ -105,12 +105,12 @@ func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string)
 // ReadSnapshot is like [ReadState], but reads from a snapshot. A snapshot from before the first commit does not know
 // the pipeline's states, so every name gives an empty map.
 func ReadSnapshot[K comparable, V any](ctx context.Context, snap *pebblestate.Snapshot, name string) (map[K]V, error) {
-	answers, err := query.NewGate(nil, query.GateOptions{}).At(snap)
+	answers, err := query.NewReadGate(nil, query.ReadGateOptions{}).At(snap)
 	if err != nil {
 		return nil, err
 	}
 	if snap.Txid() == 0 {
-		return map[K]V{}, answers.Admit(ctx, snap, name)
+		return map[K]V{}, answers.CheckReadable(ctx, snap, name)
 	}
 	return readAll[K, V](ctx, answers, snap, name, nil)
 }
@@ -135,7 +135,7 @@ func readAll[K comparable, V any](
 	if err != nil {
 		return nil, readError(name, err)
 	}
-	if err := answers.AdmitAs(ctx, snap, &schema); err != nil {
+	if err := answers.CheckReadableAs(ctx, snap, &schema); err != nil {
 		return nil, err
 	}
 	if err := checkReader(answers.GoTypes(name), &schema, keyTypeOf[K](), reflect.TypeFor[V]()); err != nil {

@@ -198,12 +198,12 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 	}
-	answers, err := run.GateOf(r.h.run).At(snap)
+	answers, err := run.ReadGateOf(r.h.run).At(snap)
 	if err != nil {
 		return err
 	}
 	snap = answers.Rewind(snap, r.schema.Name).Snapshot
-	if err := answers.AdmitAs(ctx, snap, &r.schema); err != nil {
+	if err := answers.CheckReadableAs(ctx, snap, &r.schema); err != nil {
 		return r.h.spell(err)
 	}
 	return f(snap)

@@ -55,7 +55,7 @@ func (p *Pipeline) readRows(
 	if err != nil {
 		return err
 	}
-	t, err := query.NewGate(pl, query.GateOptions{}).Table(snap, name)
+	t, err := query.NewReadGate(pl, query.ReadGateOptions{}).Table(snap, name)
 	switch {
 	case err != nil:
 		return err

@@ -79,7 +79,8 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		return nil, pl.Speller().Error(err)
 	}
 	h.sql = sync.OnceValue(func() query.SQL {
-		return query.NewSQL(run.GateOf(h.run).Own(), query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
+		answers := run.ReadGateOf(h.run).Own()
+		return query.NewSQL(answers, query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
 	})
 	return h, nil
 }

@@ -211,8 +211,8 @@ func (q *compiled) warnings(ctx context.Context, snap *pebblestate.Snapshot) ([]
 	return slices.Compact(all), nil
 }
 
-// admit returns the error that the statement gets instead of the rows of a snapshot, or nil.
-func (q *compiled) admit(ctx context.Context, snap *pebblestate.Snapshot) error {
+// checkReadable returns the error that the statement gets instead of the rows of a snapshot, or nil.
+func (q *compiled) checkReadable(ctx context.Context, snap *pebblestate.Snapshot) error {
 	for _, t := range q.tables {
 		stored := t.Stored.At(snap)
 		err := stored.CheckColumns(ctx, q.read[t.Name])

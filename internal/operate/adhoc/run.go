@@ -51,7 +51,7 @@ func (e *Engine) run(
 	if s.explains && !s.analyzes {
 		return e.explain(ctx, snap, s, q, emit)
 	}
-	if err := q.admit(ctx, snap); err != nil {
+	if err := q.checkReadable(ctx, snap); err != nil {
 		return err
 	}
 	if err := q.checkStaleness(staleness.FromContext(ctx)); err != nil {

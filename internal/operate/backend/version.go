@@ -39,7 +39,7 @@ func (v *version) isOf(a *query.Answers) bool { return v != nil && v.answers == 
 func (b *Backend) current() *version {
 	v, snap, err := b.read()
 	if err != nil {
-		return b.versionOf(run.GateOf(b.h.Supervisor()).Own())
+		return b.versionOf(run.ReadGateOf(b.h.Supervisor()).Own())
 	}
 	snap.Close() //nolint:errcheck // nothing was written
 	return v

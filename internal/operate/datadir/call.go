@@ -125,7 +125,7 @@ func (c *Call) AsOf(ctx context.Context, t *Target, at Moment, w server.RowWrite
 }
 
 func (c *Call) offline(
-	ctx context.Context, gate *query.Gate, db ledgerReader, snap *pebblestate.Snapshot, w server.RowWriter,
+	ctx context.Context, gate *query.ReadGate, db ledgerReader, snap *pebblestate.Snapshot, w server.RowWriter,
 ) error {
 	if err := checkReached(snap, c.request.AtLeast); err != nil {
 		return err

@@ -53,7 +53,7 @@ func (h *history) explain(
 	if q.From > h.last {
 		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
-	if err := answers.AdmitRows(ctx, snap, schema.Name); err != nil {
+	if err := answers.CheckRowsReadable(ctx, snap, schema.Name); err != nil {
 		return x, err
 	}
 	key, current, err := findRow(ctx, snap, schema, q)

@@ -26,7 +26,7 @@ type history struct {
 	*Target
 	place savepoint.Place
 	db    *pebblestate.DB // the current store
-	gate  *query.Gate     // for db and for the rebuilt stores
+	gate  *query.ReadGate // for db and for the rebuilt stores
 	last  batch.Txid      // its last committed txid
 	tmp   string          // holds the rebuilt stores
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// unchecked is query.Gate.Unchecked for a rebuilt store.
+// unchecked is query.ReadGate.Unchecked for a rebuilt store.
 func (h *history) unchecked(ctx context.Context, db *pebblestate.DB, states ...string) (all []*plan.Received, _ error) {
 	err := withSnapshot(db, func(snap *pebblestate.Snapshot) (err error) {
 		all, err = h.gate.Unchecked(ctx, snap, states...)

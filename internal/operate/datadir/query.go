@@ -63,10 +63,10 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 	}
 }
 
-// gate returns the query.Gate for a store which no process has checked against the pipeline.
-func (t *Target) gate(ctx context.Context, db definition.Reader) *query.Gate {
+// gate returns the query.ReadGate for a store which no process has checked against the pipeline.
+func (t *Target) gate(ctx context.Context, db definition.Reader) *query.ReadGate {
 	refusal := sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
-	return query.NewGate(t.Plan, query.GateOptions{Refusal: refusal})
+	return query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: refusal})
 }
 
 // Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.

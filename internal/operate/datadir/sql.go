@@ -11,7 +11,7 @@ import (
 // SQL writes the result of an ad hoc query to w, as of a moment or, if that is nil, of the last committed txid. For the
 // latter t needs only its Dir, as for Query. Without a plan, a stopped pipeline has no streams and no declared types.
 func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server.RowWriter) error {
-	offline := func(gate *query.Gate, snap *pebblestate.Snapshot) error {
+	offline := func(gate *query.ReadGate, snap *pebblestate.Snapshot) error {
 		if err := checkReached(snap, q.AtLeast); err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 				return answers.NotComputed(table.Schema.Name)
 			}
 			if table.SQL != nil { // it is empty before the first batch, unless it is computed from a total
-				if err := answers.Admit(ctx, then, table.Schema.Name); err != nil {
+				if err := answers.CheckReadable(ctx, then, table.Schema.Name); err != nil {
 					return err
 				}
 			}
@@ -102,13 +102,16 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 	})
 }
 
-// admit returns the answers for one side of a diff. It fails if the snapshot has the state, but not all its rows.
-func (h *history) admit(ctx context.Context, snap *pebblestate.Snapshot, name string) (*query.Answers, error) {
+// readableAnswers returns the answers for one side of a diff. It fails if the snapshot has the state, but not all its
+// rows.
+func (h *history) readableAnswers(
+	ctx context.Context, snap *pebblestate.Snapshot, name string,
+) (*query.Answers, error) {
 	answers, err := h.gate.At(snap)
 	if _, exists := snap.Schema(name); err != nil || !exists {
 		return answers, err
 	}
-	return answers, h.refusedAt(snap.Txid(), answers.AdmitRows(ctx, snap, name))
+	return answers, h.refusedAt(snap.Txid(), answers.CheckRowsReadable(ctx, snap, name))
 }
 
 // warnIfRemoved gives w the warning about rows that no longer change. It fails if their name now belongs to a plain view.
@@ -126,11 +129,11 @@ func warnIfRemoved(answers *query.Answers, snap *pebblestate.Snapshot, name stri
 }
 
 func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapshot, name string, w server.RowWriter) error {
-	earlier, err := h.admit(ctx, was, name)
+	earlier, err := h.readableAnswers(ctx, was, name)
 	if err != nil {
 		return err
 	}
-	later, err := h.admit(ctx, now, name)
+	later, err := h.readableAnswers(ctx, now, name)
 	if err != nil {
 		return err
 	}

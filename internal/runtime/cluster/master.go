@@ -96,7 +96,7 @@ func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
 		return err
 	}
 	m.carrying.Lock()
-	m.courier = m.worker.newCourier(epoch, m.admit, m.courierFailed)
+	m.courier = m.worker.newCourier(epoch, m.needsRun, m.courierFailed)
 	m.carrying.Unlock()
 	m.mu.Lock()
 	m.machine = protocol.NewMaster(epoch, m.worker.slots, committed, placement)
@@ -199,8 +199,8 @@ func (m *Master) carry(f func(*protocol.Courier)) {
 	}
 }
 
-func (m *Master) admit(id protocol.Run) (ok bool) {
-	m.step(func(machine *protocol.Master) { ok = machine.Admit(id) })
+func (m *Master) needsRun(id protocol.Run) (ok bool) {
+	m.step(func(machine *protocol.Master) { ok = machine.NeedsRun(id) })
 	return ok
 }
 

@@ -33,10 +33,10 @@ func flowOf(budget int64, slots int) protocol.Flow {
 }
 
 // newCourier returns the courier of the master or of a tenure.
-func (w *Worker) newCourier(epoch batch.Epoch, admit func(protocol.Run) bool, fail func(protocol.Run, error)) *protocol.Courier {
+func (w *Worker) newCourier(epoch batch.Epoch, needsRun func(protocol.Run) bool, fail func(protocol.Run, error)) *protocol.Courier {
 	return protocol.NewCourier(protocol.CourierConfig{
 		Flow: flowOf(w.cfg.Limits.Spill.Budget, w.slots), Epoch: epoch,
-		Admit: admit, NewSpace: w.exec.NewSpace, Transmit: w.post.send, Fail: fail,
+		NeedsRun: needsRun, NewSpace: w.exec.NewSpace, Transmit: w.post.send, Fail: fail,
 	})
 }
 

@@ -145,7 +145,7 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		}
 	}()
 	t.machine = protocol.NewSlot(t.slot, t.epoch, t.worker.cfg.Name)
-	t.courier = t.worker.newCourier(t.epoch, t.machine.Admit, t.courierFailed)
+	t.courier = t.worker.newCourier(t.epoch, t.machine.NeedsRun, t.courierFailed)
 	t.restore(ctx)
 	for {
 		if err := t.perform(ctx); err != nil {

@@ -30,13 +30,13 @@ import (
 // Answers answers the queries of a plan. An answer depends only on the arguments and on the txid of the snapshot that
 // it reads. It is safe for concurrent use.
 type Answers struct {
-	gate *Gate
+	gate *ReadGate
 	// These are the fields of a definition.Version. plan is never nil.
 	plan       *plan.Plan
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
 
-	outline    *plan.Outline          // see Gate.outlineOf
+	outline    *plan.Outline          // see ReadGate.outlineOf
 	visible    func() map[string]bool // see Hides
 	outlived   definition.Outlived
 	incomplete []string      // see plan.Definition.IncompleteViews
@@ -55,8 +55,8 @@ type builtTable struct {
 }
 
 // NewAnswers returns the Answers of p without comparing p with a store. Use it only if you read no rows, or rows that p
-// itself has computed. Otherwise use a Gate.
-func NewAnswers(p *plan.Plan) *Answers { return NewGate(p, GateOptions{}).Own() }
+// itself has computed. Otherwise use a ReadGate.
+func NewAnswers(p *plan.Plan) *Answers { return NewReadGate(p, ReadGateOptions{}).Own() }
 
 // Plan returns the plan that the answers come from. It is empty if the reader has none.
 func (a *Answers) Plan() *plan.Plan { return a.plan }
@@ -107,7 +107,7 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 	}
 	rewound := a.Rewind(snap, q.States...)
 	snap = rewound.Snapshot
-	if err := cmp.Or(a.Admit(ctx, snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
+	if err := cmp.Or(a.CheckReadable(ctx, snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
 		return nil, err
 	}
 	r := &answering{

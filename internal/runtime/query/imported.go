@@ -12,7 +12,7 @@ const OtherDefinitions = ""
 
 // outlineOf returns the outline of a plan as readers see it. It refuses the withdrawn relations. It lacks the views that
 // have no rows because their fill is deferred, so that they count as Pending.
-func (g *Gate) outlineOf(p *plan.Plan) *plan.Outline {
+func (g *ReadGate) outlineOf(p *plan.Plan) *plan.Outline {
 	if p.Import() == nil || len(g.options.Withdrawn)+len(p.Import().Deferred) == 0 {
 		return p.Outline
 	}

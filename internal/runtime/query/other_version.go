@@ -12,7 +12,7 @@ import (
 
 // This file refuses what the reader's pipeline declares, but the store's version has not computed.
 
-// ErrOtherVersion is wrapped by the errors of NotComputed, unless they come from GateOptions.Refusal.
+// ErrOtherVersion is wrapped by the errors of NotComputed, unless they come from ReadGateOptions.Refusal.
 var ErrOtherVersion = errors.New("the store has another version of the pipeline")
 
 // IsOwn reports whether the store has computed all that the reader's pipeline declares.

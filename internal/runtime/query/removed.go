@@ -52,7 +52,7 @@ func (t *Table) CheckLive() error {
 		phrase.Of("add it to the pipeline again, or stop reading its rows; %s", dropRemedy(t.Schema.Name)))
 }
 
-// explainRemoval returns the error of Admit. If the view has been removed while it was failing, it replaces the
+// explainRemoval returns the error of CheckReadable. If the view has been removed while it was failing, it replaces the
 // remedy, because no correction of the row reaches that view.
 func (t *Table) explainRemoval(unreadable error) error {
 	failed, ok := errors.AsType[*failing.Error](unreadable)

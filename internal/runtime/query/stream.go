@@ -21,9 +21,9 @@ import (
 // This file computes the rows of a stream. They look like those of a state of the kind "rows". The key of a row is that
 // of its operator, followed by the row's number within that key. In a merged stream, the number of the part comes first.
 
-// checkRows returns the error of Admit, or that of a stream whose rows cannot be computed from the snapshot.
+// checkRows returns the error of CheckReadable, or that of a stream whose rows cannot be computed from the snapshot.
 func (t *Table) checkRows(ctx context.Context) error {
-	if err := t.answers.Admit(ctx, t.snap, t.states()...); err != nil || t.Stream == nil {
+	if err := t.answers.CheckReadable(ctx, t.snap, t.states()...); err != nil || t.Stream == nil {
 		return t.explainRemoval(err)
 	}
 	if t.Stream.Unreadable != nil || t.snap.Txid() == 0 {

@@ -157,7 +157,7 @@ func (a *Answers) canonical(name string) string {
 // StoredTable is Table for a reader that needs stored rows, so it finds no stream.
 func (a *Answers) StoredTable(snap *pebblestate.Snapshot, name string) (*Table, error) {
 	if a.plan.Streams != nil && !a.Hides(name) {
-		return NewGate(nil, a.gate.options).Table(snap, name)
+		return NewReadGate(nil, a.gate.options).Table(snap, name)
 	}
 	return a.Table(snap, name)
 }

@@ -57,7 +57,7 @@ func Trace(
 	r.o.Dir, r.plan.Ledger.Changes = filepath.Join(dir, "store"), false
 	t := &tracer{run: r, yield: yield, Traced: Traced{From: 1}}
 	if t.rows, err = rowsToTrace(p, o.Store, name, key); err == nil {
-		err = t.trace(ctx, query.NewGate(p, query.GateOptions{}))
+		err = t.trace(ctx, query.NewReadGate(p, query.ReadGateOptions{}))
 	}
 	return t.Traced, err
 }
@@ -76,7 +76,7 @@ type tracer struct {
 	dropped bool   // the row's window has been dropped since
 }
 
-func (t *tracer) trace(ctx context.Context, gate *query.Gate) (err error) {
+func (t *tracer) trace(ctx context.Context, gate *query.ReadGate) (err error) {
 	if err := t.beginNear(ctx); err != nil {
 		return err
 	}
@@ -251,10 +251,10 @@ func (t *tracer) startAfter(ctx context.Context, txid batch.Txid) error {
 	return err
 }
 
-// isComplete reports whether the present evidence admits readers.
+// isComplete reports whether the present evidence allows reads.
 func (t *tracer) isComplete(ctx context.Context) (bool, error) {
 	for _, row := range t.rows[1:] {
-		if ok, err := row.Admits(ctx, row.value); !ok || err != nil {
+		if ok, err := row.AllowsReads(ctx, row.value); !ok || err != nil {
 			return false, err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // tracedRow is a stored row whose value follows the writes of the batches.
 type tracedRow struct {
-	query.Evidence        // Admits is nil for the row that the caller has asked for
+	query.Evidence        // AllowsReads is nil for the row that the caller has asked for
 	value          []byte // nil if there is no row
 }
 

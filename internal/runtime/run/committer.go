@@ -14,28 +14,28 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// committer is the executor as the runner sees it. It holds batches back at the gates and marks the commits whose
-// outcome is unknown.
+// committer is the executor as the runner sees it. It holds batches back at the commit gates and marks the commits
+// whose outcome is unknown.
 //
 // Invariant: a mirror never leads the committed txid. Mirrors learn positions only through repair and Success, and
 // both assert that the store has confirmed the txid (TestAMirrorNeverLeadsTheStore).
 type committer struct {
 	*exec.Executor
-	gates   *gates
-	paused  *atomic.Bool
-	reloads *reloads
-	member  *membership   // nil without a cluster
-	zones   *zoneWatch    // nil if the plan needs none
-	durable atomic.Uint64 // the last txid that the store has confirmed
-	small   atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
+	commitGates *commitGates
+	paused      *atomic.Bool
+	reloads     *reloads
+	member      *membership   // nil without a cluster
+	zones       *zoneWatch    // nil if the plan needs none
+	durable     atomic.Uint64 // the last txid that the store has confirmed
+	small       atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
 
 	// drainAfter sets these.
 	last  batch.Txid
 	drain func()
 }
 
-func newCommitter(x *exec.Executor, g *gates, paused *atomic.Bool, resumed batch.Txid) *committer {
-	c := &committer{Executor: x, gates: g, paused: paused, reloads: newReloads()}
+func newCommitter(x *exec.Executor, g *commitGates, paused *atomic.Bool, resumed batch.Txid) *committer {
+	c := &committer{Executor: x, commitGates: g, paused: paused, reloads: newReloads()}
 	c.durable.Store(uint64(resumed))
 	return c
 }
@@ -74,7 +74,7 @@ func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bo
 	if !recorded && (c.blocked() || c.small.Load() == previous && c.durable.Load() < previous) {
 		return false, nil
 	}
-	if err := c.gates.beforePlan(ctx, b.Txid); err != nil {
+	if err := c.commitGates.beforePlan(ctx, b.Txid); err != nil {
 		return false, err
 	}
 	ok, err := c.Executor.Plan(ctx, b, recorded)
@@ -88,7 +88,7 @@ func (c *committer) Plan(ctx context.Context, b *batch.Batch, recorded bool) (bo
 
 // Commit commits once every gate is open.
 func (c *committer) Commit(ctx context.Context, bs []*batch.Batch) error {
-	if err := c.gates.beforeCommit(bs[0].Txid); err != nil {
+	if err := c.commitGates.beforeCommit(bs[0].Txid); err != nil {
 		return err
 	}
 	err := c.zones.check(ctx)

@@ -24,7 +24,7 @@
 //	comparison  wait      whether a standby's pipeline could take over
 //	term        term      the executor and the runner
 //	mirrors     term      the external copies of the committed positions
-//	gates       term      the checks that a batch passes before it commits
+//	commitGates term      the checks that a batch passes before it commits
 //
 // # Lock order
 //

@@ -260,8 +260,8 @@ func (w *Watcher) Next(ctx context.Context) (*Update, error) {
 	return u, nil
 }
 
-// NextReadable is like Next, but returns only updates that a client may read. If Answers.AdmitRows refuses the state,
-// it returns that error. It skips the empty updates that Next returns for a view that can fail.
+// NextReadable is like Next, but returns only updates that a client may read. If Answers.CheckRowsReadable refuses the
+// state, it returns that error. It skips the empty updates that Next returns for a view that can fail.
 //
 // While a table that the state depends on is being resynced, the first update shows the rows from before the resync,
 // and later updates are withheld. A Reset replaces them when the resync has ended.
@@ -283,7 +283,7 @@ func (w *Watcher) NextReadable(ctx context.Context) (*Update, error) {
 		}
 		u.Snapshot = rewound.Snapshot
 		// The update has been taken, so the end of the caller's wait must not lose it.
-		if err := u.answers.AdmitRows(context.WithoutCancel(ctx), u.Snapshot, w.o.State); err != nil {
+		if err := u.answers.CheckRowsReadable(context.WithoutCancel(ctx), u.Snapshot, w.o.State); err != nil {
 			w.release()
 			return nil, err
 		}

@@ -83,7 +83,7 @@ func (t *term) forgetRunner() {
 	t.update(func(st *termState) {
 		st.exec = nil
 		st.runner = nil
-		st.gates = nil
+		st.commitGates = nil
 		st.reloading = false
 	})
 	t.s.health.update(func(c *condition) {

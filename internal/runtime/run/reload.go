@@ -238,7 +238,7 @@ func (t *term) suspend() {
 	t.update(func(st *termState) {
 		st.exec = nil
 		st.runner = nil
-		st.gates = nil
+		st.commitGates = nil
 		st.reloading = true
 	})
 }
@@ -262,7 +262,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 		return false, err
 	}
 	_, before := db.Ledger()
-	s.version.Store(&version{plan: old.plan, gate: old.gate, next: next, nextFrom: before + 1})
+	s.version.Store(&version{plan: old.plan, readGate: old.readGate, next: next, nextFrom: before + 1})
 	result, failed := t.migrateFor(ctx, db, r)
 	db, ok, err = t.writableStore(ctx)
 	if !ok { // the call above resolves a write of unknown outcome

@@ -52,7 +52,7 @@ func (s *Supervisor) Status() Status {
 			st.fail(fatal)
 		}
 		st.addCalls(t.exec.Calls())
-		st.addDelays(t.gates.reasons(speller), speller.Error(c.retrying.err))
+		st.addDelays(t.commitGates.reasons(speller), speller.Error(c.retrying.err))
 		if c.migrating != "" { // the previous version runs
 			st.Reasons = append(st.Reasons, c.migrating)
 		}

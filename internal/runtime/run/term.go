@@ -26,10 +26,10 @@ import (
 
 // term is one period in which the process has the store open and processes batches.
 //
-// It compares the pipeline with the stored one, and applies a declared migration. Then it starts the mirrors, the gates,
-// the sources and sinks, the background jobs and the runner, in this order. At its end it stops the runner and the jobs,
-// then closes sources, sinks and mirrors concurrently, and the store last. A reload closes all that but the store, and
-// starts it again with another plan.
+// It compares the pipeline with the stored one, and applies a declared migration. Then it starts the mirrors, the
+// commit gates, the sources and sinks, the background jobs and the runner, in this order. At its end it stops the
+// runner and the jobs, then closes sources, sinks and mirrors concurrently, and the store last. A reload closes all
+// that but the store, and starts it again with another plan.
 type term struct {
 	s         *Supervisor
 	lease     txstate.Lease   // nil without a lock
@@ -53,10 +53,10 @@ type term struct {
 type termState struct {
 	mirrors mirrors
 	// These four are set together when the sources are open, and cleared for a reload and when the store is detached.
-	plan   *plan.Plan
-	exec   *exec.Executor
-	runner *runner.Runner
-	gates  *gates
+	plan        *plan.Plan
+	exec        *exec.Executor
+	runner      *runner.Runner
+	commitGates *commitGates
 
 	reloading bool                      // batches wait for a reload
 	settle    func() error              // see allowSettling; nil unless the runner of a master is running
@@ -134,7 +134,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	for r := range only[txstate.Recorder](ms) {
 		go when(r.Broken(), closed, func() { t.abandon(r.Err()) })
 	}
-	g := newGates(leased, t.lease, ms, s.cfg.Plan.Journal != nil)
+	g := newCommitGates(leased, t.lease, ms, s.cfg.Plan.Journal != nil)
 	defer g.cut(nil)
 	go g.cutAfter(s.shutdown.draining.c, t.abandoned)
 
@@ -177,7 +177,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		st.plan = p
 		st.exec = x
 		st.runner = r
-		st.gates = g
+		st.commitGates = g
 		st.reloading = false
 	})
 	s.holdWithdrawn()
@@ -446,12 +446,12 @@ func (t *term) committed(e *txstate.Entry) {
 }
 
 // observer returns the function that forwards the coordinator's failures and attempts.
-func (t *term) observer(g *gates, ms mirrors) func(time.Time, coordinator.Event, []coordinator.Action) {
+func (t *term) observer(g *commitGates, ms mirrors) func(time.Time, coordinator.Event, []coordinator.Action) {
 	return func(_ time.Time, ev coordinator.Event, actions []coordinator.Action) {
 		if err := coordinator.FailureOf(ev); err != nil {
 			t.s.observers.Failed(err)
 			if batch.KindOf(err) == batch.Permanent {
-				g.cut(errCut) // the run is ending, so no batch may keep waiting at a gate
+				g.cut(errCut) // the run is ending, so no batch may keep waiting at a commit gate
 			}
 		}
 		for _, a := range actions {
@@ -513,7 +513,7 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	t.update(func(st *termState) {
 		st.exec = nil
 		st.runner = nil
-		st.gates = nil
+		st.commitGates = nil
 		st.profile = &profile
 		st.reloading = false
 	})

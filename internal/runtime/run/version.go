@@ -13,23 +13,23 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// version is the plan of a run, with the gate of its readers. It is immutable.
+// version is the plan of a run, with its read gate. It is immutable.
 type version struct {
-	plan    *plan.Plan
-	gate    *query.Gate
-	outlook reconcile.Outlook // what gate knows of the wanted version
+	plan     *plan.Plan
+	readGate *query.ReadGate
+	outlook  reconcile.Outlook // what readGate knows of the wanted version
 	// next is set while a reload changes the store. Snapshots from txid nextFrom on belong to next, because no batch
-	// can commit with that txid in the meantime. Readers use next directly, so gate need not compile the new version
+	// can commit with that txid in the meantime. Readers use next directly, so readGate need not compile the new version
 	// again.
 	next     *version
 	nextFrom batch.Txid
 }
 
 // newVersion returns the version for a plan. If p is the previous version that a term runs at its start, the readers'
-// gate is still created for the process's own plan.
+// readGate is still created for the process's own plan.
 func (s *Supervisor) newVersion(p *plan.Plan) *version {
 	outlook := s.changes.Outlook(p)
-	options := query.GateOptions{Withdrawn: outlook.Withdrawn, Replaced: outlook.Replaced}
+	options := query.ReadGateOptions{Withdrawn: outlook.Withdrawn, Replaced: outlook.Replaced}
 	own := p
 	if outlook.Importing != nil {
 		own = outlook.Importing
@@ -37,7 +37,7 @@ func (s *Supervisor) newVersion(p *plan.Plan) *version {
 	} else if r := s.starting.Load(); r.isPrevious(p) {
 		own = r.own
 	}
-	return &version{plan: p, gate: query.NewGate(own, options), outlook: outlook}
+	return &version{plan: p, readGate: query.NewReadGate(own, options), outlook: outlook}
 }
 
 // showOutlook tells readers what is known of the wanted version, unless a switch is in progress. It returns what they know.
@@ -91,8 +91,8 @@ func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
 	}
 }
 
-// GateOf returns the gate for snapshots of a run's store.
-func GateOf(s *Supervisor) *query.Gate { return s.version.Load().gate }
+// ReadGateOf returns the read gate for snapshots of a run's store.
+func ReadGateOf(s *Supervisor) *query.ReadGate { return s.version.Load().readGate }
 
 // Read returns a snapshot as of the last commit, and the version that has computed it. The caller closes the snapshot.
 func Read(s *Supervisor) (*query.Answers, *pebblestate.Snapshot, error) {
@@ -100,7 +100,7 @@ func Read(s *Supervisor) (*query.Answers, *pebblestate.Snapshot, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	answers, err := v.gate.At(snap)
+	answers, err := v.readGate.At(snap)
 	if err != nil {
 		snap.Close() //nolint:errcheck // it only reads
 		return nil, nil, s.store.Explain(err)

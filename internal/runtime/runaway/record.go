@@ -101,9 +101,9 @@ func Read(ctx context.Context, db Store) (Record, error) {
 	return r, nil
 }
 
-// Admit fails with batch.CodeSuspended if any of the given states is suspended in a snapshot. The error wraps an
-// *Error. o may be nil.
-func Admit(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outline, states []string) error {
+// CheckNotSuspended fails with batch.CodeSuspended if any of the given states is suspended in a snapshot. The error
+// wraps an *Error. o may be nil.
+func CheckNotSuspended(ctx context.Context, snap *pebblestate.Snapshot, o *plan.Outline, states []string) error {
 	if _, exists := snap.Schema(State); !exists {
 		return nil
 	}

@@ -24,8 +24,8 @@ type Flow struct {
 type CourierConfig struct {
 	Flow
 	Epoch batch.Epoch // the epoch of the master or owner that the courier serves
-	// Admit is [Master.Admit] or [Slot.Admit].
-	Admit func(Run) bool
+	// NeedsRun is [Master.NeedsRun] or [Slot.NeedsRun].
+	NeedsRun func(Run) bool
 	// NewSpace returns a space for the bodies that arrive in one run. The courier closes it.
 	NewSpace func() *spill.Space
 	// Transmit sends a message.
@@ -200,9 +200,9 @@ func (c *Courier) acknowledged(ack Ack) {
 	c.fillWindow(ack.Run, t)
 }
 
-// admit returns the traffic of a run, ready for arrivals, or nil if these are no longer needed.
-func (c *Courier) admit(run Run) *traffic {
-	if !c.cfg.Admit(run) {
+// neededTraffic returns the traffic of a run, ready for arrivals, or nil if these are no longer needed.
+func (c *Courier) neededTraffic(run Run) *traffic {
+	if !c.cfg.NeedsRun(run) {
 		return nil
 	}
 	t := c.trafficOf(run)
@@ -221,7 +221,7 @@ func (c *Courier) receiveWhole(parcel Parcel) Parcel {
 		return parcel
 	}
 	run, _ := parcel.origin()
-	t := c.admit(run)
+	t := c.neededTraffic(run)
 	if t == nil {
 		return nil
 	}
@@ -236,7 +236,7 @@ func (c *Courier) receiveWhole(parcel Parcel) Parcel {
 // receivePiece returns the parcel that a piece completes, or nil.
 func (c *Courier) receivePiece(self int, piece Piece) (complete Parcel) {
 	run, id := piece.Parcel.origin()
-	t := c.admit(run)
+	t := c.neededTraffic(run)
 	if t == nil {
 		return nil
 	}
@@ -293,7 +293,7 @@ func (c *Courier) fail(run Run, cause error) {
 var errReleased = batch.NewError(batch.Transient, batch.CodeUnavailable, "cluster",
 	errors.New("this attempt of the batch has ended"), "")
 
-// Release stops sending for a run that Admit no longer accepts, and frees what has arrived for it.
+// Release stops sending for a run for which NeedsRun has become false, and frees what has arrived for it.
 func (c *Courier) Release(run Run) {
 	if t := c.runs[run]; t != nil {
 		t.space.Cancel(errReleased) // a late reader must not blame the disk

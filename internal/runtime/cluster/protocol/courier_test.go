@@ -11,7 +11,7 @@ func TestOnlyLargeBodiesCostMoreThanOneMessage(t *testing.T) {
 	var queue []Envelope
 	c := NewCourier(CourierConfig{
 		Flow: Flow{Small: 10, Whole: 100, Piece: 20, Window: 40}, Epoch: 1,
-		Admit:    func(Run) bool { return true },
+		NeedsRun: func(Run) bool { return true },
 		NewSpace: func() *spill.Space { return nil },
 		Transmit: func(e Envelope) { queue = append(queue, e) },
 	})

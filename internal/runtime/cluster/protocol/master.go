@@ -297,8 +297,8 @@ func (m *Master) completeIfAnswered(r *run) {
 	m.out.Done = append(m.out.Done, done)
 }
 
-// Admit reports whether the master may need the replies of a run. It does not after Commit and End.
-func (m *Master) Admit(id Run) bool {
+// NeedsRun reports whether the master may need the replies of a run. It does not after Commit and End.
+func (m *Master) NeedsRun(id Run) bool {
 	r := m.find(id)
 	return r != nil && r.err == nil
 }

@@ -48,7 +48,7 @@ func newLeader(t term) *leader {
 		}
 		l.placement, l.committed = l.ledger.placement, l.ledger.last()
 		l.protocol = protocol.NewMaster(epoch, l.job.slots, l.committed.Ref, l.placement)
-		l.openMail(epoch, l.protocol.Admit, l.protocol.Fail)
+		l.openMail(epoch, l.protocol.NeedsRun, l.protocol.Fail)
 		l.listen(l.role, l.in, func(e protocol.Envelope) {
 			l.mail.receive(e, l.protocol.Receive)
 			l.checkReported()

@@ -48,7 +48,7 @@ func newOwner(t term) *owner {
 	}
 	o.claim(o.in, &o.journal.fence, func(epoch batch.Epoch) {
 		o.epoch, o.slot = epoch, protocol.NewSlot(o.role, epoch, o.name)
-		o.openMail(epoch, o.slot.Admit, func(r protocol.Run, _ error) {
+		o.openMail(epoch, o.slot.NeedsRun, func(r protocol.Run, _ error) {
 			o.slot.Fail(r, nil)
 			o.soon(o.in, o.act)
 		})

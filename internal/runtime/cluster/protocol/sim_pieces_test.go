@@ -34,7 +34,7 @@ type pieceID struct {
 	peer, index int
 }
 
-func (t *term) openMail(epoch batch.Epoch, admit func(protocol.Run) bool, fail func(protocol.Run, error)) {
+func (t *term) openMail(epoch batch.Epoch, needsRun func(protocol.Run) bool, fail func(protocol.Run, error)) {
 	m := &mail{term: t, unacked: map[protocol.Run]map[pieceID]int64{}, arrived: map[pieceID]bool{}}
 	m.flow = protocol.Flow{Small: 24, Whole: 1 << 20, Piece: 64, Window: 256}
 	limits := spill.Limits{Budget: 1 << 20}
@@ -49,7 +49,7 @@ func (t *term) openMail(epoch batch.Epoch, admit func(protocol.Run) bool, fail f
 		return &file{mail: m, spool: true}, nil
 	})
 	m.Courier = protocol.NewCourier(protocol.CourierConfig{
-		Flow: m.flow, Epoch: epoch, Admit: admit, NewSpace: m.receiving.NewSpace, Transmit: m.transmit,
+		Flow: m.flow, Epoch: epoch, NeedsRun: needsRun, NewSpace: m.receiving.NewSpace, Transmit: m.transmit,
 		Fail: func(r protocol.Run, err error) {
 			require(errors.Is(err, errDisk), "the courier fails in %v: %v", r, err)
 			t.note("failed file")

@@ -197,8 +197,8 @@ func (s *Slot) cancelDead() {
 	}
 }
 
-// Admit reports whether the slot may need the frames of a run. If so, a Release of the run will follow.
-func (s *Slot) Admit(r Run) bool { return !s.over && s.workOf(r) != nil }
+// NeedsRun reports whether the slot may need the frames of a run. If so, a Release of the run will follow.
+func (s *Slot) NeedsRun(r Run) bool { return !s.over && s.workOf(r) != nil }
 
 // Fail tells the master that the slot's courier has failed in a run.
 func (s *Slot) Fail(r Run, cause []byte) { s.send(ToMaster, r.Master, Failure{r, s.self.Slot, cause}) }

@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		s.Restored(1, 0, nil)
 		s.Receive(Envelope{Message: Decision{Master: 1, Seq: 1, Placement: p}})
 		c := NewCourier(CourierConfig{
-			Epoch: 1, Admit: s.Admit, NewSpace: func() *spill.Space { return nil }, Transmit: func(Envelope) {},
+			Epoch: 1, NeedsRun: s.NeedsRun, NewSpace: func() *spill.Space { return nil }, Transmit: func(Envelope) {},
 		})
 		if e, ok := c.Receive(e); ok {
 			s.Receive(e)

@@ -11,10 +11,11 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Gate is how every reader gets from a snapshot to its rows. At returns the version of the pipeline that has computed
-// the snapshot, and Answers.Admit says which of its states are complete. It is safe for concurrent use.
-type Gate struct {
-	options GateOptions
+// ReadGate is how every reader gets from a snapshot to its rows. At returns the version of the pipeline that has
+// computed the snapshot, and Answers.CheckReadable says which of its states are complete. It is safe for concurrent
+// use.
+type ReadGate struct {
+	options ReadGateOptions
 	plan    *plan.Plan // the reader's plan; may be nil
 	own     *Answers   // the Answers of that plan
 
@@ -22,8 +23,8 @@ type Gate struct {
 	latest  atomic.Pointer[[2]opened] // the newest first; readers use both while a change takes effect
 }
 
-// GateOptions configure a Gate. Refusal is for readers of a store that no run has open.
-type GateOptions struct {
+// ReadGateOptions configure a ReadGate. Refusal is for readers of a store that no run has open.
+type ReadGateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
@@ -42,9 +43,9 @@ type opened struct {
 	answers *Answers
 }
 
-// NewGate returns the gate for the readers of a pipeline. If p is nil, they can read only stored states.
-func NewGate(p *plan.Plan, o GateOptions) *Gate {
-	g := &Gate{options: o, plan: p}
+// NewReadGate returns the gate for the readers of a pipeline. If p is nil, they can read only stored states.
+func NewReadGate(p *plan.Plan, o ReadGateOptions) *ReadGate {
+	g := &ReadGate{options: o, plan: p}
 	g.own = g.answersOf(definition.Version{Plan: p})
 	g.latest.Store(new([2]opened))
 	return g
@@ -52,10 +53,10 @@ func NewGate(p *plan.Plan, o GateOptions) *Gate {
 
 // Own returns the Answers of the reader's own pipeline. Use them only to describe the pipeline, and use At to read
 // rows.
-func (g *Gate) Own() *Answers { return g.own }
+func (g *ReadGate) Own() *Answers { return g.own }
 
 // At returns the Answers for a snapshot, and for those that Answers.Rewind finds through it.
-func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
+func (g *ReadGate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 	if snap.Txid() == 0 { // any pipeline can continue it
 		return g.own, nil
 	}
@@ -92,7 +93,7 @@ func (g *Gate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 }
 
 // Table is Answers.Table with the Answers for the snapshot.
-func (g *Gate) Table(snap *pebblestate.Snapshot, name string) (*Table, error) {
+func (g *ReadGate) Table(snap *pebblestate.Snapshot, name string) (*Table, error) {
 	a, err := g.At(snap)
 	if err != nil {
 		return nil, err
@@ -100,7 +101,7 @@ func (g *Gate) Table(snap *pebblestate.Snapshot, name string) (*Table, error) {
 	return a.Table(snap, name)
 }
 
-func (g *Gate) cached(layout uint64) *Answers {
+func (g *ReadGate) cached(layout uint64) *Answers {
 	for _, o := range g.latest.Load() {
 		if o.layout == layout {
 			return o.answers
@@ -109,7 +110,7 @@ func (g *Gate) cached(layout uint64) *Answers {
 	return nil
 }
 
-func (g *Gate) answersOf(v definition.Version) *Answers {
+func (g *ReadGate) answersOf(v definition.Version) *Answers {
 	a := &Answers{gate: g, plan: v.Plan, stored: v.Stored, mismatches: v.Mismatches, tables: map[string]builtTable{}}
 	if a.plan == nil {
 		a.plan = new(plan.Plan)

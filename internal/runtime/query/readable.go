@@ -14,10 +14,11 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Admit returns the error that a reader of some states gets instead of their rows, or nil. The snapshot must show that
-// this version has computed them and skipped no batch, that the tables beneath them are loaded and not suspended, that
-// no row fails, and that their totals have rows. Every way of reading results calls it, on the snapshot that it reads.
-func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
+// CheckReadable returns the error that a reader of some states gets instead of their rows, or nil. The snapshot must
+// show that this version has computed them and skipped no batch, that the tables beneath them are loaded and not
+// suspended, that no row fails, and that their totals have rows. Every way of reading results calls it, on the snapshot
+// that it reads.
+func (a *Answers) CheckReadable(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
 	if err := a.outlived.Check(states); err != nil {
 		return err
 	}
@@ -27,7 +28,7 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 	if err := a.checkRemovedIncomplete(states); err != nil {
 		return err
 	}
-	if err := runaway.Admit(ctx, snap, a.Outline(), states); err != nil {
+	if err := runaway.CheckNotSuspended(ctx, snap, a.Outline(), states); err != nil {
 		return err
 	}
 	if err := a.checkSuspended(snap, states); err != nil {
@@ -47,23 +48,23 @@ func (a *Answers) Admit(ctx context.Context, snap *pebblestate.Snapshot, states 
 	return a.checkTotals(ctx, snap, states)
 }
 
-// AdmitRows is like Admit, for a reader of all columns of one state. It also refuses a hidden state, and a table with a
-// column that its database no longer delivers.
-func (a *Answers) AdmitRows(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
+// CheckRowsReadable is like CheckReadable, for a reader of all columns of one state. It also refuses a hidden state,
+// and a table with a column that its database no longer delivers.
+func (a *Answers) CheckRowsReadable(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
 	if a.Hides(state) { // a follower may have found it before it was withdrawn
 		return a.unknown(snap, state, nil)
 	}
-	if err := a.Admit(ctx, snap, state); err != nil {
+	if err := a.CheckReadable(ctx, snap, state); err != nil {
 		return err
 	}
 	return a.checkLost(ctx, snap, state, allColumnsOf(snap, state))
 }
 
-// AdmitAs is like AdmitRows, for a reader that decodes rows with the schema own from its own pipeline. It also returns
-// an error if the stored rows do not fit that schema.
-func (a *Answers) AdmitAs(ctx context.Context, snap *pebblestate.Snapshot, own *state.Schema) error {
+// CheckReadableAs is like CheckRowsReadable, for a reader that decodes rows with the schema own from its own pipeline.
+// It also returns an error if the stored rows do not fit that schema.
+func (a *Answers) CheckReadableAs(ctx context.Context, snap *pebblestate.Snapshot, own *state.Schema) error {
 	if a.fits(snap, own) {
-		return a.AdmitRows(ctx, snap, own.Name)
+		return a.CheckRowsReadable(ctx, snap, own.Name)
 	}
 	return a.NotComputed(own.Name)
 }

@@ -22,8 +22,9 @@ const (
 // errCut is the cause with which waiting at a gate is cancelled.
 var errCut = errors.New("the run is stopping")
 
-// gates are the checks that a batch passes before it commits: the lease, and each mirror that must not fall behind.
-type gates struct {
+// commitGates are the checks that a batch passes before it commits: the lease, and each mirror that must not fall
+// behind.
+type commitGates struct {
 	all     []txstate.Gate
 	lease   txstate.Lease // nil without a lock
 	journal bool          // the lease belongs to a journal, not to ZooKeeper
@@ -41,8 +42,8 @@ type waiter struct {
 	since time.Time
 }
 
-func newGates(ctx context.Context, lease txstate.Lease, ms mirrors, journal bool) *gates {
-	g := &gates{lease: lease, journal: journal}
+func newCommitGates(ctx context.Context, lease txstate.Lease, ms mirrors, journal bool) *commitGates {
+	g := &commitGates{lease: lease, journal: journal}
 	g.ctx, g.cut = context.WithCancelCause(ctx)
 	if lease != nil {
 		g.all = append(g.all, lease)
@@ -52,7 +53,7 @@ func newGates(ctx context.Context, lease txstate.Lease, ms mirrors, journal bool
 }
 
 // cutAfter cancels all waiting gateGrace after either channel is closed. The next run repeats a batch dropped this way.
-func (g *gates) cutAfter(draining, abandoned <-chan struct{}) {
+func (g *commitGates) cutAfter(draining, abandoned <-chan struct{}) {
 	select {
 	case <-draining:
 	case <-abandoned:
@@ -65,7 +66,7 @@ func (g *gates) cutAfter(draining, abandoned <-chan struct{}) {
 }
 
 // beforePlan waits until the lease, if there is one, lets a batch begin.
-func (g *gates) beforePlan(ctx context.Context, txid batch.Txid) error {
+func (g *commitGates) beforePlan(ctx context.Context, txid batch.Txid) error {
 	if g.lease == nil {
 		return nil
 	}
@@ -76,7 +77,7 @@ func (g *gates) beforePlan(ctx context.Context, txid batch.Txid) error {
 }
 
 // beforeCommit waits until every gate lets a batch commit.
-func (g *gates) beforeCommit(txid batch.Txid) error {
+func (g *commitGates) beforeCommit(txid batch.Txid) error {
 	for _, gate := range g.all {
 		if err := g.pass(g.ctx, gate, "commit", txid); err != nil {
 			return err
@@ -86,7 +87,7 @@ func (g *gates) beforeCommit(txid batch.Txid) error {
 }
 
 // pass waits at one gate. It adds the txid to the gate's error.
-func (g *gates) pass(ctx context.Context, gate txstate.Gate, op string, txid batch.Txid) error {
+func (g *commitGates) pass(ctx context.Context, gate txstate.Gate, op string, txid batch.Txid) error {
 	w := &waiter{gate: gate, since: time.Now()}
 	g.mu.Lock()
 	g.waiting = append(g.waiting, w)
@@ -109,7 +110,7 @@ func (g *gates) pass(ctx context.Context, gate txstate.Gate, op string, txid bat
 }
 
 // reasons says why batches have been waiting for longer than gateNotice.
-func (g *gates) reasons(speller phrase.Speller) []string {
+func (g *commitGates) reasons(speller phrase.Speller) []string {
 	g.mu.Lock()
 	waiting := slices.Clone(g.waiting)
 	g.mu.Unlock()
@@ -123,7 +124,7 @@ func (g *gates) reasons(speller phrase.Speller) []string {
 }
 
 // reason says why a gate is closed.
-func (g *gates) reason(gate txstate.Gate) phrase.Phrase {
+func (g *commitGates) reason(gate txstate.Gate) phrase.Phrase {
 	if _, lease := gate.(txstate.Lease); lease && g.journal {
 		return phrase.Plain("commits wait until the ledger's server has renewed the lease")
 	}
