@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 // Store is what the upkeep needs of a store.
@@ -146,8 +148,9 @@ func (w *worker) survey() (_ [][]pebble.SSTableInfo, busy bool, _ error) {
 	found := make(chan result, 1) // Guard may return before its function does
 	err := w.store.Guard(func() error {
 		busy := w.running.Load() > 0
+		pauses := delay.Doubling(surveyDelay, surveyDelay<<surveyAttempts)
 		for i := 0; i < surveyAttempts && !busy && CallsForCompaction(w.store.Pebble.Metrics()); i++ {
-			time.Sleep(surveyDelay << i)
+			time.Sleep(pauses.NextBackOff())
 			busy = w.running.Load() > 0
 		}
 		// List the SSTables last. If busy is false, they then include the result of every earlier compaction.
