@@ -14,14 +14,16 @@ func (c *Changes) LoadMany(order ChangeOrder, deltas [][]byte, rest iter.Seq[[]b
 	const perDelta = 64
 	var disk *changeWriter
 	size := 0
+	limit := space.Piece()
 	for d := range rest {
 		deltas = append(deltas, d)
 		size = size + len(d) + perDelta
-		if size < space.Piece() {
+		if size < limit {
 			continue
 		}
 		if disk == nil {
 			disk = &changeWriter{order: order, arrived: space.NewWriter(), weighted: space.NewSorter()}
+			limit = min(limit, cachedBytes) // all further deltas go to disk too
 		}
 		if err := disk.add(deltas); err != nil {
 			return err
@@ -74,7 +76,9 @@ func (w *changeWriter) add(deltas [][]byte) (err error) {
 
 // finish returns the runs that hold the changes, one after the other.
 func (w *changeWriter) finish(space *spill.Space) []*spill.Run {
-	net, c := space.NewWriter(), space.Sorted(w.weighted.Runs(), 0)
+	runs := w.weighted.Runs()
+	defer spill.Free(runs...)
+	net, c := space.NewWriter(), space.Sorted(runs, 0)
 	for ok := c.Next(); ok; {
 		sum := changeOf(c.Entry)
 		for ok = c.Next(); ok && bytes.Equal(c.Key, sum.Row); ok = c.Next() {

@@ -24,13 +24,13 @@ type extent struct{ from, to int64 }
 func Free(runs ...*Run) {
 	var extents []extent
 	for _, r := range runs {
-		if !r.unwritten {
+		if !r.borrowed {
 			for _, b := range r.blocks {
 				extents = appendExtent(extents, extent{b.offset, b.offset + int64(b.size)})
 			}
 		}
 		r.blocks = nil
-		r.firsts, r.lasts = nil, nil
+		r.bounds = blockBounds{}
 		r.freed = true
 	}
 	slices.SortFunc(extents, func(a, b extent) int { return cmp.Compare(a.from, b.from) })

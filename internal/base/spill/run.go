@@ -30,13 +30,11 @@ type Entry struct {
 // Run is an immutable sequence of entries in the file of a space. It is divided into numbered parts, such as shards,
 // which are read separately. It is safe for concurrent use.
 type Run struct {
-	space  *Space
-	blocks []block // sorted by part
-	// firsts and lasts bound the keys of each block, if the run is indexed. Between two blocks of a part, both are usually
-	// a short prefix of the later block's first key, because whole keys can take a good part of the run's size.
-	firsts, lasts  [][]byte
+	space          *Space
+	blocks         []block     // sorted by part
+	bounds         blockBounds // empty unless the run is indexed
 	entries, bytes int64
-	unwritten      bool // a write may have failed, and the offsets of its blocks then belong to other runs
+	borrowed       bool // its blocks may belong to other runs, as they also do after a failed write
 	freed          bool
 }
 
@@ -93,6 +91,18 @@ func (r *Run) entriesOf(stored []byte) ([]byte, error) {
 	return entries, nil
 }
 
+// MaxSize is the most that Append adds.
+func (e *Entry) MaxSize() int { return 1 + 2*binary.MaxVarintLen32 + len(e.Key) + len(e.Value) }
+
+// Append appends the entry in the form that Decode reads.
+func (e *Entry) Append(dst []byte) []byte {
+	dst = append(dst, e.Tag)
+	dst = binary.AppendUvarint(dst, uint64(len(e.Key)))
+	dst = binary.AppendUvarint(dst, uint64(len(e.Value)))
+	dst = append(dst, e.Key...)
+	return append(dst, e.Value...)
+}
+
 // Decode reads the first of some encoded entries, and returns the rest. The key, the value and the rest are adjacent.
 func (e *Entry) Decode(b []byte) (rest []byte) {
 	header, keyLen, valueLen := decodeHeader(b)
@@ -114,20 +124,20 @@ func decodeHeader(b []byte) (header, keyLen, valueLen int) {
 // firstEndingFrom returns the index of the first block in [from, to) whose upper bound is not less than key. It returns
 // the end of that range if there is none.
 func (r *Run) firstEndingFrom(from, to int, key []byte) int {
-	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(r.lasts[from+i], key) >= 0 })
+	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(r.upperBound(from+i), key) >= 0 })
 }
 
 // Last returns the last key of an indexed run that is not empty.
-func (r *Run) Last() []byte { return r.lasts[len(r.lasts)-1] }
+func (r *Run) Last() []byte { return r.upperBound(len(r.blocks) - 1) }
 
 // Get returns the entry of a key. The run must come from NewIndexedWriter.
 func (r *Run) Get(part int, key []byte) (e Entry, found bool, _ error) {
 	from, to := r.span(part)
 	at := r.firstEndingFrom(from, to, key)
-	if at+1 < to && bytes.Equal(key, r.firsts[at+1]) {
+	if at+1 < to && bytes.Equal(key, r.lowerBound(at+1)) {
 		at++
 	}
-	if at == to || bytes.Compare(key, r.firsts[at]) < 0 {
+	if at == to || bytes.Compare(key, r.lowerBound(at)) < 0 {
 		return e, false, nil
 	}
 	entries, err := r.read(r.blocks[at])
@@ -169,25 +179,8 @@ var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Add appends an entry, which it copies. Parts must not descend.
 func (w *Writer) Add(part int, e Entry) {
-	if w.buf == nil {
-		w.buf = *writeBuffers.Get().(*[]byte)
-	}
-	follows := part == w.part && len(w.buf)-w.start >= w.blockSize
-	if part != w.part || follows {
-		w.endBlock()
-		if len(w.buf) >= maxBuffered {
-			w.writeBlocks()
-		}
-		w.part = part
-	}
-	if w.indexed && len(w.buf) == w.start {
-		first := bytes.Clone(e.Key)
-		if follows {
-			last := &w.run.lasts[len(w.run.lasts)-1]
-			first = separator(*last, first)
-			*last = first
-		}
-		w.run.firsts = append(w.run.firsts, first)
+	if size := len(w.buf) - w.start; size == 0 || size >= w.blockSize || part != w.part {
+		w.beginBlock(part, e.Key)
 	}
 	// Appending to the field itself stores only its length, which needs no write barrier.
 	if len(e.Key)|len(e.Value) < 0x80 {
@@ -203,21 +196,34 @@ func (w *Writer) Add(part int, e Entry) {
 	w.run.bytes += int64(len(e.Key) + len(e.Value))
 }
 
-// separator returns a copy of the shortest prefix of b that is greater than a. It requires a < b.
-func separator(a, b []byte) []byte {
-	n := 0
-	for n < len(a) && a[n] == b[n] {
-		n++
+// beginBlock ends the open block, if there is one, and begins one with the given first key.
+func (w *Writer) beginBlock(part int, first []byte) {
+	if w.buf == nil {
+		w.buf = *writeBuffers.Get().(*[]byte)
 	}
-	return bytes.Clone(b[:n+1])
+	if len(w.buf) > w.start {
+		upper := w.lastKey()
+		if w.indexed && part == w.part {
+			upper = separator(upper, first)
+			first = nil // the blocks share that bound
+		}
+		w.endBlock(upper)
+	}
+	if len(w.buf) >= maxBuffered {
+		w.writeBlocks()
+	}
+	w.part = part
+	if w.indexed {
+		w.run.bounds.add(first)
+	}
 }
 
-func (w *Writer) endBlock() {
-	if len(w.buf) == w.start {
-		return
-	}
+func (w *Writer) lastKey() []byte { return w.buf[w.last[0]:w.last[1]] }
+
+// endBlock ends the open block, given the upper bound of its keys.
+func (w *Writer) endBlock(upper []byte) {
 	if w.indexed {
-		w.run.lasts = append(w.run.lasts, bytes.Clone(w.buf[w.last[0]:w.last[1]]))
+		w.run.bounds.add(upper)
 	}
 	w.buf = binary.LittleEndian.AppendUint32(w.buf, crc32.Checksum(w.buf[w.start:], castagnoli))
 	w.run.blocks = append(w.run.blocks, block{offset: int64(w.start), size: uint32(len(w.buf) - w.start), part: uint32(w.part)})
@@ -230,7 +236,7 @@ func (w *Writer) writeBlocks() {
 	}
 	offset := w.run.space.write(w.buf)
 	if w.run.space.Err() != nil {
-		w.run.unwritten = true
+		w.run.borrowed = true
 	}
 	for ; w.written < len(w.run.blocks); w.written++ {
 		w.run.blocks[w.written].offset += offset
@@ -240,7 +246,9 @@ func (w *Writer) writeBlocks() {
 
 // Flush returns the run of all entries so far, and frees the writer's buffer. More entries may be added afterwards.
 func (w *Writer) Flush() *Run {
-	w.endBlock()
+	if len(w.buf) > w.start {
+		w.endBlock(w.lastKey())
+	}
 	w.writeBlocks()
 	if w.buf != nil && cap(w.buf) <= 2*maxBuffered {
 		writeBuffers.Put(new(w.buf))

@@ -35,10 +35,8 @@ func TestTheIndexOfARunIsSmallAndFindsEveryKey(t *testing.T) {
 		keys = append(keys, long)
 		w.Add(0, WriteEntry(state.Write{Op: state.Set, Key: long}))
 	}
-	run, held := w.Flush(), 0
-	for _, bound := range slices.Concat(run.firsts, run.lasts) {
-		held += len(bound)
-	}
+	run := w.Flush()
+	held := len(run.bounds.keys)
 	if _, size := run.Size(); int64(held) > size/100 {
 		t.Errorf("the index of %d bytes takes %d", size, held)
 	}

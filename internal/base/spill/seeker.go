@@ -110,7 +110,7 @@ func (s *Seeker) step(key []byte) bool {
 
 // SeekBefore returns the last write whose key is less than key, or nil.
 func (s *Seeker) SeekBefore(key []byte) *state.Write {
-	before := sort.Search(s.to-s.from, func(i int) bool { return bytes.Compare(s.run.firsts[s.from+i], key) >= 0 })
+	before := sort.Search(s.to-s.from, func(i int) bool { return bytes.Compare(s.run.lowerBound(s.from+i), key) >= 0 })
 	for at := s.from + before - 1; at >= s.from; at-- {
 		if n := s.search(at, key); s.last > 0 || n == 0 {
 			return s.writeAt(s.last - 1)

@@ -3,6 +3,7 @@ package spill
 import (
 	"iter"
 	"math/bits"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/keysort"
 )
@@ -75,7 +76,16 @@ func (s *Space) NewSorter() *Sorter { return &Sorter{space: s} }
 // Add copies an entry. Parts may come in any order.
 func (s *Sorter) Add(part int, e Entry) {
 	at := len(s.data)
-	s.data = append(append(s.data, e.Key...), e.Value...)
+	// Double the buffers: append would copy a large one for each quarter that it grows.
+	room := s.space.pool.piece - at - bufferedBytes*len(s.entries)
+	if len(e.Key)+len(e.Value) > cap(s.data)-at {
+		s.data = slices.Grow(s.data, min(at, room))
+	}
+	if len(s.entries) == cap(s.entries) {
+		s.entries = slices.Grow(s.entries, min(len(s.entries), room/bufferedBytes))
+	}
+	s.data = append(s.data, e.Key...)
+	s.data = append(s.data, e.Value...)
 	s.entries = append(s.entries, buffered{key: at, value: at + len(e.Key), end: len(s.data), part: int32(part), tag: e.Tag})
 	if len(s.data)+bufferedBytes*len(s.entries) >= s.space.pool.piece {
 		s.spill()

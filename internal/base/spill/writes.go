@@ -151,7 +151,7 @@ func followEachOther(runs []*Run, part int) bool {
 	for i := 1; i < len(runs); i++ {
 		_, end := runs[i-1].span(part)
 		start, _ := runs[i].span(part)
-		if bytes.Compare(runs[i-1].lasts[end-1], runs[i].firsts[start]) >= 0 {
+		if bytes.Compare(runs[i-1].upperBound(end-1), runs[i].lowerBound(start)) >= 0 {
 			return false
 		}
 	}
@@ -168,7 +168,7 @@ func eachWriteInTurn(runs []*Run, part int, take func(state.Write) error) error 
 	defer windows.Put(buffer)
 	for _, r := range runs {
 		from, to := r.span(part)
-		window := runWindow{Run: &Run{space: r.space, blocks: r.blocks[from:to]}, data: (*buffer)[:0]}
+		window := runWindow{Run: r.space.borrow(r.blocks[from:to]), data: (*buffer)[:0]}
 		for at := range window.blocks {
 			entries, err := window.readBlock(nil, at, readAhead)
 			for len(entries) > 0 && err == nil {

@@ -39,13 +39,15 @@ type ref struct {
 func (g *Shard) Load(from []*plan.Deltas, shard int) {
 	g.spilled = nil
 	g.pieceBytes = 0
+	for _, d := range from {
+		d.Prefetch(shard)
+	}
 	g.sort(from, shard)
 }
 
 func (g *Shard) sort(from []*plan.Deltas, shard int) {
 	n := 0
 	for _, d := range from {
-		d.Prefetch(shard)
 		n += len(d.Shard(shard))
 	}
 	g.from = from

@@ -24,12 +24,13 @@ func Runs(space *spill.Space, tasks []*plan.Deltas) (runs []*spill.Run) {
 
 // spilled is where the further pieces of a shard come from.
 type spilled struct {
-	space  *spill.Space
-	runs   []*spill.Run
-	shard  int
-	deltas int
-	cursor *spill.Cursor
-	ahead  bool // the cursor is at a delta that has not been taken
+	space     *spill.Space
+	runs      []*spill.Run
+	shard     int
+	deltas    int
+	meanBytes int // of an encoded delta, rounded up
+	cursor    *spill.Cursor
+	ahead     bool // the cursor is at a delta that has not been taken
 }
 
 // LoadSpilled fills g with the first piece of a shard's deltas. runs is the result of Runs, and must be the same in all
@@ -39,25 +40,20 @@ func (g *Shard) LoadSpilled(space *spill.Space, runs []*spill.Run, shard int) er
 	if g.parts == nil {
 		g.parts = space.NewPartReader(runs)
 	}
-	if g.parts.Select(shard) <= int64(space.Piece()) {
+	size := g.parts.Select(shard)
+	if size <= int64(space.Piece()) {
 		entries, err := g.parts.Read()
 		if err != nil {
 			return err
 		}
 		g.gathered.LoadEntries(entries)
-		g.Load([]*plan.Deltas{&g.gathered}, 0)
+		g.sort([]*plan.Deltas{&g.gathered}, 0)
 		g.pieceBytes = len(entries)
 		return nil
 	}
-	sorter := space.NewSorter()
-	deltas := 0
-	for i := range runs {
-		for c := spill.Scan(runs[i:i+1], shard); c.Next(); { // the spill.Space records any error
-			sorter.Add(shard, c.Entry)
-			deltas++
-		}
-	}
-	s := &spilled{space: space, runs: spill.Reduce(sorter.Runs(), shard), shard: shard, deltas: deltas}
+	s := &spilled{space: space, shard: shard}
+	s.runs, s.deltas = space.SortPart(runs, shard)
+	s.meanBytes = int(size)/max(s.deltas, 1) + 1
 	s.cursor = spill.Merge(s.runs, shard)
 	g.spilled, s.ahead = s, s.cursor.Next()
 	return g.Next()
@@ -74,19 +70,26 @@ func (g *Shard) freeSorted() {
 // More reports whether another piece follows.
 func (g *Shard) More() bool { return g.spilled != nil && g.spilled.ahead }
 
+// maxSortedPiece keeps a piece of sorted deltas in the processor's cache until the operator has read it.
+const maxSortedPiece = 512 << 10
+
 // Next loads the next piece into new memory. If Continues is true for the last key, the caller must have consumed Rest
 // first.
 func (g *Shard) Next() error {
-	s, piece := g.spilled, new(plan.Deltas)
-	piece.Reset(1)
-	for ; s.ahead && piece.Bytes() < int64(s.space.Piece()+1)/2; s.ahead = s.cursor.Next() {
-		if err := piece.AddAt(0, s.cursor.Key, s.cursor.Value); err != nil {
-			return err
+	const perDelta = 16 // a plan.Delta
+	s := g.spilled
+	most := max(min(s.space.Piece()/2, maxSortedPiece)/(s.meanBytes+perDelta), 1)
+	entries := make([]byte, 0, most*s.meanBytes)
+	for n := 0; s.ahead && n < most; n++ {
+		if n > 0 && s.cursor.MaxSize() > cap(entries)-len(entries) {
+			break
 		}
+		entries = s.cursor.Append(entries)
+		s.ahead = s.cursor.Next()
 	}
-	piece.Finish()
-	g.sort([]*plan.Deltas{piece}, 0)
-	g.pieceBytes = int(piece.Bytes())
+	g.gathered.LoadEntries(entries)
+	g.sort([]*plan.Deltas{&g.gathered}, 0)
+	g.pieceBytes = cap(entries)
 	return s.space.Err()
 }
 
