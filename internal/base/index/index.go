@@ -128,6 +128,7 @@ type Rows struct {
 	pending pending // read it through sorted
 	// unsorted has the writes that follow those of pending, as they were made.
 	unsorted []state.Write
+	nearest  *state.Write // the pending write that the last read has found, or nil
 	cursor   Cursor
 	below    []int    // for each overlay, the position of the last read
 	spare    [][]byte // buffers for keys

@@ -93,6 +93,9 @@ func (p *pending) put(key []byte) *state.Write {
 		return &p.chunks[0][0]
 	}
 	if last := &p.chunks[len(p.chunks)-1]; bytes.Compare((*last)[len(*last)-1].Key, key) < 0 {
+		if len(*last) == cap(*last) {
+			*last = slices.Grow(*last, len(*last)) // append would copy a long list for each quarter that it grows
+		}
 		*last = append(*last, state.Write{Op: state.Merge, Key: key})
 		return &(*last)[len(*last)-1]
 	}

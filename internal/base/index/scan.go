@@ -86,7 +86,8 @@ func (r *Rows) first(from []byte) (key, stored []byte) {
 			key, stored = w.Key, nil
 		}
 	}
-	consider(r.sorted().seek(from))
+	r.nearest = r.sorted().seek(from)
+	consider(r.nearest)
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
 		r.below[i] = search(writes, r.below[i], from)
@@ -112,7 +113,8 @@ func (r *Rows) last(to []byte) (key, stored []byte) {
 			key, stored = w.Key, nil
 		}
 	}
-	consider(r.sorted().seekBefore(to))
+	r.nearest = r.sorted().seekBefore(to)
+	consider(r.nearest)
 	for i, o := range x.Overlays {
 		writes := o[x.shard]
 		r.below[i] = search(writes, r.below[i], to)
@@ -143,7 +145,7 @@ func (r *Rows) resolve(key, stored []byte, top int) (value []byte, exists bool) 
 	for i := top; i < len(r.below); i++ {
 		var w *state.Write
 		if i == withPending {
-			w = r.sorted().seek(key)
+			w = r.nearest
 		} else if writes := r.index.Overlays[i][r.index.shard]; r.below[i] < len(writes) {
 			w = &writes[r.below[i]]
 		}

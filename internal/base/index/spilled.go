@@ -175,6 +175,9 @@ func followedBy(older, newer state.Write, buf *[]byte) state.Write {
 // withLayers returns the nearest write to a key: the one in memory, which may be nil, or that of a layer. direction is 1
 // for the first write from the key on, and -1 for the last one before it. The result is valid until the next call.
 func (p *pending) withLayers(held *state.Write, key []byte, direction int) *state.Write {
+	if held == nil && len(p.layers) == 1 && direction > 0 { // as when a load reads a shared index
+		return p.layers[0].Seek(key)
+	}
 	best := &p.nearest
 	found := held != nil
 	if found {
