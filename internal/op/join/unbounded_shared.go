@@ -98,17 +98,17 @@ func (s *side) scanShared(yield func(copies) bool) {
 // project sets s.row to the side's own fields among those of a stored row.
 func (s *side) project(stored []byte) error {
 	s.row = s.row[:0]
-	s.values = s.values[:0]
+	s.starts = append(s.starts[:0], 0)
+	rest := stored
 	for _, at := range s.shared.Fields {
-		for len(s.values) <= at {
-			rest, err := value.SkipBinary(stored)
-			if err != nil {
+		for len(s.starts) <= at+1 {
+			var err error
+			if rest, err = value.SkipBinary(rest); err != nil {
 				return err
 			}
-			s.values = append(s.values, stored[:len(stored)-len(rest)])
-			stored = rest
+			s.starts = append(s.starts, len(stored)-len(rest))
 		}
-		s.row = append(s.row, s.values[at]...)
+		s.row = append(s.row, stored[s.starts[at]:s.starts[at+1]]...)
 	}
 	return nil
 }

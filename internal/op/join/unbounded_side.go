@@ -36,7 +36,7 @@ type side struct {
 	row, page       []byte
 
 	shared *SharedSide // nil if the join stores the rows
-	values [][]byte    // see project
+	starts []int       // where the fields of a stored row begin: see project
 }
 
 // copies are n equal rows, whose numbers begin with first.
