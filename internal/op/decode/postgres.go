@@ -56,17 +56,28 @@ func PostgresUnlimited(format *catalog.Format, name string, t vec.Type, mem *vec
 	return postgresText(catalog.Target{Name: name, Type: t, Column: new(vec.Column), SQL: column}, mem)
 }
 
-func postgresText(field catalog.Target, mem *vec.Arena) func(text []byte) (value.Value, error) {
-	name, t := field.Name, field.Type
+func postgresText(field catalog.Target, mem *vec.Arena) textParser {
 	inSQL := field.SQL != nil
 	if !inSQL {
-		field.SQL = &catalog.SQLColumn{Name: name, Type: sqlTypes[t.Kind]}
+		field.SQL = &catalog.SQLColumn{Name: field.Name, Type: sqlTypes[field.Type.Kind]}
 	}
+	general := generalParser(field, mem, inSQL)
+	if isPlain(field.SQL.Type) {
+		return withShortcut(field, general)
+	}
+	return general
+}
+
+// isPlain reports whether a sqlReader would only pass the values of a type to SetText, unless that fails.
+func isPlain(t sqlfunc.Type) bool {
+	return !t.Array && (t.IsInt() || t.IsTime() || t.Is(sqlfunc.Numeric) || t.Is(sqlfunc.Text))
+}
+
+// generalParser returns a parser for all values of a field.
+func generalParser(field catalog.Target, mem *vec.Arena, inSQL bool) textParser {
+	t := field.Type
+	plain := isPlain(field.SQL.Type)
 	reader, conformer := newSQLReader(field, mem, nil), NewConformer([]catalog.Target{field})
-	// The reader would only pass these types to SetText, unless that fails.
-	declared := field.SQL.Type
-	isPlain := !declared.Array &&
-		(declared.IsInt() || declared.IsTime() || declared.Is(sqlfunc.Numeric) || declared.Is(sqlfunc.Text))
 	return func(text []byte) (value.Value, error) {
 		c := field.Column
 		c.Reset(t, 1)
@@ -74,7 +85,7 @@ func postgresText(field catalog.Target, mem *vec.Arena) func(text []byte) (value
 			return value.NullValue(), nil
 		}
 		var err error
-		if !isPlain || SetText(c, 0, text) != nil {
+		if !plain || SetText(c, 0, text) != nil {
 			err = reader.setText(c, 0, text)
 		}
 		if err == nil && len(conformer) > 0 {
