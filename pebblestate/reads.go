@@ -60,7 +60,23 @@ func ReadStored(s *Snapshot, name string, position []byte, take func(key, value 
 	if position == nil {
 		position = t.prefix
 	}
-	it, err := rowSnapshotOf(s.v).NewIter(&pebble.IterOptions{LowerBound: position, UpperBound: enc.PrefixEnd(t.prefix)})
+	return readBetween(s, t, position, enc.PrefixEnd(t.prefix), take)
+}
+
+// readShard is like ReadStored for all rows of one shard. It ends early if take returns false.
+func readShard(s *Snapshot, name string, shard int, take func(key, value []byte) bool) error {
+	t := s.v.states[name]
+	if t == nil {
+		return nil
+	}
+	prefix := appendShard(slices.Clip(t.prefix), shard)
+	_, err := readBetween(s, t, prefix, enc.PrefixEnd(prefix), take)
+	return err
+}
+
+// readBetween is ReadStored for a range of Pebble's keys.
+func readBetween(s *Snapshot, t *table, from, to []byte, take func(key, value []byte) bool) (next []byte, _ error) {
+	it, err := rowSnapshotOf(s.v).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return nil, s.db.failedRead(err)
 	}

@@ -13,8 +13,8 @@ import (
 
 func numberedKey(i int) string { return fmt.Sprintf("%04d", i) }
 
-// readShard reads some keys through a reader of shard 0, checks their values, and reports whether it has made a pass.
-func readShard(t *testing.T, db *DB, m model, keys []string) (passed bool) {
+// checkShardReader reads some keys through a reader of shard 0, checks their values, and reports whether it has made a pass.
+func checkShardReader(t *testing.T, db *DB, m model, keys []string) (passed bool) {
 	t.Helper()
 	r := (&reader{db: db, name: "s"}).ForShard(0, len(keys))
 	defer r.Close()
@@ -57,7 +57,7 @@ func TestAPassOverAShardReadsWhatWasCommitted(t *testing.T) {
 	m := model{}
 	m.apply(first)
 	m.apply(second)
-	if !readShard(t, db, m, keys) {
+	if !checkShardReader(t, db, m, keys) {
 		t.Error("there was no pass")
 	}
 }
@@ -90,7 +90,7 @@ func TestOnlyManyUncachedRowsAreReadInAPass(t *testing.T) {
 		{"rows far apart", slices.Concat(stored[700:700+sampledReads], stored[800:801], stored[900:], absent[999:]), true},
 		{"rows with a gap", slices.Concat(stored[500:600], stored[650:], absent[999:]), true},
 	} {
-		if passed := readShard(t, db, m, c.keys); passed != c.passes {
+		if passed := checkShardReader(t, db, m, c.keys); passed != c.passes {
 			t.Errorf("%s: passed is %t", c.name, passed)
 		}
 	}

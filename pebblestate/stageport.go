@@ -14,6 +14,7 @@ func init() {
 		FreeBytes:     freeBytes,
 		StoreOf:       storeOf,
 		PlanOf:        planOf,
+		ReadShard:     readShard,
 		ReadSlots:     readSlots,
 		DiskUsage:     diskUsage,
 		Reclaim:       reclaim,

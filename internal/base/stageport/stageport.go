@@ -56,6 +56,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	FreeBytes     func(DB) int64
 	StoreOf       func(Snapshot) DB
 	PlanOf        func(Snapshot) (sum uint64, definition []byte, _ error)
+	ReadShard     func(_ Snapshot, state string, shard int, take func(key, value []byte) bool) error
 	ReadSlots     func(_ context.Context, _ Snapshot, _ SlotRead, yield func(key, value []byte) bool) error
 	DiskUsage     func(DB) (Usage, error)
 	Reclaim       func(context.Context, DB) (Reclaimed, error)

@@ -1,6 +1,7 @@
 package fill
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"slices"
@@ -69,13 +70,16 @@ func (s *scan) read(part int, take takeChange) error {
 	}
 	shards, parts := s.snap.Shards(), len(s.parts)
 	for shard := part * shards / parts; shard < (part+1)*shards/parts; shard++ {
-		for row, err := range s.snap.ScanShard(s.ctx, s.in.State, shard, nil, nil) {
-			if err == nil {
-				err = take(row.Key, nil, row.Value)
+		var stopped error
+		err := Stores.ReadShard(s.snap, s.in.State, shard, func(key, row []byte) bool {
+			if row == nil {
+				row = []byte{}
 			}
-			if err != nil {
-				return err
-			}
+			stopped = take(key, nil, row)
+			return stopped == nil
+		})
+		if err := cmp.Or(stopped, err); err != nil {
+			return err
 		}
 	}
 	return nil
