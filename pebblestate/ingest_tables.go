@@ -28,6 +28,7 @@ type stagedTables struct {
 	keys, bytes int64
 	deleted     []byte // the end of the table's last range deletion
 	inLedger    bool   // the last key precedes the rows, which begin a new table: see splitAtRows
+	inSegments  bool   // the last key is that of a segment of kept input
 }
 
 // write adds the operations, and closes the last SSTable even after an error.
@@ -39,8 +40,11 @@ func (t *stagedTables) write(operations stream) (err error) {
 func (t *stagedTables) add(kind pebble.InternalKeyKind, key, value []byte) error {
 	full := t.keys >= t.db.opts.tableKeys || t.bytes >= streamTableBytes
 	firstRow := t.inLedger && !precedesRows(key)
+	// A table with segments and their log's note would overlap all later segments, so compactions would rewrite them.
+	afterBulkInput := t.inSegments && !isSegmentKey(key) && t.bytes >= minInputTableBytes
 	t.inLedger = precedesRows(key)
-	if (full || firstRow) && bytes.Compare(key, t.deleted) >= 0 {
+	t.inSegments = t.inLedger && isSegmentKey(key)
+	if (full || firstRow || afterBulkInput) && bytes.Compare(key, t.deleted) >= 0 {
 		if err := t.endTable(); err != nil {
 			return err
 		}

@@ -176,3 +176,22 @@ func TestBulkInputIsIngested(t *testing.T) {
 		}
 	}
 }
+
+func TestBulkInputNeedsNoCompaction(t *testing.T) {
+	db := mustOpen(t, testOptions(vfs.NewMem()))
+	defer mustClose(t, db)
+	const writes = 5
+	for number := range uint64(writes) {
+		segment := InputSegment{Number: number, Data: make([]byte, minInputTableBytes)}
+		if err := db.WriteInput(t.Context(), Input{Log: "log", Segments: []InputSegment{segment}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	levels, err := pebbleOf(db).SSTables(pebble.WithKeyRangeFilter([]byte{kindInput}, []byte{kindInput, inputRead}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lowest := levels[len(levels)-1]; len(lowest) != writes {
+		t.Errorf("%d tables of segments are in the lowest level, want %d", len(lowest), writes)
+	}
+}
