@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -223,6 +224,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		FormatMajorVersion:          pebbleFormat,
 		ErrorIfNotExists:            true,
 		CacheSize:                   o.blockCacheBytes(),
+		MaxOpenFiles:                maxOpenFiles(platform.OpenFileLimit()),
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
 		L0CompactionThreshold:       int(min(l0Threshold, o.MaxSublevels)),
@@ -246,6 +248,14 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		p.Levels[i].FilterType = pebble.TableFilter
 	}
 	return p
+}
+
+// maxOpenFiles returns how many files a store may keep open, given the limit of the process. Pebble's default suffices
+// for only a few gigabytes, beyond which most reads would first have to open their table. A process can have many stores,
+// so each gets a small share.
+func maxOpenFiles(limit uint64) int {
+	const share, least, most = 8, 1000, 16 << 10
+	return int(min(max(limit/share, least), most))
 }
 
 // readahead disables Pebble's speculative readahead, and leaves it to the kernel to recognize scans. Pebble mistakes

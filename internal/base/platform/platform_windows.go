@@ -81,3 +81,6 @@ func TotalMemory() int64 {
 	}
 	return int64(status.totalPhys)
 }
+
+// OpenFileLimit returns 0, for unknown.
+func OpenFileLimit() uint64 { return 0 }

@@ -42,3 +42,12 @@ func IsLink(mode fs.FileMode) bool { return mode&fs.ModeSymlink != 0 }
 
 // TryLock takes an exclusive lock on f without waiting. Closing f or ending the process releases it.
 func TryLock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
+
+// OpenFileLimit returns how many files the process may have open, or 0 if that is unknown.
+func OpenFileLimit() uint64 {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return uint64(max(limit.Cur, 0)) // it is signed on some systems
+}
