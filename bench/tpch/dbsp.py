@@ -43,13 +43,13 @@ class Phase(NamedTuple):
 class Workload:
     """The snapshot, and the phases of changes after it."""
 
-    def __init__(self, data: changes.Database, queries: list[SQLQuery]) -> None:
+    def __init__(self, data: changes.Database, queries: list[SQLQuery], sets: int) -> None:
         self.data = data
         self.queries = queries
         self.snapshot = changes.HeldSets(data, count=0, percent=0)
         self.loaded = self.results()
         self.warm_up = self.phase(sets=1, events=10_000, size=1000)
-        self.batches = self.phase(sets=10, events=5000, size=1000)
+        self.batches = self.phase(sets=sets, events=5000, size=1000)
         self.singles = self.phase(sets=1, events=200, size=1)
 
     def results(self) -> dict[str, list[Row]]:
@@ -196,7 +196,7 @@ def alternate(query: SQLQuery, workload: Workload) -> dict[str, Figures]:
 def compare(args: argparse.Namespace, work: Path) -> None:
     data = changes.Database(duckdb.connect(config={"threads": 1}), work / "data", args.scale, seed=1)
     queries = [SQLQuery(f"q{number:02}", "default", work, data, args) for number in args.queries]
-    workload = Workload(data, queries)
+    workload = Workload(data, queries, args.sets)
     print("| query | engine | load, s | a single event, µs | an event in a batch, µs | peak MiB |")
     print("|---|---|---|---|---|---|")
     ratios = []
@@ -222,13 +222,14 @@ def main() -> None:
     parser.add_argument("--modes", nargs="+", choices=modes)
     parser.add_argument("--baseline", help="another tridentd binary to compare with")
     parser.add_argument("--runs", type=int, default=1, help="report the median of this many alternating runs")
+    parser.add_argument("--sets", type=int, default=10, help="sets of 5,000 changes in batches (%(default)s)")
     parser.set_defaults(memory_limit=None)
     args = parser.parse_args()
     args.modes = args.modes or (modes if args.peer else ["tridentd"])
     if not args.peer and set(args.modes) & set(DBSP_MODES):
         parser.error("the modes of dbsp need the peer")
-    if args.runs < 1:
-        parser.error("--runs must be at least 1")
+    if args.runs < 1 or args.sets < 1:
+        parser.error("--runs and --sets must be at least 1")
     if args.baseline:
         args.modes = ["baseline", "tridentd", *(mode for mode in args.modes if mode in DBSP_MODES)]
     for program in (TRIDENTD, args.peer, args.baseline, "tpchgen-cli"):
