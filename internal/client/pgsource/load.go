@@ -1,6 +1,7 @@
 package pgsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -38,7 +39,7 @@ func (s *session) loadFromNewSnapshot(ctx context.Context, temporary string) err
 
 // loadFrom copies the tables that need it, up to the first that the snapshot can no longer read.
 // Their checkpoints are not consistent: that takes the changes of all tables up to the snapshot's point.
-func (s *session) loadFrom(ctx context.Context, at snapshot) error {
+func (s *session) loadFrom(ctx context.Context, at snapshot) (err error) {
 	tables := slices.DeleteFunc(slices.Clone(s.tables), func(t receiver.Table) bool { return !s.needsCopy(t) })
 	c := &copier{session: s, at: at, emit: func(table int, record []byte) error { return s.in.Append(ctx, table, record) }}
 	defer c.finish()
@@ -51,6 +52,12 @@ func (s *session) loadFrom(ctx context.Context, at snapshot) error {
 		return errChangedSinceSnapshot // the review of the next session says how
 	}
 	var unsaved unsavedCopies
+	defer func() {
+		// Otherwise each attempt at a failing table would copy the ones before it again, and so reset s.restarts.
+		if unsaved.tables > 0 && ctx.Err() == nil {
+			err = cmp.Or(err, s.save(ctx))
+		}
+	}()
 	for i, t := range tables {
 		r, began := cat.Tables[i], time.Now()
 		if err := s.checkCopyFits(t, r); err != nil {

@@ -191,9 +191,8 @@ func TestInterruptedLoadKeepsFinishedTables(t *testing.T) {
 	}
 }
 
-func TestALoadSavesManyTablesTogether(t *testing.T) {
-	t.Parallel()
-	const tables, failing = 12, 11
+// newWideFixture adds empty tables to a fixture, until it has the given number.
+func newWideFixture(t *testing.T, tables int) *fixture {
 	f := newFixture(t, 0)
 	for i := len(f.tables); i < tables; i++ {
 		name := fmt.Sprint("t", i)
@@ -203,14 +202,44 @@ func TestALoadSavesManyTablesTogether(t *testing.T) {
 		table.Name = "public." + name
 		f.tables = append(f.tables, table)
 	}
+	return f
+}
+
+func TestAFailingCopyDoesNotRepeatEarlierOnes(t *testing.T) {
+	t.Parallel()
+	const tables, failing = 12, 11
+	f := newWideFixture(t, tables)
+	failed := errors.New("failed")
+	f.in.onAppend = func(table int) error {
+		if table == failing {
+			return failed
+		}
+		return nil
+	}
+	if err := f.Run(t.Context(), f.in); !errors.Is(err, failed) {
+		t.Fatal(err)
+	}
+	f.in.onAppend = nil
+	f.in.records = nil
+	f.follow()
+	f.has("11L")
+}
+
+func TestALoadSavesManyTablesTogether(t *testing.T) {
+	t.Parallel()
+	const tables, failing = 12, 11
+	f := newWideFixture(t, tables)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	interrupted := errors.New("interrupted")
 	f.in.onAppend = func(table int) error {
 		if table == failing {
+			stop()
 			return interrupted
 		}
 		return nil
 	}
-	if err := f.Run(t.Context(), f.in); !errors.Is(err, interrupted) {
+	if err := f.Run(ctx, f.in); !errors.Is(err, interrupted) {
 		t.Fatal(err)
 	}
 	saved, err := stateOf(f.in.Saved())
