@@ -25,11 +25,11 @@ func (w *narrower) withFailuresDeferred(e *expr, rows *node) *expr {
 		}
 		return sqlfunc.If(failed, column, algebra.Null(column.Type.Type))
 	})
-	return sqlfunc.If(failed, again, sqlfunc.Try(e))
+	return sqlfunc.If(failed, again, sqlfunc.TryConsistently(e))
 }
 
 // fails returns the condition that an expression fails.
-func fails(e *expr) *expr { return sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(e))) }
+func fails(e *expr) *expr { return sqlfunc.IsNull(sqlfunc.TryConsistently(sqlfunc.IsNull(e))) }
 
 // needsDeferring reports whether only its failures keep a small value of a repeated document from being moved.
 func (w *narrower) needsDeferring(e *expr, rows *node) bool {

@@ -29,12 +29,26 @@ type budget struct {
 	spent []int // by record
 	total int
 	built []int // see Context.Built
+	// overTotal has the records that have exceeded MaxTotalMemory while they were within MaxMemory.
+	overTotal map[int]bool
 }
 
 func (b *budget) reset(built []int) {
 	b.spent = b.spent[:0]
 	b.total = 0
 	b.built = built
+	b.overTotal = nil
+}
+
+// refuse notes that a record cannot afford n bytes. It can build nothing more in this evaluation.
+func (b *budget) refuse(record, n int) {
+	if n <= MaxMemory-b.spent[record] {
+		if b.overTotal == nil {
+			b.overTotal = map[int]bool{}
+		}
+		b.overTotal[record] = true
+	}
+	b.spent[record] = MaxMemory + 1
 }
 
 // remaining returns how many bytes a record may still build.
@@ -75,7 +89,7 @@ func (m *machine) charge(row int32, n int, out *vec.Column) bool {
 		m.ctx.AllBuilt += n
 		return true
 	}
-	b.spent[record] = MaxMemory + 1
+	b.refuse(record, n)
 	out.SetNull(int(row))
 	m.failWith(row, pgerror.ProgramLimitExceeded, ErrTooLarge, ErrTooLarge.Error)
 	return false

@@ -7,9 +7,23 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
+// Consistent is the Expr.N of a Try that must agree with other Trys of the same operand. It does not catch a failure that
+// is due to MaxTotalMemory, because that depends on what was evaluated before.
+const Consistent = 1
+
 // tryKernel turns the failures of its operand into nulls. It keeps those that do not follow from the row, because the
 // result must be repeatable.
-type tryKernel struct{ x kernel }
+type tryKernel struct {
+	x          kernel
+	consistent bool
+}
+
+func (k *tryKernel) catches(m *machine, e RowError) bool {
+	if k.consistent && errors.Is(e.Err, ErrTooLarge) {
+		return !m.budget.overTotal[int(m.record(e.Row))]
+	}
+	return !errors.Is(e.Err, ErrLimit) && !transient.Is(e.Err)
+}
 
 func (k *tryKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	first := len(m.ctx.Errs)
@@ -25,7 +39,7 @@ func (k *tryKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {
 	m.ctx.Errs = m.ctx.Errs[:first]
 	for _, e := range failures {
 		out.SetNull(int(e.Row))
-		if !errors.Is(e.Err, ErrLimit) && !transient.Is(e.Err) {
+		if k.catches(m, e) {
 			m.failed[e.Row] = false
 		} else {
 			m.ctx.Errs = append(m.ctx.Errs, e)

@@ -122,6 +122,13 @@ func CanFailInPractice(e *scalar.Expr) bool {
 // Try returns an expression that is null where e fails.
 func Try(e *scalar.Expr) *scalar.Expr { return finish(node(scalar.Try, e.Type.Type, e.Text, e)) }
 
+// TryConsistently is Try for a plan that tries e in several places, and relies on one outcome: see scalar.Consistent.
+func TryConsistently(e *scalar.Expr) *scalar.Expr {
+	try := node(scalar.Try, e.Type.Type, e.Text, e)
+	try.N = scalar.Consistent
+	return finish(try)
+}
+
 // Substitute replaces the columns of e by what f returns for them, and simplifies the result.
 func Substitute(e *scalar.Expr, f func(column *scalar.Expr) *scalar.Expr) *scalar.Expr {
 	return SubstituteWithin(nil, e, f)
