@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 func TestLargePlansAreCompressed(t *testing.T) {
@@ -12,8 +14,13 @@ func TestLargePlansAreCompressed(t *testing.T) {
 	if len(value) > len(p.Definition)/10 {
 		t.Errorf("it takes %d bytes", len(value))
 	}
+	db := mustOpen(t, testOptions(vfs.NewMem()))
+	defer mustClose(t, db)
+	if err := db.SetPlan(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
 	for range 2 {
-		got, err := decodePlan(planKey(7), value)
+		got, _, err := db.Plan(t.Context())
 		if err != nil || !bytes.Equal(got.Definition, p.Definition) {
 			t.Fatalf("it is not read as it was written: %v", err)
 		}
