@@ -16,17 +16,18 @@ import (
 // sinks. views has names and queries in turn.
 func (r *Replicated) Declare(statements string, tables []string, views ...string) {
 	r.T.Helper()
-	text := fmt.Sprintf("SET connections.postgres.url = '%s';\n", r.PipelineURL)
+	var text strings.Builder
+	fmt.Fprintf(&text, "SET connections.postgres.url = '%s';\n", r.PipelineURL)
 	for _, table := range tables {
-		text += "CREATE TABLE " + table + " WITH (connector = 'postgres');\n"
+		fmt.Fprintf(&text, "CREATE TABLE %s WITH (connector = 'postgres');\n", table)
 	}
-	text += statements + "\n"
+	fmt.Fprintln(&text, statements)
 	r.Views = map[string]string{}
 	for pair := range slices.Chunk(views, 2) {
 		r.Views[pair[0]] = pair[1]
-		text += fmt.Sprintf("CREATE MATERIALIZED VIEW %s AS %s;\n", pair[0], pair[1])
+		fmt.Fprintf(&text, "CREATE MATERIALIZED VIEW %s AS %s;\n", pair[0], pair[1])
 	}
-	r.Put("shop.sql", text)
+	r.Put("shop.sql", text.String())
 }
 
 // Settings for Declare.

@@ -91,11 +91,11 @@ func (j *Job) Ranges() []string {
 	j.T.Helper()
 	var all []string
 	for _, e := range j.Ledger() {
-		s := e.Txid.String()
+		words := []string{e.Txid.String()}
 		for _, r := range e.Ranges {
-			s += fmt.Sprintf(" %s/%d[%d,%d)", r.Topic, r.Partition, r.Start, r.End)
+			words = append(words, fmt.Sprintf("%s/%d[%d,%d)", r.Topic, r.Partition, r.Start, r.End))
 		}
-		all = append(all, s)
+		all = append(all, strings.Join(words, " "))
 	}
 	return all
 }
