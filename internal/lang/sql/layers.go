@@ -162,19 +162,27 @@ func (s *script) storedLayers() (all []plan.QueryPlan) {
 	return all
 }
 
-// keepCopies binds a query without layers if its stored plan has none. It does the same for a new query over such a
-// view, which could otherwise arrive at other operators than the store has for the view.
+// keepCopies binds a query without layers if its stored plan was made that way. It does the same for a new query over
+// such a view, which could otherwise arrive at other operators than the store has for the view.
 func (s *script) keepCopies(q *query, chosen []plan.QueryPlan) {
 	if q.Bound.WithCopies == nil {
 		return
 	}
 	copies := slices.ContainsFunc(q.Bound.Views, func(view string) bool { return s.withCopies[view] })
-	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
-		copies = !algebra.HasLayers(chosen[i].Plan)
+	stored := slices.IndexFunc(chosen, q.history.Matches)
+	if stored >= 0 {
+		copies = !algebra.HasLayers(chosen[stored].Plan)
 	}
-	if copies && q.Bound.WithCopies() != nil {
-		q.Bound = q.Bound.WithCopies()
-		q.history = s.historyOf(q)
-		s.withCopies[q.Name] = true
+	if !copies || q.Bound.WithCopies() == nil {
+		return
 	}
+	if stored >= 0 {
+		// A plan also has no layers if the planner has removed all references to them. Copies could change its digest.
+		if _, matches := s.earlierForms(q.Bound.WithCopies())(chosen[stored]); !matches {
+			return
+		}
+	}
+	q.Bound = q.Bound.WithCopies()
+	q.history = s.historyOf(q)
+	s.withCopies[q.Name] = true
 }

@@ -86,6 +86,24 @@ func TestALayerIsPlannedLikeACopy(t *testing.T) {
 	}
 }
 
+func TestAPlanThatNeedsNoneOfItsLayersIsKept(t *testing.T) {
+	views := largeView("v", "SELECT customer, count(*) AS n FROM orders GROUP BY 1") + `
+		CREATE VIEW p AS SELECT id, name FROM customers LEFT JOIN v ON customer = id;
+		CREATE MATERIALIZED VIEW w AS SELECT id FROM p WHERE EXISTS (SELECT FROM p o WHERE o.name > p.name);`
+	was := compileSQL(t, views)
+	w := was.Definition.Query("w")
+	if algebra.HasLayers(w.Plan) || w.Query == plansWithCopies(t, views).QueryPlans[1].Query {
+		t.Fatal("the test needs a plan without layers, of a query whose digest depends on them")
+	}
+	is, err := was.Compiler(choicesOf(was))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !choicesOf(is).Equal(choicesOf(was)) {
+		t.Errorf("a restart turns\n%sinto\n%s", was.Text, is.Text)
+	}
+}
+
 func TestStoredCopiesAreKept(t *testing.T) {
 	// The second copy is shared, which hides from the digest that its joins are in a subquery.
 	views := largeView("v", "SELECT url FROM clicks") +

@@ -53,6 +53,26 @@ func TestEditedEqualsNew(t *testing.T) {
 	}
 }
 
+// A start after an edit must find each plan that the edit has stored.
+func TestPlansOfAnEditAreKept(t *testing.T) {
+	t.Parallel()
+	for _, seed := range testenv.Seeds(t, 4) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 73))
+			p := newEditedPipeline(t)
+			f := p.saveValid(func() layeredFile { return newLayeredFile(r) })
+			first := p.definition()
+			p.saveValid(func() layeredFile { return f.editedSeverally(r) })
+			edited := p.definitionAfter(first)
+			for _, q := range p.definitionAfter(edited).Queries {
+				if stored := edited.Query(q.Name); stored == nil || !stored.Equal(q) {
+					t.Errorf("%s is planned again", q.Name)
+				}
+			}
+		})
+	}
+}
+
 // Invalid files are discarded, so a kind of edit that is never valid would go untested without notice.
 func TestEditedFilesHaveLayersAndAlteredColumns(t *testing.T) {
 	t.Parallel()
@@ -130,6 +150,15 @@ func (p *editedPipeline) pipeline() *engine.Pipeline {
 
 func (p *editedPipeline) definition() *plan.Definition {
 	pl, err := released.Unwrap(p.saved.Plan())
+	p.files.must(err)
+	return pl.Definition
+}
+
+// definitionAfter compiles the saved file with the plans of a stored definition.
+func (p *editedPipeline) definitionAfter(stored *plan.Definition) *plan.Definition {
+	pl, err := released.Unwrap(p.saved.Plan())
+	p.files.must(err)
+	pl, err = pl.Compiler(plan.Choices{QueryPlans: slices.Concat(stored.Queries, stored.Layers)})
 	p.files.must(err)
 	return pl.Definition
 }
