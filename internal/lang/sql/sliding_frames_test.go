@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,6 +101,9 @@ func TestLargeFramesOfAnEarlierReleaseWarnUntilTheyAreRebuilt(t *testing.T) {
 	var advised []string
 	for _, flag := range regexp.MustCompile(`--rebuild ([\w.]+)`).FindAllStringSubmatch(warning, -1) {
 		advised = append(advised, flag[1])
+	}
+	if !slices.Equal(advised, []string{"large", "over_large"}) {
+		t.Errorf("the remedy rebuilds %q, want only the views", advised)
 	}
 	expect(true, run(nil))
 	expect(true, run(&plan.Migration{Name: "other", Rebuild: []string{"small"}}))

@@ -241,7 +241,8 @@ type resolver struct {
 	roles   plan.Roles // of both
 	stored  []state.Schema
 	d       Decisions
-	unused  []string // see followUnusedCompanions
+	unused  []string        // see followUnusedCompanions
+	feeding map[string]bool // see isIntermediate; nil until that needs it
 	out     *Resolution
 }
 

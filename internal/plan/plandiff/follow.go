@@ -268,11 +268,28 @@ func (r *resolver) remade(name string) bool {
 		case !slices.Contains(s.Joins, name), !fresh && r.was.State(behind) == nil:
 		case r.asked(behind), fresh && r.filled(behind):
 			follows = true
-		case !fresh:
+		case !fresh && !r.isIntermediate(behind):
 			return false
 		}
 	}
 	return follows
+}
+
+// isIntermediate reports whether a state belongs to an operator in SQL that feeds another existing state. It has no say
+// in the rebuild of the operators before it, because the states that it feeds list those too.
+func (r *resolver) isIntermediate(name string) bool {
+	if r.feeding == nil {
+		r.feeding = map[string]bool{}
+		for _, s := range r.is.States {
+			if r.was.State(s.Schema.Name) == nil {
+				continue
+			}
+			for _, upstream := range s.Joins {
+				r.feeding[upstream] = true
+			}
+		}
+	}
+	return r.roles.IsOperator(name) && r.feeding[r.roles.Owner(name)]
 }
 
 // hideFollowers removes the open differences of whole states that are remade with another open one: its companions, its

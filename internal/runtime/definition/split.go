@@ -98,30 +98,19 @@ func adviseRebuild(ctx context.Context, db Reader, p *plan.Plan, states []string
 	if len(used) == 0 {
 		return nil
 	}
-	wrong := withDownstream(c.Is, &c.Was, used)
+	wrong := withDownstream(c.Is, &c.Was, slices.Concat(used, c.fedBy(used)))
 	d, needsInput, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
-	if missed := c.missedBy(d, used); len(missed) > 0 {
-		d, needsInput, _ = c.suggest(plandiff.Decisions{Rebuild: slices.Concat(wrong, missed)})
-	}
 	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", c.advise(d, needsInput))
 	return nil
 }
 
-// missedBy returns the operators that some decisions do not rebuild, although they own or follow one of the states. The
-// rebuild of a view keeps an operator whose rows pass through another operator.
-func (c *Change) missedBy(d plandiff.Decisions, states []string) (missed []string) {
-	r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), d)
-	if err != nil { // the migration reports it
-		return nil
-	}
-	isListed := func(name string) bool { return slices.Contains(states, name) }
+// fedBy lists the stored states that get rows from some operators, directly or through others.
+func (c *Change) fedBy(operators []string) (fed []string) {
+	isListed := func(name string) bool { return slices.Contains(operators, name) }
 	for _, s := range c.Is.States {
-		owner := c.Is.Roles.Owner(s.Schema.Name)
-		isAffected := isListed(s.Schema.Name) || slices.ContainsFunc(s.Joins, isListed)
-		if isAffected && c.Was.State(owner) != nil && !slices.Contains(r.Filled, owner) {
-			missed = append(missed, owner)
+		if owner := c.Is.Roles.Owner(s.Schema.Name); c.Was.State(owner) != nil && slices.ContainsFunc(s.Joins, isListed) {
+			fed = append(fed, owner)
 		}
 	}
-	slices.Sort(missed)
-	return slices.Compact(missed)
+	return fed
 }
