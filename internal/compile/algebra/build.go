@@ -204,8 +204,8 @@ type Age int
 
 // The ages of plans. A new plan has the age zero.
 const (
-	// BeforeLists is release b338e9e1, which stores a document with each of its elements, and bounds only the first of
-	// several joins within a time.
+	// BeforeLists is release b338e9e1, which stores a document with each of its elements, bounds only the first of
+	// several joins within a time, and catches the limits on memory in the operands that a join seeks.
 	BeforeLists Age = iota + 1
 	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
 	// only by primary keys.

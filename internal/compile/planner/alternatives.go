@@ -23,7 +23,7 @@ type alternative struct {
 }
 
 // alternativesOf returns the alternatives of an OR among the conditions of a join, or nil if no OR has keys. Each pair of
-// rows for which that OR is true or fails satisfies one of them. They cannot fail themselves.
+// rows for which that OR is true or fails satisfies one of them. They fail only at a limit on memory.
 func alternativesOf(conditions []*expr, left, right *node) []alternative {
 	return withoutFailures(alternativeFinder{left, right}.inAny(conditions, alternative{}))
 }
@@ -120,9 +120,9 @@ func withoutFailures(alternatives []alternative) (all []alternative) {
 			if !sqlfunc.CanFailOnValues(e) {
 				return e
 			}
-			fails := sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(e)))
+			fails := sqlfunc.IsNull(sqlfunc.TryOnValues(sqlfunc.IsNull(e)))
 			failures[side] = append(failures[side], sqlfunc.And(sqlfunc.And(a.guards[side]...), fails))
-			return sqlfunc.Try(e)
+			return sqlfunc.TryOnValues(e)
 		}
 		safe := a
 		safe.keys = nil

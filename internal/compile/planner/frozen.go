@@ -1,6 +1,11 @@
 package planner
 
-import "github.com/tridentd/tridentd/internal/compile/algebra"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+)
 
 // A query plans the views that it reads again, and shares their operators because it arrives at the same ones. A rule
 // that is newer than a view's stored plan must therefore leave that view alone: see algebra.Columns.Frozen.
@@ -47,4 +52,28 @@ func freezeShared(n *node, columns *algebra.Columns, age algebra.Age) {
 	for _, in := range n.In {
 		freezeShared(in, columns, age)
 	}
+}
+
+// withFrozenTries replaces each scalar.OnValues by a plain Try in the parts of a tree that are too old to have it. age
+// is the age of the part that contains n.
+func withFrozenTries(n *node, columns *algebra.Columns, age algebra.Age) *node {
+	age = max(age, ageOf(n, columns))
+	var inputs []*node
+	for _, in := range n.In {
+		inputs = append(inputs, withFrozenTries(in, columns, age))
+	}
+	n = n.On(inputs...)
+	if age < algebra.BeforeLists {
+		return n
+	}
+	n.Exprs = slices.Clone(n.Exprs)
+	for i, e := range n.Exprs {
+		n.Exprs[i] = e.Rewrite(func(x *expr) *expr {
+			if x.Op == scalar.Try && x.N == scalar.OnValues {
+				x.N = 0
+			}
+			return x
+		})
+	}
+	return n
 }

@@ -101,7 +101,7 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 	if err := checkClock(root); err != nil {
 		return nil, err
 	}
-	return layers.finish(root)
+	return layers.finish(withFrozenTries(root, columns, 0))
 }
 
 // ErrImpureJoin is returned for a query with a join condition that is not deterministic. A join must get the same

@@ -83,14 +83,14 @@ func (s *soughtSide) column(name string, e *expr) *expr {
 // value returns a column with the value of an operand, or with null where that fails.
 func (s *soughtSide) value(operand *expr) *expr {
 	if mayFail(operand) {
-		operand = sqlfunc.Try(operand)
+		operand = sqlfunc.TryOnValues(operand)
 	}
 	return s.column("bound", operand)
 }
 
 // failed returns a column that says whether an operand fails.
 func (s *soughtSide) failed(operand *expr) *expr {
-	fails := sqlfunc.IsNull(sqlfunc.Try(sqlfunc.IsNull(operand)))
+	fails := sqlfunc.IsNull(sqlfunc.TryOnValues(sqlfunc.IsNull(operand)))
 	return s.column("failed", sqlfunc.And(sqlfunc.IsNull(s.value(operand)), fails))
 }
 

@@ -75,7 +75,7 @@ func newKernel(e *Expr, in *columns) kernel {
 	case IsNull, NotNull:
 		return &nullKernel{x: args[0], want: e.Op == IsNull}
 	case Try:
-		return &tryKernel{x: args[0], consistent: e.N == Consistent}
+		return &tryKernel{x: args[0], mode: e.N}
 	case Compare:
 		return newCompareKernel(e, args[0], args[1])
 	case In:

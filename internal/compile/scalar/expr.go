@@ -32,7 +32,7 @@ const (
 	Coalesce Op = "coalesce" // x, y
 	IsNull   Op = "is_null"  // x
 	NotNull  Op = "not_null" // x
-	Try      Op = "try"      // x, or null where that fails. N is 0 or Consistent
+	Try      Op = "try"      // x, or null where that fails. N is 0, Consistent or OnValues
 	// Compare applies the operator Name to x, y. If y is a float literal and x is untyped, Value is the decimal that y
 	// stands for in the rows where x is a decimal.
 	Compare Op = "compare"

@@ -7,20 +7,26 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
-// Consistent is the Expr.N of a Try that must agree with other Trys of the same operand. It does not catch a failure that
-// is due to MaxTotalMemory, because that depends on what was evaluated before.
-const Consistent = 1
+// The values of Expr.N for a Try. With zero, it catches both limits on memory.
+const (
+	// Consistent is for a Try that must agree with other Trys of the same operand. It does not catch a failure that is
+	// due to MaxTotalMemory, because that depends on what was evaluated before.
+	Consistent = 1
+	// OnValues does not catch MaxMemory either, which also counts the rest of the expression and the record's other
+	// rows. A failure that it catches therefore recurs wherever the operand gets the same values.
+	OnValues = 2
+)
 
 // tryKernel turns the failures of its operand into nulls. It keeps those that do not follow from the row, because the
 // result must be repeatable.
 type tryKernel struct {
-	x          kernel
-	consistent bool
+	x    kernel
+	mode int // Expr.N
 }
 
 func (k *tryKernel) catches(m *machine, e RowError) bool {
-	if k.consistent && errors.Is(e.Err, ErrTooLarge) {
-		return !m.budget.overTotal[int(m.record(e.Row))]
+	if k.mode != 0 && errors.Is(e.Err, ErrTooLarge) {
+		return k.mode == Consistent && !m.budget.overTotal[int(m.record(e.Row))]
 	}
 	return !errors.Is(e.Err, ErrLimit) && !transient.Is(e.Err)
 }

@@ -28,6 +28,8 @@ func TestWhichMemoryLimitsTryCatches(t *testing.T) {
 		{"consistent, limit of the expression", try(scalar.Consistent, huge), 0, false},
 		{"consistent, total limit", try(scalar.Consistent, small), scalar.MaxTotalMemory, true},
 		{"consistent, total limit within a plain one", try(scalar.Consistent, retried), scalar.MaxTotalMemory, true},
+		{"on values, limit of the expression", try(scalar.OnValues, huge), 0, true},
+		{"on values, total limit", try(scalar.OnValues, small), scalar.MaxTotalMemory, true},
 	} {
 		ctx := scalar.Context{Built: []int{c.built}}
 		var out vec.Column

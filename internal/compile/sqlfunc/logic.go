@@ -120,12 +120,17 @@ func CanFailInPractice(e *scalar.Expr) bool {
 }
 
 // Try returns an expression that is null where e fails.
-func Try(e *scalar.Expr) *scalar.Expr { return finish(node(scalar.Try, e.Type.Type, e.Text, e)) }
+func Try(e *scalar.Expr) *scalar.Expr { return newTry(e, 0) }
 
 // TryConsistently is Try for a plan that tries e in several places, and relies on one outcome: see scalar.Consistent.
-func TryConsistently(e *scalar.Expr) *scalar.Expr {
+func TryConsistently(e *scalar.Expr) *scalar.Expr { return newTry(e, scalar.Consistent) }
+
+// TryOnValues is Try for a plan that relies on a later step to repeat the failure: see scalar.OnValues.
+func TryOnValues(e *scalar.Expr) *scalar.Expr { return newTry(e, scalar.OnValues) }
+
+func newTry(e *scalar.Expr, mode int) *scalar.Expr {
 	try := node(scalar.Try, e.Type.Type, e.Text, e)
-	try.N = scalar.Consistent
+	try.N = mode
 	return finish(try)
 }
 

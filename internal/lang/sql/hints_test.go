@@ -136,6 +136,14 @@ func TestPlansBeforeListsAreKept(t *testing.T) {
 	})
 }
 
+func TestPlansWhoseJoinsCatchMemoryLimitsAreKept(t *testing.T) {
+	requirePlansAreKept(t, algebra.BeforeLists, []string{
+		"SELECT t.id, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.sku::int",
+		"SELECT t.id, tenant FROM tickets t LEFT JOIN people p ON p.id < t.sku::int",
+		"SELECT id, (SELECT t.email FROM tickets t WHERE sku::int < p.id ORDER BY sku::int DESC LIMIT 1) FROM people p",
+	})
+}
+
 // requirePlansAreKept checks queries whose plans have changed since an age.
 func requirePlansAreKept(t *testing.T, age algebra.Age, queries []string) {
 	t.Helper()
