@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
-	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 )
 
 // The struct tags that say how a time is written.
@@ -118,13 +118,13 @@ func timeFormatOf(tag reflect.StructTag) (_ *timefmt.Format, text string, err er
 		if f.Layout, err = timefmt.NewParseLayout(layout); err != nil {
 			return nil, "", err
 		}
-		text += fmt.Sprintf(" layout %q", layout)
+		text += plantext.Layout(layout)
 	}
 	if zone, ok := tag.Lookup(zoneTag); ok {
 		if f.Zone, err = timefmt.LoadZone(zone); err != nil {
 			return nil, "", err
 		}
-		text += described.Zone + zone
+		text += plantext.Zone(zone)
 	}
 	if text == "" {
 		return nil, "", nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -73,7 +74,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	}
 	waiting := asof.InstallWait(o.e, o.rowsSchema(keys.Columns(), storedColumns[T]("row")))
 	o.p.timed[waiting] = table.sources
-	o.add("lookup in " + t.name + " as of the event time")
+	o.add(plantext.Lookup{Verb: plantext.GoLookup, State: t.name, Options: "as of the event time"}.String())
 	o.trail.state = t.name
 	o.defineStates()
 	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).rewrittenBy(func(r reshaping) plan.RewriteRow {

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/format/described"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -95,8 +95,8 @@ type sourceDef struct {
 	plan   *plan.Source
 	desc   string
 	decode string
-	format described.Traits // of the decoder, even if the user has wrapped it
-	inputs []string         // the individual inputs that desc lists
+	format plantext.Traits // of the decoder, even if the user has wrapped it
+	inputs []string        // the individual inputs that desc lists
 
 	timeVersion string // ends the description of its event time; empty if that has no version
 

@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/format/described"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -53,7 +53,7 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	}
 	received.Layout = fmt.Sprintf("rows of %s by %s", columnTypes(schema.Values), columnTypes(schema.Key))
 	def := &sourceDef{desc: src.Describe(), decode: received.Layout, plan: &plan.Source{ID: name, Received: received}}
-	def.format = described.TraitsOf(def.decode)
+	def.format = plantext.ParseTraits(def.decode)
 	def.plan.Open = func(env plan.Env) (emitter.Emitter, error) { return src.Open(name, emitter.Lines, env) }
 	table.Describe(def.plan)
 	p.sources = append(p.sources, def)

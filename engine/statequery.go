@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -66,7 +67,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 	if st.p == s.p {
 		st.exchange.Rows().NeedWholeRows()
 	}
-	return queryRows(s, "state_query", st.p, st.name, key, f, func() func([]byte, *V) error {
+	return queryRows(s, "state_query", plantext.GoStateQuery, st.p, st.name, key, f, func() func([]byte, *V) error {
 		dec, err := decoderOf[V](cols)
 		if err != nil {
 			panic(err) // the same call succeeded above
@@ -132,7 +133,8 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	if err != nil {
 		return derive[R](s)
 	}
-	return queryRows(s, "lookup", t.p, t.name, func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }, f,
+	encodeKey := func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }
+	return queryRows(s, "lookup", plantext.GoLookup, t.p, t.name, encodeKey, f,
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
@@ -141,7 +143,7 @@ const maxKnownBytes, perKnownRow = 4 << 20, 128
 
 // queryRows declares a lookup in the named state, which calls f with each value and the row of its key.
 func queryRows[T, V, R any](
-	s Stream[T], kind string, owner *Pipeline, name string,
+	s Stream[T], kind string, verb plantext.Verb, owner *Pipeline, name string,
 	key func(dst []byte, v T) ([]byte, error), f func(v T, row *V) R, decoder func() func([]byte, *V) error,
 ) Stream[R] {
 	p := s.p
@@ -149,7 +151,7 @@ func queryRows[T, V, R any](
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
 	after(&out.flow, s.flow)
-	step := kind + " in " + name
+	step := plantext.Lookup{Verb: verb, State: name}.String()
 	out.trail.step, out.trail.state = &step, name
 	wire, err := value.WireOf[T]()
 	switch {

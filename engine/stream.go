@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/format/described"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -83,7 +83,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 		Framing: framing,
 		Open:    func(env plan.Env) (emitter.Emitter, error) { return src.Open(id, framing, env) },
 	}}
-	def.format = described.TraitsOf(def.decode)
+	def.format = plantext.ParseTraits(def.decode)
 	def.plan.Partitioned = isPartitioned(src, dec)
 	def.plan.NewTask = func() plan.Task {
 		return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New(), skipTombstones: def.skipTombstones}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -25,7 +26,8 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 	}
 	o, keys := l.o, l.keys.Columns()
 	horizon := o.horizon(retention, l.table.sources)
-	step := "lookup in " + t.name + " as of the row's time" + retentionText(horizon)
+	options := "as of the row's time" + retentionText(horizon)
+	step := plantext.Lookup{Verb: plantext.GoLookup, State: t.name, Options: options}.String()
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(u.producers, slices.Concat(keys, rows))
 	o.needsCopy("which rows are older than the table's history depends on the watermark")

@@ -27,8 +27,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
-	"github.com/tridentd/tridentd/internal/format/described"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -226,7 +226,7 @@ func (f Format[V]) TransactionTimeout(d time.Duration) Format[V] { f.whole.Timeo
 
 // Describe implements codec.Decoder.
 func (f Format[V]) Describe() string {
-	text := described.Debezium + f.name + f.options.Describe()
+	text := plantext.Debezium(f.name + f.options.Describe())
 	if f.topic != "" {
 		text += " topic " + f.topic
 	}

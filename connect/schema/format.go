@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/format/described"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
@@ -43,9 +43,10 @@ type form[T any] interface {
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
 
-func newFormat[T any](f form[T], prefix, schema string) Format[T] {
+// describeSchema identifies a schema and its Go type in the description of a format.
+func describeSchema[T any](schema string) string {
 	sum := sha256.Sum256([]byte(schema))
-	return Format[T]{form: f, text: fmt.Sprintf("%s%x as %s", prefix, sum[:8], reflect.TypeFor[T]())}
+	return fmt.Sprintf("%x as %s", sum[:8], reflect.TypeFor[T]())
 }
 
 // Registry sets the schema registry. Records then begin with their schema's ID in r.
@@ -61,7 +62,7 @@ func (f Format[T]) Register() Format[T] { f.register = true; return f }
 // Describe implements codec.Decoder.
 func (f Format[T]) Describe() string {
 	if f.registry != nil {
-		return f.text + ", " + described.RegistryIDs
+		return plantext.WithRegistryIDs(f.text)
 	}
 	return f.text
 }

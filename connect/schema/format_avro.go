@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/tridentd/tridentd/internal/format/described"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
@@ -24,7 +24,10 @@ func Avro[T any](text string) Format[T] {
 	if err != nil {
 		return Format[T]{err: fmt.Errorf("invalid Avro schema: %w", err)}
 	}
-	return newFormat[T](&avroForm[T]{schema: s, text: schemacodec.PlainText(text)}, described.Avro, s.String())
+	return Format[T]{
+		form: &avroForm[T]{schema: s, text: schemacodec.PlainText(text)},
+		text: plantext.Avro(describeSchema[T](s.String())),
+	}
 }
 
 type avroForm[T any] struct {

@@ -25,7 +25,7 @@ func Protobuf[M proto.Message](text string) Format[M] {
 		return Format[M]{err: fmt.Errorf("%s does not identify a message: use a generated type", reflect.TypeFor[M]())}
 	}
 	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: schemacodec.PlainText(text)}
-	return newFormat[M](p, "protobuf schema ", p.String())
+	return Format[M]{form: p, text: "protobuf schema " + describeSchema[M](p.String())}
 }
 
 type protoForm[M proto.Message] struct {

@@ -34,6 +34,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 )
 
 // Source reads files.
@@ -154,7 +155,7 @@ func (s Source) Expect(c emitter.Content) emitter.Source {
 }
 
 // Describe names the files. It omits the other settings, because the ledger records how each range was read.
-func (s Source) Describe() string { return "files " + strings.Join(s.globs, ", ") }
+func (s Source) Describe() string { return plantext.Input{Before: "files ", Items: s.globs}.String() }
 
 // Inputs lists the files.
 func (s Source) Inputs() []string { return slices.Clone(s.globs) }

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 )
 
 // Defaults of Config.
@@ -220,11 +221,11 @@ func checkAddr(addr string) error {
 // Describe names the topics in one line. It omits settings that can change between runs without changing the records:
 // addresses, secrets and the start policy.
 func (c Config) Describe() string {
-	what := "topics " + strings.Join(c.Topics, ", ")
+	isolation := fmt.Sprintf(" (%s)", c.Isolation)
 	if c.Pattern != "" {
-		what = "topics like " + c.Pattern
+		return "kafka topics like " + c.Pattern + isolation
 	}
-	return fmt.Sprintf("kafka %s (%s)", what, c.Isolation)
+	return plantext.Input{Before: "kafka topics ", Items: c.Topics, After: isolation}.String()
 }
 
 // Inputs lists the topics; none for a pattern.

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
@@ -52,7 +53,7 @@ func (o Options) Describe() (text string) {
 		text += fmt.Sprint(" scales ", o.Scales) // sorted by key
 	}
 	if len(o.Dates) > 0 {
-		text += fmt.Sprint(" dates ", slices.Sorted(slices.Values(o.Dates)))
+		text += plantext.Dates(o.Dates)
 	}
 	if o.TextDecimals {
 		text += " decimals string"

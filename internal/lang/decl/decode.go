@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -165,7 +166,7 @@ func (d *Decode) suggestColumn(name string, header []string) string {
 
 // Text returns the format's part of plan text.
 func (d *Decode) Text() string {
-	text := "decode " + d.Kind
+	text := d.Kind
 	if len(d.nulls) > 0 {
 		text += fmt.Sprintf(" nulls %q", d.nulls)
 	}
@@ -181,13 +182,9 @@ func (d *Decode) Text() string {
 	if d.key != nil {
 		text += " key (" + d.key.Text() + ")"
 	}
-	var types []string
+	decoder := plantext.Decoder{Format: text}
 	for _, t := range d.Types {
-		types = append(types, t.Name+" "+t.text())
+		decoder.Columns = append(decoder.Columns, plantext.Column{Name: t.Name, Type: t.text()})
 	}
-	if len(types) > 0 {
-		slices.Sort(types)
-		text += " types " + strings.Join(types, ", ")
-	}
-	return text
+	return decoder.String()
 }

@@ -3,9 +3,9 @@ package decl
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -103,21 +103,21 @@ func (t *Table) Named() []string {
 
 // Text returns the table's part of plan text.
 func (t *Table) Text() string {
-	text := "latest by " + ExpressionsText(t.Key)
+	step := plantext.Table{Keeps: "latest by " + ExpressionsText(t.Key)}
 	if t.Duplicates {
-		text = "rows with duplicates"
+		step.Keeps = "rows with duplicates"
 	}
 	if t.Fields != nil {
-		text += "; fields " + strings.Join(t.Fields.Texts(), ", ")
+		step.Fields = append([]string{}, t.Fields.Texts()...) // an empty list is encoded too
 	}
 	if t.Remove != nil {
-		text += "; removed if " + t.Remove.Parsed.String()
+		step.Options += "; removed if " + t.Remove.Parsed.String()
 	}
 	if t.History != nil {
-		text += "; history " + t.History.Duration.String()
+		step.Options += "; history " + t.History.Duration.String()
 	}
 	if ttl := t.TTL.Get(); ttl != nil {
-		text += "; " + ttl.String()
+		step.Options += "; " + ttl.String()
 	}
-	return text
+	return step.String()
 }

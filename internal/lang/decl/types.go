@@ -1,7 +1,6 @@
 package decl
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -84,13 +84,13 @@ func (b *reader) declaredType(name string, n *setting.Node) Type {
 			b.Advise(layout.KeyAt, phrase.Of("write %s", phrase.Option("type", "timestamp").InSQL("types.COLUMN.type")),
 				"a field has either a layout or a unit")
 		}
-		t.settings += fmt.Sprintf(" layout %q", layout.Text)
+		t.settings += plantext.Layout(layout.Text)
 	}
 	if zone := n.Get("zone"); zone != nil {
 		if f.Zone, err = timefmt.LoadZone(zone.Text); err != nil {
 			b.Add(zone.At, "", "%v", err)
 		}
-		t.settings += " zone " + zone.Text
+		t.settings += plantext.Zone(zone.Text)
 	}
 	if t.settings != "" {
 		t.Time = &f

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/op/decode"
@@ -46,7 +47,7 @@ func storedTypes(t *sqlfile.Table) (all []plan.Setting) {
 		return nil
 	}
 	for _, c := range t.Columns {
-		all = append(all, plan.Setting{Name: plan.TypeSetting(c.Name), Value: storedType(t, c), Optional: true})
+		all = append(all, plan.Setting{Name: plantext.TypeSetting(c.Name), Value: storedType(t, c), Optional: true})
 	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -96,7 +97,7 @@ func ColumnIndex(columns []state.Column, name string) int {
 // widens reports whether an integer column becomes a numeric or a double precision. Other wider types are stored as the
 // narrower ones are.
 func widens(was, is state.Column, source *plan.Part) bool {
-	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(plan.TypeSetting(is.Name)) != "real")
+	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(plantext.TypeSetting(is.Name)) != "real")
 }
 
 // differsOnlyInColumns reports whether a table has the same steps and the same companions as before, apart from its
@@ -109,7 +110,10 @@ func (r *resolver) differsOnlyInColumns(table string) bool {
 		}
 	}
 	was, is := r.was.State(table), r.is.State(table)
-	sameStep := func(a, b string) bool { return withoutFields(a, &was.Schema) == withoutFields(b, &is.Schema) }
+	sameStep := func(a, b string) bool {
+		before, after := tableStep(a, &was.Schema), tableStep(b, &is.Schema)
+		return before.Keeps == after.Keeps && before.Options == after.Options
+	}
 	return slices.EqualFunc(was.Paths, is.Paths, func(a, b plan.Path) bool {
 		return a.Source == b.Source && slices.EqualFunc(a.Steps, b.Steps, sameStep)
 	})
@@ -129,7 +133,7 @@ func (r *resolver) adoptColumns(a *Alteration, source *plan.Part) {
 	for i := range was.Settings {
 		s := &was.Settings[i]
 		now := source.Setting(s.Name)
-		column, isType := plan.TypedColumn(s.Name)
+		column, isType := plantext.ParseTypeSetting(s.Name)
 		if isType && a.alters(column) || s.Name == "decode" && a.explains(s.Value, now) {
 			s.Value = now
 		}
@@ -147,8 +151,8 @@ func (a *Alteration) alters(column string) bool {
 
 // explains reports whether two values of the setting decode differ only in the types of the altered columns.
 func (a *Alteration) explains(was, is string) bool {
-	wasFormat, wasTypes := splitDecode(was, columnsOf(&a.Was))
-	isFormat, isTypes := splitDecode(is, columnsOf(&a.Is))
+	wasFormat, wasTypes := decoderOf(was, columnsOf(&a.Was))
+	isFormat, isTypes := decoderOf(is, columnsOf(&a.Is))
 	altered := func(c state.Column) bool { return a.alters(c.Name) }
 	return wasFormat == isFormat && slices.Equal(slices.DeleteFunc(wasTypes, altered), slices.DeleteFunc(isTypes, altered))
 }

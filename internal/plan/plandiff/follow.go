@@ -2,9 +2,9 @@ package plandiff
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -325,9 +325,6 @@ func (r *resolver) retimed() (sources []string) {
 	return sources
 }
 
-// looksInto matches the text of a step in Go or YAML that looks up a state. Its second group is the state's name.
-var looksInto = regexp.MustCompile(`^(state_query in |lookup in |lookup )(\S+)`)
-
 // renamedIn returns a copy of steps in which each lookup of a renamed state has the new name.
 func (r *resolver) renamedIn(steps []string) []string {
 	steps = slices.Clone(steps)
@@ -335,8 +332,9 @@ func (r *resolver) renamedIn(steps []string) []string {
 		return steps
 	}
 	for i, step := range steps {
-		if m := looksInto.FindStringSubmatch(step); m != nil && r.d.Rename[m[2]] != "" {
-			steps[i] = m[1] + r.d.Rename[m[2]] + step[len(m[0]):]
+		if l, ok := plantext.ParseLookup(step); ok && r.d.Rename[l.State] != "" {
+			l.State = r.d.Rename[l.State]
+			steps[i] = l.String()
 		}
 	}
 	return steps

@@ -8,7 +8,14 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// This file is the codec of txstate.Entry.Migrated. The ledger's chain covers that text, so it must not change.
+// This file is the codec of txstate.Entry.Migrated. The ledger's chain covers that text, so it must not change. A step
+// has one of these forms, in which braces enclose an optional part:
+//
+//	ACTION{ NAME}
+//	rename OLD=NAME
+//	rename source:OLD=NAME
+//	correct CORRECTION in NAME
+//	accept KIND NAME: DIFFERENCE{ (feeds STATE, STATE...){; EFFECT}}
 //
 // The text is unambiguous, because a name has an equals sign or a colon only inside double quotes (see package relname).
 
@@ -34,6 +41,8 @@ type LedgerStep struct {
 
 // feedsMark begins the list of affected states in the description of a difference.
 const feedsMark = " (feeds "
+
+func encodeFeeds(states []string) string { return feedsMark + strings.Join(states, ", ") + ")" }
 
 // Ledger returns what the ledger records of a step.
 func (s *Step) Ledger() LedgerStep {

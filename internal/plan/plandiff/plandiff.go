@@ -8,8 +8,8 @@ package plandiff
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -97,7 +97,7 @@ func (d *Difference) describe() (text, feeds string) {
 		means = "; " + d.Means
 	}
 	if d.Kind != State && len(d.States) > 0 && d.Need != Nothing {
-		return text, feedsMark + strings.Join(d.States, ", ") + ")" + means
+		return text, encodeFeeds(d.States) + means
 	}
 	return text + means, ""
 }
@@ -156,7 +156,7 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			continue
 		}
 		d := Difference{Kind: kind, Name: was.Name, Aspect: name, Was: w.Value, Is: i.Value}
-		_, d.Retypes = plan.TypedColumn(name)
+		_, d.Retypes = plantext.ParseTypeSetting(name)
 		switch {
 		case w.Policy || i.Policy:
 			d.Means = "it counts from now on"
@@ -185,15 +185,10 @@ func sameList(was, is plan.Setting) bool {
 	if !slices.ContainsFunc(was.Items, func(item string) bool { return slices.Contains(is.Items, item) }) {
 		return false
 	}
-	// An item can also be one of the words around the list, so every position has to be tried.
-	oldList, newList := strings.Join(was.Items, ", "), strings.Join(is.Items, ", ")
-	for at := range len(was.Value) {
-		after, found := strings.CutPrefix(was.Value[at:], oldList)
-		if found && is.Value == was.Value[:at]+newList+after {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(plantext.ParseInput(was.Value, was.Items), func(in plantext.Input) bool {
+		in.Items = is.Items
+		return in.String() == is.Value
+	})
 }
 
 // fed lists the states that depend on the named source or static table in both definitions, except for failure states.

@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -111,12 +111,7 @@ func (c *comparison) reordersDecoded(source string, was, is plan.Setting) bool {
 	if is.Name != decodeSetting || before == nil || after == nil || !shape.Compare(before, after).OnlyReorders() {
 		return false
 	}
-	words := func(text string) []string {
-		return slices.Sorted(strings.FieldsFuncSeq(text, func(r rune) bool {
-			return !unicode.IsLetter(r) && !unicode.IsDigit(r)
-		}))
-	}
-	return slices.Equal(words(was.Value), words(is.Value)) // otherwise an option has changed too
+	return plantext.SameWords(was.Value, is.Value) // otherwise an option has changed too
 }
 
 // CanDecode reports whether the Go types of is can read the rows that a state has under was.

@@ -206,8 +206,8 @@ func describeColumns(was, is []state.Column) string {
 // columns.
 // columns is the result of changedColumns.
 func (w Wording) describeFormat(d *Difference, columns string) {
-	wasFormat, was := splitDecode(d.Was, storedColumns(w.Was, d.Name))
-	isFormat, is := splitDecode(d.Is, storedColumns(w.Is, d.Name))
+	wasFormat, was := decoderOf(d.Was, storedColumns(w.Was, d.Name))
+	isFormat, is := decoderOf(d.Is, storedColumns(w.Is, d.Name))
 	if columns == "" {
 		columns = describeColumns(was, is)
 	}

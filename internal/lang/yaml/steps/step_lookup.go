@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -83,7 +84,7 @@ func parseLookup(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 }
 
 func (s *lookupStep) text() string {
-	text := fmt.Sprintf("lookup %s by %s as %s", s.looksUp.Text, decl.ExpressionsText(s.exprs), s.alias)
+	text := fmt.Sprintf("by %s as %s", decl.ExpressionsText(s.exprs), s.alias)
 	if s.inner {
 		text += " inner"
 	}
@@ -93,7 +94,7 @@ func (s *lookupStep) text() string {
 	if n := s.n.Get("retention"); n != nil {
 		text += " retention " + n.Duration.String()
 	}
-	return text
+	return plantext.Lookup{Verb: plantext.YAMLLookup, State: s.looksUp.Text, Options: text}.String()
 }
 
 func (s *lookupStep) describe(*stages.Operator) string {
