@@ -16,6 +16,7 @@ func (db *DB) loadShards(ctx context.Context) error {
 	if v == nil {
 		return ErrClosed
 	}
+	before := db.residency.Used()
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
 		if v.placement.remote(name) {
 			continue
@@ -24,6 +25,9 @@ func (db *DB) loadShards(ctx context.Context) error {
 		if err := t.cache.LoadShards(ctx, storedState{db, name, t}, db.upkeep.InBacklog); err != nil {
 			return err
 		}
+	}
+	if used := db.residency.Used(); used > before {
+		db.opts.Logger.Trace("loaded resident shards", "total_bytes", used)
 	}
 	return nil
 }

@@ -45,10 +45,12 @@ func cases() uint64 {
 func TestEveryCommitEqualsSQL(t *testing.T) {
 	n := cases()
 	withRows := map[string]int{}
+	resident := new(residents)
 	for seed := *first; seed < *first+n && !t.Failed(); seed++ {
-		runCase(t, seed, withRows)
+		runCase(t, seed, withRows, resident)
 	}
 	t.Log("how often each operator had results:", withRows)
+	t.Log("commits with resident shards:", resident.commits)
 	require := func(operator string) {
 		if n >= 200 && !t.Failed() && withRows[operator] == 0 {
 			t.Errorf("no case has results of %s", operator)
@@ -70,7 +72,7 @@ func must[T any](v T, err error) T {
 }
 
 // runCase runs one pipeline through both front ends. It counts the operators that have results in withRows.
-func runCase(t *testing.T, seed uint64, withRows map[string]int) {
+func runCase(t *testing.T, seed uint64, withRows map[string]int, resident *residents) {
 	p := generate(rand.New(rand.NewPCG(seed, 1)))
 	p.seed = seed
 	var in *input
@@ -94,7 +96,7 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int) {
 		t.Fatal(err)
 	}
 	for _, front := range []frontEnd{{"YAML", parsed.Plan}, {"Go", p.golang.Plan}} {
-		all := front.run(t, p, in)
+		all := front.run(t, p, in, resident)
 		if seed%200 == 199 { // other schedules, and crashes at any sync, must leave the same bytes
 			differences := must(all.Verify(t.Context(), front.plan, scripted.Options{Crashes: 3}))
 			if len(differences) > 0 {
@@ -125,7 +127,7 @@ func (p *pipeline) spillBudget() int64 {
 
 // run compares the states with SQL after every commit. The machine crashes after a random one, while later batches are
 // in flight, and the run continues with what the disk holds then. Some cases then run on the slots of a cluster.
-func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *scripted.Input {
+func (f frontEnd) run(t *testing.T, p *pipeline, in *input, resident *residents) *scripted.Input {
 	pl, err := f.plan()
 	if err != nil {
 		t.Fatal(err)
@@ -141,10 +143,9 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input) *scripted.Input {
 		slots = 0
 	}
 	for _, batches := range []int{beforeCrash, len(in.steps)} {
-		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
-			Dir: "data", FS: disk, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
-		}))
+		db := p.openStore(t, pl, disk, "data", resident.watch())
 		c.OnCommit = func(e *txstate.Entry) {
+			resident.noteCommit()
 			for i, check := range p.checks {
 				if check.operator != "" && f.name != "Go" || check.onlyYAML && f.name != "YAML" {
 					continue

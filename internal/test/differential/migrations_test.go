@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/test/testenv"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -167,9 +166,7 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 // run runs the batches that the store lacks. It compares the states with SQL before them and after each.
 func (m *migrated) run(pl *plan.Plan, batches *scripted.Input) {
 	t := m.t
-	db := must(pebblestate.Open(t.Context(), pebblestate.Options{
-		Dir: m.root + "/" + pl.Name, Pipeline: pl.Name, Shards: 3, CreateIfMissing: true,
-	}))
+	db := m.p.openStore(t, pl, nil, m.root+"/"+pl.Name, nil)
 	defer db.Close()
 	compare := func(txid int) {
 		step := txid - 1

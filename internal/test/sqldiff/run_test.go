@@ -18,12 +18,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -169,6 +171,28 @@ func compile(t testing.TB, text string) *plan.Plan {
 	return pl
 }
 
+// openStore makes a store in memory. Depending on the pipeline's text, it has room for no resident shard, for a few, or
+// for all.
+func openStore(t *testing.T, pl *plan.Plan, text string) (*pebblestate.DB, error) {
+	disk := vfs.NewMem()
+	created, err := scripted.OpenStore(t.Context(), pl, disk)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(inbox.MarkSupplied(t.Context(), created, pl), created.Close()); err != nil {
+		return nil, err
+	}
+	room := []int64{0, 16 << 10, 16 << 20, 16 << 20}
+	db, err := pebblestate.Open(t.Context(), pebblestate.Options{
+		Dir: "data", FS: disk, Pipeline: pl.Name, ResidentBytes: room[len(text)%len(room)],
+	})
+	if err != nil {
+		return nil, err
+	}
+	db.NoteBacklog(1, false) // no shard is loaded during a backlog
+	return db, nil
+}
+
 // outcome is what a run has left after each batch.
 type outcome struct {
 	snapshots []*pebblestate.Snapshot
@@ -180,7 +204,7 @@ type outcome struct {
 func run(t *testing.T, r *rand.Rand, text string, h history) *outcome {
 	pl, o := compile(t, text), &outcome{outputs: scripted.Outputs{}}
 	script := h.script(t, pl)
-	db, err := scripted.OpenMemory(t.Context(), pl)
+	db, err := openStore(t, pl, text)
 	if err != nil {
 		t.Fatal(err)
 	}
