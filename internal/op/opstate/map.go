@@ -315,7 +315,7 @@ func (m *Map) Add(key []byte, n int64) {
 // entries are deleted one by one.
 func (m *Map) Front() (Entry, bool) {
 	if len(m.head) == 0 && m.bound != nil {
-		m.promote(spareEntries / 4)
+		m.promote(max(spareEntries/4, 1))
 	}
 	if len(m.head) == 0 {
 		return Entry{}, false
