@@ -440,7 +440,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)
 	}
-	out := Stream[Total[K, R]]{n: &node[Total[K, R]]{}, flow: flow{p: p, sources: g.s.sources}}
+	out := Stream[Total[K, R]]{n: &node[Total[K, R]]{}, flow: &flow{p: p, sources: g.s.sources}}
 	step := ""
 	out.trail = g.s.trail.downstream(&step)
 	out.trail.id = stepID{plan.VersionOfStep, name}

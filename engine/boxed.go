@@ -18,7 +18,7 @@ type mover struct {
 	in  Stream[any]
 	typ reflect.Type // of the values
 
-	out  flow
+	out  *flow
 	step *stepName
 	emit boxedNode
 
@@ -54,14 +54,14 @@ func move[T any](s Stream[T], kind moveKind) Stream[T] {
 	return Stream[T]{flow: m.out, n: out}
 }
 
-func newMover(in flow, typ reflect.Type, step *stepName, emit boxedNode) *mover {
+func newMover(in *flow, typ reflect.Type, step *stepName, emit boxedNode) *mover {
 	return &mover{in: Stream[any]{flow: in, n: &node[any]{}}, typ: typ, step: step, emit: emit}
 }
 
 // begin adds the operator's exchange to the pipeline. It fails if the values cannot be sent.
 func (m *mover) begin(kind string) (err error) {
 	m.out, m.exchange, m.index = m.in.p.addRowsExchange(m.step, kind, "")
-	after(&m.out, m.in.flow)
+	after(m.out, m.in.flow)
 	m.in.p.sends(m.typ)
 	m.in.p.noteSent(m.exchange, m.typ)
 	m.wire, err = value.AnyWireOf(m.typ)

@@ -29,7 +29,7 @@ func Call[T any, K comparable, V, R any](
 ) Stream[R] {
 	p := s.p
 	out, e, index := rowsStage[R](p, "call", "")
-	after(&out.flow, s.flow)
+	after(out.flow, s.flow)
 	line := out.n.line - 1
 	out.Name(name)
 	if key == nil || ask == nil || join == nil {

@@ -140,8 +140,8 @@ func joinInTime[K comparable, A, B, R any](
 	p := a.p
 	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
 	p.report.dependsOnBatches(&out.n.step, lateByBatches)
-	after(&out.flow, a.flow)
-	after(&out.flow, b.flow)
+	after(out.flow, a.flow)
+	after(out.flow, b.flow)
 	keys, err := value.KeyOf[K]()
 	if err != nil {
 		p.errorf("%s: %w", j.kind, err)

@@ -114,7 +114,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 }
 
 // runsInSource returns the source whose tasks produce all values of the stream, or nil if there is none.
-func runsInSource(s flow) *plan.Source {
+func runsInSource(s *flow) *plan.Source {
 	if len(s.sources) == 1 && len(s.at) == 1 && s.at[0] == &s.sources[0].plan.Parallel {
 		return s.sources[0].plan
 	}

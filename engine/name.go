@@ -31,7 +31,7 @@ func (s Stream[T]) Name(name string) Stream[T] {
 }
 
 // nameStep implements Stream.Name for the given stream.
-func nameStep(s flow, n *stepName, name string, stream any) {
+func nameStep(s *flow, n *stepName, name string, stream any) {
 	p := s.p
 	p.checkName("operator", name)
 	switch {
@@ -71,7 +71,7 @@ func (s Stream[T]) Parallelism(n int) Stream[T] {
 	return s
 }
 
-func limitParallelism(s flow, n int) {
+func limitParallelism(s *flow, n int) {
 	switch {
 	case n < 1:
 		s.p.errorf("Parallelism(%d): it must be at least 1", n)

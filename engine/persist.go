@@ -72,7 +72,7 @@ func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update f
 func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V], emit func(U)) error, keyName ...string) Stream[U] {
 	p := s.p
 	step := "persist " + name
-	out := Stream[U]{n: &node[U]{}, flow: flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
+	out := Stream[U]{n: &node[U]{}, flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
 	out.trail.state = name
 	out.trail.id = stepID{plan.VersionOfState, name}
 	if p.hasStage(name) {

@@ -63,8 +63,8 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 	inner := New(p.name)
 	inner.outer = p
 	n := &node[A]{stepName: stepName{step: "arguments"}}
-	answers := f(Stream[A]{n: n, flow: flow{p: inner, trail: &trail{}}})
-	if answers.p != inner {
+	answers := f(Stream[A]{n: n, flow: &flow{p: inner, trail: &trail{}}})
+	if answers.flow == nil || answers.p != inner {
 		p.errorf("query %s: the returned stream is not derived from the arguments", name)
 		return q
 	}

@@ -202,6 +202,9 @@ func TestQueryErrors(t *testing.T) {
 			engine.Query(p, "q", func(q engine.Stream[args]) engine.Stream[args] { kept = q; return q })
 			engine.Query(p, "r", func(q engine.Stream[args]) engine.Stream[args] { return engine.Merge(q, kept) })
 		}, "query r: Merge: streams of two queries"},
+		{"the zero stream", func(p *engine.Pipeline) {
+			engine.Query(p, "q", func(engine.Stream[args]) engine.Stream[args] { return engine.Stream[args]{} })
+		}, "query q: the returned stream is not derived from the arguments"},
 		{"event time", func(p *engine.Pipeline) {
 			engine.Query(p, "q", func(q engine.Stream[args]) engine.Stream[args] {
 				return q.EventTime(func(args) time.Time { return time.Time{} }, 0)

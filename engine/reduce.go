@@ -119,7 +119,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 	p.report.dependsOnBatches(&out.n.step, perBatch)
 	r := &reduction{p: p, e: e, index: index, what: kind}
 	r.after = func(t *trail, sources []*sourceDef, timed bool) {
-		after(&out.flow, flow{trail: t, sources: sources, timed: timed})
+		after(out.flow, &flow{trail: t, sources: sources, timed: timed})
 	}
 	for i, s := range sides {
 		s.attach(r, i)

@@ -94,7 +94,7 @@ func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stream[Result[K, R]] {
 	p := s.p
 	step := what + " " + s.name
-	out := Stream[Result[K, R]]{n: &node[Result[K, R]]{}, flow: flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
+	out := Stream[Result[K, R]]{n: &node[Result[K, R]]{}, flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
 	if s.exchange == nil {
 		return out
 	}

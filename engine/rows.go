@@ -351,13 +351,13 @@ func rowsStage[R any](p *Pipeline, kind, suffix string) (out Stream[R], e *plan.
 }
 
 // addRowsExchange names a step that begins with an exchange of rows, and returns the flow after it.
-func (p *Pipeline) addRowsExchange(n *stepName, kind, suffix string) (out flow, e *plan.Exchange, index int) {
+func (p *Pipeline) addRowsExchange(n *stepName, kind, suffix string) (out *flow, e *plan.Exchange, index int) {
 	n.named(p, kind, suffix)
 	e = plan.NewExchange(n.step, nil)
 	n.stage = e
 	index = len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
-	out = flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}
+	out = &flow{p: p, at: []*int{&e.Parallel}, trail: &trail{step: &n.step}}
 	p.rowSteps = append(p.rowSteps, rowStep{e, out.trail})
 	return out, e, index
 }
@@ -370,7 +370,7 @@ type rowStep struct {
 
 // after records that s is an input of out. out inherits the sources of s, and has event times only if all of its inputs
 // do.
-func after(out *flow, s flow) {
+func after(out, s *flow) {
 	first := len(out.trail.from) == 0
 	out.trail.from = append(out.trail.from, s.trail)
 	out.timed = s.timed && (first || out.timed)

@@ -73,7 +73,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	p := g.s.p
 	out, e, index := rowsStage[T](p, fmt.Sprintf("batch_limit of %d", n), " by key")
 	p.report.dependsOnBatches(&out.n.step, perBatch)
-	after(&out.flow, g.s.flow)
+	after(out.flow, g.s.flow)
 	wire, err := value.WireOf[T]()
 	switch {
 	case n < 1:

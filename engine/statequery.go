@@ -150,7 +150,7 @@ func queryRows[T, V, R any](
 	out, e, index := rowsStage[R](p, kind, " in "+name)
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
-	after(&out.flow, s.flow)
+	after(out.flow, s.flow)
 	step := plantext.Lookup{Verb: verb, State: name}.String()
 	out.trail.step, out.trail.state = &step, name
 	wire, err := value.WireOf[T]()

@@ -49,7 +49,7 @@ type stepID struct {
 }
 
 // versionStep implements Stream.Version.
-func versionStep(s flow, n *stepName, version string) {
+func versionStep(s *flow, n *stepName, version string) {
 	p := s.p
 	switch {
 	case version == "":

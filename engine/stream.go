@@ -16,12 +16,14 @@ import (
 
 // Stream is a stream of values of one type. Any number of operators may be attached to it, and each sees every value.
 type Stream[T any] struct {
-	flow
+	_ [0]func() // streams cannot be compared
+	*flow
 	n *node[T]
 }
 
 // flow is the part of a Stream that does not depend on its type. It has no methods, because the compiler would repeat
-// them for each Stream type. See boxed.go.
+// them for each Stream type. See boxed.go. A Stream holds it by pointer, because copying it would take much of the code
+// of every method. Only the function that creates a stream may change its flow.
 type flow struct {
 	p       *Pipeline
 	sources []*sourceDef
@@ -38,8 +40,8 @@ func derive[U, T any](s Stream[T]) Stream[U] {
 }
 
 // downstream returns the flow after a step that runs in the tasks of f.
-func downstream(f flow, n *stepName) flow {
-	return flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.downstream(&n.step), at: f.at}
+func downstream(f *flow, n *stepName) *flow {
+	return &flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.downstream(&n.step), at: f.at}
 }
 
 // attach adds a consumer of the values of s.
@@ -134,7 +136,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if def.plan.LoadFirst {
 		p.describe("  loaded before others begin")
 	}
-	decoded := flow{p: p, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
+	decoded := &flow{p: p, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
 	return Stream[T]{flow: decoded, n: n}
 }
 

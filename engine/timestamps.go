@@ -58,7 +58,7 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 }
 
 // declareEventTime adds the settings of event time to the source of s. It reports whether s can have an event time.
-func declareEventTime(s flow, lateness time.Duration, opts []TimeOption) bool {
+func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 	switch {
 	case s.root == nil:
 		s.p.errorf("EventTime: it must directly follow From")

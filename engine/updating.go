@@ -64,7 +64,7 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 	s := t.rows
 	if s == nil || errKeys != nil || errRows != nil {
 		t.needsLatest("FromTable")
-		return updatingOf(Stream[identified[R]]{n: &node[identified[R]]{}, flow: flow{p: t.p, trail: &trail{}}})
+		return updatingOf(Stream[identified[R]]{n: &node[identified[R]]{}, flow: &flow{p: t.p, trail: &trail{}}})
 	}
 	return follow(s, func(row stateRow) (r R, err error) {
 		k, err := keys.Decode(row.key)
@@ -80,7 +80,7 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 // when it expires, when its group loses its last row, and when its session is merged into another. The end of a
 // window's retention retracts nothing.
 func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
-	failed := updatingOf(Stream[identified[Result[K, R]]]{n: &node[identified[Result[K, R]]]{}, flow: flow{p: s.p, trail: s.trail}})
+	failed := updatingOf(Stream[identified[Result[K, R]]]{n: &node[identified[Result[K, R]]]{}, flow: &flow{p: s.p, trail: s.trail}})
 	if s.exchange == nil {
 		return failed // Aggregate has recorded the error
 	}
@@ -105,7 +105,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	step := "rows of " + s.name
 	out := Stream[identified[R]]{
 		n:    &node[identified[R]]{},
-		flow: flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
+		flow: &flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
 	}
 	rows := s.exchange.Rows()
 	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes

@@ -201,7 +201,7 @@ func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 func outputOf[R any](o *operator) Stream[R] {
 	n := &node[R]{stepName: stepName{step: o.name, kind: "operator"}}
 	o.trail.id = stepID{plan.VersionOfState, o.name}
-	return Stream[R]{n: n, flow: flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}}
+	return Stream[R]{n: n, flow: &flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}}
 }
 
 // encoder appends the encoding of a value, or of a part of it. It calls the user's functions.
