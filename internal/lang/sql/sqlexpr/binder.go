@@ -77,8 +77,9 @@ type Binder struct {
 	invocations []*invocation // the calls whose bodies are being bound, the outermost first
 	invoked     int           // see maxInvocations
 	called      []*Routine
-	uses        *Uses // see RecordUses
-	comparing   int   // how many calls of equalsBuiltin have led to this Binder
+	uses        *Uses       // see RecordUses
+	comparing   int         // how many calls of equalsBuiltin have led to this Binder
+	applying    *ast.A_Expr // the innermost operator that is being bound, or nil
 
 	checking     []*DeclaredType                // the types whose constraints or fields are being bound
 	arraysOfRows map[*ast.FuncCall]sqlfunc.Type // the calls of array_agg whose results become JSON, with its type

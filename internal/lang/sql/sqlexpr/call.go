@@ -133,8 +133,12 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 		return b.rowToJSON(call, s)
 	}
 	args, types, _ := b.arguments(call, s)
-	if MayTakeRows(call) && !anyBad(args...) {
+	switch {
+	case anyBad(args...):
+	case MayTakeRows(call):
 		b.checkOverloads(call, types)
+	default:
+		b.checkHidden(call, args)
 	}
 	return b.Call(name, at, args...)
 }

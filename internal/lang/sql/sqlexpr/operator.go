@@ -40,6 +40,9 @@ func negateIf(negate bool, v sqlfunc.Value) sqlfunc.Value {
 }
 
 func (b *Binder) operation(e *ast.A_Expr, s Scope) sqlfunc.Value {
+	outer := b.applying
+	b.applying = e
+	defer func() { b.applying = outer }()
 	op, at := unqualified(e.Name), int(e.Location)
 	switch e.Kind {
 	case ast.A_Expr_Kind_AEXPR_IN:

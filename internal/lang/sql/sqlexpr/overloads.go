@@ -61,22 +61,27 @@ func (b *Binder) checkOverloads(call *ast.FuncCall, args []argumentType) {
 }
 
 // checkHidden reports a call of an ordinary built-in function that may mean a declared one, because the search path has
-// its schema before pg_catalog.
+// its schema before pg_catalog, or only the caller's path has it.
 func (b *Binder) checkHidden(call *ast.FuncCall, args []sqlfunc.Value) {
-	isHarmless := func(r rival) bool { return !r.isPlain() || !b.precedesCatalog(r) }
+	isHarmless := func(r rival) bool { return !r.isPlain() || !r.precedesCatalog && !r.onlyForCaller }
 	b.checkRivals(call, argumentTypes(args...), slices.DeleteFunc(b.rivalsOf(call), isHarmless))
 }
 
-// precedesCatalog reports whether a routine hides a built-in one that has the same parameters.
-func (b *Binder) precedesCatalog(r rival) bool {
-	catalog := max(slices.Index(b.SearchPath, "pg_catalog"), 0)
-	return slices.Contains(b.SearchPath[:catalog], r.name.Schema)
+// precedesCatalog reports whether the routines and operators of a schema hide built-in ones with the same parameters.
+func (b *Binder) precedesCatalog(schema string) bool {
+	isEarlyIn := func(path []string) bool {
+		catalog := max(slices.Index(path, "pg_catalog"), 0)
+		return slices.Contains(path[:catalog], schema)
+	}
+	return isEarlyIn(b.SearchPath) || isEarlyIn(b.callerPath())
 }
 
 // rival is a routine that has the name of a call.
 type rival struct {
 	*Routine
-	name relname.Name
+	name            relname.Name
+	precedesCatalog bool
+	onlyForCaller   bool // its schema is in Binder.callerPath, but not in Binder.SearchPath
 }
 
 // isPlain reports whether it is neither an aggregate nor a window function.
@@ -87,10 +92,15 @@ func (r *Routine) isPlain() bool {
 
 // rivalsOf lists the routines that are visible to a call.
 func (b *Binder) rivalsOf(call *ast.FuncCall) (all []rival) {
-	for _, full := range b.Routines.Find(call.Funcname, b.SearchPath) {
+	own := b.Routines.Find(call.Funcname, b.SearchPath)
+	isOwn := func(name relname.Name) bool { return slices.Contains(own, name) }
+	others := slices.DeleteFunc(b.Routines.Find(call.Funcname, b.callerPath()), isOwn)
+	for _, full := range slices.Concat(own, others) {
 		for _, r := range b.Routines[full] {
 			if !b.predates(int(call.Location), r.CreatedAt) {
-				all = append(all, rival{r, full})
+				all = append(all, rival{
+					Routine: r, name: full, precedesCatalog: b.precedesCatalog(full.Schema), onlyForCaller: !isOwn(full),
+				})
 			}
 		}
 	}
@@ -142,7 +152,7 @@ func (b *Binder) mayMean(call *ast.FuncCall, args []argumentType, r rival) bool 
 		return true
 	}
 	b.findParameterTypes(in)
-	winsTies := b.precedesCatalog(r) && !slices.ContainsFunc(args, isOfExtension)
+	winsTies := r.precedesCatalog && !slices.ContainsFunc(args, isOfExtension)
 	types := make([]sqlfunc.Type, len(args))
 	for i, arg := range args {
 		written := r.Inputs()[in.positions[i]].ArgType

@@ -79,6 +79,10 @@ func TestOverloadsInBodiesAndBeforeTheCatalog(t *testing.T) {
 		aggregate = " (sfunc = int4pl, stype = int);"
 		window    = " WINDOW LANGUAGE internal AS "
 	)
+	operator := func(name, left, right string) string {
+		return "FUNCTION g(" + left + ", " + right + ") RETURNS int RETURN 7;" +
+			"CREATE OPERATOR " + name + " (leftarg = " + left + ", rightarg = " + right + ", function = g);"
+	}
 	// refusedUnder counts the paths, from the first, under which PostgreSQL calls the declared function.
 	paths := []string{"public, pg_catalog", "pg_catalog, public", "other, pg_catalog, public", "public"}
 	for _, c := range []struct {
@@ -93,6 +97,15 @@ func TestOverloadsInBodiesAndBeforeTheCatalog(t *testing.T) {
 		{"AGGREGATE count(*) (sfunc = int8inc, stype = bigint, initcond = 7);", "count(*)", 1},
 		{"FUNCTION rank() RETURNS bigint" + window + "'window_row_number';", "rank() OVER ()", 1},
 		{"FUNCTION upper(text) RETURNS text RETURN 'x';", "upper(s)", 1},
+		{operator("+", "int", "int"), "n + 1", 1},
+		{operator("*", "numeric", "numeric"), "n * 1.5", 1},
+		{operator("||", "text", "text"), "s || $$a$$", 1},
+		{operator("=", "text", "text"), "s = $$a$$", 1},
+		{operator("~~", "text", "text"), "s LIKE $$a$$", 1},
+		{operator("+", "int", "int"), "(n + 1) OPERATOR(pg_catalog.+) 1", 1},
+		{operator("+", "int", "int"), "(n - 1) OPERATOR(pg_catalog.+) 1", 0},
+		{operator("+", "int", "int"), "n + 1.5", 0},
+		{operator("=", "int", "text"), "n = $$1$$", 0},
 		{"AGGREGATE max(int)" + aggregate, "pg_catalog.max(n)", 0},
 		{"AGGREGATE max(int)" + aggregate, "max(s)", 0},
 		{"FUNCTION abs(bigint) RETURNS int RETURN 7;", "abs(n)", 0},
@@ -101,11 +114,40 @@ func TestOverloadsInBodiesAndBeforeTheCatalog(t *testing.T) {
 			const view = "; CREATE MATERIALIZED VIEW v AS "
 			set := "SET search_path = " + path
 			query := "SELECT (" + c.call + ")::text FROM t"
-			function := "CREATE FUNCTION f() RETURNS text LANGUAGE sql AS '" + query + " ORDER BY 1' " + set
+			function := "CREATE FUNCTION f() RETURNS text LANGUAGE sql AS '" + query + " ORDER BY 1' "
 			checkRefusal(t, "CREATE "+c.declared+set+view+query, i < c.refusedUnder)
-			checkRefusal(t, "CREATE "+c.declared+function+view+"SELECT n, f() FROM u", i < c.refusedUnder)
+			checkRefusal(t, "CREATE "+c.declared+function+set+view+"SELECT n, f() FROM u", i < c.refusedUnder)
+			checkRefusal(t, "CREATE "+c.declared+function+";"+set+view+"SELECT n, f() FROM u", i < c.refusedUnder)
 		}
 	}
+}
+
+func TestAStringBodySeesTheOverloadsInItsCallersPath(t *testing.T) {
+	const (
+		declared = `CREATE SCHEMA app; CREATE AGGREGATE app.count(int) (sfunc = int4pl, stype = int);
+			CREATE FUNCTION app.concat(text, text) RETURNS text RETURN 'x';
+			CREATE FUNCTION f() RETURNS text LANGUAGE sql `
+		set  = "; SET search_path = public, app"
+		view = "; CREATE MATERIALIZED VIEW v AS SELECT n, f() FROM u"
+	)
+	for _, query := range []string{"SELECT count(n)::text FROM t", "SELECT min(concat(s, s)) FROM t"} {
+		checkRefusal(t, declared+"AS '"+query+"'"+set+view, true)
+		checkRefusal(t, declared+"AS '"+query+"'"+view, false)
+		checkRefusal(t, declared+"AS '"+query+"' SET search_path = public"+set+view, false)
+		checkRefusal(t, declared+"RETURN ("+query+")"+set+view, false)
+	}
+}
+
+func TestAClockBeforeTheCatalogIsNotBoundAsBuiltIn(t *testing.T) {
+	const (
+		declared = "CREATE FUNCTION now() RETURNS timestamptz RETURN timestamptz '2000-01-01';"
+		set      = "SET search_path = public, pg_catalog;"
+		view     = "CREATE MATERIALIZED VIEW v AS SELECT n FROM t WHERE d < "
+	)
+	checkRefusal(t, declared+set+view+"now()", true)
+	checkRefusal(t, declared+view+"now()", false)
+	checkRefusal(t, declared+set+view+"pg_catalog.now()", false)
+	checkRefusal(t, declared+set+view+"current_timestamp", false)
 }
 
 func checkRefusal(t *testing.T, script string, refused bool) {

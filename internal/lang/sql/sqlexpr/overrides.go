@@ -142,8 +142,16 @@ func (b *Binder) predates(at, statement int) bool {
 // checkOperator reports the use of a built-in operator where a declared one fits better.
 func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 	for i, o := range b.Overrides.Operators {
-		isVisible := slices.Contains(b.SearchPath, o.Name.Schema) || b.SearchPath == nil && o.Name.Schema == relname.Public
-		if o.Name.Name != name || !isVisible || b.predates(at, o.At) || !o.takes(sqlfunc.Types(args)) {
+		isVisible := o.isIn(b.SearchPath) || o.isIn(b.callerPath())
+		if b.isOfCatalog(at) {
+			isVisible = o.Name.Schema == "pg_catalog"
+		}
+		if o.Name.Name != name || !isVisible || b.predates(at, o.At) {
+			continue
+		}
+		types := sqlfunc.Types(args)
+		hidesBuiltin := b.precedesCatalog(o.Name.Schema) && o.ties(types)
+		if !hidesBuiltin && !o.takes(types) {
 			continue
 		}
 		if b.operatorEqualsBuiltin(i, args) {
@@ -154,6 +162,28 @@ func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 			"this %s is declared with CREATE OPERATOR, which is not supported", name)
 		return
 	}
+}
+
+// isOfCatalog reports whether the operator at an offset is written with the schema pg_catalog.
+func (b *Binder) isOfCatalog(at int) bool {
+	name := b.applying.GetName()
+	return len(name) > 1 && int(b.applying.Location) == at && name[0].GetString_().GetSval() == "pg_catalog"
+}
+
+func (o DeclaredOperator) isIn(path []string) bool {
+	return slices.Contains(path, o.Name.Schema) || path == nil && o.Name.Schema == relname.Public
+}
+
+// ties reports whether the operator fits some operands as well as a built-in one does.
+func (o DeclaredOperator) ties(args []sqlfunc.Type) bool {
+	exact := slices.Clone(args)
+	if literal := slices.Index(args, sqlfunc.Unknown); literal >= 0 && len(args) == 2 {
+		exact[literal] = args[1-literal] // PostgreSQL first tries the other operand's type
+	}
+	if slices.EqualFunc(o.Operands, exact, sqlfunc.Type.Is) {
+		return true
+	}
+	return !sqlfunc.IsComparison(o.Name.Name) && sqlfunc.Rivals(o.Name.Name, o.Operands, args, true)
 }
 
 // operatorEqualsBuiltin is equalsBuiltin for the declared operator with an index.

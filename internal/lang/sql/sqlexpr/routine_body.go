@@ -79,6 +79,17 @@ func (b *Binder) bodyPath() []string {
 	return current.SearchPath
 }
 
+// callerPath returns the search path that PostgreSQL may use instead of SearchPath. If no function sets a path, it reads
+// a body that is a string with the path of the calling query, and not with that of CREATE FUNCTION.
+func (b *Binder) callerPath() []string {
+	current := b.current()
+	setsPath := func(in *invocation) bool { return in.OwnPath != nil }
+	if current == nil || current.Statement.SqlBody != nil || slices.ContainsFunc(b.invocations, setsPath) {
+		return b.SearchPath
+	}
+	return b.invocations[0].calledIn
+}
+
 // inBody is inRoutine for the body.
 func (b *Binder) inBody(in *invocation, s Scope, bind func(body *ast.SelectStmt)) (ok bool) {
 	b.noteCalled(in.Routine)

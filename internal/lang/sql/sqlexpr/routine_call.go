@@ -22,6 +22,7 @@ type invocation struct {
 	name      string
 	written   []*ast.Node // the name as the call has it
 	calledAt  int
+	calledIn  []string       // the search path of the call
 	positions []int          // the input that each argument of the call is for
 	types     []sqlfunc.Type // the types of those inputs
 	spreads   bool           // the last arguments are the elements of a VARIADIC input
@@ -155,6 +156,7 @@ func (b *Binder) choose(routines []*Routine, call *ast.FuncCall, args []sqlfunc.
 		if r.Statement == nil || !in.match(call) {
 			continue
 		}
+		in.calledIn = b.SearchPath
 		b.findParameterTypes(in)
 		if !slices.ContainsFunc(candidates, in.isHiddenBy) {
 			candidates = append(candidates, in)
