@@ -180,8 +180,9 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 			panic("value: JSON in a key")
 		case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
 			dst = AppendKeyUint(dst, s.Uint())
-		default:
+		case mem.Int8, mem.Int16, mem.Int32, mem.Int64:
 			dst = AppendKeyInt(dst, s.Int())
+		case mem.String: // handled above
 		}
 	}
 	return dst, nil
@@ -275,9 +276,10 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 			return AppendBinary(dst, UintOf(u)), nil
 		}
 		return AppendBinary(dst, IntOf(int64(u))), nil
-	default:
+	case mem.Int8, mem.Int16, mem.Int32, mem.Int64:
 		return AppendBinaryInt(dst, s.Int()), nil
 	}
+	panic("value: a column of an unknown kind")
 }
 
 func (l *layout) decode(b []byte, whole reflect.Value, next fieldDecoder) error {
@@ -391,7 +393,7 @@ func (f *field) store(target reflect.Value, v Value) error {
 				return fmt.Errorf("%w: %w", ErrCorrupt, err)
 			}
 		}
-	default:
+	case mem.Int8, mem.Int16, mem.Int32, mem.Int64, mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
 		ok = f.storeInteger(target, v)
 	}
 	switch {

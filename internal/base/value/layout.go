@@ -49,21 +49,22 @@ const kindJSON = mem.None
 
 // column returns the type of a column as state.Column names it.
 func column(k mem.Kind) string {
-	switch {
-	case k == mem.Bool:
+	switch k {
+	case mem.Bool:
 		return "bool"
-	case k.Signed() || k.Unsigned():
+	case mem.Int8, mem.Int16, mem.Int32, mem.Int64, mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
 		return "int"
-	case k.Float():
+	case mem.Float32, mem.Float64:
 		return "float"
-	case k == mem.String:
+	case mem.String:
 		return "string"
-	case k == mem.ByteSlice || k == mem.ByteArray:
+	case mem.ByteSlice, mem.ByteArray:
 		return "bytes"
-	case k == mem.Time:
+	case mem.Time:
 		return "timestamp"
-	case k == mem.Decimal:
+	case mem.Decimal:
 		return "decimal"
+	case kindJSON:
 	}
 	return "any"
 }

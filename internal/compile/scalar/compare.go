@@ -370,7 +370,7 @@ func (k *compareKernel) compare(m *machine, a *vec.Column, sel []int32, out *vec
 		for _, r := range sel {
 			o[r] = outcomeOf(a.Dec[r].Cmp(b.Dec[r]))&k.op != 0
 		}
-	case lk == vec.List:
+	default:
 		for _, r := range sel {
 			o[r] = outcomeOf(value.Compare(a.Value(int(r)), b.Value(int(r))))&k.op != 0
 		}

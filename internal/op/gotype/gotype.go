@@ -107,27 +107,30 @@ func columnShape(c value.RowField) *shape.Shape {
 	}
 }
 
-var unsizedKinds = map[mem.Kind]shape.Kind{
-	mem.Bool: shape.Bool, mem.String: shape.String, mem.ByteSlice: shape.Bytes, mem.Time: shape.Time,
-	mem.Decimal: shape.Decimal,
-}
-
 // scalarShape returns nil if t is not a scalar.
 func scalarShape(t reflect.Type) *shape.Shape {
-	switch k := mem.KindOf(t); {
-	case k == mem.None:
-		return nil
-	case k.Signed():
+	switch mem.KindOf(t) {
+	case mem.Int8, mem.Int16, mem.Int32, mem.Int64:
 		return &shape.Shape{Kind: shape.Int, Size: t.Bits()}
-	case k.Unsigned():
+	case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
 		return &shape.Shape{Kind: shape.Uint, Size: t.Bits()}
-	case k.Float():
+	case mem.Float32, mem.Float64:
 		return &shape.Shape{Kind: shape.Float, Size: t.Bits()}
-	case k == mem.ByteArray:
+	case mem.ByteArray:
 		return &shape.Shape{Kind: shape.Blob, Size: t.Len()}
-	default:
-		return &shape.Shape{Kind: unsizedKinds[k]}
+	case mem.ByteSlice:
+		return &shape.Shape{Kind: shape.Bytes}
+	case mem.Bool:
+		return &shape.Shape{Kind: shape.Bool}
+	case mem.String:
+		return &shape.Shape{Kind: shape.String}
+	case mem.Time:
+		return &shape.Shape{Kind: shape.Time}
+	case mem.Decimal:
+		return &shape.Shape{Kind: shape.Decimal}
+	case mem.None:
 	}
+	return nil
 }
 
 // enclosing lists the types around the one that is being described, outermost first. Each has one shape.

@@ -67,7 +67,7 @@ func exceedsRowLimit(sel []int32, columns []*vec.Column) bool {
 				size, _ := value.Measure(c.Value(int(sel[k])), room+value.Size)
 				room -= size - value.Size
 			}
-		default:
+		case vec.Null, vec.Bool, vec.Int, vec.Float, vec.Decimal, vec.Time:
 		}
 	}
 	return room < 0
