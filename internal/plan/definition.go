@@ -32,9 +32,9 @@ type Definition struct {
 	// Flows are sorted by name.
 	Flows []Flow `json:"flows,omitempty"`
 	// RecordVersions has the versions of the Go functions that compute the topic, headers, timestamp or tombstone of a
-	// sink's records, by the name of its flow. The definitions of b338e9e1 and earlier releases lack it, and match any
+	// sink's records, by its SinkFlow. The definitions of b338e9e1 and earlier releases lack it, and match any
 	// versions.
-	RecordVersions map[string]string `json:"record_versions,omitempty"`
+	RecordVersions map[string]RecordVersions `json:"record_versions,omitempty"`
 	// Queries are the plans of the views and sinks of a pipeline in SQL, sorted by name. See Choices.QueryPlans.
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
@@ -96,11 +96,20 @@ type Definition struct {
 	// rebuilt. It belongs to the store too.
 	Split []string `json:"split,omitempty"`
 	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
-	// they are rebuilt. It belongs to the store too.
-	MixedFrames []string `json:"mixed_frames,omitempty"`
+	// they are rebuilt. It belongs to the store too. Once all are rebuilt, it is empty but not nil.
+	MixedFrames []string `json:"mixed_frames,omitzero"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }
+
+// RecordVersions has the versions of the Go functions that compute the parts of a sink's records.
+type RecordVersions struct {
+	All   string `json:"all,omitempty"`
+	Topic string `json:"topic,omitempty"` // only those that choose the topic
+}
+
+// SinkFlow returns the name of a sink's Flow.
+func SinkFlow(sink string) string { return "sink " + sink }
 
 // State returns the element of States with a name, or nil.
 func (d *Definition) State(name string) *StateDefinition {

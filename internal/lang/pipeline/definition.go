@@ -60,7 +60,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 func (p *Pipeline) flows() []plan.Flow {
 	var all []plan.Flow
 	for _, s := range p.Decl.Sinks {
-		all = append(all, plan.Flow{Name: sinkFlow(s), Text: s.Text() + Versions(s.Key, s.Remove)})
+		all = append(all, plan.Flow{Name: plan.SinkFlow(s.Name), Text: s.Text() + Versions(s.Key, s.Remove)})
 	}
 	if p.Decl.Dead != nil {
 		all = append(all, plan.Flow{Name: "dead letters", Text: p.Decl.Dead.Sink.Describe})
@@ -68,15 +68,13 @@ func (p *Pipeline) flows() []plan.Flow {
 	return all
 }
 
-func sinkFlow(s *decl.Sink) string { return "sink " + s.Name }
-
 // recordVersions returns plan.Definition.RecordVersions. A sink whose functions have no version gets an empty entry, so
 // that their first version is a change.
-func (p *Pipeline) recordVersions() map[string]string {
-	all := map[string]string{}
+func (p *Pipeline) recordVersions() map[string]plan.RecordVersions {
+	all := map[string]plan.RecordVersions{}
 	for _, s := range p.Decl.Sinks {
 		if exprs := s.Record.Exprs(); len(calledBy(exprs...)) > 0 {
-			all[sinkFlow(s)] = Versions(exprs...)
+			all[plan.SinkFlow(s.Name)] = plan.RecordVersions{All: Versions(exprs...), Topic: Versions(s.Record.Topic)}
 		}
 	}
 	return all

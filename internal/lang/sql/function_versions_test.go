@@ -37,6 +37,17 @@ func TestANewVersionOfAFunctionInARecordChangesItsSink(t *testing.T) {
 			if replays != same || resumes != same {
 				t.Errorf("%s, after %s: old batches replay: %t; a pending one resumes: %t", option, name, replays, resumes)
 			}
+			r, err := plandiff.Resolve(was, definition.Of(is), nil, plandiff.Decisions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if rerouted := !same && strings.HasPrefix(option, "topic_by"); (len(r.Open) > 0) != rerouted {
+				t.Errorf("%s, after %s: the open decisions are %v", option, name, r.Open)
+			}
+			r, err = plandiff.Resolve(was, definition.Of(is), nil, plandiff.Decisions{Accept: true})
+			if err != nil || len(r.Open) > 0 {
+				t.Errorf("%s, after %s: accepting the change does not suffice: %v", option, name, err)
+			}
 		}
 		for version, same := range map[string]bool{"": false, "1": false, "2": true} {
 			was := compiled(version)

@@ -22,25 +22,41 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// agedStore is a store whose first entry has an earlier semantics version. All others have version 6.
-type agedStore struct {
-	*pebblestate.DB
-	first txstate.Semantics
+// history says how earlier releases have written a store.
+type history struct {
+	version txstate.Semantics // that of the first entries; the others have version 6
+	entries batch.Txid        // how many entries have that version
+	built   batch.Txid        // how many entries another build has written
+	trimmed batch.Txid        // how many entries the ledger no longer has
 }
 
-func (s agedStore) Store() txstate.Store { return agedLedger{s.DB.Store(), s.first} }
+// agedStore is a store whose ledger shows a history.
+type agedStore struct {
+	*pebblestate.DB
+	past history
+}
+
+func (s agedStore) Store() txstate.Store { return agedLedger{s.DB.Store(), s.past} }
+
+func (s agedStore) Ledger() (first, last batch.Txid) {
+	first, last = s.DB.Ledger()
+	return first + s.past.trimmed, last
+}
 
 type agedLedger struct {
 	txstate.Store
-	first txstate.Semantics
+	past history
 }
 
 func (l agedLedger) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		for e, err := range l.Store.Entries(ctx, from, to) {
 			e.Semantics = txstate.Semantics6
-			if e.Txid == 1 {
-				e.Semantics = l.first
+			if e.Txid <= l.past.entries {
+				e.Semantics = l.past.version
+			}
+			if e.Txid <= l.past.built {
+				e.Build = "earlier"
 			}
 			if !yield(e, err) {
 				return
@@ -50,6 +66,21 @@ func (l agedLedger) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[
 }
 
 func TestLargeFramesOfAnEarlierReleaseWarnUntilTheyAreRebuilt(t *testing.T) {
+	// Entry 1 is a batch, and entry 2 is the migration that adds the view later.
+	for name, c := range map[string]struct {
+		past  history
+		wrong string
+	}{
+		"after the upgrade":  {history{version: txstate.Semantics4, entries: 1, built: 1}, "large, over_large"},
+		"during the upgrade": {history{version: txstate.Semantics5, entries: 2, built: 1}, "large, over_large"},
+		"before the upgrade": {history{version: txstate.Semantics5, entries: 2, built: 2}, "large, later, over_large"},
+		"trimmed ledger":     {history{trimmed: 1}, "large, over_large"},
+	} {
+		t.Run(name, func(t *testing.T) { checkWarningOfFrames(t, c.past, c.wrong) })
+	}
+}
+
+func checkWarningOfFrames(t *testing.T, past history, wrong string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -77,36 +108,36 @@ func TestLargeFramesOfAnEarlierReleaseWarnUntilTheyAreRebuilt(t *testing.T) {
 		must(engine.Run(t.Context(), engine.Wrap(released.Of(current)), engine.Options{DataDir: dir, UntilCaughtUp: true, Logger: logger}))
 		return log.String()
 	}
-	upgradeFrom := func(version txstate.Semantics) string {
+	upgradeFrom := func(past history) string {
 		db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(dir, "p"), Pipeline: "p"})
 		must(err)
 		var log strings.Builder
-		must(definition.CheckFrames(t.Context(), agedStore{db, version}, current, hclog.New(&hclog.LoggerOptions{Output: &log})))
+		must(definition.CheckFrames(t.Context(), agedStore{db, past}, current, hclog.New(&hclog.LoggerOptions{Output: &log})))
 		must(db.Close())
 		return log.String()
 	}
 	expect := func(warns bool, log string) {
 		t.Helper()
-		if strings.Contains(log, "sliding-frames") != warns || warns && !strings.Contains(log, `results="large, over_large"`) {
+		if strings.Contains(log, "sliding-frames") != warns || warns && !strings.Contains(log, `results="`+wrong+`"`) {
 			t.Fatalf("want a warning: %t; the log is\n%s", warns, log)
 		}
 	}
 	expect(false, run(nil))
 	text += view("later", "min(n)", "ROWS 700 PRECEDING")
 	expect(false, run(&plan.Migration{Name: "add", Backfill: []string{"later"}}))
-	expect(false, upgradeFrom(txstate.SemanticsStableDigests))
-	expect(false, upgradeFrom(txstate.Semantics6))
-	warning := upgradeFrom(txstate.Semantics5)
+	expect(false, upgradeFrom(history{version: txstate.Semantics3, entries: 1}))
+	expect(false, upgradeFrom(history{}))
+	warning := upgradeFrom(past)
 	expect(true, warning)
 	var advised []string
 	for _, flag := range regexp.MustCompile(`--rebuild ([\w.]+)`).FindAllStringSubmatch(warning, -1) {
 		advised = append(advised, flag[1])
 	}
-	if !slices.Equal(advised, []string{"large", "over_large"}) {
+	if !slices.Equal(advised, strings.Split(wrong, ", ")) {
 		t.Errorf("the remedy rebuilds %q, want only the views", advised)
 	}
 	expect(true, run(nil))
 	expect(true, run(&plan.Migration{Name: "other", Rebuild: []string{"small"}}))
 	expect(false, run(&plan.Migration{Name: "remedy", Rebuild: advised}))
-	expect(false, upgradeFrom(txstate.Semantics5)) // the ledger shows the rebuild too
+	expect(false, upgradeFrom(history{version: txstate.Semantics5, entries: 100})) // no batch has run since
 }

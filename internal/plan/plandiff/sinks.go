@@ -114,6 +114,9 @@ func (r *resolver) compareSinks() {
 		case rezoned && !s.Upserts:
 			d.Aspect = "it converts its times in another zone, and appends its rows"
 			d.Means = "those that it has written will keep their times"
+		case r.rerouted(s.Name):
+			d.Aspect = "a function that chooses its topics has a new version, and it appends its rows"
+			d.Means = "those that it has written will stay in their topics"
 		default:
 			continue
 		}
@@ -136,6 +139,14 @@ func (r *resolver) followSharedTables() {
 			r.d.Fill = append(slices.Clip(r.d.Fill), s.State)
 		}
 	}
+}
+
+// rerouted reports whether a function that chooses the topics of an appending sink has a new version. A sink that
+// upserts stores each row's topic, so there a new version changes its state instead.
+func (r *resolver) rerouted(sink string) bool {
+	flow := plan.SinkFlow(sink)
+	was, known := r.was.RecordVersions[flow]
+	return known && was.Topic != r.is.RecordVersions[flow].Topic
 }
 
 // rezoned reports whether a sink converts its times in another zone than before.

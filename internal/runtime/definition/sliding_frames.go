@@ -12,9 +12,10 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Under semantics versions 3 to 5, values of one large sliding frame could stay behind and enter the next frame that
+// Under semantics versions 4 and 5, values of one large sliding frame could stay behind and enter the next frame that
 // the batch computed. The stored rows do not show whether that has happened, so every state that was exposed to it
-// causes a warning until it is rebuilt.
+// causes a warning until it is rebuilt. So does a state that is older than a trimmed ledger, because its history is
+// unknown.
 
 var slidingFrames = plan.Correction{Name: "sliding-frames", Since: txstate.Semantics6}
 
@@ -52,18 +53,24 @@ func CheckFrames(ctx context.Context, db Store, p *plan.Plan, log hclog.Logger) 
 		return err
 	}
 	return adviseRebuild(ctx, db, p, was.MixedFrames, log.With("corrections", slidingFrames.Name),
-		"some results may be wrong until they are rebuilt: an earlier release could mix the values of "+
-			"sliding frames or count windows that have many rows")
+		"some results may be wrong until they are rebuilt: releases d8447103 and 7e3183f9 could mix the values of "+
+			"sliding frames or count windows that have many rows, and may have computed these")
 }
 
 // MixedFramesAfter returns plan.Definition.MixedFrames as a migration leaves it.
 func (c *Change) MixedFramesAfter(r *plandiff.Resolution) []string {
-	return notRebuilt(c.Was.MixedFrames, r)
+	if c.Was.MixedFrames == nil {
+		return nil
+	}
+	return append([]string{}, notRebuilt(c.Was.MixedFrames, r)...)
 }
 
 func markMixedFrames(ctx context.Context, db Store, p *plan.Plan) error {
 	version, err := newestSemantics(ctx, db)
 	if err != nil || !plan.Predates(version, txstate.Semantics7) {
+		return err
+	}
+	if was, err := storedShared(ctx, db); err != nil || was.MixedFrames != nil {
 		return err
 	}
 	found, err := withMixedFrames(ctx, db, withLargeFrames(p))
@@ -78,20 +85,17 @@ func markMixedFrames(ctx context.Context, db Store, p *plan.Plan) error {
 	if err != nil {
 		return undecodable(stored.Sum, err)
 	}
-	if slices.Equal(was.MixedFrames, found) {
-		return nil
-	}
 	was.MixedFrames = found
 	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
 }
 
-// withMixedFrames returns those of the states that a batch with the fault has computed, and that have not been rebuilt
-// since.
+// withMixedFrames returns those of the states that a release with the fault may have computed, and that have not been
+// rebuilt since.
 func withMixedFrames(ctx context.Context, db Reader, states []string) (found []string, _ error) {
 	if len(states) == 0 {
 		return nil, nil
 	}
-	faulty, since, err := lastMixingBatch(ctx, db)
+	faulty, since, err := lastMixingEntry(ctx, db)
 	if err != nil || faulty.Txid == 0 {
 		return nil, err
 	}
@@ -113,23 +117,33 @@ func withMixedFrames(ctx context.Context, db Reader, states []string) (found []s
 	return found, nil
 }
 
-// lastMixingBatch returns the last batch in the ledger that ran with the fault, or the zero value. It also returns the
-// steps of the later migrations.
-func lastMixingBatch(ctx context.Context, db Reader) (faulty txstate.Entry, since []plandiff.LedgerStep, _ error) {
+// lastMixingEntry returns the last batch or migration that may have run with the fault, or the zero value. If that has
+// been trimmed, the result has only its txid and perhaps its plan. It also returns the steps of the later migrations.
+func lastMixingEntry(ctx context.Context, db Reader) (faulty txstate.Entry, since []plandiff.LedgerStep, _ error) {
 	first, last := db.Ledger()
 	if last == 0 {
 		return faulty, nil, nil
 	}
 	for e, err := range db.Store().Entries(ctx, first, last) {
+		if err != nil {
+			return faulty, nil, err
+		}
+		if plan.Predates(e.Semantics, txstate.Semantics4) {
+			continue
+		}
+		if e.Txid == first && first > 1 {
+			faulty.Txid = first - 1
+			if !e.Reset {
+				faulty.Plan = e.Plan
+			}
+		}
 		isCorrected := !plan.Predates(e.Semantics, slidingFrames.Since)
 		switch {
-		case err != nil:
-			return faulty, nil, err
 		case isCorrected && faulty.Txid == 0: // versions only rise
 			return faulty, nil, nil
-		case e.Reset:
+		case e.Reset && (isCorrected || e.Build != faulty.Build): // a migration keeps the version of the batch before it
 			since = append(since, plandiff.DecodeSteps(e.Migrated)...)
-		case !isCorrected && !plan.Predates(e.Semantics, txstate.Semantics3):
+		case !isCorrected:
 			faulty = e
 			since = nil
 		}

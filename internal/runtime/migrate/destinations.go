@@ -188,7 +188,7 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
 		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
 		differs := slices.ContainsFunc(flows, func(d plandiff.FlowDifference) bool {
-			return d.Name == "sink "+s.Name || d.Name == "query "+s.Name
+			return d.Name == plan.SinkFlow(s.Name) || d.Name == plan.QueryFlow(s.Name)
 		})
 		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
 		altered := differs || retyped || resent
