@@ -104,11 +104,13 @@ start() {
   echo "$PORT" >"$DIR/port"
   mkdir -p -m 700 "$DIR/data"
   touch "$DIR/stdout.log"
-  echo tridentd >"$DIR/password"
+  # The MD5 hash of the password and the user's name. Tests connect so often that SCRAM would take a tenth of their time.
+  echo md598856fb3eab7bbfb7f944233d887093b >"$DIR/password"
   as_user
   [[ -s $DIR/data/PG_VERSION ]] || copy_primary
   if [[ ! -s $DIR/data/PG_VERSION ]]; then
-    (cd / && "${AS[@]}" "$BIN/initdb" -D "$DIR/data" -U tridentd --pwfile="$DIR/password" -A scram-sha-256 -E UTF8 --locale=C -N) >"$DIR/initdb.log" 2>&1 ||
+    (cd / && "${AS[@]}" "$BIN/initdb" -D "$DIR/data" -U tridentd --pwfile="$DIR/password" \
+      --auth-host=md5 --auth-local=scram-sha-256 -E UTF8 --locale=C -N) >"$DIR/initdb.log" 2>&1 ||
       { tail -n 5 "$DIR/initdb.log" >&2; die "initdb failed (log: $DIR/initdb.log)"; }
   fi
   if ! up; then
