@@ -29,7 +29,11 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 		}
 		return w.script.Plan(pl), nil
 	}
-	differences, err := w.script.Input().Verify(t.Context(), again, scripted.Options{})
+	var options scripted.Options
+	if own, ok := t.(scripted.TestWithOptions); ok {
+		options = own.VerifyOptions()
+	}
+	differences, err := w.script.Input().Verify(t.Context(), again, options)
 	for _, d := range differences {
 		t.Errorf("%s", d)
 	}

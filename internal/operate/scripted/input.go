@@ -159,8 +159,15 @@ type Build func() (*plan.Plan, error)
 type Options struct {
 	// Crashes limits the number of crash points to try, which are spread evenly over the run. 0 tries all of them.
 	Crashes int
+	// SkipCrash reports whether to leave out the crash point before the n-th sync. May be nil.
+	SkipCrash func(n int) bool
 	// More are further circumstances to try.
 	More []Circumstances
+}
+
+// A TestWithOptions is a test of this module that gives enginetest.Deterministic the options for Verify.
+type TestWithOptions interface {
+	VerifyOptions() Options
 }
 
 // verifySpill is a budget under which all but the smallest batches spill.
@@ -202,7 +209,7 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 		}
 	}
 	for _, lost := range []int{100, 50} {
-		points, syncs, err := in.crash(ctx, build, lost, o.Crashes)
+		points, syncs, err := in.crash(ctx, build, lost, o)
 		if err != nil {
 			return differences, err
 		}

@@ -142,11 +142,11 @@ type crashPoint struct {
 }
 
 // crash runs the batches, and returns copies of the file system as a crash just before a sync would have left it. It
-// takes at most limit copies, spread evenly over the syncs, or one for every sync if limit is 0. lost is the percentage
-// of unsynced data that each copy loses. It also returns the number of syncs.
-func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (points []crashPoint, syncs int, err error) {
+// takes a copy at each sync that the options select. lost is the percentage of unsynced data that each copy loses. It
+// also returns the number of syncs.
+func (in *Input) crash(ctx context.Context, build Build, lost int, o Options) (points []crashPoint, syncs int, err error) {
 	stride := 1
-	if limit > 0 { // count the syncs first, so that only the needed copies take memory
+	if limit := o.Crashes; limit > 0 { // count the syncs first, so that only the needed copies take memory
 		n, err := in.syncs(ctx, build, vfs.NewMem(), sent{}, func(int) {})
 		if err != nil {
 			return nil, 0, err
@@ -157,7 +157,8 @@ func (in *Input) crash(ctx context.Context, build Build, lost, limit int) (point
 	rng := rand.New(rand.NewPCG(1, 2)) // picks the blocks that are lost
 	output := sent{}
 	syncs, err = in.syncs(ctx, build, mem, output, func(n int) {
-		if n%stride == 0 {
+		skipped := o.SkipCrash != nil && o.SkipCrash(n)
+		if n%stride == 0 && !skipped {
 			left := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 - lost, RNG: rng})
 			points = append(points, crashPoint{n, left, output})
 		}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // postgresPrefix begins the names of the fixtures that need PostgreSQL.
@@ -47,10 +49,15 @@ func TestDataDirectoriesOfTheRelease(t *testing.T) {
 
 func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{
+	names := []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
 		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml",
-	} {
+	}
+	chosen := testenv.Share(t, 3)
+	for i, name := range names {
+		if isLatest := i == len(names)-1; !isLatest && !chosen(i) {
+			continue
+		}
 		t.Run(name+"/exported", func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)

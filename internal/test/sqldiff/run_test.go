@@ -81,9 +81,13 @@ func TestWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	chosen := testenv.Share(t, 2)
 	for _, f := range files {
 		views := viewsIn(t, f.Name())
 		for seed := *first; seed < *first+max(*seeds, 2); seed++ {
+			if *seeds == 0 && !chosen(int(seed)) {
+				continue
+			}
 			t.Run(fmt.Sprint(f.Name(), "/", seed), func(t *testing.T) { compare(t, pg, rand.New(rand.NewPCG(seed, 1)), views, false) })
 		}
 	}

@@ -36,6 +36,17 @@ func Seeds(t testing.TB, n int) []uint64 {
 	return seeds
 }
 
+// Share deals the cases of a large matrix into n shares, and returns a function that reports whether to run the i-th
+// case. The first of Seeds chooses the share. A full run has all cases.
+func Share(t testing.TB, n int) (chosen func(i int) bool) {
+	t.Helper()
+	if Full() {
+		return func(int) bool { return true }
+	}
+	share := int(Seeds(t, 1)[0] % uint64(n))
+	return func(i int) bool { return i%n == share }
+}
+
 func chooseSeeds(commit, override string, n int) (first uint64, count int, err error) {
 	if override != "" {
 		return parseSeeds(override)

@@ -24,6 +24,28 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+func TestShare(t *testing.T) {
+	t.Setenv(SeedsVar, "")
+	for _, c := range []struct {
+		commit, full string
+		want         []int
+	}{
+		{want: []int{1, 4}},
+		{commit: "9", want: []int{0, 3}},
+		{commit: "a", want: []int{1, 4}},
+		{commit: "b", want: []int{2}},
+		{commit: "b", full: "1", want: []int{0, 1, 2, 3, 4}},
+	} {
+		t.Setenv(CommitVar, c.commit)
+		t.Setenv(FullVar, c.full)
+		chosen := Share(t, 3)
+		got := slices.DeleteFunc([]int{0, 1, 2, 3, 4}, func(i int) bool { return !chosen(i) })
+		if !slices.Equal(got, c.want) {
+			t.Errorf("commit %q, full %q: cases %v, want %v", c.commit, c.full, got, c.want)
+		}
+	}
+}
+
 func TestInvalidSeedsAreRefused(t *testing.T) {
 	for _, override := range []string{"x", "1-5", "1,", "1,0", "1,-2", ",3"} {
 		if _, _, err := chooseSeeds("", override, 2); err == nil {

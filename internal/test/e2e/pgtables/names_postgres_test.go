@@ -126,7 +126,7 @@ func (d *namedDatabase) checkAll() {
 
 func TestPostgresNamesDoNotMatter(t *testing.T) {
 	t.Parallel()
-	forNamings(t, func(t *testing.T, n naming) (*e2e.Job, func()) {
+	forNamings(t, 1, func(t *testing.T, n naming) (*e2e.Job, func()) {
 		d := newNamedDatabase(t, n)
 		return d.Job, d.checkAll
 	})

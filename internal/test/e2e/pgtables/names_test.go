@@ -398,11 +398,17 @@ var chosenNamings = func() map[string]naming {
 
 // forNamings runs a subtest for each chosen naming, and for some random ones. build returns the pipeline under a naming
 // with its check. That pipeline must declare all names that the check uses, so that validate finds their collisions.
-func forNamings(t *testing.T, build func(*testing.T, naming) (j *e2e.Job, check func())) {
-	for name, n := range chosenNamings {
+//
+// Except in a full run, its two callers each take half of the namings. half is 0 for one of them and 1 for the other.
+func forNamings(t *testing.T, half int, build func(*testing.T, naming) (j *e2e.Job, check func())) {
+	inShare := testenv.Share(t, 2)
+	for i, name := range slices.Sorted(maps.Keys(chosenNamings)) {
+		if !inShare(half + i) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, check := build(t, n)
+			_, check := build(t, chosenNamings[name])
 			check()
 		})
 	}
@@ -414,6 +420,9 @@ func forNamings(t *testing.T, build func(*testing.T, naming) (j *e2e.Job, check 
 		count = max(*namings, 1)
 	}
 	for seed := range count {
+		if !inShare(half + len(chosenNamings) + seed) {
+			continue
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -431,7 +440,7 @@ func forNamings(t *testing.T, build func(*testing.T, naming) (j *e2e.Job, check 
 
 func TestNamesDoNotMatter(t *testing.T) {
 	t.Parallel()
-	forNamings(t, func(t *testing.T, n naming) (*e2e.Job, func()) {
+	forNamings(t, 0, func(t *testing.T, n naming) (*e2e.Job, func()) {
 		j := newNamedJob(t, n)
 		return j.Job, j.checkAll
 	})
