@@ -7,6 +7,21 @@ export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false"
 # The compiler, the linter and most tests allocate heavily on small heaps. Collecting less often saves CPU time.
 export GOGC=${GOGC:-400}
 
+MODULE=$(go list -m) || exit 1
+
+# compile_with FLAG PATH...: compiles the packages at and below each import path with a flag, and without debug
+# information. The flags are in GOFLAGS, because some tests run the go command themselves.
+compile_with() {
+  local path
+  for path in "${@:2}"; do GOFLAGS+=" '-gcflags=$path/...=$1 -dwarf=false'"; done
+}
+
+# These packages take long to compile, and cmd/tridentd imports none of them. Ours instantiate the generic API of package
+# engine for many types. Without inlining they compile in 60 % of the time. Add none whose tests count allocations.
+SLOW_TO_COMPILE=("$MODULE/examples"
+  "$MODULE"/internal/test/{compat,deployments,differential,e2e,keptoutput,processtest,shapes,userfuncs,values}
+  cloud.google.com github.com/{cncf,envoyproxy} gocloud.dev google.golang.org/{api,grpc} go.opentelemetry.io)
+
 # The build tag of each part of the tests that needs servers.
 declare -A TAG=([kafka]=realkafka [zookeeper]=realzk [sql]=realsql [redis]=realredis [crash]=crash)
 
