@@ -145,7 +145,7 @@ func (f frontEnd) run(t *testing.T, p *pipeline, in *input, resident *residents)
 	for _, batches := range []int{beforeCrash, len(in.steps)} {
 		db := p.openStore(t, pl, disk, "data", resident.watch())
 		c.OnCommit = func(e *txstate.Entry) {
-			resident.noteCommit()
+			resident.noteCommit(t, db)
 			for i, check := range p.checks {
 				if check.operator != "" && f.name != "Go" || check.onlyYAML && f.name != "YAML" {
 					continue
