@@ -29,6 +29,18 @@ func init() { quiet.Register(logging.Disable) }
 type DB struct {
 	Place string // host:port/database, for messages; it has no secrets
 
+	conn connection
+}
+
+// connection keeps the types of go-redis out of DB. Otherwise the compiler would generate wrappers for the hundreds of
+// methods of redis.Client again in every package that can reach a DB.
+type connection interface {
+	do(ctx context.Context, commands []Command) ([]Reply, error)
+	close()
+}
+
+// lazyClient is a connection that is established by its first call.
+type lazyClient struct {
 	options redis.UniversalOptions
 	client  redis.UniversalClient // nil until the first call
 }
@@ -61,11 +73,12 @@ func Open(url, passwordFile string) (*DB, error) {
 		}
 		return u.Username, strings.TrimRight(string(b), "\r\n"), nil
 	}
-	return &DB{Place: u.Addr + "/" + strconv.Itoa(u.DB), options: redis.UniversalOptions{
+	conn := &lazyClient{options: redis.UniversalOptions{
 		Addrs: []string{u.Addr}, DB: u.DB, TLSConfig: u.TLSConfig, CredentialsProviderContext: credentials, Protocol: 2, DisableIdentity: true,
 		// The caller sets each call's deadline and decides what to retry.
 		DialTimeout: connectTimeout, ReadTimeout: -1, WriteTimeout: -1, ContextTimeoutEnabled: true, MaxRetries: -1, DialerRetries: 1,
-	}}, nil
+	}}
+	return &DB{Place: u.Addr + "/" + strconv.Itoa(u.DB), conn: conn}, nil
 }
 
 func configError(remedy, format string, args ...any) *batch.Error {
@@ -81,21 +94,28 @@ type Command []string
 // Do sends all commands at once and returns the answers, in order. After an error it is unknown which commands have
 // run. In a cluster they may even have run twice, because they are redirected when their slot moves.
 func (db *DB) Do(ctx context.Context, commands ...Command) ([]Reply, error) {
-	replies, err := db.try(ctx, commands)
-	if redis.HasErrorPrefix(err, "MOVED ") && !db.options.IsClusterMode {
+	return db.conn.do(ctx, commands)
+}
+
+// Close closes the connections. The next call reconnects.
+func (db *DB) Close() { db.conn.close() }
+
+func (l *lazyClient) do(ctx context.Context, commands []Command) ([]Reply, error) {
+	replies, err := l.try(ctx, commands)
+	if redis.HasErrorPrefix(err, "MOVED ") && !l.options.IsClusterMode {
 		// All keys are in one slot, so this node has run none of the commands.
-		db.Close()
-		db.options.IsClusterMode = true
-		return db.try(ctx, commands)
+		l.close()
+		l.options.IsClusterMode = true
+		return l.try(ctx, commands)
 	}
 	return replies, err
 }
 
-func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
-	if db.client == nil {
-		db.client = redis.NewUniversalClient(&db.options)
+func (l *lazyClient) try(ctx context.Context, commands []Command) ([]Reply, error) {
+	if l.client == nil {
+		l.client = redis.NewUniversalClient(&l.options)
 	}
-	pipe := db.client.Pipeline()
+	pipe := l.client.Pipeline()
 	sent := make([]*redis.Cmd, len(commands))
 	for i, c := range commands {
 		args := make([]any, len(c))
@@ -106,11 +126,11 @@ func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
 	}
 	// While the client waits, it honours the context's deadline but not its cancellation. Close the client to interrupt
 	// it.
-	client := db.client
+	client := l.client
 	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 	_, err := pipe.Exec(ctx)
 	if !stop() {
-		db.client = nil
+		l.client = nil
 		return nil, ctx.Err()
 	}
 	if err != nil {
@@ -123,11 +143,10 @@ func (db *DB) try(ctx context.Context, commands []Command) ([]Reply, error) {
 	return replies, nil
 }
 
-// Close closes the connections. The next call reconnects.
-func (db *DB) Close() {
-	if db.client != nil {
-		db.client.Close() //nolint:errcheck // nothing is left to be sent
-		db.client = nil
+func (l *lazyClient) close() {
+	if l.client != nil {
+		l.client.Close() //nolint:errcheck // nothing is left to be sent
+		l.client = nil
 	}
 }
 
