@@ -420,7 +420,7 @@ func forNamings(t *testing.T, half int, build func(*testing.T, naming) (j *e2e.J
 		count = max(*namings, 1)
 	}
 	for seed := range count {
-		if !inShare(half + len(chosenNamings) + seed) {
+		if *namings == 0 && !inShare(half+len(chosenNamings)+seed) {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
