@@ -93,8 +93,20 @@ class Pipeline:
             if cpu_seconds(self.pid) - before <= 0.1:
                 return cpu_seconds(self.pid)
 
-    def stored_bytes(self) -> int:
-        return int(output_of("du", "-sb", self.data).split()[0])
+    def disk_bytes(self) -> int:
+        """Returns the space of the store and of the spill files, which are open but deleted."""
+        blocks: dict[int, int] = {}
+        for directory, _, names in os.walk(self.data):
+            for name in names:
+                with contextlib.suppress(FileNotFoundError):
+                    file = Path(directory, name).stat()
+                    blocks[file.st_ino] = file.st_blocks
+        for descriptor in Path(f"/proc/{self.pid}/fd").glob("*"):
+            with contextlib.suppress(FileNotFoundError):
+                file = descriptor.stat()
+                if file.st_nlink == 0:
+                    blocks[file.st_ino] = file.st_blocks
+        return 512 * sum(blocks.values())
 
     def peak_bytes(self) -> int:
         return 1024 * int(Path(f"/proc/{self.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
@@ -195,9 +207,11 @@ class Trial:
         size = value(self.db, "SELECT pg_database_size(current_database())")
         refresh = sum(map(self.execute, pipeline.views.values()))
         print("| | tridentd | against | ratio |\n|---|---|---|---|")
-        with pipeline.running():
+        disk = [0]
+        with repeating(lambda: disk.append(pipeline.disk_bytes()), lambda: 0.5), pipeline.running():
             report("load", pipeline.cpu_when_idle(), refresh, "s")
-            report("disk", pipeline.stored_bytes() / MIB, size / MIB, "MiB")
+            report("disk", pipeline.disk_bytes() / MIB, size / MIB, "MiB")
+            report("peak disk", max(disk) / MIB, size / MIB, "MiB")
             with self.probing() as delays:
                 time.sleep(options.seconds)
             self.measure_writes("steady", options.seconds, f"--rate={options.rate}")
