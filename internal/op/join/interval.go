@@ -55,6 +55,15 @@ type packedJoin struct{ *Interval }
 // Packable implements plan.Packable.
 func (packedJoin) Packable() {}
 
+// IsInterval reports whether an operator is an Interval, in any of its layouts.
+func IsInterval(op plan.Operator) bool {
+	switch op.(type) {
+	case *Interval, packedJoin, innerJoin:
+		return true
+	}
+	return false
+}
+
 // joinRow is a row of one side.
 type joinRow struct {
 	time int64

@@ -61,6 +61,10 @@ func (o *Interval) keyInMaps(c *plan.KeyContext, key, old []byte) (_ []byte, kee
 		return nil, false, opstate.Corrupt(err)
 	}
 	for side := range o.maps {
+		if c.Pairs.Emit != nil {
+			// The next stage still refers to the rows of earlier keys, whose memory Open would reuse.
+			o.maps[side] = opstate.Map{}
+		}
 		o.maps[side].Open(c.Index, side, h.roots[side])
 		o.loadSide(c, side)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -50,4 +51,32 @@ func TestAHotKeyMovesBytesInProportionToItsRows(t *testing.T) {
 	optest.CheckProportional(t, &Interval{Within: 1e9, Alone: [2]bool{true}}, func(at int64) []byte {
 		return AppendDelta(nil, int(at/2%2), at, row)
 	})
+}
+
+// A plan.PairTask reads its rows only after the operator has moved on to other keys.
+func TestPairsFromMapsOutliveTheirKey(t *testing.T) {
+	const rows = 200
+	op := &Interval{Within: 1000, Pairs: true}
+	var got, want [][]byte
+	for _, name := range []string{"a", "b", "c"} {
+		key := optest.NewKey(t, op, txstate.CurrentSemantics)
+		key.Pairs.Emit = func(left, _ []byte, _ int64) error {
+			got = append(got, left)
+			return nil
+		}
+		for at := range int64(rows) {
+			row := fmt.Append(nil, strings.Repeat(name, 2*maxJoinValue/rows), at)
+			want = append(want, row)
+			key.Run(0, [][]byte{AppendDelta(nil, 0, at, row)})
+		}
+		key.Run(0, [][]byte{AppendDelta(nil, 1, rows, []byte("right"))})
+	}
+	if len(got) != len(want) {
+		t.Fatalf("got %d pairs, want %d", len(got), len(want))
+	}
+	for i := range want {
+		if !bytes.Equal(got[i], want[i]) {
+			t.Fatalf("pair %d has the row %q, want %q", i, got[i], want[i])
+		}
+	}
 }

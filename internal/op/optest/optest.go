@@ -19,6 +19,7 @@ type Key struct {
 	t         *testing.T
 	Op        plan.Operator
 	Changes   plan.ChangeOrder // as in the operator's exchange
+	Pairs     plan.PairEmitter // may be empty
 	semantics txstate.Semantics
 	val       []byte
 	Nodes     map[string][]byte
@@ -40,6 +41,7 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	c := &plan.KeyContext{
 		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Index: k.Indexed.Index(),
 		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
+		Pairs:  k.Pairs,
 		Output: loggedOutput{&out},
 		Node: func(key []byte) ([]byte, bool, error) {
 			b, ok := k.Nodes[string(key)]
