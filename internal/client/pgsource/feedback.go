@@ -31,6 +31,8 @@ type feedback struct {
 	heard atomic.Uint64
 	// messages counts those that are not keepalives.
 	messages atomic.Uint64
+	// unread says that the stream is not being read, so its silence says nothing about the server.
+	unread atomic.Bool
 	// consistent is the position of the last consistent checkpoint, and advanced signals that it has changed.
 	consistent atomic.Uint64
 	advanced   chan struct{}
@@ -66,7 +68,7 @@ func (f *feedback) run(ctx context.Context) error {
 		case <-f.asked:
 			err = f.answer()
 		case now := <-ticker.C:
-			if n := f.heard.Load(); n != heard {
+			if n := f.heard.Load(); n != heard || f.unread.Load() {
 				heard, heardAt = n, now
 			}
 			if now.Sub(heardAt) > maxSilence {

@@ -22,7 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// The tests here need to get between the steps of a session. Those of package daemon cover the rest.
+// The tests here need to get between the steps of a session. Those in internal/test/e2e cover the rest.
 
 // memoryInbox is an inbox whose only durable writes are those of Save.
 type memoryInbox struct {

@@ -32,6 +32,7 @@ type decoder struct {
 	commit pgoutput.LSN
 	xid    uint32
 	wrote  bool
+	began  time.Time // when it began to arrive
 
 	// See checkFields.
 	fieldsCheckedTo pgoutput.LSN
@@ -151,6 +152,7 @@ func (d *decoder) take(ctx context.Context, frame []byte) error {
 		d.commit = m.LSN
 		d.xid = m.XID
 		d.wrote = false
+		d.began = time.Now()
 	case pgoutput.Commit:
 		return d.endTransaction(ctx)
 	case pgoutput.Relation:
@@ -185,8 +187,21 @@ func (d *decoder) endTransaction(ctx context.Context) error {
 	if !d.in.Full() {
 		return nil
 	}
-	waiting, cancel := context.WithTimeoutCause(ctx, d.db.Poll, errStalled)
+	return d.awaitRoom(ctx)
+}
+
+// patienceFactor is how much longer the stream waits for the pipeline than the last transaction took to arrive.
+const patienceFactor = 10
+
+// awaitRoom waits until the pipeline takes more changes, or gives up with errStalled. A new stream would make the server
+// decode the last transaction again, so the wait is longer after a large one. If the server shuts down meanwhile, the
+// periodic checks fail and end the session.
+func (d *decoder) awaitRoom(ctx context.Context) error {
+	patience := max(d.db.Poll, patienceFactor*time.Since(d.began))
+	waiting, cancel := context.WithTimeoutCause(ctx, patience, errStalled)
 	defer cancel()
+	d.feedback.unread.Store(true)
+	defer d.feedback.unread.Store(false)
 	return d.in.Wait(waiting)
 }
 
