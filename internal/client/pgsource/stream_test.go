@@ -52,9 +52,9 @@ func (in *slowInbox) Wait(ctx context.Context) error {
 
 func TestTheStreamStaysOpenAfterALargeTransactionUntilAShutdown(t *testing.T) {
 	t.Parallel()
-	logical := testenv.Set("wal_level", "logical")
-	server := testenv.OwnPostgres(t, logical)
+	server := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
 	f := fixtureOn(t, server, 100*time.Millisecond)
+	f.sql("ALTER SYSTEM SET wal_level = logical") // for the restart
 	in := &slowInbox{memoryInbox: f.in, arrival: 4 * time.Second, waits: make(chan context.Context, 1)}
 	ctx, fail := context.WithCancelCause(t.Context())
 	var running sync.WaitGroup
@@ -92,7 +92,7 @@ func TestTheStreamStaysOpenAfterALargeTransactionUntilAShutdown(t *testing.T) {
 		t.Errorf("the server has not shut down gracefully:\n%s", log)
 	}
 
-	server.Start(t, logical) // for the fixture's cleanup
+	server.Start(t) // for the fixture's cleanup
 	if f.admin, err = f.db.connect(t.Context(), forQueries); err != nil {
 		t.Fatal(err)
 	}
