@@ -208,8 +208,10 @@ class Trial:
         refresh = sum(map(self.execute, pipeline.views.values()))
         print("| | tridentd | against | ratio |\n|---|---|---|---|")
         disk = [0]
-        with repeating(lambda: disk.append(pipeline.disk_bytes()), lambda: 0.5), pipeline.running():
-            report("load", pipeline.cpu_when_idle(), refresh, "s")
+        with contextlib.ExitStack() as stack:
+            with repeating(lambda: disk.append(pipeline.disk_bytes()), lambda: 0.5):
+                stack.enter_context(pipeline.running())
+                report("load", pipeline.cpu_when_idle(), refresh, "s")
             report("disk", pipeline.disk_bytes() / MIB, size / MIB, "MiB")
             report("peak disk", max(disk) / MIB, size / MIB, "MiB")
             with self.probing() as delays:
