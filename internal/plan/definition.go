@@ -98,6 +98,8 @@ type Definition struct {
 	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
 	// they are rebuilt. It belongs to the store too. Once all are rebuilt, it is empty but not nil.
 	MixedFrames []string `json:"mixed_frames,omitzero"`
+	// MixedJoins is like MixedFrames, for the correction large-join-keys.
+	MixedJoins []string `json:"mixed_joins,omitzero"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }

@@ -112,7 +112,7 @@ func checkWarningOfFrames(t *testing.T, past history, wrong string) {
 		db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(dir, "p"), Pipeline: "p"})
 		must(err)
 		var log strings.Builder
-		must(definition.CheckFrames(t.Context(), agedStore{db, past}, current, hclog.New(&hclog.LoggerOptions{Output: &log})))
+		must(definition.CheckFaults(t.Context(), agedStore{db, past}, current, hclog.New(&hclog.LoggerOptions{Output: &log})))
 		must(db.Close())
 		return log.String()
 	}

@@ -224,7 +224,7 @@ func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
 	if e.Counts.Rejected > int64(len(e.Refusals)) {
 		names = append(names, plan.ReadableInput)
 	}
-	for _, c := range slices.Concat(p.Corrections, convert.Corrections(p), frameCorrections(p)) {
+	for _, c := range slices.Concat(p.Corrections, convert.Corrections(p), faultCorrections(p, e.Semantics)) {
 		reproduced := p.Choices.InitialSemantics && c.Affects != nil || c.Outdated != nil
 		if plan.Predates(e.Semantics, c.Since) && !reproduced {
 			names = append(names, c.Name)

@@ -84,6 +84,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.IncompleteViews = was.IncompleteViews
 	d.Split = was.Split
 	d.MixedFrames = was.MixedFrames
+	d.MixedJoins = was.MixedJoins
 	if was.RecordVersions == nil {
 		d.RecordVersions = nil
 	}
@@ -209,6 +210,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c.Is.SinkHistories = c.Was.SinkHistories
 	c.Is.Split = c.Was.Split
 	c.Is.MixedFrames = c.Was.MixedFrames
+	c.Is.MixedJoins = c.Was.MixedJoins
 	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()

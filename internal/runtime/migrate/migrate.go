@@ -316,7 +316,7 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Types = r.Types
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
-	is.MixedFrames = r.change.MixedFramesAfter(r.Resolution)
+	r.change.KeepFaults(&is, r.Resolution)
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),

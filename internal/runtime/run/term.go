@@ -256,7 +256,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if err := definition.WarnOfSplit(ctx, db, cfg.Plan, s.log); err != nil {
 			return err
 		}
-		if err := definition.CheckFrames(ctx, db, cfg.Plan, s.log); err != nil {
+		if err := definition.CheckFaults(ctx, db, cfg.Plan, s.log); err != nil {
 			return err
 		}
 		if err := t.convertStore(ctx, db, cfg.Plan); err != nil {

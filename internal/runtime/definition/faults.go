@@ -1,0 +1,165 @@
+package definition
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// fault is a defect of earlier releases whose effect the stored rows do not show. Every state that was exposed to it
+// causes a warning until it is rebuilt. So does a state that is older than a trimmed ledger, because its history is
+// unknown.
+type fault struct {
+	correction plan.Correction
+	first      txstate.Semantics                // the first version that had it
+	exposed    func(*plan.Plan) []string        // returns the states of the operators that it applies to
+	marked     func(*plan.Definition) *[]string // returns the field that records the states to be rebuilt
+	warning    string
+}
+
+var faults = []fault{slidingFrames, largeJoinKeys}
+
+// faultCorrections returns the corrections of the faults that apply to p, unless they are newer than the version.
+func faultCorrections(p *plan.Plan, version txstate.Semantics) (all []plan.Correction) {
+	for _, f := range faults {
+		if !plan.Predates(version, f.first) && len(f.exposed(p)) > 0 {
+			all = append(all, f.correction)
+		}
+	}
+	return all
+}
+
+// CheckFaults logs the migrations that correct the results which earlier releases may have computed wrongly. In the store
+// of such a release, it first records which those are, because the ledger may be trimmed later. p is a result of PlanOn.
+func CheckFaults(ctx context.Context, db Store, p *plan.Plan, log hclog.Logger) error {
+	for _, f := range faults {
+		if err := f.mark(ctx, db, p); err != nil {
+			return err
+		}
+		was, err := storedShared(ctx, db)
+		if err != nil {
+			return err
+		}
+		text := "some results may be wrong until they are rebuilt: " + f.warning
+		if err := adviseRebuild(ctx, db, p, *f.marked(was), log.With("corrections", f.correction.Name), text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// KeepFaults records in a migration's new definition which states still need a rebuild.
+func (c *Change) KeepFaults(is *plan.Definition, r *plandiff.Resolution) {
+	for _, f := range faults {
+		if states := *f.marked(&c.Was); states != nil {
+			*f.marked(is) = append([]string{}, notRebuilt(states, r)...)
+		}
+	}
+}
+
+func (f fault) mark(ctx context.Context, db Store, p *plan.Plan) error {
+	version, err := newestSemantics(ctx, db)
+	if err != nil || !plan.Predates(version, txstate.Semantics7) {
+		return err
+	}
+	if was, err := storedShared(ctx, db); err != nil || *f.marked(was) != nil {
+		return err
+	}
+	found, err := f.affected(ctx, db, f.exposed(p))
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	stored, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return err
+	}
+	was, err := unmarshal(stored.Definition)
+	if err != nil {
+		return undecodable(stored.Sum, err)
+	}
+	*f.marked(&was) = found
+	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
+}
+
+// affected returns those of the states that a release with the fault may have computed, and that have not been
+// rebuilt since.
+func (f fault) affected(ctx context.Context, db Reader, states []string) (found []string, _ error) {
+	if len(states) == 0 {
+		return nil, nil
+	}
+	faulty, since, err := f.lastEntry(ctx, db)
+	if err != nil || faulty.Txid == 0 {
+		return nil, err
+	}
+	stored, known, err := db.PlanWith(ctx, faulty.Plan)
+	if err != nil {
+		return nil, err
+	}
+	var then plan.Definition
+	if known {
+		if then, err = unmarshal(stored.Definition); err != nil {
+			return nil, undecodable(stored.Sum, err)
+		}
+	}
+	for _, name := range states {
+		if old, kept := nameBefore(since, name); kept && (!known || then.State(old) != nil) {
+			found = append(found, name)
+		}
+	}
+	return found, nil
+}
+
+// lastEntry returns the last batch or migration that may have run with the fault, or the zero value. If that has
+// been trimmed, the result has only its txid and perhaps its plan. It also returns the steps of the later migrations.
+func (f fault) lastEntry(ctx context.Context, db Reader) (faulty txstate.Entry, since []plandiff.LedgerStep, _ error) {
+	first, last := db.Ledger()
+	if last == 0 {
+		return faulty, nil, nil
+	}
+	for e, err := range db.Store().Entries(ctx, first, last) {
+		if err != nil {
+			return faulty, nil, err
+		}
+		if plan.Predates(e.Semantics, f.first) {
+			continue
+		}
+		if e.Txid == first && first > 1 {
+			faulty.Txid = first - 1
+			if !e.Reset {
+				faulty.Plan = e.Plan
+			}
+		}
+		isCorrected := !plan.Predates(e.Semantics, f.correction.Since)
+		switch {
+		case isCorrected && faulty.Txid == 0: // versions only rise
+			return faulty, nil, nil
+		case e.Reset && (isCorrected || e.Build != faulty.Build): // a migration keeps the version of the batch before it
+			since = append(since, plandiff.DecodeSteps(e.Migrated)...)
+		case !isCorrected:
+			faulty = e
+			since = nil
+		}
+	}
+	return faulty, since, nil
+}
+
+// nameBefore returns the name that a state had before the steps of some migrations, and whether they have kept its rows.
+func nameBefore(steps []plandiff.LedgerStep, name string) (_ string, kept bool) {
+	for _, s := range slices.Backward(steps) {
+		if s.Name != name {
+			continue
+		}
+		switch s.Action {
+		case plandiff.ActionRename:
+			name = s.Old
+		case plandiff.ActionRebuild, plandiff.ActionBackfill, plandiff.ActionDrop:
+			return "", false
+		}
+	}
+	return name, true
+}
