@@ -203,11 +203,12 @@ func summarize(trials []trial, outcomes []outcome) (err error) {
 // try runs a trial with the given values. An error includes the test's output.
 func (r *runner) try(ctx context.Context, t trial, values []string) (cpu time.Duration, _ error) {
 	binary := filepath.Join(r.binaries, path.Base(t.pkg.dir)+".test")
-	cmd := exec.CommandContext(ctx, binary, "-test.v", "-test.short", "-test.timeout=10m", "-test.run=^"+t.name+"$")
+	cmd := exec.CommandContext(ctx, binary, "-test.v", "-test.short", "-test.timeout=20m", "-test.run=^"+t.name+"$")
 	if n := t.pkg.cases; n > 0 {
 		cmd.Args = append(cmd.Args, fmt.Sprint("-seeds=", n), fmt.Sprint("-first=", n*t.seed))
 	}
 	cmd.Dir = t.pkg.dir
+	cmd.WaitDelay = time.Minute // a child of a failed test may still hold the pipe
 	cmd.Env = append(cmd.Environ(), valuesVar+"="+strings.Join(values, " "),
 		fmt.Sprint("TRIDENTD_TEST_SEEDS=", t.seed), "TRIDENTD_TEST_FULL=")
 	out, err := cmd.CombinedOutput()
