@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -259,11 +260,16 @@ func (j *namedJob) says(got string, texts ...string) {
 func (j *namedJob) sinkHolds(want ...string) {
 	j.T.Helper()
 	counts := map[string]int{}
-	for name, content := range e2e.FileContents(j.T, filepath.Join(j.Dir, "out")) {
-		if filepath.Ext(name) != ".jsonl" {
-			continue
+	published, err := filepath.Glob(filepath.Join(j.Dir, "out", "*.jsonl")) // the running sink removes its other files
+	if err != nil {
+		j.T.Fatal(err)
+	}
+	for _, name := range published {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			j.T.Fatal(err)
 		}
-		for line := range strings.Lines(content) {
+		for line := range strings.Lines(string(content)) {
 			var change map[string]any
 			if err := json.Unmarshal([]byte(line), &change); err != nil {
 				j.T.Fatal(err)
