@@ -19,8 +19,12 @@ import (
 // BacklogGrace is how long after the end of a backlog the upkeep waits, in case the source has only paused.
 const BacklogGrace = 200 * time.Millisecond
 
-// loadPause is the least time between two rounds of loading shards.
-const loadPause = 100 * time.Millisecond
+// Two rounds of loading shards are at least loadPause apart. Each round lists all tables, so the pause is that much longer
+// for every bytesPerPause of the store.
+const (
+	loadPause     = 100 * time.Millisecond
+	bytesPerPause = 2 << 30
+)
 
 // backlogMarkup multiplies the price of a compaction during a backlog, when further tables are about to undo its
 // effect.

@@ -73,7 +73,7 @@ func (w *worker) run(ctx context.Context) error {
 			if err := w.store.LoadShards(ctx); err != nil {
 				return err
 			}
-			pause = time.After(loadPause)
+			pause = time.After(loadPause * time.Duration(1+size/bytesPerPause))
 		}
 		w.store.CacheSize.grow(size, calm)
 		select {
