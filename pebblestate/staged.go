@@ -24,6 +24,7 @@ import (
 // hosting connects a staged store to its host. DB.writing of the staged store guards it, and is taken before the host's.
 type hosting struct {
 	host    *DB
+	pause   func()   // see openStaged
 	ids     []uint64 // the state ids that the host has reserved
 	written int64    // the bytes written to the host
 }
@@ -39,21 +40,31 @@ const (
 	maxHostReserve = 256 << 20
 	// compactionPoll is how often a staged store checks whether the host's compactions have caught up.
 	compactionPoll = 50 * time.Millisecond
+	// pauseOperations is how many operations of a large write a staged store handles between two pauses.
+	pauseOperations = 1024
 )
 
 // openStaged returns an empty staged store, with a cache of the given size. It must be closed before its host. Closing
 // it deletes the rows of the states that migrateStaged has not taken. After a crash, DiscardStaged deletes them.
 //
 // Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
-func openStaged(ctx context.Context, host *DB, cacheBytes int64) (*DB, error) {
+//
+// It calls pause regularly during a large write, without any lock of the host. pause may wait for the host's commits,
+// and must be safe for concurrent use.
+func openStaged(ctx context.Context, host *DB, cacheBytes int64, pause func()) (*DB, error) {
 	if p := host.Placement(); p.Seeded {
 		return nil, p.refuse("migrate", "it cannot be migrated")
 	}
-	return Open(ctx, Options{
+	db, err := Open(ctx, Options{
 		FS: vfs.NewMem(), Dir: "staged", Pipeline: host.Pipeline(), Shards: host.Shards(), CreateIfMissing: true,
 		CacheBytes: cacheBytes, MemTableBytes: stagedMemTableBytes, MinFreeBytes: -1,
 		host: host, merge: host.opts.merge, streamBytes: host.opts.streamBytes, ingestKeys: host.opts.ingestKeys,
 	})
+	if err != nil {
+		return nil, err
+	}
+	db.hosting.pause = pause
+	return db, nil
 }
 
 // rowStore returns the database whose Pebble has the rows.
@@ -127,7 +138,7 @@ func syncStaged(db *DB, w *write) error {
 	case w.stream != nil && h.host.journal == nil:
 		err = ingestInHost(h, w.stream.sections, 2) // the fill computes nothing meanwhile
 	case w.stream != nil:
-		err = logInHost(h, w.stream.emit)
+		err = logInHost(h, pausing(w.stream.emit, h.pause))
 	}
 	if err != nil {
 		return err
@@ -178,7 +189,11 @@ func addOperation(b *pebble.Batch, kind pebble.InternalKeyKind, key, value []byt
 // ingestInHost builds SSTables without blocking the host's commits, and then ingests them into the host.
 func ingestInHost(h *hosting, rows sections, minCores int) error {
 	cores := max(runtime.GOMAXPROCS(0)/2, minCores) // the others are for the host's batches
-	paths, err := buildTables(h.host, rows, random(), cores)
+	paced := make(sections, len(rows))
+	for i, s := range rows {
+		paced[i] = section{volume: s.volume, operations: pausing(s.operations, h.pause)}
+	}
+	paths, err := buildTables(h.host, paced, random(), cores)
 	if err != nil {
 		return h.host.failedWrite(err)
 	}
@@ -186,6 +201,20 @@ func ingestInHost(h *hosting, rows sections, minCores int) error {
 		p := pebbleOf(h.host)
 		return guardWrite(h.host, p.NewBatch(), func() error { return p.Ingest(context.Background(), paths) })
 	})
+}
+
+// pausing returns a stream with the same operations that calls pause regularly.
+func pausing(operations stream, pause func()) stream {
+	return func(emit emitFunc) error {
+		emitted := 0
+		return operations(func(kind pebble.InternalKeyKind, key, value []byte) error {
+			emitted++
+			if emitted%pauseOperations == 0 {
+				pause()
+			}
+			return emit(kind, key, value)
+		})
+	}
 }
 
 // logInHost applies operations to the host in small writes, which also reach its journal.

@@ -2,6 +2,7 @@ package pebblestate
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -12,7 +13,7 @@ import (
 
 func mustStage(t *testing.T, host *DB) *DB {
 	t.Helper()
-	staged, err := openStaged(t.Context(), host, 1<<20)
+	staged, err := openStaged(t.Context(), host, 1<<20, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +66,37 @@ func TestAHostTakesStagedStatesOver(t *testing.T) {
 			defer mustClose(t, crashed)
 			wantUnnamedRows(t, crashed, false)
 			mustHold(t, crashed, want)
+		})
+	}
+}
+
+func TestAHostCommitsInThePausesOfALargeStagedWrite(t *testing.T) {
+	for name, adjust := range map[string]func(*Options){
+		"as tables": func(o *Options) { o.ingestKeys = 10 },
+		"streamed":  func(o *Options) { o.streamBytes = 100 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := testOptions(vfs.NewMem())
+			adjust(&o)
+			host := mustOpen(t, o)
+			defer mustClose(t, host)
+			commitInHost := sync.OnceFunc(func() {
+				if err := host.Commit(t.Context(), []Commit{commitOf(1, setOf("b", 4, set("k", "1")))}); err != nil {
+					t.Error(err)
+				}
+			})
+			staged, err := openStaged(t.Context(), host, 1<<20, commitInHost)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer mustClose(t, staged)
+
+			rows := setOf("a", 4, counts(8*pauseOperations, 1)...)
+			mustCommit(t, staged, commitOf(1, rows))
+			filled := model{}
+			filled.apply(rows)
+			mustHold(t, staged, filled)
+			mustHold(t, host, model{"b": {"k": "1"}})
 		})
 	}
 }

@@ -48,7 +48,7 @@ type Reclaimed struct {
 
 // Operations are documented at the functions of the same names in package pebblestate.
 type Operations[DB, Snapshot, Migration, File any] struct {
-	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64) (DB, error)
+	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64, pause func()) (DB, error)
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
 	NewWatch      func(DB) Watch[Snapshot]
 	CollectKeys   func(_ DB, states []string) (finish func() (batch.Txid, map[string]Written))

@@ -32,7 +32,7 @@ func (e *Env) procs() int {
 
 // Stage returns an empty staged store. The caller closes it.
 func (e *Env) Stage(ctx context.Context) (*pebblestate.DB, error) {
-	return Stores.OpenStaged(ctx, e.Host, e.Memory.Cache)
+	return Stores.OpenStaged(ctx, e.Host, e.Memory.Cache, e.Yielder.yield)
 }
 
 // A piece is the rows that are computed and written together. It ends at one of these limits.

@@ -24,6 +24,10 @@ const (
 	// save up maxCredit.
 	workPerWait = 2
 	maxCredit   = 2 * time.Second
+	// From the age overdueBatch, a wait costs only 1/overdueDiscount of the credit. A batch that reads from disk hardly
+	// advances while the fill works, because it must wait for a core again after each read.
+	overdueBatch    = 500 * time.Millisecond
+	overdueDiscount = 4
 )
 
 // Yielder makes a fill wait for late batches. A nil Yielder never waits.
@@ -76,7 +80,7 @@ func (y *Yielder) insist() {
 
 // yield is safe for concurrent use.
 func (y *Yielder) yield() {
-	if y.urgent.Load() || !y.awaitBatches() {
+	if y == nil || y.urgent.Load() || !y.awaitBatches() {
 		return
 	}
 	began := time.Now() // clock: no result depends on the schedule
@@ -96,10 +100,19 @@ func (y *Yielder) awaitBatches() bool {
 		y.credit = min(y.credit+began.Sub(y.resumed)/workPerWait, maxCredit)
 	}
 	y.resumed = began
-	for y.resumed.Sub(began) < y.credit && y.BatchAge() >= lateBatch {
-		time.Sleep(yieldPoll)  // clock: no result depends on the wait
-		y.resumed = time.Now() // clock: likewise
+	for y.credit > 0 {
+		age := y.BatchAge()
+		if age < lateBatch {
+			break
+		}
+		time.Sleep(yieldPoll) // clock: no result depends on the wait
+		now := time.Now()     // clock: likewise
+		cost := now.Sub(y.resumed)
+		if age >= overdueBatch {
+			cost /= overdueDiscount
+		}
+		y.credit -= cost
+		y.resumed = now
 	}
-	y.credit -= y.resumed.Sub(began)
 	return y.resumed.After(y.keepsCoresUntil)
 }

@@ -10,16 +10,18 @@ import (
 
 func TestAFillWaitsForLateBatchesWithinItsShare(t *testing.T) {
 	const work = 10 * time.Second
-	for name, c := range map[string]struct{ lateFrom, lateUntil, waits time.Duration }{
-		"never late": {},
-		"late once":  {5 * time.Second, 6 * time.Second, time.Second},
-		"a backlog":  {0, time.Hour, work / workPerWait},
+	for name, c := range map[string]struct{ age, lateFrom, lateUntil, waits time.Duration }{
+		"never late":     {},
+		"late once":      {lateBatch, 5 * time.Second, 6 * time.Second, time.Second},
+		"a backlog":      {lateBatch, 0, time.Hour, work / workPerWait},
+		"overdue once":   {overdueBatch, 5 * time.Second, 11 * time.Second, 6 * time.Second},
+		"always overdue": {overdueBatch, 0, time.Hour, 2 * work},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			y := &Yielder{BatchAge: func() time.Duration {
 				if at := time.Since(began); c.lateFrom <= at && at < c.lateUntil {
-					return lateBatch
+					return c.age
 				}
 				return lateBatch / 2
 			}}
