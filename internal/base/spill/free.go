@@ -31,6 +31,7 @@ func Free(runs ...*Run) {
 		}
 		r.blocks = nil
 		r.bounds = blockBounds{}
+		r.countIndex()
 		r.freed = true
 	}
 	slices.SortFunc(extents, func(a, b extent) int { return cmp.Compare(a.from, b.from) })

@@ -34,6 +34,7 @@ type Run struct {
 	blocks         []block     // sorted by part
 	bounds         blockBounds // empty unless the run is indexed
 	entries, bytes int64
+	counted        int  // the bytes of its index that the space has counted
 	borrowed       bool // its blocks may belong to other runs, as they also do after a failed write
 	freed          bool
 }
@@ -242,6 +243,7 @@ func (w *Writer) writeBlocks() {
 		w.run.blocks[w.written].offset += offset
 	}
 	w.buf, w.start = w.buf[:0], 0
+	w.run.countIndex()
 }
 
 // Flush returns the run of all entries so far, and frees the writer's buffer. More entries may be added afterwards.

@@ -127,6 +127,8 @@ type storage struct {
 
 	files [MaxFiles]file
 	size  atomic.Int64 // of all files
+
+	indexBytes atomic.Int64 // of the runs that have not been freed
 }
 
 // Piece is the size in bytes of a buffer that is worth spilling, and of the pieces in which spilled data is processed.

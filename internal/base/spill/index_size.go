@@ -1,0 +1,23 @@
+package spill
+
+import "unsafe"
+
+// The index of a run, which is the list of its blocks and their bounds, stays in memory. It takes about 1/300 of the size
+// of the run, so the memory limit also bounds how much a batch can spill.
+
+var indexContent = Content{Op: "spill", What: "the index of the batch's temporary files"}
+
+// indexBytes returns the size of the run's index.
+func (r *Run) indexBytes() int {
+	return len(r.blocks)*int(unsafe.Sizeof(block{})) + len(r.bounds.keys) + len(r.bounds.ends)*int(unsafe.Sizeof(0))
+}
+
+// countIndex adds the growth of the run's index to its space, and refuses the batch if all of them exceed Limits.Ceiling.
+func (r *Run) countIndex() {
+	size := r.indexBytes()
+	all := r.space.indexBytes.Add(int64(size - r.counted))
+	r.counted = size
+	if ceiling := r.space.Ceiling(); ceiling > 0 && all > ceiling {
+		r.space.Cancel(indexContent.Refusal(ceiling))
+	}
+}
