@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/format/pgoutput"
 	"github.com/tridentd/tridentd/internal/format/rowchange"
@@ -194,15 +196,36 @@ func (d *decoder) endTransaction(ctx context.Context) error {
 const patienceFactor = 10
 
 // awaitRoom waits until the pipeline takes more changes, or gives up with errStalled. A new stream would make the server
-// decode the last transaction again, so the wait is longer after a large one. If the server shuts down meanwhile, the
-// periodic checks fail and end the session.
+// decode the last transaction again, so the wait is longer after a large one.
 func (d *decoder) awaitRoom(ctx context.Context) error {
 	patience := max(d.db.Poll, patienceFactor*time.Since(d.began))
 	waiting, cancel := context.WithTimeoutCause(ctx, patience, errStalled)
 	defer cancel()
+	waiting, giveUp := context.WithCancelCause(waiting)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer giveUp(nil)
+	if patience > d.db.Poll {
+		watching.Go(func() {
+			d.awaitShutdown(waiting)
+			giveUp(errStalled)
+		})
+	}
 	d.feedback.unread.Store(true)
 	defer d.feedback.unread.Store(false)
 	return d.in.Wait(waiting)
+}
+
+// awaitShutdown returns when the server refuses a connection, or ctx ends. A server that shuts down waits for its
+// streams. The periodic checks may not notice that, because they can be waiting for the store too.
+func (s *session) awaitShutdown(ctx context.Context) {
+	for delay.Sleep(ctx, s.db.Poll) == nil {
+		c, err := s.db.connect(ctx, forQueries)
+		if err != nil {
+			return
+		}
+		c.close()
+	}
 }
 
 func (d *decoder) checkpoint(ctx context.Context, position pgoutput.LSN, committed time.Time) error {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,11 +17,13 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// slowInbox takes long to receive a deletion, as it would for a large transaction, and is full from then on.
+// slowInbox takes long to receive a deletion, as it would for a large transaction, and is full from then on. Its
+// store is then busy too, so saves do not end.
 type slowInbox struct {
 	*memoryInbox
 	arrival time.Duration
-	fullAt  time.Time
+	fullAt  atomic.Pointer[time.Time]
+	saving  atomic.Bool
 	waits   chan context.Context
 }
 
@@ -31,12 +34,21 @@ func (in *slowInbox) Append(ctx context.Context, table int, record []byte) error
 	}
 	if c.Op == rowchange.Delete {
 		time.Sleep(in.arrival)
-		in.fullAt = time.Now()
+		in.fullAt.Store(new(time.Now()))
 	}
 	return in.memoryInbox.Append(ctx, table, record)
 }
 
-func (in *slowInbox) Full() bool { return !in.fullAt.IsZero() }
+func (in *slowInbox) Full() bool { return in.fullAt.Load() != nil }
+
+func (in *slowInbox) Save(ctx context.Context, state []byte) error {
+	if !in.Full() {
+		return in.memoryInbox.Save(ctx, state)
+	}
+	in.saving.Store(true)
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
 
 func (in *slowInbox) Wait(ctx context.Context) error {
 	if !in.Full() {
@@ -71,17 +83,21 @@ func TestTheStreamStaysOpenAfterALargeTransactionUntilAShutdown(t *testing.T) {
 	}
 
 	f.sql("DELETE FROM a")
-	f.until(func() bool { return len(in.waits) > 0 })
+	f.until(func() bool { return len(in.waits) > 0 && in.saving.Load() })
 	waiting := <-in.waits
-	if deadline, _ := waiting.Deadline(); deadline.Sub(in.fullAt) < in.arrival {
-		t.Errorf("the stream waits only %s after a transaction of %s", deadline.Sub(in.fullAt), in.arrival)
+	deadline, _ := waiting.Deadline()
+	if patience := deadline.Sub(*in.fullAt.Load()); patience < in.arrival {
+		t.Errorf("the stream waits only %s after a transaction of %s", patience, in.arrival)
+	}
+	if waiting.Err() != nil {
+		t.Errorf("the wait has ended before the shutdown: %v", context.Cause(waiting))
 	}
 
 	f.sql("INSERT INTO a VALUES (3)") // the server does not end while a client has not received this
 	f.admin.close()
 	server.Stop(t)
 	<-waiting.Done()
-	if errors.Is(context.Cause(waiting), errStalled) {
+	if errors.Is(waiting.Err(), context.DeadlineExceeded) {
 		t.Error("the shutdown has not ended the wait")
 	}
 	log, err := os.ReadFile(filepath.Join(server.Dir(), "stdout.log"))
