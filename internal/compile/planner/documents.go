@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -14,7 +15,7 @@ import (
 type documents struct {
 	isDocument map[id]bool
 	paths      map[string]bool // the pathOf each part of a document that leads to a list
-	unnests    map[*node]bool  // the results of hasElements
+	unnests    map[*node]bool  // the results of yieldsElements
 }
 
 // unnestsList reports whether a node makes a number of rows that depends on a value.
@@ -22,24 +23,50 @@ func unnestsList(n *node) bool {
 	return n.Op == algebra.Unnest && n.Windows == algebra.Windows{} && !sqlfunc.HasFixedLength(n.Exprs[0])
 }
 
-// findDocuments surveys a tree, without the views in it.
+var listUnnests = &algebra.Search{Matches: unnestsList}
+
+// findDocuments surveys a tree. Of the views in it, it takes only the paths to their lists.
 func findDocuments(n *node) *documents {
 	d := &documents{isDocument: map[id]bool{}, paths: map[string]bool{}, unnests: map[*node]bool{}}
-	if d.hasElements(n) {
+	if d.yieldsElements(n) {
+		d.addPathsOfViews(n)
 		d.markSources(n, map[id]bool{})
 		d.markResults(n)
 	}
 	return d
 }
 
-// hasElements reports whether a tree has a node that unnestsList, outside its views.
-func (d *documents) hasElements(n *node) bool {
+// yieldsElements reports whether a tree, or a view in it, has a node that unnestsList.
+func (d *documents) yieldsElements(n *node) bool {
 	has, known := d.unnests[n]
-	if !known {
-		has = !n.IsInput() && (unnestsList(n) || slices.ContainsFunc(n.In, d.hasElements))
-		d.unnests[n] = has
+	if known {
+		return has
 	}
+	if n.IsInput() {
+		has = listUnnests.Finds(n)
+	} else {
+		has = unnestsList(n) || slices.ContainsFunc(n.In, d.yieldsElements)
+	}
+	d.unnests[n] = has
 	return has
+}
+
+// hasElements is yieldsElements for the nodes that belong to the query itself, and so may be rewritten.
+func (d *documents) hasElements(n *node) bool { return !n.IsInput() && d.yieldsElements(n) }
+
+// addPathsOfViews adds the paths of the views in a tree, whose elements a join may bring back to their documents.
+func (d *documents) addPathsOfViews(n *node) {
+	type key struct{}
+	switch n.Op {
+	case algebra.View:
+		maps.Copy(d.paths, findDocuments(n.In[0]).paths)
+	case algebra.Reference:
+		maps.Copy(d.paths, algebra.Derive(n.Layer, key{}, func() map[string]bool { return findDocuments(n.Layer.Root).paths }))
+	default:
+		for _, in := range n.In {
+			d.addPathsOfViews(in)
+		}
+	}
 }
 
 func canBeLarge(t vec.Type) bool {
@@ -59,6 +86,9 @@ func (d *documents) markSources(n *node, sources map[id]bool) {
 			d.markOperands(e, sources)
 		}
 	}
+	for _, e := range n.Expressions() {
+		d.markListsIn(e, sources)
+	}
 	for i, in := range n.In {
 		for _, c := range n.Into {
 			if n.Op == algebra.Union && sources[c.ID] {
@@ -66,6 +96,21 @@ func (d *documents) markSources(n *node, sources map[id]bool) {
 			}
 		}
 		d.markSources(in, sources)
+	}
+}
+
+// markListsIn marks the sources of the lists that an expression reads without unnesting them: those at a known path,
+// and the arrays that it subscripts.
+func (d *documents) markListsIn(e *expr, sources map[id]bool) {
+	for part := range e.Nodes() {
+		if !sqlfunc.Extracts(part) {
+			continue
+		}
+		whole := part.Args[0]
+		isComputedArray := whole.Op == scalar.Apply && whole.Type.Kind == vec.List && !sqlfunc.HasFixedLength(whole)
+		if isComputedArray || d.paths[pathOf(part)] {
+			d.markOperands(whole, sources)
+		}
 	}
 }
 
@@ -145,6 +190,11 @@ func (d *documents) isLarge(e *expr) bool {
 	return slices.ContainsFunc(e.Args, d.isLarge)
 }
 
+// mayBeLarge is isLarge, but does not assume that the part which is removed from a document is its list.
+func (d *documents) mayBeLarge(e *expr) bool {
+	return d.isLarge(e) || sqlfunc.RemovesPart(e) && d.mayBeLarge(e.Args[0])
+}
+
 // readsDocument reports whether an expression reads a document, or a part of another value that may be one.
 func (d *documents) readsDocument(e *expr) bool {
 	return d.has(e.Column) || sqlfunc.Extracts(e) || slices.ContainsFunc(e.Args, d.readsDocument)
@@ -168,7 +218,7 @@ func (d *documents) origin(n *node, e *expr) (*node, *expr) {
 	}
 	if n.Op == algebra.Join && n.Kind.Pairs() {
 		other := n.In[1-side]
-		if d.hasElements(other) && !other.Unique(n.Columns[1-side]...) {
+		if d.yieldsElements(other) && !other.Unique(n.Columns[1-side]...) {
 			return n.In[side], e
 		}
 	}

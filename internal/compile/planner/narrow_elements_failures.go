@@ -33,7 +33,7 @@ func fails(e *expr) *expr { return sqlfunc.IsNull(sqlfunc.TryConsistently(sqlfun
 
 // needsDeferring reports whether only its failures keep a small value of a repeated document from being moved.
 func (w *narrower) needsDeferring(e *expr, rows *node) bool {
-	reducesDocument := !w.isLarge(e) && slices.ContainsFunc(e.Args, w.isLarge)
+	reducesDocument := !w.isLarge(e) && slices.ContainsFunc(e.Args, w.mayBeLarge)
 	if !reducesDocument || !failsOutsideTry(e) || !rows.Computes(e) {
 		return false
 	}

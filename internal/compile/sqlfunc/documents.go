@@ -32,7 +32,13 @@ func Extracts(e *scalar.Expr) bool {
 	if f == nil {
 		return e.Op == scalar.Member
 	}
-	return f == elementAt || f.name == "->" || f.name == "#>" || f.name == "-" && f.result == JSONB
+	return f == elementAt || f.name == "->" || f.name == "#>" || RemovesPart(e)
+}
+
+// RemovesPart reports whether the node itself returns its first operand, a document, without some members or elements.
+func RemovesPart(e *scalar.Expr) bool {
+	f := byFunc[e.Func]
+	return f != nil && f.name == "-" && f.result == JSONB
 }
 
 // Shortens reports whether the result of the node itself is usually far shorter than a large operand.

@@ -2,8 +2,6 @@ package sqlfunc
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -25,7 +23,7 @@ var (
 func init() {
 	define("->(jsonb,text) jsonb?", onSplitDocument((*splitDocument).member))
 	define("->(jsonb,int4) jsonb?", onSplitDocument((*splitDocument).element))
-	define("#>(jsonb,text[]) jsonb?", costly2(followPath))
+	define("#>(jsonb,text[]) jsonb?", onSplitPath())
 	for _, form := range [][2]string{{"->", "text"}, {"->", "int4"}, {"#>", "text[]"}} {
 		rewrite(form[0]+">(jsonb,"+form[1]+") text", func(args []Value) (Value, error) { return unquoted(must(Call(form[0], args...))), nil })
 	}
@@ -247,25 +245,6 @@ func elementOfJSON(all []jsonb, i int64) (jsonb, error) {
 		return "", errNull
 	}
 	return all[i], nil
-}
-
-func followPath(c scalar.Caller, j jsonb, path list) (jsonb, error) {
-	for _, step := range path {
-		c.Spend(len(j))
-		if step.IsNull() {
-			return "", errNull
-		}
-		next, ok := j.Member(step.Str())
-		if i, err := strconv.ParseInt(strings.TrimLeft(step.Str(), pgtext.Spaces), 10, 32); !ok && err == nil {
-			next, err = elementOfJSON(j.Elements(), i)
-			ok = err == nil
-		}
-		j = next
-		if !ok {
-			return "", errNull
-		}
-	}
-	return j, nil
 }
 
 // setPath replaces the value at a path. If only the last step is missing and create is set, it adds the value. An array

@@ -44,6 +44,9 @@ var statelessListQueries = []string{
 	"SELECT id, CASE WHEN id <> 0 THEN (SELECT sum(i / id) FROM unnest(ids) i) END AS n FROM orders",
 	"SELECT id, QTY * 100 / (SELECT sum(QTY) FROM ITEMS e) AS share FROM orders, ITEMS e",
 	"SELECT id, doc -> 'items' -> i AS item FROM orders, generate_series(0, jsonb_array_length(doc -> 'items')) i",
+	"SELECT id, doc #>> ARRAY['items', i::text, 'qty'] AS n FROM orders, generate_series(-1, cardinality(ids)) i",
+	"SELECT id, (string_to_array(doc::text, '{'))[i] LIKE '%sku%' AS has FROM orders, generate_subscripts(ids, 1) i",
+	"SELECT id, doc - 'rate' - 'items' AS head, (doc - 'rate') ->> 'customer' AS c, QTY AS n FROM orders, ITEMS e",
 	"SELECT id, ids[i] AS sku, cardinality(ids) FROM orders, generate_subscripts(ids, 1) i",
 	"SELECT id, unnest(ids) AS i, ITEMS ->> 'qty' AS n FROM orders",
 	"SELECT id, i, QTY AS n FROM orders, unnest(ids) i, ITEMS e WHERE i = SKU",
@@ -65,6 +68,7 @@ func bothLists(operation string) string {
 // statefulListQueries pass elements through operators.
 var statefulListQueries = []string{
 	"SELECT o.id, doc ->> 'customer' AS c, name FROM orders o, ITEMS e JOIN goods g ON g.id = SKU",
+	"SELECT o.id, doc - 'rate' - 'items' AS head, name FROM orders o, ITEMS e JOIN goods g ON g.id = SKU",
 	"SELECT o.id, jsonb_array_length(doc -> 'items') AS n, name FROM orders o, goods g, ITEMS e WHERE g.id = SKU",
 	"SELECT o.id, name FROM orders o LEFT JOIN ITEMS e ON true LEFT JOIN goods g ON g.id = SKU AND name <> doc ->> 'customer'",
 	"SELECT g.id, coalesce(doc ->> 'customer', '?') AS c FROM goods g LEFT JOIN (orders CROSS JOIN ITEMS e) ON g.id = SKU",
@@ -96,14 +100,25 @@ var statefulListQueries = []string{
 	"SELECT id, k FROM " + bothLists("EXCEPT"),
 }
 
-func planOverLists(t *testing.T, query string) *plan.Plan {
+// itemsView has a row for each element, which the itemsViewQueries join to its document again.
+const itemsView = "SELECT id, SKU AS k FROM orders, ITEMS e"
+
+var itemsViewQueries = []string{
+	"SELECT o.id, doc ->> 'customer' AS c, name FROM items JOIN orders o USING (id) JOIN goods g ON g.id = k",
+	"SELECT jsonb_array_length(doc -> 'items') AS n, name FROM orders LEFT JOIN items USING (id) LEFT JOIN goods g ON g.id = k",
+	"SELECT (SELECT sum(QTY) FROM ITEMS e) AS n, name FROM items JOIN orders USING (id) LEFT JOIN goods g ON g.id = k",
+	"SELECT ids[1] AS i, (doc ->> 'rate')::int AS r, rank() OVER (ORDER BY k) FROM items LEFT JOIN orders USING (id)",
+}
+
+// planOverLists compiles a query after some statements.
+func planOverLists(t *testing.T, query string, statements ...string) *plan.Plan {
 	t.Helper()
 	const tables = `
 CREATE TABLE orders (id int PRIMARY KEY, doc jsonb, ids int[]) WITH (connector = 'file', paths = 'o', format = 'json');
 CREATE TABLE goods (id int PRIMARY KEY, name text) WITH (connector = 'file', paths = 'g', format = 'json');
-CREATE MATERIALIZED VIEW names AS SELECT * FROM goods;
-CREATE MATERIALIZED VIEW v AS `
-	p, err := spec.Parse("p.sql", []byte(tables+spellItems.Replace(query)), spec.Options{})
+CREATE MATERIALIZED VIEW names AS SELECT * FROM goods;`
+	views := strings.Join(append(statements, "CREATE MATERIALIZED VIEW v AS "+query), ";")
+	p, err := spec.Parse("p.sql", []byte(tables+spellItems.Replace(views)), spec.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,16 +186,31 @@ func bytesForOrder(t *testing.T, pl *plan.Plan, n int) (size int) {
 	return size
 }
 
+func requireLinearStates(t *testing.T, query string, statements ...string) {
+	t.Helper()
+	pl := planOverLists(t, query, statements...)
+	short, long := bytesForOrder(t, pl, 70), bytesForOrder(t, pl, 280)
+	t.Logf("%d and %d bytes: %s", short, long, query)
+	if short == 0 || long > 5*short {
+		t.Errorf("the states grow faster than the list\n%s", strings.Join(pl.Lines, "\n"))
+	}
+}
+
 func TestStatesAreLinearInTheList(t *testing.T) {
 	t.Parallel()
 	for i, query := range statefulListQueries {
+		t.Run(fmt.Sprint(i), func(t *testing.T) { requireLinearStates(t, query) })
+	}
+}
+
+func TestStatesAreLinearInTheListOfAView(t *testing.T) {
+	t.Parallel()
+	for i, query := range itemsViewQueries {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			pl := planOverLists(t, query)
-			short, long := bytesForOrder(t, pl, 70), bytesForOrder(t, pl, 280)
-			t.Logf("%d and %d bytes: %s", short, long, query)
-			if short == 0 || long > 5*short {
-				t.Errorf("the states grow faster than the list\n%s", strings.Join(pl.Lines, "\n"))
-			}
+			requireLinearStates(t, query, "CREATE VIEW items AS "+itemsView)
+			requireLinearStates(t, query, "CREATE MATERIALIZED VIEW items AS "+itemsView)
+			requireLinearStates(t, query, "CREATE MATERIALIZED VIEW below AS "+itemsView, "CREATE MATERIALIZED VIEW items AS TABLE below")
+			requireLinearStates(t, "WITH items AS MATERIALIZED ("+itemsView+") "+query)
 		})
 	}
 }

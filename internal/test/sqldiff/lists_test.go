@@ -24,8 +24,8 @@ const ordersWithLists = `WITH goods AS (SELECT id, s AS name FROM b), orders AS 
 
 func TestListsEqualPostgres(t *testing.T) {
 	t.Parallel()
-	var views []view
-	for i, query := range slices.Concat(statelessListQueries, statefulListQueries) {
+	views := []view{{name: "items", query: ordersWithLists + spellItems.Replace(itemsView)}}
+	for i, query := range slices.Concat(statelessListQueries, statefulListQueries, itemsViewQueries) {
 		views = append(views, view{name: fmt.Sprint("v", i), query: ordersWithLists + spellItems.Replace(query)})
 	}
 	pg := newOracle(t)
