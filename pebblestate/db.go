@@ -364,7 +364,7 @@ func (db *DB) get(v *version, t *table, shard int, key []byte) (value []byte, ok
 	var buf [128]byte
 	k := append(appendShard(append(buf[:0], t.prefix...), shard), key...)
 	if v.probes.wanted() {
-		value, ok, err = probe(v, t, shard, k, db.rowStore().opts.CacheBytes >= minFilterCache)
+		value, ok, err = probe(v, t, shard, k, db.cachesFilters())
 		return value, ok, db.failedRead(err)
 	}
 	b, closer, err := rowSnapshotOf(v).Get(k)

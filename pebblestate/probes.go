@@ -23,6 +23,8 @@ const maxProbedStates = 256
 // least four parts, and a filter that does not stay in its part is read from disk for each key. See streamTableKeys.
 const minFilterCache = 4 << 20
 
+func (db *DB) cachesFilters() bool { return db.rowStore().opts.CacheBytes >= minFilterCache }
+
 // probes are iterators over one version that are kept for point reads. Get opens each table that may hold the key, which
 // is most of its cost with a deep level 0. An iterator leaves them open, and only checks their Bloom filters.
 type probes struct {
@@ -68,18 +70,25 @@ func probe(v *version, t *table, shard int, key []byte, filtered bool) (value []
 			return nil, false, err
 		}
 	}
-	if ok = seekKey(it, key, filtered); ok {
-		var b []byte
-		b, err = it.ValueAndErr()
-		value = append(make([]byte, 0, len(b)), b...)
-	}
-	if err = cmp.Or(err, it.Error()); err != nil || !p.put(t, idleProbe{it, shard}, discards) {
+	value, ok, err = readKey(it, key, filtered)
+	if err != nil || !p.put(t, idleProbe{it, shard}, discards) {
 		err = cmp.Or(err, it.Close())
 	}
 	if err != nil {
 		return nil, false, err
 	}
 	return value, ok, nil
+}
+
+// readKey returns a copy of a key's value.
+func readKey(it *pebble.Iterator, key []byte, filtered bool) (value []byte, ok bool, err error) {
+	if !seekKey(it, key, filtered) {
+		return nil, false, it.Error()
+	}
+	if value, err = it.ValueAndErr(); err != nil {
+		return nil, false, err
+	}
+	return append(make([]byte, 0, len(value)), value...), true, nil
 }
 
 // seekKey reports whether a key exists, and then leaves the iterator at it. filtered says to check the Bloom filters first.

@@ -24,9 +24,9 @@ import (
 // hosting connects a staged store to its host. DB.writing of the staged store guards it, and is taken before the host's.
 type hosting struct {
 	host    *DB
-	pause   func()   // see openStaged
-	ids     []uint64 // the state ids that the host has reserved
-	written int64    // the bytes written to the host
+	pause   func() error // see openStaged
+	ids     []uint64     // the state ids that the host has reserved
+	written int64        // the bytes written to the host
 }
 
 const (
@@ -50,8 +50,8 @@ const (
 // Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
 //
 // It calls pause regularly during a large write, without any lock of the host. pause may wait for the host's commits,
-// and must be safe for concurrent use.
-func openStaged(ctx context.Context, host *DB, cacheBytes int64, pause func()) (*DB, error) {
+// and must be safe for concurrent use. Its error ends the write.
+func openStaged(ctx context.Context, host *DB, cacheBytes int64, pause func() error) (*DB, error) {
 	if p := host.Placement(); p.Seeded {
 		return nil, p.refuse("migrate", "it cannot be migrated")
 	}
@@ -204,13 +204,15 @@ func ingestInHost(h *hosting, rows sections, minCores int) error {
 }
 
 // pausing returns a stream with the same operations that calls pause regularly.
-func pausing(operations stream, pause func()) stream {
+func pausing(operations stream, pause func() error) stream {
 	return func(emit emitFunc) error {
 		emitted := 0
 		return operations(func(kind pebble.InternalKeyKind, key, value []byte) error {
 			emitted++
 			if emitted%pauseOperations == 0 {
-				pause()
+				if err := pause(); err != nil {
+					return err
+				}
 			}
 			return emit(kind, key, value)
 		})

@@ -13,7 +13,7 @@ import (
 
 func mustStage(t *testing.T, host *DB) *DB {
 	t.Helper()
-	staged, err := openStaged(t.Context(), host, 1<<20, func() {})
+	staged, err := openStaged(t.Context(), host, 1<<20, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,10 +80,8 @@ func TestAHostCommitsInThePausesOfALargeStagedWrite(t *testing.T) {
 			adjust(&o)
 			host := mustOpen(t, o)
 			defer mustClose(t, host)
-			commitInHost := sync.OnceFunc(func() {
-				if err := host.Commit(t.Context(), []Commit{commitOf(1, setOf("b", 4, set("k", "1")))}); err != nil {
-					t.Error(err)
-				}
+			commitInHost := sync.OnceValue(func() error {
+				return host.Commit(t.Context(), []Commit{commitOf(1, setOf("b", 4, set("k", "1")))})
 			})
 			staged, err := openStaged(t.Context(), host, 1<<20, commitInHost)
 			if err != nil {

@@ -15,6 +15,7 @@ func init() {
 		StoreOf:       storeOf,
 		PlanOf:        planOf,
 		ReadShard:     readShard,
+		NewKeyReader:  newKeyReader,
 		ReadSlots:     readSlots,
 		DiskUsage:     diskUsage,
 		Reclaim:       reclaim,

@@ -5,11 +5,12 @@ import "github.com/tridentd/tridentd/state"
 // ShardSource is implemented by the readers that pebblestate.DB.State returns.
 type ShardSource interface {
 	// ForShard returns a reader for a caller that is about to read about this many keys of a shard, in ascending order.
+	// The reader sees at least the commits that have returned.
 	ForShard(shard, keys int) ShardReader
 }
 
-// ShardReader reads any key of its state, but is fastest for those that were announced. It sees at least the commits
-// that returned before its creation. It is for one goroutine, and must be closed.
+// ShardReader reads any key of its state, but is fastest for ascending keys of a shard. It is for one goroutine, and must
+// be closed.
 type ShardReader interface {
 	state.Reader
 	Close()

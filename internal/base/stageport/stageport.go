@@ -48,7 +48,7 @@ type Reclaimed struct {
 
 // Operations are documented at the functions of the same names in package pebblestate.
 type Operations[DB, Snapshot, Migration, File any] struct {
-	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64, pause func()) (DB, error)
+	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64, pause func() error) (DB, error)
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
 	NewWatch      func(DB) Watch[Snapshot]
 	CollectKeys   func(_ DB, states []string) (finish func() (batch.Txid, map[string]Written))
@@ -57,6 +57,7 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	StoreOf       func(Snapshot) DB
 	PlanOf        func(Snapshot) (sum uint64, definition []byte, _ error)
 	ReadShard     func(_ Snapshot, state string, shard int, take func(key, value []byte) bool) error
+	NewKeyReader  func(_ Snapshot, state string) ShardReader
 	ReadSlots     func(_ context.Context, _ Snapshot, _ SlotRead, yield func(key, value []byte) bool) error
 	DiskUsage     func(DB) (Usage, error)
 	Reclaim       func(context.Context, DB) (Reclaimed, error)

@@ -30,9 +30,13 @@ func (e *Env) procs() int {
 	return max(e.Procs, min(runtime.GOMAXPROCS(0), 2))
 }
 
-// Stage returns an empty staged store. The caller closes it.
+// Stage returns an empty staged store. The caller closes it. Once ctx has ended, its large writes fail.
 func (e *Env) Stage(ctx context.Context) (*pebblestate.DB, error) {
-	return Stores.OpenStaged(ctx, e.Host, e.Memory.Cache, e.Yielder.yield)
+	pause := func() error {
+		e.Yielder.yield()
+		return context.Cause(ctx)
+	}
+	return Stores.OpenStaged(ctx, e.Host, e.Memory.Cache, pause)
 }
 
 // A piece is the rows that are computed and written together. It ends at one of these limits.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -56,11 +57,22 @@ type follower struct {
 	next    *keyLog               // the keys written since the current snapshot
 }
 
-// keyLog collects the keys that commits write. Its parts are numbered like follower.inputs.
+// keyLog collects the keys that commits write. Its parts are numbered like follower.inputs. Each key follows its shard,
+// so that a round reads the rows in the order in which they are stored.
 type keyLog struct {
 	space *spill.Space
 	keys  *spill.Sorter
+	entry []byte // a buffer
 	err   error
+}
+
+// shardBytes is the size of a shard's number in a keyLog.
+const shardBytes = 2
+
+func (l *keyLog) add(input, shard int, key []byte) {
+	l.entry = binary.BigEndian.AppendUint16(l.entry[:0], uint16(shard))
+	l.entry = append(l.entry, key...)
+	l.keys.Add(input, spill.Entry{Key: l.entry})
 }
 
 // followerMemory bounds the keys and rows that a follower sorts in memory.
@@ -109,7 +121,7 @@ func (f *follower) note(log *keyLog, input int, set *state.WriteSet) error {
 						return err
 					}
 				}
-				log.keys.Add(input, spill.Entry{Key: w.Key})
+				log.add(input, state.ShardOf(w.Key, len(set.Shards)), w.Key)
 			}
 		}
 	}
@@ -152,9 +164,13 @@ func (f *follower) read(ctx context.Context, input int, take takeChange) error {
 	case in.enumerates():
 		return f.readResults(ctx, input, take)
 	}
+	before := Stores.NewKeyReader(f.was, in.State)
+	defer before.Close()
+	after := Stores.NewKeyReader(f.is, in.State)
+	defer after.Close()
 	return f.eachChanged(ctx, input, func(key []byte) error {
-		was, existed, errWas := f.was.Get(ctx, in.State, key)
-		is, exists, errIs := f.is.Get(ctx, in.State, key)
+		was, existed, errWas := before.Get(ctx, key)
+		is, exists, errIs := after.Get(ctx, key)
 		if err := cmp.Or(errWas, errIs); err != nil || existed == exists && bytes.Equal(was, is) {
 			return err
 		}
@@ -208,8 +224,8 @@ func (f *follower) eachChanged(ctx context.Context, input int, visit func(key []
 	if log.err != nil {
 		return log.err
 	}
-	err := eachSum(spill.Reduce(log.keys.Runs(), input), input, func(key []byte, _ int) error {
-		return cmp.Or(visit(key), context.Cause(ctx))
+	err := eachSum(spill.Reduce(log.keys.Runs(), input), input, func(entry []byte, _ int) error {
+		return cmp.Or(visit(entry[shardBytes:]), context.Cause(ctx))
 	})
 	return cmp.Or(log.space.Err(), err)
 }

@@ -98,7 +98,7 @@ func (f *feeder) runScans(ctx context.Context, at time.Time, scans []*scan) erro
 	switch {
 	case err == nil:
 		f.last = e.Txid
-	case errors.Is(err, context.Canceled) && ctx.Err() != nil: // before the commit has written anything
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil: // nothing is written yet, or the whole fill has ended
 		return context.Cause(ctx)
 	case !f.hasStored && (code == batch.CodeBatchTooLarge || code == batch.CodeStoreFull):
 		return errNeedsPieces

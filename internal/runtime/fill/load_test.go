@@ -181,3 +181,31 @@ func TestALoadCanBeCancelledWithinAScan(t *testing.T) {
 		t.Errorf("got %v, want %v", err, cause)
 	}
 }
+
+func TestACancelledFillStopsWritingItsTables(t *testing.T) {
+	w := newLoadWorld(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	inPause := func() time.Duration {
+		cancel()
+		return 0
+	}
+	env := &Env{Host: w.host, Yielder: &Yielder{BatchAge: inPause, credit: maxCredit}}
+	staged, err := env.Stage(ctx)
+	w.must(err)
+	set := &state.WriteSet{State: "view", Shards: make([][]state.Write, w.host.Shards())}
+	for i := range 50_000 {
+		key := fmt.Appendf(nil, "%06d", i)
+		shard := state.ShardOf(key, len(set.Shards))
+		set.Shards[shard] = append(set.Shards[shard], state.Write{Op: state.Set, Key: key, Value: key})
+	}
+	err = staged.Commit(ctx, []pebblestate.Commit{{Entry: txstate.Entry{Txid: 1}, Sets: []*state.WriteSet{set}}})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("the commit has ended with %v", err)
+	}
+	w.must(staged.Close())
+	w.insert(1)
+	if found, err := w.host.DiscardStaged(); found || err != nil {
+		t.Errorf("the host has rows of the fill: %t, %v", found, err)
+	}
+}

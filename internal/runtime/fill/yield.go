@@ -24,8 +24,8 @@ const (
 	// save up maxCredit.
 	workPerWait = 2
 	maxCredit   = 2 * time.Second
-	// From the age overdueBatch, a wait costs only 1/overdueDiscount of the credit. A batch that reads from disk hardly
-	// advances while the fill works, because it must wait for a core again after each read.
+	// If a batch still computes at the age overdueBatch, waiting for it costs only 1/overdueDiscount as much credit. One
+	// that reads from disk hardly advances while the fill works, because it must wait for a core again after each read.
 	overdueBatch    = 500 * time.Millisecond
 	overdueDiscount = 4
 )
@@ -34,6 +34,8 @@ const (
 type Yielder struct {
 	// BatchAge returns the age of the oldest batch in flight, or 0 if there is none.
 	BatchAge func() time.Duration
+	// BatchComputes reports whether that batch is being computed, as opposed to waiting for a sink or its commit.
+	BatchComputes func() bool
 
 	rows   int         // only the goroutine that reads the pieces uses it
 	urgent atomic.Bool // the fill is not catching up, and no longer yields
@@ -108,7 +110,7 @@ func (y *Yielder) awaitBatches() bool {
 		time.Sleep(yieldPoll) // clock: no result depends on the wait
 		now := time.Now()     // clock: likewise
 		cost := now.Sub(y.resumed)
-		if age >= overdueBatch {
+		if age >= overdueBatch && y.BatchComputes() {
 			cost /= overdueDiscount
 		}
 		y.credit -= cost

@@ -10,12 +10,16 @@ import (
 
 func TestAFillWaitsForLateBatchesWithinItsShare(t *testing.T) {
 	const work = 10 * time.Second
-	for name, c := range map[string]struct{ age, lateFrom, lateUntil, waits time.Duration }{
+	for name, c := range map[string]struct {
+		age, lateFrom, lateUntil, waits time.Duration
+		commits                         bool
+	}{
 		"never late":     {},
-		"late once":      {lateBatch, 5 * time.Second, 6 * time.Second, time.Second},
-		"a backlog":      {lateBatch, 0, time.Hour, work / workPerWait},
-		"overdue once":   {overdueBatch, 5 * time.Second, 11 * time.Second, 6 * time.Second},
-		"always overdue": {overdueBatch, 0, time.Hour, 2 * work},
+		"late once":      {age: lateBatch, lateFrom: 5 * time.Second, lateUntil: 6 * time.Second, waits: time.Second},
+		"a backlog":      {age: lateBatch, lateUntil: time.Hour, waits: work / 2},
+		"overdue once":   {age: overdueBatch, lateFrom: 5 * time.Second, lateUntil: 11 * time.Second, waits: 6 * time.Second},
+		"always overdue": {age: overdueBatch, lateUntil: time.Hour, waits: 2 * work},
+		"a slow sink":    {age: overdueBatch, lateUntil: time.Hour, commits: true, waits: work / 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -25,6 +29,7 @@ func TestAFillWaitsForLateBatchesWithinItsShare(t *testing.T) {
 				}
 				return lateBatch / 2
 			}}
+			y.BatchComputes = func() bool { return !c.commits }
 			for range work / time.Millisecond {
 				time.Sleep(time.Millisecond)
 				for range yieldRows {

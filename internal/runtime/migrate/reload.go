@@ -22,6 +22,8 @@ type Batches interface {
 	HoldSinks(names []string) (release func())
 	// Age returns the age of the oldest batch in flight, or 0 if there is none.
 	Age() time.Duration
+	// Computes reports whether that batch is being computed.
+	Computes() bool
 	// Copy begins to copy the tables of p that are new or whose columns have changed, and the outdated sources.
 	Copy(ctx context.Context, p *plan.Plan, outdated []string) ([]Copy, error)
 }
@@ -130,7 +132,7 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if !f.followsBatches() {
 		return nil
 	}
-	f.env.Yielder = &fill.Yielder{BatchAge: batches.Age}
+	f.env.Yielder = &fill.Yielder{BatchAge: batches.Age, BatchComputes: batches.Computes}
 	c.filling, c.decided = f, result
 	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded
 		return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -132,14 +133,23 @@ func (b runningBatches) Block(blocked bool) {
 func (b runningBatches) HoldSinks(names []string) func() { return b.x.HoldForRehearsal(names) }
 
 func (b runningBatches) Age() time.Duration {
-	r := b.s.health.get().term.get().runner
-	if r == nil {
-		return 0
-	}
-	if flights := r.Stats().InFlight; len(flights) > 0 {
+	if flights := b.inFlight(); len(flights) > 0 {
 		return time.Since(flights[0].Time)
 	}
 	return 0
+}
+
+func (b runningBatches) Computes() bool {
+	flights := b.inFlight()
+	return len(flights) > 0 && flights[0].Phase == coordinator.PhaseProcessing
+}
+
+func (b runningBatches) inFlight() []coordinator.Flight {
+	r := b.s.health.get().term.get().runner
+	if r == nil {
+		return nil
+	}
+	return r.Stats().InFlight
 }
 
 func (b runningBatches) Copy(ctx context.Context, p *plan.Plan, outdated []string) (copies []migrate.Copy, _ error) {
