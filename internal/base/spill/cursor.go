@@ -126,11 +126,17 @@ const minFanIn = 4
 // the given ones. It merges neighbouring runs on disk as often as that takes.
 func Reduce(runs []*Run, part int) []*Run {
 	runs = slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.Has(part) })
+	made := map[*Run]bool{}
 	for len(runs) > 0 && fanIn(runs, part) < len(runs) {
 		var merged []*Run
 		for len(runs) > 0 {
 			n := fanIn(runs, part)
-			merged = append(merged, combine(runs[:n], part))
+			one := combine(runs[:n], part)
+			if n > 1 {
+				made[one] = true
+				Free(slices.DeleteFunc(runs[:n], func(r *Run) bool { return !made[r] })...)
+			}
+			merged = append(merged, one)
 			runs = runs[n:]
 		}
 		runs = merged

@@ -2,8 +2,8 @@ package spill
 
 import "unsafe"
 
-// The index of a run, which is the list of its blocks and their bounds, stays in memory. It takes about 1/300 of the size
-// of the run, so the memory limit also bounds how much a batch can spill.
+// The index of a run, which is the list of its blocks and their bounds, stays in memory. With short keys, it takes about
+// 1/300 of the size of the run. So the memory limit also bounds how much a batch can spill.
 
 var indexContent = Content{Op: "spill", What: "the index of the batch's temporary files"}
 

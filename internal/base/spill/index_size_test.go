@@ -30,3 +30,33 @@ func TestTheIndexesOfRunsAreBounded(t *testing.T) {
 		t.Errorf("beyond the ceiling: %v", err)
 	}
 }
+
+func TestLongKeysCountTowardsTheIndex(t *testing.T) {
+	space, _ := sparseSpace(t)
+	prefix := make([]byte, space.Ceiling()/16)
+	w := space.NewIndexedWriter()
+	for last := range byte(20) {
+		w.Add(0, Entry{Key: append(prefix, last)})
+	}
+	w.Flush()
+	if err := space.Err(); batch.CodeOf(err) != batch.CodeBatchTooLarge {
+		t.Errorf("beyond the ceiling: %v", err)
+	}
+}
+
+func TestASortOfSeveralLevelsLeavesNoIndex(t *testing.T) {
+	space, _ := sparseSpace(t)
+	w := space.NewWriter()
+	for i := range 20_000 {
+		w.Add(0, Entry{Key: numberedKey(20_000 - i)})
+	}
+	unsorted := w.Flush()
+	sorted, _ := space.SortPart([]*Run{unsorted}, 0)
+	for _, r := range sorted {
+		mustBeWhole(t, r)
+	}
+	Free(append(sorted, unsorted)...)
+	if left := space.indexBytes.Load(); left != 0 {
+		t.Errorf("%d bytes are still counted", left)
+	}
+}
