@@ -201,6 +201,7 @@ const (
 	insufficientPrivilege = "42501"
 	objectInUse           = "55006"
 	lockTimeout           = "55P03"
+	tooManyConnections    = "53300"
 	limitExceeded         = "53400"
 	loginRefusedClass     = "28"
 )

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -216,15 +217,20 @@ func (d *decoder) awaitRoom(ctx context.Context) error {
 	return d.in.Wait(waiting)
 }
 
-// awaitShutdown returns when the server refuses a connection, or ctx ends. A server that shuts down waits for its
+// refusesOnlyLogin reports whether a failure to connect is the answer of a server that keeps running.
+func refusesOnlyLogin(err error) bool {
+	return sqlState(err) == tooManyConnections || strings.HasPrefix(sqlState(err), loginRefusedClass)
+}
+
+// awaitShutdown returns when the server stops taking connections, or ctx ends. A server that shuts down waits for its
 // streams. The periodic checks may not notice that, because they can be waiting for the store too.
 func (s *session) awaitShutdown(ctx context.Context) {
 	for delay.Sleep(ctx, s.db.Poll) == nil {
 		c, err := s.db.connect(ctx, forQueries)
-		if err != nil {
+		c.close()
+		if err != nil && !refusesOnlyLogin(err) {
 			return
 		}
-		c.close()
 	}
 }
 

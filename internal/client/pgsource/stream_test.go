@@ -5,6 +5,7 @@ package pgsource
 import (
 	"context"
 	"errors"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -111,5 +112,24 @@ func TestTheStreamStaysOpenAfterALargeTransactionUntilAShutdown(t *testing.T) {
 	server.Start(t) // for the fixture's cleanup
 	if f.admin, err = f.db.connect(t.Context(), forQueries); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestARefusedLoginIsNotAShutdown(t *testing.T) {
+	t.Parallel()
+	server := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
+	f := fixtureOn(t, server, time.Second)
+	f.sql("CREATE ROLE limited LOGIN PASSWORD 'right' CONNECTION LIMIT 0")
+	address, err := url.Parse(f.db.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, password := range []string{"right", "wrong"} {
+		address.User = url.UserPassword("limited", password)
+		c, err := Database{URL: address.String()}.connect(t.Context(), forQueries)
+		c.close()
+		if !refusesOnlyLogin(err) {
+			t.Errorf("with the %s password: %v", password, err)
+		}
 	}
 }
