@@ -14,9 +14,12 @@ import (
 // list. A document can be a jsonb, an array or a text. A wrong guess affects only costs.
 type documents struct {
 	isDocument map[id]bool
-	paths      map[string]bool // the pathOf each part of a document that leads to a list
-	unnests    map[*node]bool  // the results of yieldsElements
+	paths      map[string]bool      // the pathOf each part of a document that leads to a list
+	stored     map[tableColumn]bool // the columns of tables that lists are computed from
+	unnests    map[*node]bool       // the results of yieldsElements
 }
+
+type tableColumn struct{ table, name string }
 
 // unnestsList reports whether a node makes a number of rows that depends on a value.
 func unnestsList(n *node) bool {
@@ -25,11 +28,11 @@ func unnestsList(n *node) bool {
 
 var listUnnests = &algebra.Search{Matches: unnestsList}
 
-// findDocuments surveys a tree. Of the views in it, it takes only the paths to their lists.
+// findDocuments surveys a tree. Of the views in it, it takes only where their lists come from.
 func findDocuments(n *node) *documents {
-	d := &documents{isDocument: map[id]bool{}, paths: map[string]bool{}, unnests: map[*node]bool{}}
+	d := &documents{isDocument: map[id]bool{}, paths: map[string]bool{}, stored: map[tableColumn]bool{}, unnests: map[*node]bool{}}
 	if d.yieldsElements(n) {
-		d.addPathsOfViews(n)
+		d.learnFromViews(n)
 		d.markSources(n, map[id]bool{})
 		d.markResults(n)
 	}
@@ -54,19 +57,23 @@ func (d *documents) yieldsElements(n *node) bool {
 // hasElements is yieldsElements for the nodes that belong to the query itself, and so may be rewritten.
 func (d *documents) hasElements(n *node) bool { return !n.IsInput() && d.yieldsElements(n) }
 
-// addPathsOfViews adds the paths of the views in a tree, whose elements a join may bring back to their documents.
-func (d *documents) addPathsOfViews(n *node) {
+// learnFromViews notes where the views in a tree find their lists. A join may bring the elements back to those documents.
+func (d *documents) learnFromViews(n *node) {
 	type key struct{}
+	var ofView *documents
 	switch n.Op {
 	case algebra.View:
-		maps.Copy(d.paths, findDocuments(n.In[0]).paths)
+		ofView = findDocuments(n.In[0])
 	case algebra.Reference:
-		maps.Copy(d.paths, algebra.Derive(n.Layer, key{}, func() map[string]bool { return findDocuments(n.Layer.Root).paths }))
+		ofView = algebra.Derive(n.Layer, key{}, func() *documents { return findDocuments(n.Layer.Root) })
 	default:
 		for _, in := range n.In {
-			d.addPathsOfViews(in)
+			d.learnFromViews(in)
 		}
+		return
 	}
+	maps.Copy(d.paths, ofView.paths)
+	maps.Copy(d.stored, ofView.stored)
 }
 
 func canBeLarge(t vec.Type) bool {
@@ -78,6 +85,11 @@ func pathOf(e *expr) string { return e.Format(func(id) string { return "" }) }
 
 // markSources marks the values that the lists of a tree are computed from. sources collects their columns, of any type.
 func (d *documents) markSources(n *node, sources map[id]bool) {
+	for _, c := range n.Into {
+		if n.Op == algebra.Table && d.has(c.ID) {
+			d.stored[tableColumn{n.Name, c.Name}] = true
+		}
+	}
 	if n.IsInput() {
 		return
 	}
@@ -136,7 +148,7 @@ func (d *documents) markOperands(e *expr, sources map[id]bool) {
 // It also marks all arrays, because they often run parallel to the one that is unnested.
 func (d *documents) markResults(n *node) {
 	for _, c := range n.Output() {
-		if c.Type.Kind == vec.List {
+		if c.Type.Kind == vec.List || n.Op == algebra.Table && d.stored[tableColumn{n.Name, c.Name}] {
 			d.isDocument[c.ID] = true
 		}
 	}

@@ -107,6 +107,7 @@ var itemsViewQueries = []string{
 	"SELECT o.id, doc ->> 'customer' AS c, name FROM items JOIN orders o USING (id) JOIN goods g ON g.id = k",
 	"SELECT jsonb_array_length(doc -> 'items') AS n, name FROM orders LEFT JOIN items USING (id) LEFT JOIN goods g ON g.id = k",
 	"SELECT (SELECT sum(QTY) FROM ITEMS e) AS n, name FROM items JOIN orders USING (id) LEFT JOIN goods g ON g.id = k",
+	"SELECT doc - 'items' AS head, doc ? 'rate' AS has, name FROM items JOIN orders USING (id) LEFT JOIN goods g ON g.id = k",
 	"SELECT ids[1] AS i, (doc ->> 'rate')::int AS r, rank() OVER (ORDER BY k) FROM items LEFT JOIN orders USING (id)",
 }
 
