@@ -13,6 +13,7 @@ import (
 type Env struct {
 	Host     *pebblestate.DB // the pipeline's store
 	Memory   exec.Budget
+	Warnf    func(format string, args ...any)
 	Procs    int               // the cores that the fill may keep busy; 0 means all
 	Progress func(text string) // describes the current work
 	Yielder  *Yielder          // nil unless batches run

@@ -29,7 +29,8 @@ type loadWorld struct {
 	free atomic.Uint64
 	want map[string]int
 
-	inLoad func(*plan.TaskContext) error // called for each row of the load
+	inLoad   func(*plan.TaskContext) error // called for each row of the load
+	warnings int
 
 	mu  sync.Mutex
 	got map[string]int
@@ -59,6 +60,7 @@ func newLoadWorld(t *testing.T) *loadWorld {
 		{Name: "join", Kind: join},
 	}
 	env := &Env{Host: w.host, Memory: exec.NewBudget(0, 0, 0), Progress: func(string) {}}
+	env.Warnf = func(string, ...any) { w.warnings++ }
 	w.step, err = NewOperators(t.Context(), env, p, "view", func(name string) Input { return Input{Store: w.host, State: name} })
 	w.must(err)
 	t.Cleanup(func() { w.must(w.step.Close()) })
@@ -163,6 +165,9 @@ func TestALoadThatDoesNotFitIsRepeatedInPieces(t *testing.T) {
 		}
 		if batches := w.fill(); batches < 2 {
 			t.Errorf("%q: the first round has %d batches", code, batches)
+		}
+		if w.warnings != 1 {
+			t.Errorf("%q: there are %d warnings", code, w.warnings)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type step func(ctx context.Context, last bool) error
 
 // newFilling returns a fill of db that has no steps yet. The caller closes it.
 func (m *migration) newFilling(db *pebblestate.DB, r *resolution, e Edits) *filling {
-	env := fill.Env{Host: db, Memory: m.memory(), Progress: m.step}
+	env := fill.Env{Host: db, Memory: m.memory(), Warnf: m.warnf, Progress: m.step}
 	if m.o.reloading { // batches come first
 		env.Procs = max(runtime.GOMAXPROCS(0)-1, 1)
 	}
