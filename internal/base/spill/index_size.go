@@ -1,7 +1,5 @@
 package spill
 
-import "unsafe"
-
 // The index of a run, which is the list of its blocks and their bounds, stays in memory. With short keys, it takes about
 // 1/300 of the size of the run. So the memory limit also bounds how much a batch can spill.
 
@@ -9,7 +7,8 @@ var indexContent = Content{Op: "spill", What: "the index of the batch's temporar
 
 // indexBytes returns the size of the run's index.
 func (r *Run) indexBytes() int {
-	return len(r.blocks)*int(unsafe.Sizeof(block{})) + len(r.bounds.keys) + len(r.bounds.ends)*int(unsafe.Sizeof(0))
+	const perBlock, perBound = 16, 8
+	return perBlock*len(r.blocks) + perBound*len(r.bounds.ends) + len(r.bounds.keys)
 }
 
 // countIndex adds the growth of the run's index to its space, and refuses the batch if all of them exceed Limits.Ceiling.
