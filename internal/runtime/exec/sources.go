@@ -106,7 +106,7 @@ func (s *sources) ack(b *batch.Batch, sourceAt map[string]int) {
 
 // ends queries all sources. live leaves out the records that are still being written.
 func (s *sources) ends(ctx context.Context, live bool) (map[batch.Partition]int64, error) {
-	all := map[batch.Partition]int64{}
+	all := make(map[batch.Partition]int64, len(s.emitters))
 	for _, in := range s.inboxes {
 		ends, err := in.Ends(ctx)
 		if err != nil {

@@ -212,7 +212,7 @@ func (in *Inbox) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	ends := map[batch.Partition]int64{}
+	ends := make(map[batch.Partition]int64, len(in.lanes))
 	for i, l := range in.lanes {
 		ends[l.source.Partition()] = in.endOf(i)
 	}

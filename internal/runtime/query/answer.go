@@ -41,6 +41,7 @@ type Answers struct {
 	outlived   definition.Outlived
 	incomplete []string      // see plan.Definition.IncompleteViews
 	replicas   []*replicated // the replicated tables of both plan and stored
+	feeders    sync.Map      // the results of feedersOf, by state
 	loaded     atomic.Pointer[completeSince]
 	states     func() map[string]bool // the names of the states of plan
 	totals     func() map[string][]*total

@@ -2,6 +2,7 @@ package query
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/internal/plan"
@@ -52,4 +53,20 @@ func (r *replicated) feedsFrom(columns []string, state string) bool {
 		return len(columns) > 0 && r.feeds(state)
 	}
 	return slices.ContainsFunc(r.Readers[state], func(c string) bool { return slices.Contains(columns, c) })
+}
+
+// feedersOf returns the indexes in a.replicas of the tables that a state depends on. The caller must not modify them.
+func (a *Answers) feedersOf(state string) (feeders []int) {
+	if known, ok := a.feeders.Load(state); ok {
+		return known.([]int)
+	}
+	for i, r := range a.replicas {
+		if r.feeds(state) {
+			feeders = append(feeders, i)
+		}
+	}
+	if len(feeders) > 0 { // otherwise the name may be any that a reader has made up
+		a.feeders.Store(strings.Clone(state), feeders)
+	}
+	return feeders
 }

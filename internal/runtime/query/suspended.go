@@ -72,8 +72,14 @@ func (t *Table) rewound() *Table {
 
 // suspension returns a suspended table that any of the given states needs, preferring one that has a fault.
 func (a *Answers) suspension(snap *pebblestate.Snapshot, states []string) (table string, found *receiver.Suspension, _ error) {
-	for _, source := range a.replicas {
-		if source.currentAt.Load() == uint64(snap.Txid()) || !slices.ContainsFunc(states, source.feeds) {
+	var needed []int
+	for _, state := range states {
+		needed = append(needed, a.feedersOf(state)...)
+	}
+	slices.Sort(needed)
+	for _, i := range slices.Compact(needed) {
+		source := a.replicas[i]
+		if source.currentAt.Load() == uint64(snap.Txid()) {
 			continue
 		}
 		switch s, err := replica.SuspensionOf(context.Background(), snap.Get, source.Received); { // the read is local
@@ -104,5 +110,5 @@ func (a *Answers) checkSuspended(snap *pebblestate.Snapshot, states []string) er
 
 // MayBeSuspended reports whether a state needs a table of a database.
 func (a *Answers) MayBeSuspended(state string) bool {
-	return slices.ContainsFunc(a.replicas, func(r *replicated) bool { return r.feeds(state) })
+	return len(a.feedersOf(state)) > 0
 }
