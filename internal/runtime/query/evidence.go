@@ -25,10 +25,8 @@ type Evidence struct {
 // Evidence returns the rows that determine whether a state is complete. The result is valid only for the snapshot's
 // plan.
 func (a *Answers) Evidence(snap *pebblestate.Snapshot, state string) (all []Evidence) {
-	for _, r := range a.replicas {
-		if r.feeds(state) {
-			all = append(all, r.evidenceFor(state))
-		}
+	for _, i := range a.feedersOf(state) {
+		all = append(all, a.replicas[i].evidenceFor(state))
 	}
 	isPresent := func(_ context.Context, value []byte) (bool, error) { return value != nil, nil }
 	for _, t := range a.totals()[state] {
