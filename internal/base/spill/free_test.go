@@ -23,7 +23,7 @@ func (f *sparseFile) Free(offset, size int64) {
 
 func sparseSpace(t *testing.T) (*Space, *sparseFile) {
 	f := new(sparseFile)
-	pool := NewPool(Limits{Budget: 1 << 16, Ceiling: 1 << 20}, 1, func() (File, error) { return f, nil })
+	pool := NewPool(Limits{Budget: 1 << 16, Ceiling: 1 << 20, Index: indexLimit}, 1, func() (File, error) { return f, nil })
 	t.Cleanup(pool.Close)
 	return pool.NewSpace(), f
 }

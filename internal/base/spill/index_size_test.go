@@ -6,11 +6,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
+const indexLimit = 2 << 20
+
 func TestTheIndexesOfRunsAreBounded(t *testing.T) {
 	space, _ := sparseSpace(t)
-	write := func() *Run { // its index takes a quarter of the ceiling
+	write := func() *Run { // its index takes a quarter of the limit
 		w := space.NewWriter()
-		for part := range int(space.Ceiling()) / 64 {
+		for part := range indexLimit / 64 {
 			w.Add(part, Entry{Key: []byte("k")})
 		}
 		return w.Flush()
@@ -23,24 +25,24 @@ func TestTheIndexesOfRunsAreBounded(t *testing.T) {
 		write()
 	}
 	if err := space.Err(); err != nil {
-		t.Fatalf("within the ceiling: %v", err)
+		t.Fatalf("within the limit: %v", err)
 	}
 	write()
 	if err := space.Err(); batch.CodeOf(err) != batch.CodeBatchTooLarge {
-		t.Errorf("beyond the ceiling: %v", err)
+		t.Errorf("beyond the limit: %v", err)
 	}
 }
 
 func TestLongKeysCountTowardsTheIndex(t *testing.T) {
 	space, _ := sparseSpace(t)
-	prefix := make([]byte, space.Ceiling()/16)
+	prefix := make([]byte, indexLimit/16)
 	w := space.NewIndexedWriter()
 	for last := range byte(20) {
 		w.Add(0, Entry{Key: append(prefix, last)})
 	}
 	w.Flush()
 	if err := space.Err(); batch.CodeOf(err) != batch.CodeBatchTooLarge {
-		t.Errorf("beyond the ceiling: %v", err)
+		t.Errorf("beyond the limit: %v", err)
 	}
 }
 

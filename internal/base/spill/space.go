@@ -28,6 +28,8 @@ type Limits struct {
 	// Ceiling is how much one batch may hold in buffers that cannot spill. Beyond it the batch is refused. Zero means any
 	// amount.
 	Ceiling int64
+	// Index is how much the indexes of one space's runs may take. Beyond it the batch is refused. Zero means any amount.
+	Index int64
 }
 
 // Pool is the memory budget of one executor. A nil Pool has no limit. It is safe for concurrent use.

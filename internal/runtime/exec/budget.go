@@ -66,6 +66,8 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	b.Fetched = limit / 16
 	b.Records = limit / 4 / rowBytes
 	b.Spill = spill.Limits{Budget: limit / 5, Ceiling: limit / 8 * 3}
+	// An index has an entry for each shard of each state that spills, so it does not shrink with the buffers.
+	b.Spill.Index = max(limit, MinMemoryLimit) / 8 * 3
 	b.live = HeapLimit(limit) / 3 * 2
 	return b
 }
