@@ -268,7 +268,7 @@ func (l *lastRows[K, V, T]) end(rc *rec) {
 		return
 	}
 	send := func(key []byte, at int64, delta []byte) error { return l.send(rc, key, at, delta) }
-	if err := l.spilled.Send(rc.tc.Space, send); err != nil {
+	if err := l.spilled.Send(send); err != nil {
 		rc.fail(err)
 	}
 }

@@ -78,7 +78,7 @@ type Changes struct {
 
 // Load replaces the changes with those in deltas, to which they refer.
 func (c *Changes) Load(order ChangeOrder, deltas [][]byte) (err error) {
-	c.runs = nil
+	c.freeRuns()
 	c.list, err = ReadChanges(c.list[:0], deltas...)
 	if order == Consolidated && len(c.list) > 1 {
 		c.list = consolidate(c.Meter, c.list)

@@ -39,8 +39,17 @@ func (c *Changes) LoadMany(order ChangeOrder, deltas [][]byte, rest iter.Seq[[]b
 	if err := disk.add(deltas); err != nil {
 		return err
 	}
+	c.freeRuns()
 	c.list, c.runs = c.list[:0], disk.finish(space)
 	return space.Err()
+}
+
+// freeRuns frees the changes of the previous key, if they are on disk.
+func (c *Changes) freeRuns() {
+	if c.runs != nil {
+		spill.Free(c.runs...)
+		c.runs = nil
+	}
 }
 
 // changeWriter writes changes to disk, as entries with the row as the key and the weight as the value.
@@ -76,9 +85,7 @@ func (w *changeWriter) add(deltas [][]byte) (err error) {
 
 // finish returns the runs that hold the changes, one after the other.
 func (w *changeWriter) finish(space *spill.Space) []*spill.Run {
-	runs := w.weighted.Runs()
-	defer spill.Free(runs...)
-	net, c := space.NewWriter(), space.Sorted(runs, 0)
+	net, c := space.NewWriter(), w.weighted.Drain()
 	for ok := c.Next(); ok; {
 		sum := changeOf(c.Entry)
 		for ok = c.Next(); ok && bytes.Equal(c.Key, sum.Row); ok = c.Next() {

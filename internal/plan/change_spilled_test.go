@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 )
 
@@ -31,5 +32,27 @@ func TestChangesOnDiskEqualThoseInMemory(t *testing.T) {
 				t.Errorf("order %d:\n got %s\nwant %s", order, got, want)
 			}
 		}
+	}
+}
+
+func TestTheChangesOfEarlierKeysAreFreed(t *testing.T) {
+	deltas := make([][]byte, 200)
+	for i := range deltas {
+		deltas[i] = Change{Row: []byte{byte(i)}, Weight: 1}.Append(nil)
+	}
+	for _, between := range []bool{false, true} { // whether a small key follows each large one
+		limits := spill.Limits{Budget: 4 << 10, Index: 2 << 10}
+		space := spill.NewPool(limits, 1, func() (spill.File, error) { return new(spilltest.File), nil }).NewSpace()
+		var c Changes
+		for key := range 100 {
+			err := c.LoadMany(Consolidated, nil, slices.Values(deltas), space)
+			if err == nil && between {
+				err = c.Load(Consolidated, deltas[:1])
+			}
+			if err != nil {
+				t.Fatalf("key %d: %v", key, err)
+			}
+		}
+		space.Close()
 	}
 }

@@ -13,6 +13,7 @@ type Cursor struct {
 	heap  []*reader
 	begun bool
 	err   error
+	owned []*Run // they are freed after the last entry
 }
 
 // reader reads the blocks of one part of one run.
@@ -91,6 +92,8 @@ func (c *Cursor) Next() bool {
 	}
 	c.begun = true
 	if len(c.heap) == 0 {
+		Free(c.owned...)
+		c.owned = nil
 		return false
 	}
 	c.Entry = c.heap[0].Entry
@@ -125,8 +128,14 @@ const minFanIn = 4
 // Reduce returns runs that Merge can read within twice Space.Piece bytes, and that give the same entries of a part as
 // the given ones. It merges neighbouring runs on disk as often as that takes.
 func Reduce(runs []*Run, part int) []*Run {
+	reduced, _ := reduce(runs, part)
+	return reduced
+}
+
+// reduce is Reduce, and also says which runs it has written.
+func reduce(runs []*Run, part int) (_ []*Run, made map[*Run]bool) {
 	runs = slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.Has(part) })
-	made := map[*Run]bool{}
+	made = map[*Run]bool{}
 	for len(runs) > 0 && fanIn(runs, part) < len(runs) {
 		var merged []*Run
 		for len(runs) > 0 {
@@ -141,7 +150,7 @@ func Reduce(runs []*Run, part int) []*Run {
 		}
 		runs = merged
 	}
-	return runs
+	return runs, made
 }
 
 // fanIn returns how many of the first runs can be read at once.
@@ -173,11 +182,13 @@ func combine(runs []*Run, part int) *Run {
 	return w.Flush()
 }
 
-// Sorted is Merge of the runs that Reduce returns.
+// Sorted is Merge of the runs that Reduce returns. It frees those that Reduce has written once they are read to the end.
 func (s *Space) Sorted(runs []*Run, part int) *Cursor {
-	runs = Reduce(runs, part)
+	reduced, made := reduce(runs, part)
 	if err := s.Err(); err != nil {
 		return &Cursor{err: err}
 	}
-	return Merge(runs, part)
+	c := Merge(reduced, part)
+	c.owned = slices.DeleteFunc(reduced, func(r *Run) bool { return !made[r] })
+	return c
 }

@@ -1,6 +1,8 @@
 package spill
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -61,4 +63,30 @@ func TestASortOfSeveralLevelsLeavesNoIndex(t *testing.T) {
 	if left := space.indexBytes.Load(); left != 0 {
 		t.Errorf("%d bytes are still counted", left)
 	}
+}
+
+func TestCursorsFreeTheirOwnRuns(t *testing.T) {
+	const entries = 20_000
+	space, _ := sparseSpace(t)
+	sorter := space.NewSorter()
+	for i := range entries {
+		sorter.Add(0, Entry{Key: numberedKey(entries - i)})
+	}
+	mustLeave := func(c *Cursor, want int64) {
+		t.Helper()
+		var keys [][]byte
+		for c.Next() {
+			keys = append(keys, c.Key)
+		}
+		if c.Err() != nil || len(keys) != entries || !slices.IsSortedFunc(keys, bytes.Compare) {
+			t.Fatalf("got %d keys, want %d in order: %v", len(keys), entries, c.Err())
+		}
+		if left := space.indexBytes.Load(); left != want {
+			t.Errorf("%d bytes are counted, want %d", left, want)
+		}
+	}
+	runs := sorter.Runs()
+	ofSorter := space.indexBytes.Load()
+	mustLeave(space.Sorted(runs, 0), ofSorter)
+	mustLeave(sorter.Drain(), 0)
 }

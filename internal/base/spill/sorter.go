@@ -110,3 +110,13 @@ func (s *Sorter) Runs() []*Run {
 	s.data, s.entries = nil, nil
 	return s.runs
 }
+
+// Drain empties the sorter, and returns a cursor over its entries, which must all be in part 0. Their disk space is freed
+// once they are read to the end.
+func (s *Sorter) Drain() *Cursor {
+	runs := s.Runs()
+	s.runs = nil
+	c := s.space.Sorted(runs, 0)
+	c.owned = append(c.owned, runs...)
+	return c
+}

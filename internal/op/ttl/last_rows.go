@@ -27,8 +27,8 @@ func (s *SpilledRows) Add(space *spill.Space, key []byte, at int64, delta []byte
 }
 
 // Send passes on the last row of each key, with the latest of its times, and empties s.
-func (s *SpilledRows) Send(space *spill.Space, send func(key []byte, at int64, delta []byte) error) error {
-	rows := space.Sorted(s.sorter.Runs(), 0)
+func (s *SpilledRows) Send(send func(key []byte, at int64, delta []byte) error) error {
+	rows := s.sorter.Drain()
 	*s = SpilledRows{}
 	var key, delta []byte
 	for more := rows.Next(); more; {

@@ -25,7 +25,7 @@ func TestSpilledRowsAreTheLastOfEachKeyWithTheLatestTime(t *testing.T) {
 		}
 		want[key] = row{at, fmt.Sprint(i)}
 	}
-	err := s.Send(space, func(key []byte, at int64, delta []byte) error {
+	err := s.Send(func(key []byte, at int64, delta []byte) error {
 		if _, twice := got[string(key)]; twice {
 			t.Errorf("key %s is sent twice", key)
 		}

@@ -179,7 +179,7 @@ func (c *combiner) deferNew(p *combineStep, sel, groups []int32) (_, _ []int32) 
 // addDeferred adds up the deferred rows, after the other groups have been sent. It sends each group once it is complete.
 func (c *combiner) addDeferred() error {
 	m, space := &c.memory, c.t.tc.Space
-	rows := space.Sorted(m.deferred.Runs(), 0)
+	rows := m.deferred.Drain()
 	m.deferred = nil
 	var key []byte
 	var columns [2]vec.Column

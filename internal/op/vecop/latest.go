@@ -85,7 +85,7 @@ func (l *latestRows) end() error {
 	if l.spilled.Empty() {
 		return l.flush(l.send)
 	}
-	return cmp.Or(l.flush(l.spill), l.spilled.Send(l.t.tc.Space, l.send))
+	return cmp.Or(l.flush(l.spill), l.spilled.Send(l.send))
 }
 
 func (l *latestRows) sendVersions() error {
