@@ -25,7 +25,7 @@ type feeder struct {
 	last      batch.Txid // the txid of the last piece
 	rejected  int64      // the number of rejected rows in all pieces
 	meter     *meter     // counts the rows of the pieces that have been written; may be nil
-	hasStored bool       // a commit has begun
+	hasStored bool       // a commit has begun since the last load began
 
 	// limit is the number of rows at which a piece ends. It is adjusted to the speed of the pieces whose txid is
 	// greater than probed.
@@ -134,10 +134,15 @@ func (f *feeder) add(source int, key, head, body []byte) {
 	f.env.Yielder.row()
 }
 
+// nextEntry returns the entry of the next batch, without ranges.
+func (f *feeder) nextEntry(at time.Time) txstate.Entry {
+	return txstate.Entry{Txid: f.last + 1, Attempt: batch.Attempt{Epoch: f.x.Epoch(), N: 1}, Time: at}
+}
+
 // cut ends the current piece, and returns the entry of its batch.
 func (f *feeder) cut(at time.Time) txstate.Entry {
-	f.last++
-	e := txstate.Entry{Txid: f.last, Attempt: batch.Attempt{Epoch: f.x.Epoch(), N: 1}, Time: at}
+	e := f.nextEntry(at)
+	f.last = e.Txid
 	for _, q := range f.queues {
 		if len(q.open) == 0 {
 			q.open = nil
@@ -154,6 +159,9 @@ func (f *feeder) cut(at time.Time) txstate.Entry {
 	return e
 }
 
+// ReadRecords passes the same records to yield each time it is called. A chunk is valid only during the call of yield.
+type ReadRecords = func(ctx context.Context, yield func(*batch.Chunk) error) error
+
 // queue is the emitter of one source of a feeder. It has the records of the pieces in flight.
 type queue struct {
 	emitter.Emitter // an emitter without records, which provides the other methods
@@ -164,7 +172,7 @@ type queue struct {
 	end    int64          // the offset after those records
 
 	mu     sync.Mutex
-	pieces map[int64]*batch.Chunk // by their first offsets
+	pieces map[int64]ReadRecords // by their first offsets
 }
 
 // newQueue returns a queue with a partition for its pieces, and one for each part that a scan may have.
@@ -174,28 +182,33 @@ func newQueue(id string, parts int) *queue {
 		empty.Part(batch.Partition{Source: id, Topic: id, Number: partitionOf(part)})
 	}
 	start := empty.Part(batch.Partition{Source: id, Topic: id}).Start
-	return &queue{Emitter: empty.Open(), start: start, pieces: map[int64]*batch.Chunk{}}
+	return &queue{Emitter: empty.Open(), start: start, pieces: map[int64]ReadRecords{}}
 }
 
 // cut makes the records of the current piece readable, and returns their range.
 func (q *queue) cut() batch.Range {
-	r := batch.Range{Partition: q.start.Partition, Start: q.open[0].Offset, End: q.end, LeaderEpoch: batch.NoEpoch}
+	piece := &batch.Chunk{Fields: q.fields, Records: q.open}
+	q.open = make([]batch.Record, 0, len(q.open))
+	return q.offer(piece.Records[0].Offset, q.end, func(_ context.Context, yield func(*batch.Chunk) error) error { return yield(piece) })
+}
+
+// offer makes the records between two offsets readable, and returns their range.
+func (q *queue) offer(start, end int64, read ReadRecords) batch.Range {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.pieces[r.Start] = &batch.Chunk{Fields: q.fields, Records: q.open}
-	q.open = make([]batch.Record, 0, len(q.open))
-	return r
+	q.pieces[start] = read
+	return batch.Range{Partition: q.start.Partition, Start: start, End: end, LeaderEpoch: batch.NoEpoch}
 }
 
 // Read implements emitter.Emitter.
-func (q *queue) Read(_ context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
+func (q *queue) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) error) error {
 	if r.Partition != q.start.Partition {
 		return yield(recordOfPart(r.Number))
 	}
 	q.mu.Lock()
-	piece := q.pieces[r.Start]
+	read := q.pieces[r.Start]
 	q.mu.Unlock()
-	return yield(piece)
+	return read(ctx, yield)
 }
 
 // Ack implements emitter.Emitter.

@@ -15,6 +15,7 @@ import (
 
 // In pieces, a join writes tables that all overlap, and then seeks in them for each row of its other side. So the first
 // round of a join is one batch, like the load of a database (ADR 0038): it sorts both sides, and writes each row once.
+// The copy of a table is one batch too, because each of its rows would be looked up in the earlier pieces.
 //
 // That needs temporary space for all intermediate results. If they turn out too large, the round starts again in pieces.
 
@@ -29,6 +30,11 @@ const (
 // errNeedsPieces means that a load has ended without writing anything, and that smaller batches may succeed.
 var errNeedsPieces = errors.New("the rows do not fit in one batch")
 
+// warnOfPieces tells the user that some work starts again after errNeedsPieces.
+func (e *Env) warnOfPieces(work string) {
+	e.Warnf("%s starts again in small pieces, which is slower; more free disk space or a higher memory_limit would avoid that", work)
+}
+
 // gainsFromLoad reports whether a plan has a join.
 func gainsFromLoad(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
@@ -38,8 +44,6 @@ func gainsFromLoad(p *plan.Plan) bool {
 
 // load runs the first round as one batch.
 func (o *Operators) load(ctx context.Context, at time.Time, m meter) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	scans := make([]*scan, len(o.plan.Sources))
 	for _, f := range o.followers {
 		for i := range f.inputs {
@@ -53,33 +57,18 @@ func (o *Operators) load(ctx context.Context, at time.Time, m meter) error {
 	o.scans.Store(&scans)
 	defer o.scans.Store(nil)
 
-	host := o.feeder.env.Host
-	free := Stores.FreeBytes(host)
-	done := make(chan error)
-	go func() { done <- o.feeder.runScans(ctx, at, scans) }()
-	poll := time.NewTicker(loadPoll) // clock: no result depends on it
-	defer poll.Stop()
-	for {
-		select {
-		case err := <-done:
-			if err == nil {
-				m.done, _ = progressOf(scans)
-				m.show()
-			}
-			return err
-		case <-poll.C:
-		}
-		if Stores.FreeBytes(host) < free-free/loadDiskShare {
-			cancel(errNeedsPieces) // a commit that has begun ignores it
-		}
-		m.showLoad(progressOf(scans))
+	err := o.feeder.load(ctx, o.feeder.entryOfScans(at, scans), func() { m.showLoad(progressOf(scans)) })
+	if err == nil {
+		m.done, _ = progressOf(scans)
+		m.show()
 	}
+	return err
 }
 
-// runScans runs the first batch, with one task for each part of each scan. scans is indexed like the plan's sources, and
-// has nil for those that are skipped.
-func (f *feeder) runScans(ctx context.Context, at time.Time, scans []*scan) error {
-	e := txstate.Entry{Txid: 1, Attempt: batch.Attempt{Epoch: f.x.Epoch(), N: 1}, Time: at}
+// entryOfScans returns the entry of a batch with one task for each part of each scan. scans is indexed like the plan's
+// sources, and has nil for those that are skipped.
+func (f *feeder) entryOfScans(at time.Time, scans []*scan) txstate.Entry {
+	e := f.nextEntry(at)
 	for i, s := range scans {
 		if s == nil {
 			continue
@@ -92,6 +81,34 @@ func (f *feeder) runScans(ctx context.Context, at time.Time, scans []*scan) erro
 			e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: r})
 		}
 	}
+	return e
+}
+
+// load runs one batch of any size, and calls report regularly meanwhile. It may return errNeedsPieces.
+func (f *feeder) load(ctx context.Context, e txstate.Entry, report func()) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	free := Stores.FreeBytes(f.env.Host)
+	done := make(chan error)
+	go func() { done <- f.runAlone(ctx, e) }()
+	poll := time.NewTicker(loadPoll) // clock: no result depends on it
+	defer poll.Stop()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-poll.C:
+		}
+		if Stores.FreeBytes(f.env.Host) < free-free/loadDiskShare {
+			cancel(errNeedsPieces) // a commit that has begun ignores it
+		}
+		report()
+	}
+}
+
+// runAlone computes and commits the batch of a load.
+func (f *feeder) runAlone(ctx context.Context, e txstate.Entry) error {
+	f.hasStored = false
 	only := func(yield func(txstate.Entry, error) bool) { yield(e, nil) }
 	_, err := f.x.DriveWith(f.env.Yielder.pacing(ctx), only, exec.DriveOptions{Pending: 1})
 	code := batch.CodeOf(err)

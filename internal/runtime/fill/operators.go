@@ -80,8 +80,7 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 			if err := o.load(ctx, at, *m); !errors.Is(err, errNeedsPieces) {
 				return err
 			}
-			o.feeder.env.Warnf("filling %s starts again in small pieces, which is slower; "+
-				"more free disk space or a higher memory_limit would avoid that", o.subject)
+			o.feeder.env.warnOfPieces("filling " + o.subject)
 		}
 		o.feeder.meter = m
 	}

@@ -27,6 +27,7 @@ type fork struct {
 	copied chan struct{}
 	point  uint64   // the server position of that checkpoint
 	copies []extent // by table
+	counts []int64  // the number of records in each copy
 	// changes is the offset in the spool at which the changes begin.
 	changes int64
 
@@ -54,7 +55,7 @@ func (in *Inbox) startForkOf(sources []*plan.Received, tables []receiver.Table) 
 	ctx, end := context.WithCancelCause(context.Background())
 	f := &fork{
 		sources: sources, receiver: in.receiver.Fork(state, tables), spool: spool, running: ctx,
-		copied: make(chan struct{}), copies: make([]extent, len(sources)), copying: -1,
+		copied: make(chan struct{}), copies: make([]extent, len(sources)), counts: make([]int64, len(sources)), copying: -1,
 	}
 	var run sync.WaitGroup
 	run.Go(func() { end(f.receiver.Run(ctx, f)) })
@@ -179,6 +180,10 @@ func (f *fork) Append(_ context.Context, table int, record []byte) error {
 	if rowchange.Op(record[0]) == rowchange.Load {
 		f.copying = table
 		f.copies[table].from = f.spool.size()
+		f.counts[table] = 0
+	}
+	if table == f.copying {
+		f.counts[table]++
 	}
 	return f.spool.add(table, record)
 }

@@ -25,11 +25,8 @@ type Staged struct {
 	failures int       // the number of forks that have failed
 	retryAt  time.Time // zero unless the fork has failed
 
-	read     int64  // the offset in the fork's spool up to which Read has passed the records
-	position uint64 // the server position up to which Read has passed the changes
-	chunk    batch.Chunk
-	data     []byte // the bytes of the chunk's records
-	offset   int64  // the offset of the next record
+	read     int64  // the offset of the first unread change in the fork's spool; 0 until Ready has returned true
+	position uint64 // the server position that the batches had reached at the last call of Ready or ReadChanges
 }
 
 // stagedAttempts is how often a copy for a reload is tried, and stagedRetry the pause in between.
@@ -103,18 +100,12 @@ func (s *Staged) Sources() (names []string) {
 // Status returns the progress of the copy.
 func (s *Staged) Status() receiver.Status { return s.fork.Load().receiver.Status() }
 
-// Read passes new records to yield, up to the position of the committed batches. A chunk is valid only during the call.
-// Read yields nothing and returns false until the copies are finished and the batches have reached their position. Once
-// the inbox is closed, the records give the tables exactly the rows that belong to the last txid.
-func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Chunk) error) (aligned bool, _ error) {
+// Ready reports whether the copies are finished, and the committed batches have reached their position. Nothing may be
+// read before it has returned true.
+func (s *Staged) Ready(ctx context.Context) (bool, error) {
 	f := s.fork.Load()
 	if err := context.Cause(f.running); err != nil {
 		return false, s.retry(err)
-	}
-	if isClosed(s.in.stopped) {
-		var cancel context.CancelFunc
-		ctx, cancel = withForkTimeout(ctx)
-		defer cancel()
 	}
 	if !isClosed(f.copied) {
 		return false, nil
@@ -123,22 +114,47 @@ func (s *Staged) Read(ctx context.Context, yield func(source string, c *batch.Ch
 	if err != nil || position < f.point {
 		return false, err
 	}
-	changes, err := f.changesUpTo(ctx, max(s.read, f.changes), position)
+	s.read = max(s.read, f.changes)
+	s.position = position
+	return true, nil
+}
+
+// CopyRecords returns the number of records that ReadCopy passes on for a table. That is an index in Sources.
+func (s *Staged) CopyRecords(table int) int64 { return s.fork.Load().counts[table] }
+
+// ReadCopy passes the copy of a table to yield: a record that empties the table, and then its rows. It may be repeated. A
+// chunk is valid only during the call, and its records have no offsets.
+func (s *Staged) ReadCopy(ctx context.Context, table int, yield func(*batch.Chunk) error) error {
+	f := s.fork.Load()
+	return s.pass(ctx, f, f.copies[table], func(_ string, c *batch.Chunk) error { return yield(c) })
+}
+
+// ReadChanges passes the unread changes after the copies to yield, up to the position of the committed batches. Once the
+// inbox is closed, they give the tables exactly the rows that belong to the last txid. Chunks are as in ReadCopy.
+func (s *Staged) ReadChanges(ctx context.Context, yield func(source string, c *batch.Chunk) error) error {
+	f := s.fork.Load()
+	if err := context.Cause(f.running); err != nil {
+		return err
+	}
+	if isClosed(s.in.stopped) {
+		var cancel context.CancelFunc
+		ctx, cancel = withForkTimeout(ctx)
+		defer cancel()
+	}
+	position, err := s.committedPosition(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
-	unread := []extent{changes}
-	if s.read == 0 {
-		unread = slices.Concat(f.copies, unread)
+	changes, err := f.changesUpTo(ctx, s.read, position)
+	if err != nil {
+		return err
 	}
-	for _, e := range unread {
-		if err := s.pass(ctx, f, e, yield); err != nil {
-			return false, err
-		}
+	if err := s.pass(ctx, f, changes, yield); err != nil {
+		return err
 	}
 	s.read = changes.to
 	s.position = position
-	return true, s.suspendIncomplete(f, yield)
+	return s.suspendIncomplete(f, yield)
 }
 
 // suspendIncomplete passes a record that suspends each table of which the fork has missed a range. The next version
@@ -153,8 +169,7 @@ func (s *Staged) suspendIncomplete(f *fork, yield func(string, *batch.Chunk) err
 		if !is {
 			continue
 		}
-		record := batch.Record{Offset: s.offset, Value: replica.SuspendRecord(suspension)}
-		s.offset++
+		record := batch.Record{Value: replica.SuspendRecord(suspension)}
 		if err := yield(source.Table.Source, &batch.Chunk{Fields: source.Table.Columns, Records: []batch.Record{record}}); err != nil {
 			return err
 		}
@@ -198,28 +213,29 @@ func (s *Staged) retry(failure error) error {
 
 // pass passes the records of an extent in chunks.
 func (s *Staged) pass(ctx context.Context, f *fork, e extent, yield func(string, *batch.Chunk) error) error {
+	var chunk batch.Chunk
+	var data []byte // the bytes of the chunk's records
 	current := 0
 	flush := func() error {
-		if len(s.chunk.Records) == 0 {
+		if len(chunk.Records) == 0 {
 			return nil
 		}
 		table := &s.copied[current].Table
-		s.chunk.Fields = table.Columns
-		err := yield(table.Source, &s.chunk)
-		s.chunk.Records = s.chunk.Records[:0]
-		s.data = s.data[:0]
+		chunk.Fields = table.Columns
+		err := yield(table.Source, &chunk)
+		chunk.Records = chunk.Records[:0]
+		data = data[:0]
 		return err
 	}
 	err := f.spool.records(ctx, e, func(table int, record []byte) error {
-		if table != current || len(s.data) >= segmentBytes {
+		if table != current || len(data) >= segmentBytes {
 			if err := flush(); err != nil {
 				return err
 			}
 			current = table
 		}
-		s.data = append(s.data, record...)
-		s.chunk.Records = append(s.chunk.Records, batch.Record{Offset: s.offset, Value: s.data[len(s.data)-len(record):]})
-		s.offset++
+		data = append(data, record...)
+		chunk.Records = append(chunk.Records, batch.Record{Value: data[len(data)-len(record):]})
 		return nil
 	})
 	if err != nil {
@@ -228,7 +244,7 @@ func (s *Staged) pass(ctx context.Context, f *fork, e extent, yield func(string,
 	return flush()
 }
 
-// Prepare is called after the last Read, and before the store switches. The pending records of a copied table do not
+// Prepare is called after the last ReadChanges, and before the store switches. The pending records of a copied table do not
 // apply to its new rows. An inbox skips them if the table's declaration has changed, so Prepare clears the stored
 // declarations that would still fit. After a crash on either side of the switch, those tables are loaded again.
 func (s *Staged) Prepare(ctx context.Context) error {
@@ -253,7 +269,7 @@ func (s *Staged) Prepare(ctx context.Context) error {
 	return db.WriteInput(ctx, pebblestate.Input{Log: s.in.name, Note: n.encode()})
 }
 
-// Finish lets the next version continue the tables where the last Read has left them. It is called after the store has
+// Finish lets the next version continue the tables where ReadChanges has left them. It is called after the store has
 // switched to that version, and before its inbox is opened. If it fails, or is never called, that inbox loads the tables.
 func (s *Staged) Finish(ctx context.Context) error {
 	cfg := s.in.cfg

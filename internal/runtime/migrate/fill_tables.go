@@ -31,7 +31,10 @@ import (
 // Copy is a copy of some tables that follows the batches of the running version: see inbox.Staged.
 type Copy interface {
 	Sources() []string
-	Read(ctx context.Context, yield fill.TakeRecords) (aligned bool, _ error)
+	Ready(ctx context.Context) (bool, error)
+	CopyRecords(table int) int64
+	ReadCopy(ctx context.Context, table int, yield func(*batch.Chunk) error) error
+	ReadChanges(ctx context.Context, yield fill.TakeRecords) error
 	Status() receiver.Status
 	Prepare(ctx context.Context) error
 	Finish(ctx context.Context) error
@@ -239,8 +242,11 @@ func (f *filling) addLiveCopies(ctx context.Context, copies []Copy) error {
 		return err
 	}
 	for _, c := range copies {
-		f.steps = append(f.steps, func(ctx context.Context, last bool) error {
-			err := tables.Apply(ctx, func(take fill.TakeRecords) error { return f.readCopy(ctx, c, last, take) })
+		f.steps = append(f.steps, func(ctx context.Context, _ bool) error {
+			err := f.followCopy(ctx, c, tables)
+			if errors.Is(err, receiver.ErrNotSubscribed) {
+				return errNeedsLoad
+			}
 			if err == nil && tables.HasRejected() { // only a batch can record those rows
 				return errNeedsLoad
 			}
@@ -255,32 +261,36 @@ func (f *filling) addLiveCopies(ctx context.Context, copies []Copy) error {
 	return nil
 }
 
-// copyPoll is how often a fill looks for further records of a copy.
+// followCopy brings the staged tables of a copy to the position of the running batches.
+func (f *filling) followCopy(ctx context.Context, c Copy, tables *fill.Tables) error {
+	if f.rounds == 0 {
+		if err := f.awaitCopy(ctx, c); err != nil {
+			return err
+		}
+		for table, source := range c.Sources() {
+			read := func(ctx context.Context, yield func(*batch.Chunk) error) error { return c.ReadCopy(ctx, table, yield) }
+			if err := tables.Load(ctx, source, c.CopyRecords(table), read); err != nil {
+				return err
+			}
+		}
+	}
+	return tables.Apply(ctx, func(take fill.TakeRecords) error { return c.ReadChanges(ctx, take) })
+}
+
+// copyPoll is how often a fill checks whether a copy is ready.
 const copyPoll = 10 * time.Millisecond
 
-// readCopy passes the records of a copy to take, until the copy reaches the position of the running batches.
-func (f *filling) readCopy(ctx context.Context, c Copy, last bool, take fill.TakeRecords) error {
-	stored, expected := map[string]int64{}, map[string]int64{}
+// awaitCopy reports the progress of a copy until it is ready. Batches must be running.
+func (f *filling) awaitCopy(ctx context.Context, c Copy) error {
 	for {
-		aligned, err := c.Read(ctx, func(source string, chunk *batch.Chunk) error {
-			stored[source] += int64(len(chunk.Records))
-			if f.rounds == 0 {
-				f.step("storing table " + source + ": " + fill.RowsDone(stored[source], expected[source]))
-			}
-			return take(source, chunk)
-		})
-		switch status := c.Status(); {
-		case errors.Is(err, receiver.ErrNotSubscribed):
-			return errNeedsLoad
-		case err != nil || aligned:
+		if ready, err := c.Ready(ctx); ready || err != nil {
 			return err
-		case last:
-			return errNeedsLoad
+		}
+		switch status := c.Status(); {
 		case status.Blocked != "":
 			f.step(status.Blocked)
 		case status.Copy != nil:
 			copying := status.Copy
-			expected[copying.Table] = max(copying.Expected, copying.Rows)
 			f.step("copying table " + copying.Table + ": " + fill.RowsDone(copying.Rows, copying.Expected))
 		default:
 			f.step("waiting for the copy of " + strings.Join(c.Sources(), ", "))

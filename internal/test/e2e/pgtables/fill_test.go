@@ -3,9 +3,14 @@
 package pgtables_test
 
 import (
+	"context"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/e2e"
@@ -225,4 +230,49 @@ func TestAnEditMayNeedTheRowsOfItsNewTable(t *testing.T) {
 		[]string{e2e.OrdersTable, e2e.PaymentsTable}, "revenue", e2e.RevenueByCustomer)
 	r.Does("reload")
 	r.UntilTrue("SELECT array_agg(id) = '{4}' FROM sunk")
+}
+
+// Each copy is larger than the memory for a fill's buffers, so its batch spills, and reaches the journal as a stream.
+func TestPostgresRolloutAddsTablesThatSpill(t *testing.T) {
+	t.Parallel()
+	const keyed, keyless = "items (id int PRIMARY KEY, n int, note text)", "visits (id int, n int, note text)"
+	r := e2e.OwnReplicated(t, e2e.CreateShop+"; CREATE TABLE "+keyed+"; CREATE TABLE "+keyless+`;
+		ALTER TABLE visits REPLICA IDENTITY FULL;
+		INSERT INTO items SELECT i, i, repeat(md5(i::text), 20) FROM generate_series(1, 30000) i ORDER BY 3;
+		INSERT INTO visits SELECT * FROM items UNION ALL SELECT * FROM items WHERE id < 1000`)
+	settings := r.WithJournal("60s") + "SET memory_limit = '128MiB';"
+	r.DeclareShop(settings)
+	old := r.StartReplica()
+	r.FollowsOn(old)
+
+	const sums = "SELECT id % 7 AS part, count(*) AS n, sum(n) AS total, sum(length(note)) AS size FROM "
+	r.Declare(settings, []string{e2e.OrdersTable, keyed, keyless},
+		"revenue", e2e.RevenueByCustomer, "stocked", sums+"items GROUP BY 1", "visited", sums+"visits GROUP BY 1")
+	ctx, stopWriter := context.WithCancel(t.Context())
+	defer stopWriter()
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		r.Repeat(ctx, 50*time.Millisecond, func(c *pgx.Conn) error {
+			_, err := c.Exec(t.Context(), `UPDATE visits SET n = n + 1 WHERE id = 1; UPDATE orders SET amount = amount + 1;
+				DELETE FROM items WHERE id = (SELECT min(id) FROM items)`)
+			return err
+		})
+	})
+	leader := r.StartReplica()
+	leader.AwaitReady()
+	old.Terminate(0)
+	r.Until("the new views are served", func() bool {
+		status, _ := leader.Get("/api/v1/states/stocked")
+		return status == http.StatusOK && strings.Contains(leader.Log.String(), "a table is copied")
+	})
+	stopWriter()
+	writer.Wait()
+	r.FollowsOn(leader)
+	r.Lacks(leader.Log.String(), "small pieces", "other batches wait for that")
+
+	standby := r.StartReplica()
+	r.FollowsOn(standby)
+	leader.Terminate(0)
+	r.SQL("DELETE FROM items WHERE id % 100 = 0; DELETE FROM visits WHERE id % 100 = 0")
+	r.FollowsOn(standby)
 }
