@@ -203,6 +203,7 @@ const (
 	lockTimeout           = "55P03"
 	tooManyConnections    = "53300"
 	limitExceeded         = "53400"
+	notInRequiredState    = "55000"
 	loginRefusedClass     = "28"
 )
 
@@ -238,7 +239,7 @@ func failure(op string, err error) error {
 		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, op, err,
 			phrase.Of("correct the value in the database, then %s", cmdline.Resync.Run()))
 	case sqldb.IsUnknownParameter(err): // no retry helps
-	case strings.HasPrefix(state, "42"), state == "55000":
+	case strings.HasPrefix(state, "42"), state == notInRequiredState:
 		// Something has changed since the checks. Those of the next session will name it.
 		return transient("")
 	}

@@ -219,7 +219,12 @@ func (d *decoder) awaitRoom(ctx context.Context) error {
 
 // refusesOnlyLogin reports whether a failure to connect is the answer of a server that keeps running.
 func refusesOnlyLogin(err error) bool {
-	return sqlState(err) == tooManyConnections || strings.HasPrefix(sqlState(err), loginRefusedClass)
+	switch state := sqlState(err); state {
+	case tooManyConnections, insufficientPrivilege, notInRequiredState:
+		return true
+	default:
+		return strings.HasPrefix(state, loginRefusedClass)
+	}
 }
 
 // awaitShutdown returns when the server stops taking connections, or ctx ends. A server that shuts down waits for its

@@ -120,16 +120,24 @@ func TestARefusedLoginIsNotAShutdown(t *testing.T) {
 	server := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"))
 	f := fixtureOn(t, server, time.Second)
 	f.sql("CREATE ROLE limited LOGIN PASSWORD 'right' CONNECTION LIMIT 0")
+	f.sql("CREATE ROLE ordinary LOGIN PASSWORD 'right'")
+	f.sql("REVOKE CONNECT ON DATABASE template1 FROM PUBLIC")
 	address, err := url.Parse(f.db.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, password := range []string{"right", "wrong"} {
-		address.User = url.UserPassword("limited", password)
+	for _, login := range []struct{ user, password, database string }{
+		{"limited", "right", address.Path},
+		{"limited", "wrong", address.Path},
+		{"ordinary", "right", "/template1"},
+		{"ordinary", "right", "/template0"}, // it allows no connections
+	} {
+		address.User = url.UserPassword(login.user, login.password)
+		address.Path = login.database
 		c, err := Database{URL: address.String()}.connect(t.Context(), forQueries)
 		c.close()
 		if !refusesOnlyLogin(err) {
-			t.Errorf("with the %s password: %v", password, err)
+			t.Errorf("%v: %v", login, err)
 		}
 	}
 }
