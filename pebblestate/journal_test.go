@@ -261,3 +261,28 @@ func TestJournalHasStagedStates(t *testing.T) {
 	mustClose(t, host)
 	j.holds(vfs.NewMem())
 }
+
+func TestAStreamToTheJournalLeavesRoomForTheHost(t *testing.T) {
+	fs := &smallFS{FS: vfs.NewMem()}
+	fs.free.Store(1 << 40)
+	o := newJournal(t).options(fs)
+	o.streamBytes = 100
+	host := mustOpen(t, o)
+	defer mustClose(t, host)
+	fillDisk := func() error { // it is called after the write has been admitted
+		fs.free.Store(DefaultMinFreeBytes + 2*hostWriteBytes)
+		return nil
+	}
+	staged, err := openStaged(t.Context(), host, 1<<20, fillDisk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, staged)
+	var rows []state.Write
+	for i := range 4 * pauseOperations {
+		rows = append(rows, set(fmt.Sprintf("%06d", i), strings.Repeat("x", hostWriteBytes/pauseOperations)))
+	}
+	err = staged.Commit(t.Context(), []Commit{commitOf(1, setOf("a", 4, rows...))})
+	wantCode(t, err, batch.CodeStoreFull, "no room for the new rows")
+	mustCommit(t, host, commitOf(1, setOf("b", 4, set("k", "1"))))
+}

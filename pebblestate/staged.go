@@ -95,13 +95,18 @@ func (h *hosting) write(change func(v *version) error) error {
 	return h.host.publish(v.txid, v.states)
 }
 
-// admit makes sure that a write of n bytes does not keep the host from committing. It leaves disk space for compacting
-// what has been written, and waits while level 0 is so deep that the host would soon hold back its batches.
+// admit counts a write of n bytes, and waits until the host has room for it.
 func (h *hosting) admit(n int64) error {
 	if err := h.host.writable(0); err != nil {
 		return err
 	}
 	h.written += n
+	return h.awaitRoom(n)
+}
+
+// awaitRoom makes sure that n more bytes do not keep the host from committing. It leaves disk space for compacting what
+// has been written, and waits while level 0 is so deep that the host would soon hold back its batches.
+func (h *hosting) awaitRoom(n int64) error {
 	if checkFree(&h.host.opts, n+min(h.written, maxHostReserve)) != nil {
 		return batch.NewError(batch.Permanent, batch.CodeStoreFull, "fill",
 			fmt.Errorf("the device of %s has no room for the new rows", h.host.opts.Dir), "free some space, and try again")
@@ -234,7 +239,10 @@ func logInHost(h *hosting, operations stream) error {
 		if err := addOperation(b, kind, key, value); err != nil || b.Len() < hostWriteBytes {
 			return err
 		}
-		return flush()
+		if err := flush(); err != nil {
+			return err
+		}
+		return h.awaitRoom(hostWriteBytes) // a whole table may follow
 	})
 	if err != nil {
 		return err

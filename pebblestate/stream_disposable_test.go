@@ -51,7 +51,16 @@ func TestACommitFreesSpilledWritesUnlessTheyHaveAnotherReader(t *testing.T) {
 		"none":         func(*DB, *Commit) {},
 		"the caller":   func(_ *DB, c *Commit) { c.Sets[0].Spilled.(*spill.Writes).Disposable = false },
 		"kept changes": func(_ *DB, c *Commit) { c.Keep = true },
-		"a watch":      func(db *DB, _ *Commit) { newWatch(db) },
+		"none yet":     func(db *DB, _ *Commit) { newWatch(db) },
+		"a watch": func(db *DB, _ *Commit) {
+			snap, err := newWatch(db).Advance(func(*state.WriteSet) {})
+			if err == nil {
+				err = snap.Close()
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		},
 	} {
 		db := mustOpen(t, testOptions(vfs.NewMem()))
 		want := model{}
@@ -62,7 +71,7 @@ func TestACommitFreesSpilledWritesUnlessTheyHaveAnotherReader(t *testing.T) {
 		mustHold(t, db, want)
 		mustClose(t, db)
 		var wantFreed int64
-		if reader == "none" {
+		if reader == "none" || reader == "none yet" {
 			wantFreed = int64(len(file.Data)) / 4096 * 4096
 		}
 		if file.freed != wantFreed {

@@ -14,18 +14,15 @@ type writeWatch struct {
 }
 
 // newWatch returns a watch that reports nothing until Advance is called. It must be closed.
-func newWatch(db *DB) stageport.Watch[*Snapshot] {
-	w := &writeWatch{db: db, written: func(*state.WriteSet) {}}
-	db.writing.Lock()
-	defer db.writing.Unlock()
-	db.watches = append(db.watches, w)
-	return w
-}
+func newWatch(db *DB) stageport.Watch[*Snapshot] { return &writeWatch{db: db} }
 
 // Advance implements stageport.Watch.
 func (w *writeWatch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
 	w.db.writing.Lock()
 	defer w.db.writing.Unlock()
+	if !slices.Contains(w.db.watches, w) { // until now, commits could free their spilled writes early
+		w.db.watches = append(w.db.watches, w)
+	}
 	w.written = written
 	return w.db.Snapshot()
 }
