@@ -15,24 +15,24 @@ import (
 
 // In pieces, a join writes tables that all overlap, and then seeks in them for each row of its other side. So the first
 // round of a join is one batch, like the load of a database (ADR 0038): it sorts both sides, and writes each row once.
-// The copy of a table is one batch too, because each of its rows would be looked up in the earlier pieces.
+// The copy of a large table is one batch too, because each of its rows would be looked up in the earlier pieces.
 //
 // That needs temporary space for all intermediate results. If they turn out too large, the round starts again in pieces.
 
 const (
 	// loadPoll is how often a load checks the free disk space, and reports its progress.
 	loadPoll = 50 * time.Millisecond
-	// A load may spill 1/loadDiskShare of the free space. That leaves room for its results, and stays below the limit for
-	// a runaway view.
-	loadDiskShare = 4
+	// The load of a join may spill 1/joinDiskShare of the free space. That leaves room for its results, and stays below the
+	// limit for a runaway view.
+	joinDiskShare = 4
 )
 
 // errNeedsPieces means that a load has ended without writing anything, and that smaller batches may succeed.
 var errNeedsPieces = errors.New("the rows do not fit in one batch")
 
-// warnOfPieces tells the user that some work starts again after errNeedsPieces.
-func (e *Env) warnOfPieces(work string) {
-	e.Warnf("%s starts again in small pieces, which is slower; more free disk space or a higher memory_limit would avoid that", work)
+// warnOfPieces tells the user what happens after errNeedsPieces.
+func (e *Env) warnOfPieces(what string) {
+	e.Warnf("%s in small pieces, which is slower; more free disk space or a higher memory_limit would avoid that", what)
 }
 
 // gainsFromLoad reports whether a plan has a join.
@@ -57,7 +57,7 @@ func (o *Operators) load(ctx context.Context, at time.Time, m meter) error {
 	o.scans.Store(&scans)
 	defer o.scans.Store(nil)
 
-	err := o.feeder.load(ctx, o.feeder.entryOfScans(at, scans), func() { m.showLoad(progressOf(scans)) })
+	err := o.feeder.load(ctx, o.feeder.entryOfScans(at, scans), joinDiskShare, func() { m.showLoad(progressOf(scans)) })
 	if err == nil {
 		m.done, _ = progressOf(scans)
 		m.show()
@@ -84,8 +84,9 @@ func (f *feeder) entryOfScans(at time.Time, scans []*scan) txstate.Entry {
 	return e
 }
 
-// load runs one batch of any size, and calls report regularly meanwhile. It may return errNeedsPieces.
-func (f *feeder) load(ctx context.Context, e txstate.Entry, report func()) error {
+// load runs one batch of any size, and calls report regularly meanwhile. It returns errNeedsPieces if the batch exceeds
+// the memory limit, or takes 1/diskShare of the free space.
+func (f *feeder) load(ctx context.Context, e txstate.Entry, diskShare int64, report func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	free := Stores.FreeBytes(f.env.Host)
@@ -99,7 +100,7 @@ func (f *feeder) load(ctx context.Context, e txstate.Entry, report func()) error
 			return err
 		case <-poll.C:
 		}
-		if Stores.FreeBytes(f.env.Host) < free-free/loadDiskShare {
+		if Stores.FreeBytes(f.env.Host) < free-free/diskShare {
 			cancel(errNeedsPieces) // a commit that has begun ignores it
 		}
 		report()

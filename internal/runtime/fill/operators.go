@@ -80,7 +80,7 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 			if err := o.load(ctx, at, *m); !errors.Is(err, errNeedsPieces) {
 				return err
 			}
-			o.feeder.env.warnOfPieces("filling " + o.subject)
+			o.feeder.env.warnOfPieces("filling " + o.subject + " starts again")
 		}
 		o.feeder.meter = m
 	}

@@ -2,15 +2,12 @@ package fill
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Tables keeps the copies of some tables of a database, from the records of their plan.Received sources.
@@ -45,29 +42,6 @@ func (t *Tables) HasRejected() bool { return t.feeder.rejected > 0 }
 // TakeRecords receives records of a source, which are valid only during the call.
 type TakeRecords = func(source string, c *batch.Chunk) error
 
-// Load stores the copy of a table, which has the given number of records: one that empties the table, and then its rows.
-// They must be the first records of their source.
-func (t *Tables) Load(ctx context.Context, source string, records int64, read ReadRecords) error {
-	c := &tableCopy{work: "storing table " + source, progress: t.feeder.env.Progress, records: records, unnumbered: read}
-	c.report()
-	q := t.feeder.queues[t.sourceAt[source]]
-	e := t.feeder.nextEntry(time.Unix(0, 0))
-	e.Joined = []batch.Position{q.start}
-	e.Ranges = []txstate.RangeEntry{{Range: q.offer(0, records, c.read)}}
-	if err := t.feeder.load(ctx, e, c.report); !errors.Is(err, errNeedsPieces) {
-		q.end = records
-		return err
-	}
-
-	t.feeder.env.warnOfPieces(c.work)
-	return t.Apply(ctx, func(take TakeRecords) error {
-		return c.read(ctx, func(chunk *batch.Chunk) error {
-			c.report()
-			return take(source, chunk)
-		})
-	})
-}
-
 // Apply applies the records that read passes on.
 func (t *Tables) Apply(ctx context.Context, read func(TakeRecords) error) error {
 	return t.feeder.run(ctx, time.Unix(0, 0), false, func(mayCut func() error) error {
@@ -82,41 +56,4 @@ func (t *Tables) Apply(ctx context.Context, read func(TakeRecords) error) error 
 			return mayCut()
 		})
 	})
-}
-
-// tableCopy gives the records of a copy their offsets, and reports how many have been read.
-type tableCopy struct {
-	work       string
-	progress   func(text string)
-	records    int64
-	unnumbered ReadRecords
-
-	done     atomic.Int64
-	reported string
-}
-
-// read is a ReadRecords.
-func (c *tableCopy) read(ctx context.Context, yield func(*batch.Chunk) error) error {
-	var offset int64
-	return c.unnumbered(ctx, func(chunk *batch.Chunk) error {
-		for i := range chunk.Records {
-			chunk.Records[i].Offset = offset
-			offset++
-		}
-		c.done.Store(offset)
-		return yield(chunk)
-	})
-}
-
-// report may be concurrent with read.
-func (c *tableCopy) report() {
-	done, rows := max(c.done.Load()-1, 0), c.records-1
-	text := RowsDone(done, rows)
-	if done == rows {
-		text = "writing " + text
-	}
-	if text != c.reported {
-		c.reported = text
-		c.progress(c.work + ": " + text)
-	}
 }

@@ -119,8 +119,11 @@ func (s *Staged) Ready(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// CopyRecords returns the number of records that ReadCopy passes on for a table. That is an index in Sources.
-func (s *Staged) CopyRecords(table int) int64 { return s.fork.Load().counts[table] }
+// CopySize returns how many records ReadCopy passes on, and about how large they are. table is an index in Sources.
+func (s *Staged) CopySize(table int) (records, bytes int64) {
+	f := s.fork.Load()
+	return f.counts[table], f.copies[table].to - f.copies[table].from
+}
 
 // ReadCopy passes the copy of a table to yield: a record that empties the table, and then its rows. It may be repeated. A
 // chunk is valid only during the call, and its records have no offsets.

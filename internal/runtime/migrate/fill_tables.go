@@ -32,7 +32,7 @@ import (
 type Copy interface {
 	Sources() []string
 	Ready(ctx context.Context) (bool, error)
-	CopyRecords(table int) int64
+	CopySize(table int) (records, bytes int64)
 	ReadCopy(ctx context.Context, table int, yield func(*batch.Chunk) error) error
 	ReadChanges(ctx context.Context, yield fill.TakeRecords) error
 	Status() receiver.Status
@@ -267,14 +267,21 @@ func (f *filling) followCopy(ctx context.Context, c Copy, tables *fill.Tables) e
 		if err := f.awaitCopy(ctx, c); err != nil {
 			return err
 		}
-		for table, source := range c.Sources() {
-			read := func(ctx context.Context, yield func(*batch.Chunk) error) error { return c.ReadCopy(ctx, table, yield) }
-			if err := tables.Load(ctx, source, c.CopyRecords(table), read); err != nil {
-				return err
-			}
+		if err := tables.Load(ctx, tablesOf(c)); err != nil {
+			return err
 		}
 	}
 	return tables.Apply(ctx, func(take fill.TakeRecords) error { return c.ReadChanges(ctx, take) })
+}
+
+// tablesOf lists the tables of a copy that is ready.
+func tablesOf(c Copy) (tables []fill.TableCopy) {
+	for i, source := range c.Sources() {
+		records, bytes := c.CopySize(i)
+		read := func(ctx context.Context, yield func(*batch.Chunk) error) error { return c.ReadCopy(ctx, i, yield) }
+		tables = append(tables, fill.TableCopy{Source: source, Records: records, Bytes: bytes, Read: read})
+	}
+	return tables
 }
 
 // copyPoll is how often a fill checks whether a copy is ready.

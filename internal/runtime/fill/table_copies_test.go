@@ -53,26 +53,34 @@ func numbers(from, to int, yield func(*batch.Chunk) error) error {
 	return nil
 }
 
-// loadTables loads two tables, changes both, and returns the number of batches. The first read of the second copy ends
-// with the result of last.
-func (w *loadWorld) loadTables(last func(context.Context) error) batch.Txid {
-	const copied, all = 1000, 1010
+const (
+	largeTable   = 1000     // records
+	claimedBytes = 64 << 10 // for each record
+)
+
+// loadTables loads two tables of a number of records, changes both, and returns the number of batches in the load. The
+// first read of the second copy ends with the result of last.
+func (w *loadWorld) loadTables(copied int, last func(context.Context) error) batch.Txid {
+	all := copied + 10
 	ctx, env, names := w.t.Context(), w.step.feeder.env, []string{"a", "b"}
-	env.Memory.Records = copied // a piece has a fraction of them
+	env.Memory.Records = largeTable // a piece has a fraction of them
 	tables, err := NewTables(ctx, env, &plan.Plan{Name: "p", FillPlanner: appendingTables{}}, names)
 	w.must(err)
 	defer func() { w.must(tables.Close()) }()
 
 	reads := 0
-	for _, name := range names {
-		w.must(tables.Load(ctx, name, copied, func(ctx context.Context, yield func(*batch.Chunk) error) error {
-			reads++
-			if err := numbers(0, copied, yield); err != nil || reads != 2 {
-				return err
-			}
-			return last(ctx)
-		}))
+	read := func(ctx context.Context, yield func(*batch.Chunk) error) error {
+		reads++
+		if err := numbers(0, copied, yield); err != nil || reads != 2 {
+			return err
+		}
+		return last(ctx)
 	}
+	var copies []TableCopy
+	for _, name := range names {
+		copies = append(copies, TableCopy{Source: name, Records: int64(copied), Bytes: int64(copied) * claimedBytes, Read: read})
+	}
+	w.must(tables.Load(ctx, copies))
 	_, batches := tables.Store().Ledger()
 	for _, name := range names {
 		w.must(tables.Apply(ctx, func(take TakeRecords) error {
@@ -93,20 +101,33 @@ func (w *loadWorld) loadTables(last func(context.Context) error) batch.Txid {
 	return batches
 }
 
-func TestATableIsStoredInOneBatch(t *testing.T) {
-	if batches := newLoadWorld(t).loadTables(func(context.Context) error { return nil }); batches != 2 {
-		t.Errorf("two tables have taken %d batches", batches)
+func succeed(context.Context) error { return nil }
+
+func TestALargeTableIsOneBatchAndSmallOnesShareOne(t *testing.T) {
+	for records, want := range map[int]batch.Txid{largeTable: 2, 10: 1} {
+		w := newLoadWorld(t)
+		if batches := w.loadTables(records, succeed); batches != want || w.warnings > 0 {
+			t.Errorf("two tables of %d records have taken %d batches, with %d warnings", records, batches, w.warnings)
+		}
+	}
+}
+
+func TestTheLoadOfATableDoesNotBeginWithoutRoom(t *testing.T) {
+	w := newLoadWorld(t)
+	w.free.Store(3 * largeTable * claimedBytes)
+	if batches := w.loadTables(largeTable, succeed); batches <= 2 || w.warnings != 2 {
+		t.Errorf("there are %d batches and %d warnings", batches, w.warnings)
 	}
 }
 
 func TestATableThatDoesNotFitIsStoredInPieces(t *testing.T) {
 	for _, code := range []batch.Code{batch.CodeBatchTooLarge, batch.CodeStoreFull, ""} {
 		w := newLoadWorld(t)
-		batches := w.loadTables(func(ctx context.Context) error {
+		batches := w.loadTables(largeTable, func(ctx context.Context) error {
 			if code != "" {
 				return batch.NewError(batch.Permanent, code, "process", errors.New("no room"), "")
 			}
-			w.free.Store(1 << 39)
+			w.free.Store(1 << 38)
 			<-ctx.Done()
 			return context.Cause(ctx)
 		})
