@@ -11,6 +11,9 @@ MODULE=$(go list -m) || exit 1
 
 # compile_with FLAG PATH...: compiles the packages at and below each import path with a flag, and without debug
 # information. The flags are in GOFLAGS, because some tests run the go command themselves.
+#
+# Each import path adds about three seconds to loading all tests, because the go command compiles a regular expression
+# for each match. A relative path is free, but applies only to commands that run in the root of the repository.
 compile_with() {
   local path
   for path in "${@:2}"; do GOFLAGS+=" '-gcflags=$path/...=$1 -dwarf=false'"; done
@@ -19,7 +22,7 @@ compile_with() {
 # These packages take long to compile, and cmd/tridentd imports none of them. Ours instantiate the generic API of package
 # engine for many types. Without inlining they compile in 60 % of the time. Add none whose tests count allocations.
 SLOW_TO_COMPILE=("$MODULE/examples"
-  "$MODULE"/internal/test/{compat,deployments,differential,e2e,keptoutput,processtest,shapes,userfuncs,values}
+  ./internal/test/{compat,deployments,differential,e2e,keptoutput,processtest,shapes,userfuncs,values}
   cloud.google.com github.com/{cncf,envoyproxy} gocloud.dev google.golang.org/{api,grpc} go.opentelemetry.io)
 
 # The build tag of each part of the tests that needs servers.
