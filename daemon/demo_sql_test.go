@@ -59,8 +59,12 @@ func TestSQLDemoFollowsEditsAndResumes(t *testing.T) {
 	})
 	j.Eventually(func() bool { return len(j.Rows("orders_by_status")) == 4 })
 
-	// Each query reads one txid, so a view must equal what is computed from the tables.
 	conn := j.Session()
+	j.Eventually(func() bool { // the orders are random, and only those that are shipped cannot be refunded
+		return e2e.ReadAfter(t, conn, "now", "SELECT count(DISTINCT product_id) > 5 FROM orders WHERE status = 'shipped'") == "t"
+	})
+
+	// Each query reads one txid, so a view must equal what is computed from the tables.
 	for _, query := range []string{
 		`SELECT (SELECT sum(revenue) FROM revenue_by_country) =
 			(SELECT sum(amount) FROM orders WHERE status IN ('paid', 'shipped'))`,
