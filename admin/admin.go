@@ -35,7 +35,8 @@ type Target struct {
 	// DataDir is the value of engine.Options.DataDir, with the same default. It is ignored if Running is set.
 	DataDir string
 	// Running is the pipeline's run in this process, if there is one. While it runs, [Verify], [CreateSavepoint] and a
-	// dry run of [Migrate] work on a checkpoint of its store, and the functions that change the store fail.
+	// dry run of [Migrate] work on a checkpoint of its store, [DeleteKeys] works in the run, and the other functions
+	// that change the store fail.
 	Running *engine.Handle
 	// MemoryLimit bounds the memory of replays, in bytes. The default is that of engine.Options.MemoryLimit.
 	MemoryLimit int64

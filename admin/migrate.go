@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 )
@@ -33,6 +34,12 @@ type MigrateOptions struct {
 	Drop []string
 	// DryRun only reports what would be done. It also works while the pipeline runs.
 	DryRun bool
+	// DropFields names fields that stored Go types have lost, each as "STATE:FIELD", and deletes their values. All other
+	// fields keep theirs. It lets a program take its store back from a later version that has added a field.
+	DropFields []string
+	// StartEmpty names new or changed states that count only the records that are read from now on. Their stored rows
+	// are deleted, and windows that have already begun are not emitted.
+	StartEmpty []string
 }
 
 // Migration is the result of [Migrate].
@@ -41,6 +48,8 @@ type Migration struct {
 	Steps []string
 	// Txid is that of the migration's ledger entry. It is 0 if nothing was written.
 	Txid batch.Txid
+	// Warnings lists effects that you may not have intended, such as a field that gets the values of another.
+	Warnings []string
 }
 
 // Migrate adapts the store of a stopped pipeline to its changed definition. It first creates a savepoint, and a crash
@@ -67,7 +76,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 		}
 		return m.Undecided()
 	})
-	var result Migration
+	result := Migration{Warnings: m.Warnings}
 	for i := range m.Steps {
 		result.Steps = append(result.Steps, m.Steps[i].Ledger().String())
 	}
@@ -80,7 +89,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 func (o *MigrateOptions) decisions() (migrate.Options, error) {
 	d := migrate.Options{
 		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
-		Drop: o.Drop,
+		Drop: o.Drop, StartEmpty: o.StartEmpty,
 	}
 	if o.FromInput && !o.RebuildAll && len(o.Rebuild)+len(o.Backfill) == 0 {
 		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
@@ -91,6 +100,10 @@ func (o *MigrateOptions) decisions() (migrate.Options, error) {
 			r.Kind, r.Old = kind, name
 		}
 		d.Rename = append(d.Rename, r)
+	}
+	var err error
+	if d.DropFields, err = plan.ParseStoredFields(o.DropFields); err != nil {
+		return d, usage.Errorf("MigrateOptions.DropFields: %w", err)
 	}
 	return d, nil
 }

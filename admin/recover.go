@@ -20,7 +20,7 @@ func Abandon(ctx context.Context, t Target) (batches int, err error) {
 
 // AbandonWithout is like [Abandon], but does not contact the named sinks and external states. Use it if a destination is
 // lost, or holds a batch whose input is gone. They keep what they have of the batch, and a run refuses one that has it:
-// give such a sink another name, and list such a state in Options.Refill.
+// pass such a sink to [ResetSinks], and list such a state in Options.Refill.
 func AbandonWithout(ctx context.Context, t Target, names ...string) (batches int, err error) {
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		u, err := datadir.Abandon(ctx, target, names, func(datadir.Uncommitted) error { return nil })
@@ -69,6 +69,12 @@ func AtOffset(n int64) Position {
 	return Position{datadir.ResetTo{Kind: datadir.AtOffset, Offset: n}, true}
 }
 
+// AtGroup is the offset that a Kafka consumer group has committed. Offsets that a mirror has translated for another
+// cluster can lag, so that some records count twice. Sources that do not read Kafka keep their positions.
+func AtGroup(name string) Position {
+	return Position{datadir.ResetTo{Kind: datadir.AtGroup, Group: name}, name != ""}
+}
+
 // ResetOptions configures [ResetOffsets].
 type ResetOptions struct {
 	To Position // required
@@ -92,7 +98,7 @@ type Move struct {
 func ResetOffsets(ctx context.Context, t Target, o ResetOptions) (moves []Move, err error) {
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		if !o.To.valid {
-			return usage.Errorf("ResetOptions.To is not set: use Earliest, Latest, AtTime or AtOffset")
+			return usage.Errorf("ResetOptions.To is not set: use Earliest, Latest, AtTime, AtOffset or AtGroup")
 		}
 		reset, err := datadir.PlanReset(ctx, target, datadir.ResetOptions{
 			To: o.To.to, Source: o.Source, Topic: o.Topic, Partition: o.Partition, OutOfRange: o.OutOfRange,

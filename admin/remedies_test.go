@@ -45,6 +45,7 @@ func TestRemediesNameFieldsThatExist(t *testing.T) {
 		admin.SavepointOptions{},
 		admin.RestoreOptions{},
 		admin.ResetOptions{},
+		admin.ResetSinksOptions{},
 		admin.KeepOptions{},
 		admin.HandlerOptions{},
 	} {

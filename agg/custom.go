@@ -17,8 +17,8 @@ import (
 // the state. Both functions must depend only on their arguments. A struct A has one column per field, named as for any
 // value type. Any other A has one column, called name.
 //
-// If combine panics, its second argument is a bad record, and the first stays as it was. That argument can stand for all
-// of a key's records in one partition and batch, so check single values in lift.
+// If combine panics, the key's values are added to its state one by one, and each that fails is a bad record. The first
+// value of a key is stored without a call of combine, so check single values in lift.
 func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggregation[T] {
 	c := &combiner[T, A]{name: name, lift: lift, combine: combine, mutable: isMutable(reflect.TypeFor[A]())}
 	c.row, c.err = value.RowOf[A](scalarName[A](name)...)
@@ -61,18 +61,7 @@ func (c *combiner[T, A]) Exact() bool             { return false }
 func (c *combiner[T, A]) NewTable() Table[T]      { return &combineTable[T, A]{c: c} }
 
 func (c *combiner[T, A]) Merge(dst, a, b []byte) ([]byte, error) {
-	x, err := readCustom(c.name, c.row, a)
-	if err != nil {
-		return dst, err
-	}
-	y, err := readCustom(c.name, c.row, b)
-	if err != nil {
-		return dst, err
-	}
-	if err := guard(c.name, func() { x = c.combine(x, y) }); err != nil {
-		return dst, err
-	}
-	return appendCustom(dst, c.name, c.row, x)
+	return c.UpdateAll(dst, a, [][]byte{b})
 }
 
 func (c *combiner[T, A]) Update(dst, old, delta []byte) ([]byte, error) {

@@ -9,6 +9,55 @@ import (
 // The methods in this file implement Functions of package internal/op/custom. With them, the engine finds and reports
 // the value on which a user's function has failed.
 
+func (c *combiner[T, A]) MergeAll(dst []byte, deltas [][]byte) ([]byte, error) {
+	return c.UpdateAll(dst, nil, deltas)
+}
+
+func (c *combiner[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, error) {
+	if old == nil {
+		old, deltas = deltas[0], deltas[1:]
+	}
+	sum, err := readCustom(c.name, c.row, old)
+	if err != nil {
+		return dst, err
+	}
+	for _, delta := range deltas {
+		next, err := readCustom(c.name, c.row, delta)
+		if err != nil {
+			return dst, err
+		}
+		if err := guard(c.name, func() { sum = c.combine(sum, next) }); err != nil {
+			return dst, err
+		}
+	}
+	return appendCustom(dst, c.name, c.row, sum)
+}
+
+func (f *folder[T, A]) MergeAll(dst []byte, deltas [][]byte) ([]byte, error) {
+	var total uint64
+	for _, delta := range deltas {
+		count, _, _, err := readList(tagList, delta[1:])
+		if err != nil {
+			return dst, damaged([]string{f.name}, 0, err)
+		}
+		total += uint64(count)
+	}
+	dst = appendValues(dst, total, nil)
+	for _, delta := range deltas {
+		_, countBytes := binary.Uvarint(delta[1:])
+		dst = append(dst, delta[1+countBytes:]...)
+	}
+	return dst, nil
+}
+
+func (f *folder[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, error) {
+	merged, err := f.MergeAll(nil, deltas)
+	if err != nil {
+		return dst, err
+	}
+	return f.Update(dst, old, merged)
+}
+
 func (*combiner[T, A]) HalveDelta([]byte) (first, second []byte, n int) { return nil, nil, 0 }
 
 func (*folder[T, A]) HalveDelta(delta []byte) (first, second []byte, n int) {

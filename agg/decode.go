@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -30,7 +31,11 @@ func Decoder[V any](cols []state.Column) (func(cells []byte, dst *V) error, erro
 	if found, err := accumulatorsOf(t); err == nil {
 		return accumulatorDecoder[V](found, cols)
 	}
-	return plainDecoder[V](cols)
+	row, err := value.RowOf[V]()
+	if err != nil {
+		return nil, err
+	}
+	return aggport.PlainDecoder(row, cols, nil)
 }
 
 func accumulatorDecoder[V any](found []cellAt, cols []state.Column) (func([]byte, *V) error, error) {
@@ -75,53 +80,15 @@ func loadCells[A any](parts []mem.Part[A, accumulator], names []string, cells []
 	return nil
 }
 
-func plainDecoder[V any](cols []state.Column) (func([]byte, *V) error, error) {
-	t := reflect.TypeFor[V]()
-	row, err := value.RowOf[V]()
-	if err != nil {
-		return nil, err
+func init() { aggport.Results = countedResults }
+
+// countedResults implements aggport.Results.
+func countedResults(cells []byte, n int) ([]value.Value, error) {
+	results, err := Results(make([]value.Value, 0, n), cells)
+	if err == nil && len(results) != n {
+		err = damaged(nil, -1, fmt.Errorf("%d results for %d columns", len(results), n))
 	}
-	fields := row.Columns()
-	if len(fields) != len(cols) {
-		return nil, fmt.Errorf("%s has %d fields; there are %d columns", t, len(fields), len(cols))
-	}
-	byName := map[string]int{}
-	for i, c := range cols {
-		byName[c.Name] = i
-	}
-	from := make([]int, len(fields)) // the column of each field
-	for i, f := range fields {
-		at, ok := byName[f.Name]
-		switch {
-		case ok:
-			from[i] = at
-		case len(fields) > 1:
-			return nil, fmt.Errorf("%s has a field %s; there is no such column", t, f.Name)
-		}
-		if a, b := f.Type, cols[from[i]].Type; a != b && a != "any" && b != "any" {
-			return nil, fmt.Errorf("column %s is of type %s; %s wants %s", cols[from[i]].Name, b, t, a)
-		}
-	}
-	return func(cells []byte, dst *V) error {
-		results, err := Results(make([]value.Value, 0, len(cols)), cells)
-		if err != nil {
-			return err
-		}
-		if len(results) != len(cols) {
-			return damaged(nil, -1, fmt.Errorf("%d results for %d columns", len(results), len(cols)))
-		}
-		var buf []byte
-		for i, at := range from {
-			v := results[at]
-			if fields[i].Type == "any" && !v.IsNull() && !v.IsJSON() {
-				v = value.JSONOf(string(value.AppendJSON(nil, v)))
-			}
-			buf = value.AppendBinary(buf, v)
-		}
-		var zero V
-		*dst = zero
-		return row.DecodeInto(buf, dst)
-	}, nil
+	return results, err
 }
 
 // DecodeInto reads cells into dst, a struct of accumulators of the kinds and in the order that the cells were written
@@ -153,10 +120,7 @@ func Scalar[V any](cells []byte) (v V, err error) {
 	if err != nil {
 		return v, err
 	}
-	r := results[0]
-	if row.Columns()[0].Type == "any" && !r.IsNull() && !r.IsJSON() {
-		r = value.JSONOf(string(value.AppendJSON(nil, r)))
-	}
-	err = row.DecodeInto(value.AppendBinary(nil, r), &v)
+	result := aggport.AppendResult(nil, results[0], row.Columns()[0])
+	err = row.From(value.Source{Collects: true}).DecodeInto(result, &v)
 	return v, err
 }

@@ -325,6 +325,7 @@ func (d *Distinct[V]) Add(v V) {
 			d.h.fail(err)
 			return
 		}
+		d.row = d.row.For(value.Foreign) // the values are only hashed
 	}
 	if d.cell, err = d.row.Encode(d.cell[:0], v); err != nil {
 		d.h.fail(err)

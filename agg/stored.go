@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -44,7 +45,24 @@ func (t *table[T, A]) StoredTypes() aggport.Types {
 	return typesOf(all)
 }
 
-func init() { aggport.KeptBy = keptBy }
+func init() {
+	aggport.KeptBy = keptBy
+	aggport.Split = split
+	aggport.Rewrite = func(empty [][]byte, cells []byte, e aggport.Edit) ([]byte, error) {
+		return emptyCells(empty).rewrite(cells, e)
+	}
+}
+
+func split(cells []byte) (all [][]byte, _ error) {
+	rest := cells
+	err := eachCell(cells, func(_ tag, payload []byte) error {
+		size := 1 + len(payload)
+		all = append(all, rest[:size:size])
+		rest = rest[size:]
+		return nil
+	})
+	return all, err
+}
 
 func keptBy(t reflect.Type) []aggport.Value {
 	if acc, ok := reflect.TypeAssert[accumulator](reflect.New(t)); ok {
@@ -103,11 +121,7 @@ func rewriteCustom(cells []byte, e aggport.Edit) (out []byte, err error) {
 type emptyCells [][]byte
 
 func (empty emptyCells) rewrite(cells []byte, e aggport.Edit) (out []byte, _ error) {
-	var stored [][]byte
-	err := eachCell(cells, func(t tag, payload []byte) error {
-		stored = append(stored, append([]byte{byte(t)}, payload...))
-		return nil
-	})
+	stored, err := split(cells)
 	if err != nil {
 		return nil, err
 	}
@@ -121,19 +135,40 @@ func (empty emptyCells) rewrite(cells []byte, e aggport.Edit) (out []byte, _ err
 			origins = append(origins, e.Origins[i])
 		}
 	}
+	if !e.OnlyLists {
+		origins = append(origins, e.Dropped...)
+	}
+	slices.Sort(origins)
+	origins = slices.Compact(origins)
 	if len(origins) != len(stored) {
 		return nil, errOtherCells
 	}
-	slices.Sort(origins)
 	for _, i := range wanted {
 		at := slices.Index(origins, e.Origins[i])
-		if at < 0 {
+		switch {
+		case at < 0:
 			out = append(out, empty[i]...)
-		} else if out, err = appendRewritten(out, stored[at], e.Values[i]); err != nil {
+		case tag(stored[at][0]) == tagSumInt && tag(empty[i][0]) == tagSumDecimal:
+			out, err = appendWidenedSum(out, stored[at])
+		default:
+			out, err = appendRewritten(out, stored[at], e.Values[i])
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
+}
+
+// appendWidenedSum appends a sum of integers as a sum of decimals.
+func appendWidenedSum(dst, cell []byte) ([]byte, error) {
+	ints, _, err := readIntSum(cell[1:])
+	if err != nil {
+		return nil, err
+	}
+	decimals := decimalSum{n: ints.n}
+	decimals.sum, err = decimal.FromBig(ints.sum.Big(), 0)
+	return decimals.append(append(dst, byte(tagSumDecimal))), err
 }
 
 // appendRewritten appends a valid cell, with each of its Go values rewritten. A null stands for no value, and stays.
@@ -159,7 +194,7 @@ func appendRewritten(dst, cell []byte, rewrite func([]byte) ([]byte, error)) ([]
 func valuesOf(cell []byte) []byte {
 	r := enc.NewReader(cell)
 	switch tag(r.Byte()) {
-	case tagFirst, tagLast:
+	case tagFirst, tagLast, tagMin, tagMax:
 	case tagCollect:
 		r.Uvarint()
 	case tagFirstN, tagLastN:

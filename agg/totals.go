@@ -56,7 +56,8 @@ func (t *Totals) Add(x value.Value, retract bool) error {
 }
 
 // AddCell adds or retracts all numbers that are summed in the first cell, and returns the remaining cells. That cell
-// must be a sum or a mean of integers or decimals. It is for this module's own use.
+// must be a sum or a mean of integers or decimals, or one of floats that is added. It is for this module's
+// own use.
 func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 	if len(cells) == 0 {
 		return nil, errCut
@@ -85,6 +86,13 @@ func (t *Totals) AddCell(cells []byte, retract bool) (rest []byte, err error) {
 		t.nans += s.nans
 		t.decimals.n += s.n
 		t.decimals.sum, err = t.decimals.sum.Add(s.sum) // AddDecimal's limit would depend on the cells' order
+		return rest, err
+	case tagSumFloat, tagAvgFloat:
+		s, rest, err := readFloatSum(cells[1:])
+		if s.n > 0 {
+			t.addFloat(s.sum, 1)
+			t.floats.n += s.n - 1
+		}
 		return rest, err
 	default:
 		return nil, errNoNumber

@@ -115,10 +115,24 @@ type Batch struct {
 	// Drain lists the watermarks that the batch raises to close open windows, ordered by source. It is empty except at
 	// the end of a bounded run that drains.
 	Drain []Advance
+	// Advanced lists the watermarks that the batch raises because their sources have stayed idle, ordered by source.
+	Advanced []Advance
+	// HeldClocks lists the sources that have not caught up after a start or a stall, ordered by source.
+	HeldClocks []HeldClock
+	// Active is set if many partitions are no longer read, such as deleted files. Idle then leaves those out, and Active
+	// lists the partitions that are not idle, in order. Each source that it covers begins with a partition without a topic.
+	Active []Partition
 }
 
 // Advance raises the watermark of a source to Time, in nanoseconds since 1970, unless it is already later.
 type Advance struct {
+	Source string
+	Time   int64
+}
+
+// HeldClock delays the timers in batch time of the updaters that read a source. They fire only up to Time, in
+// nanoseconds since 1970, because unread records may still cancel the later ones.
+type HeldClock struct {
 	Source string
 	Time   int64
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
@@ -81,7 +82,8 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 // jsonState is the scratch space of one decoder.
 type jsonState struct {
 	scanners []*jsonscan.Scanner // by structure.id
-	fields   []jsonscan.Field    // a stack, because structs can be nested and recursive
+	spans    []jsonscan.Span     // a stack, because structs can be nested and recursive
+	fields   []jsonscan.Field    // the same for StdJSON
 	text     []byte
 	texts    texts
 }
@@ -89,32 +91,63 @@ type jsonState struct {
 // object fills the struct v from the JSON object doc. Fields that doc lacks are taken from the partition columns
 // inPath.
 func (d *jsonState) object(s *structure, v reflect.Value, doc []byte, inPath hive.Columns) error {
-	base := len(d.fields)
-	for range s.fields {
-		d.fields = append(d.fields, jsonscan.Field{})
-	}
-	out := d.fields[base:]
-	defer func() { d.fields = d.fields[:base] }()
-	if err := d.scanners[s.id].Scan(doc, out); err != nil {
+	spans, err := d.scanners[s.id].Locate(doc)
+	if err != nil {
 		return err
 	}
+	variables := s.memory.In(v)
 	for i := range s.fields {
+		if !s.fields[i].node.byKind || !d.setPlain(variables.At(i), &spans[i], doc) {
+			return d.fieldsFrom(i, s, v, spans, doc, inPath)
+		}
+	}
+	return nil
+}
+
+// fieldsFrom continues object at the first field that is not plain. Such a field may use the same scanner again, so it
+// copies the spans.
+func (d *jsonState) fieldsFrom(
+	first int, s *structure, v reflect.Value, spans []jsonscan.Span, doc []byte, inPath hive.Columns,
+) error {
+	base := len(d.spans)
+	d.spans = append(d.spans, spans...)
+	spans = d.spans[base:]
+	defer func() { d.spans = d.spans[:base] }()
+	variables := s.memory.In(v)
+	for i := first; i < len(s.fields); i++ {
 		f := &s.fields[i]
-		if f.hidden && out[i].Kind == jsonscan.Missing { // EncodeJSON omits it
+		if f.node.byKind && d.setPlain(variables.At(i), &spans[i], doc) {
+			continue
+		}
+		if f.hidden && spans[i].Kind == jsonscan.Missing { // EncodeJSON omits it
 			f.in(v).SetZero()
 			continue
 		}
-		if out[i].Kind == jsonscan.Missing && f.node.text != nil && inPath.Has(s.names[i]) {
+		if spans[i].Kind == jsonscan.Missing && f.node.text != nil && inPath.Has(s.names[i]) {
 			if err := f.node.setFromPath(&d.texts, f.in(v), inPath.Find(s.names[i])); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := d.set(f.node, f.in(v), out[i]); err != nil {
+		if err := d.set(f.node, f.in(v), spans[i].Field(doc)); err != nil {
 			return fmt.Errorf("field %s: %w", s.names[i], err)
 		}
 	}
 	return nil
+}
+
+// setPlain decodes the most common integers and strings without reflection. It returns false for any other value.
+func (d *jsonState) setPlain(to mem.Scalar, from *jsonscan.Span, doc []byte) bool {
+	switch {
+	case to.Kind() == mem.Int64 && from.Kind == jsonscan.Number:
+		n, ok := from.SmallInt(doc)
+		to.SetInt64(n)
+		return ok
+	case to.Kind() == mem.String && from.Kind == jsonscan.String && !from.Escaped:
+		to.SetText(d.texts.of(doc[from.Start:from.End]))
+		return true
+	}
+	return false
 }
 
 // set decodes a field. It rejects null for types that are not nullable.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/jsontag"
+	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
@@ -22,14 +23,17 @@ type node struct {
 	json func(d *jsonState, v reflect.Value, f jsonscan.Field) error
 	text setter     // nil if the type cannot be read from CSV
 	str  *structure // nil unless the type is a struct
+	// byKind is set if only the type's kind decides how it is read, unlike for a duration or an unmarshaler.
+	byKind bool
 }
 
 // structure is a struct's fields.
 type structure struct {
 	fields []structField
 	names  []string
-	id     int  // index of its scanner in a jsonState
-	omits  bool // the compiler has left out a hidden field
+	memory mem.Layout // has the same fields; only for decoding
+	id     int        // index of its scanner in a jsonState
+	omits  bool       // the compiler has left out a hidden field
 }
 
 type structField struct {
@@ -103,6 +107,7 @@ func (c *compiler) compile(t reflect.Type, path string) (*node, error) {
 		}
 	case c.writing && t.Implements(jsonMarshalerType):
 	default:
+		n.byKind = true
 		err = c.compileKind(n, t, path)
 	}
 	if err != nil {
@@ -185,6 +190,10 @@ func (c *compiler) compileStruct(n *node, t reflect.Type, path string) error {
 	}
 	if len(s.fields) == 0 && !s.omits {
 		return fmt.Errorf("%s: %s has no exported field", path, t)
+	}
+	s.memory = mem.LayoutOf(t)
+	for _, f := range s.fields {
+		s.memory.Add(f.path...)
 	}
 	n.name = describe(s)
 	n.json = func(d *jsonState, v reflect.Value, f jsonscan.Field) error {

@@ -48,10 +48,13 @@ type Planned struct {
 	// OK is false if there was nothing to do. The txid and the attempt are then free again.
 	OK bool
 	// The result of planning, unless the batch was begun with its recorded ranges.
-	Ranges []batch.Range
-	Idle   []batch.Partition
-	Joined []batch.Position
-	Drain  []batch.Advance
+	Ranges     []batch.Range
+	Idle       []batch.Partition
+	Joined     []batch.Position
+	Drain      []batch.Advance
+	Active     []batch.Partition
+	Advanced   []batch.Advance
+	HeldClocks []batch.HeldClock
 }
 
 // Processed answers Process.

@@ -220,8 +220,11 @@ func (m *Machine) planned(ev Planned) {
 	if !s.fixed {
 		s.batch.Ranges = ev.Ranges
 		s.batch.Idle = ev.Idle
+		s.batch.Active = ev.Active
 		s.batch.Joined = ev.Joined
 		s.batch.Drain = ev.Drain
+		s.batch.Advanced = ev.Advanced
+		s.batch.HeldClocks = ev.HeldClocks
 	}
 	s.phase = PhaseProcessing
 	m.ready = true // the sources may have more data than this batch took
@@ -395,8 +398,11 @@ func (m *Machine) begin(now time.Time, wake *time.Time) {
 	if !s.fixed {
 		b.Ranges = nil
 		b.Idle = nil
+		b.Active = nil
 		b.Joined = nil
 		b.Drain = nil
+		b.Advanced = nil
+		b.HeldClocks = nil
 	}
 	m.emit(Begin{Batch: b, Recorded: s.fixed, Plan: m.plan})
 }

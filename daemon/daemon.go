@@ -62,14 +62,16 @@ func (p Program) Main() {
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	options := spec.Options{Functions: p.Functions}
 	offline := spec.Options{Functions: p.Functions, Env: setting.Offline(os.LookupEnv)}
+	withoutSinks := spec.Options{Functions: p.Functions, Env: setting.WithoutSinks(os.LookupEnv)}
 	return command.Program{
-		Pipelines:   p.Pipelines,
-		Load:        func(file string) (*engine.Pipeline, error) { return load(file, options) },
-		LoadOffline: func(file string) (*engine.Pipeline, error) { return load(file, offline) },
-		ZooKeeper:   dialZooKeeper,
-		Init:        initCommand(),
-		Demo:        demoCommand(),
-		Test:        testCommand(options),
+		Pipelines:        p.Pipelines,
+		Load:             func(file string) (*engine.Pipeline, error) { return load(file, options) },
+		LoadOffline:      func(file string) (*engine.Pipeline, error) { return load(file, offline) },
+		LoadWithoutSinks: func(file string) (*engine.Pipeline, error) { return load(file, withoutSinks) },
+		ZooKeeper:        dialZooKeeper,
+		Init:             initCommand(),
+		Demo:             demoCommand(),
+		Test:             testCommand(options),
 	}.Execute(ctx, args, stdout, stderr)
 }
 

@@ -70,7 +70,7 @@ func TestTheCommandAndTheDeclarationOfPlanChangedWork(t *testing.T) {
 		},
 		"a wider column and a new view": {
 			changingSQL,
-			[]string{"v bigint", "v numeric", "AS total FROM t;", "AS total FROM t; CREATE MATERIALIZED VIEW big AS SELECT k FROM t WHERE v > 4;"},
+			[]string{"v bigint", "v float8", "AS total FROM t;", "AS total FROM t; CREATE MATERIALIZED VIEW big AS SELECT k FROM t WHERE v > 4;"},
 			"--accept --rebuild sums --backfill big",
 			[]string{"t", "sums", "big"},
 		},

@@ -11,8 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
@@ -88,10 +86,9 @@ func TestRemedyForSinkAheadOfAnOlderStore(t *testing.T) {
 	t.Parallel()
 	j := savedThenRun(t, linesToFiles)
 	j.Must(0, "savepoint", "restore", "s", "--replace", "--any-sinks")
-	j.HaltsWith(batch.CodeSinkAhead).Says("give the sink another name")
-	j.Replace("{out:", "{later:")
+	j.HaltsWith(batch.CodeSinkAhead).Follow("sinks reset")
 	j.ResumesWith("a,1", "b,1")
-	outHolds(j, "later", "b")
+	outHolds(j, "out", "a", "b", "b")
 }
 
 func TestRemedyForSinkBehind(t *testing.T) {
@@ -137,18 +134,13 @@ func TestRemedyForGroupForeign(t *testing.T) {
 	t.Parallel()
 	b := e2e.FakeBrokers(t)
 	b.Topic("t", 1)
-	b.Commit("tridentd.sink.counting.out", 7)
 	j := e2e.NewJob(t, b, e2e.CountingFile("sinks: {out: {from: lines, fields: [value], kafka: {brokers: BROKERS, topic: t}}}"))
 	j.Put("in.txt", "a\na\n")
-	j.HaltsWith(batch.CodeGroupForeign).Says("the offset 7", "name the sink")
-	// Unlike a real broker, kfake reads the offsets only of a group that exists.
-	b.Topic("other", 1)
-	var other kadm.Offsets
-	other.AddOffset("other", 0, 0, -1)
-	if err := b.Admin.CommitAllOffsets(t.Context(), "tridentd.sink.counting.renamed", other); err != nil {
-		t.Fatal(err)
-	}
-	j.Replace("{out:", "{renamed:")
+	j.Run(0)
+	b.Commit("tridentd.sink.counting.out", 7)
+	advice := j.HaltsWith(batch.CodeGroupForeign).Says("the offset 7", "delete the group")
+	b.Forget("tridentd.sink.counting.out")
+	advice.Follow("sinks reset")
 	j.ResumesWith("a,2")
 	reader := e2e.NewJob(t, b, e2e.CountingTopic(""))
 	reader.ResumesWith(`"{""value"":""a""}",2`)
@@ -254,14 +246,9 @@ func TestRemedyForUnauthorized(t *testing.T) {
 
 func TestRemedyForBatchTooLarge(t *testing.T) {
 	t.Parallel()
-	j, s := receiving(t, "batch: {max_records: 3}", func(_ *http.Request, records int) int {
-		if records > 1 {
-			return http.StatusRequestEntityTooLarge
-		}
-		return http.StatusOK
-	})
-	j.HaltsWith(batch.CodeBatchTooLarge).Says("lower batch.max_records").Follow("abandon")
-	j.Replace("max_records: 3", "max_records: 1")
+	j, s := receiving(t, "", func(*http.Request, int) int { return http.StatusRequestEntityTooLarge })
+	j.HaltsWith(batch.CodeBatchTooLarge).Says("raise the service's request size limit")
+	s.recover()
 	s.getsEverything(j)
 }
 

@@ -79,7 +79,7 @@ func TestRestoreWithoutTheStore(t *testing.T) {
 	if err := os.Rename(j.Store(), filepath.Join(t.TempDir(), "lost")); err != nil {
 		t.Fatal(err)
 	}
-	j.Tells(j.Must(1, "savepoint", "restore", "s"), fmt.Sprintf("--to-txid %d over the store that committed", last), "if that is lost, rename the sink")
+	j.Tells(j.Must(1, "savepoint", "restore", "s"), fmt.Sprintf("--to-txid %d over the store that committed", last), "if that is lost, restore with --any-sinks")
 	j.Rewrite(nil, strings.Replace(sinking, "  out: {", "  again: {", 1))
 	j.Must(0, "savepoint", "restore", "s")
 	j.Run(0)

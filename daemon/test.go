@@ -23,9 +23,9 @@ import (
 
 // testFlags are the settings of test.
 type testFlags struct {
-	run           string
-	format        string
-	deterministic bool
+	run    string
+	format string
+	checks spectest.Options
 }
 
 func testCommand(options spec.Options) *cobra.Command {
@@ -48,7 +48,9 @@ func testCommand(options spec.Options) *cobra.Command {
 	}
 	command.FormatFlag(cmd, &f.format)
 	cmd.Flags().StringVar(&f.run, "run", "", "run the tests whose names match this regular expression")
-	cmd.Flags().BoolVar(&f.deterministic, "deterministic", false, "also run each test with different numbers of cores and batches in flight, and with a crash at every point; the results must be identical")
+	cmd.Flags().BoolVar(&f.checks.Deterministic, "deterministic", false, "also run each test with different numbers of cores and batches in flight, and with a crash at every point; the results must be identical")
+	cmd.Flags().BoolVar(&f.checks.Backlog, "backlog", false, "also run each test's records one by one, as one batch, "+
+		"with each source ahead and in random batches; the final results must be equal")
 	return cmd
 }
 
@@ -90,7 +92,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 			if !pattern.MatchString(test.Name) {
 				continue
 			}
-			out, err := spectest.RunTest(ctx, s.pipeline, test, spectest.Options{Deterministic: f.deterministic})
+			out, err := spectest.RunTest(ctx, s.pipeline, test, f.checks)
 			if p, ok := errors.AsType[spec.Problem](err); ok {
 				return usage.Wrap(p)
 			}
@@ -129,6 +131,9 @@ func (r *testReport) add(out *spectest.Outcome) error {
 	r.took += out.Took
 	if len(out.Failures) > 0 {
 		r.failed++
+	}
+	for _, note := range out.Notes {
+		fmt.Fprintf(r.err, "note: %s: %s\n", out.Test.Name, note)
 	}
 	if r.rows == nil {
 		return r.print(out)

@@ -1,6 +1,10 @@
 package emitter
 
-import "github.com/hashicorp/go-hclog"
+import (
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
 
 // Framing selects how a byte stream is split into records. Sources that delimit their own records (Kafka) ignore it.
 type Framing uint8
@@ -24,6 +28,9 @@ type Env struct {
 	// EventTime is set if the source has a watermark. Its emitter should then offer a new partition before it plans any
 	// record that was written after the partition was created. Otherwise the partition's first records can be late.
 	EventTime bool
+	// Idle is how long a partition without new records holds the watermark back, if EventTime is set. One that is missing
+	// from Emitter.Status does not hold it back at all.
+	Idle time.Duration
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.
 	Upsert bool

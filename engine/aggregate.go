@@ -6,7 +6,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -16,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
@@ -49,12 +49,16 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 	mergeable := a.Exact() || lists && agg.Appendable(zero(a))
 	e := aggregate.Persistent{
-		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: customOf("aggregate "+name, a)},
+		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: p.customOf("aggregate "+name, a)},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
 		Zero: func() []byte { return zero(a) }, Mergeable: mergeable, Appends: lists,
 		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
+	if windows == nil {
+		e.Deletable = &plan.Deletable{State: name}
+	}
 	s.exchange = e
+	p.orderOf(e).Emits = windows.ClosingOrder()
 	p.noteCells("state "+name, cellTypes(a))
 	p.storesCells(e, reflect.TypeFor[K](), cellTypes(a))
 	p.report.aggregate(name, g.s.trail, windows, a.Columns())
@@ -81,16 +85,7 @@ func zero[T any](a agg.Aggregation[T]) []byte {
 	return t.Append(nil, t.New())
 }
 
-func aggregateNames(cols []state.Column) string {
-	var s strings.Builder
-	for i, c := range cols {
-		if i > 0 {
-			s.WriteString(", ")
-		}
-		s.WriteString(fmt.Sprintf("%s %s(%s)", c.Name, c.Agg, c.Type))
-	}
-	return s.String()
-}
+func aggregateNames(cols []state.Column) string { return plantext.Measures(cols) }
 
 // exchange adds e to the pipeline. It gives each task of the stream a combine, which aggregates the task's values by
 // key before it sends them to e.
@@ -101,6 +96,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	if g.codec != nil && len(g.codec.Columns()) == 0 {
 		p.onOneSlot(e)
 	}
+	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), nil)
 	attachExchange(g.s, index, func(b *builder) push[T] {
 		c := &combine[K, T]{g: g, name: name, index: index, table: a.NewTable(), newTable: a.NewTable, slots: map[groupKey[K]]int32{}, careful: b.careful, p: p}
 		if timedDeltas(e) {
@@ -109,6 +105,7 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 			}
 		}
 		c.step = "aggregate " + name
+		c.canUncombine = e.Custom != nil && e.Custom.CombinesIn(c.step)
 		c.locator = newLocator(c.step, a, c.timed)
 		c.lists = a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
 		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
@@ -123,7 +120,10 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 			return c.add
 		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
-			return c.addToOpenWindows
+			return func(rc *rec, v T) {
+				c.addToOpenWindows(rc, v)
+				c.endValue(rc)
+			}
 		}
 		return c.addWindowed
 	})
@@ -146,6 +146,10 @@ type combine[K comparable, T any] struct {
 	index   int
 	p       *Pipeline
 	careful bool
+	// uncombined makes the task send each value at once, as a delta of its own.
+	uncombined bool
+	// canUncombine says that a failure of combined values makes the batch run again with uncombined set.
+	canUncombine bool
 
 	table    agg.Table[T]
 	newTable func() agg.Table[T]
@@ -239,6 +243,19 @@ func (c *combine[K, T]) slotBytes(slot int) int {
 }
 
 func (c *combine[K, T]) reset(rc *rec) {
+	c.uncombined = c.p.exchanges[c.index].SortsRows(&rc.tc.Legacy) || slices.Contains(rc.tc.Uncombined, c.step)
+	if c.uncombined { // clearing the tables of a combined batch for each value would be slow
+		c.slots = map[groupKey[K]]int32{}
+		c.texts = keytable.Table{}
+	}
+	if c.g.windows != nil {
+		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources)
+	}
+	c.clear(rc)
+}
+
+// clear removes all groups.
+func (c *combine[K, T]) clear(rc *rec) {
 	c.account = rc.tc.Space.Account()
 	c.added = 0
 	c.sampledAt = 0
@@ -253,9 +270,6 @@ func (c *combine[K, T]) reset(rc *rec) {
 	if c.timed {
 		c.runs.Reset(rc.tc, c.ttl)
 	}
-	if c.g.windows != nil {
-		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources)
-	}
 }
 
 func (c *combine[K, T]) addWindowed(rc *rec, v T) {
@@ -266,9 +280,25 @@ func (c *combine[K, T]) addWindowed(rc *rec, v T) {
 		return
 	}
 	c.put(rc, start, v)
+	c.endValue(rc)
 }
 
-func (c *combine[K, T]) add(rc *rec, v T) { c.put(rc, 0, v) }
+func (c *combine[K, T]) add(rc *rec, v T) {
+	c.put(rc, 0, v)
+	c.endValue(rc)
+}
+
+// endValue is called after a value has been added to all its groups.
+func (c *combine[K, T]) endValue(rc *rec) {
+	if c.uncombined {
+		c.sendValue(rc)
+	}
+}
+
+func (c *combine[K, T]) sendValue(rc *rec) {
+	c.flush(rc)
+	c.clear(rc)
+}
 
 // put adds a value to its group in the window that begins at start, and reports whether it succeeded.
 func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
@@ -315,7 +345,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		c.keys = keys
 		c.live = append(c.live, false)
 	}
-	if c.careful {
+	if c.careful || c.uncombined && c.canUncombine {
 		ok := c.addCarefully(rc, k, slot, v)
 		switch {
 		case c.timed && ok:
@@ -341,7 +371,13 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 }
 
 func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bool {
-	ok, err := addCarefully(rc, c.table, c.locator, int(slot), c.step, v)
+	var ok bool
+	var err error
+	if c.canUncombine && !rc.tc.Legacy.RejectsCombinedValues {
+		ok, err = c.addToPartial(rc, int(slot), v)
+	} else {
+		ok, err = addCarefully(rc, c.table, c.locator, int(slot), c.step, v)
+	}
 	switch {
 	case err != nil:
 		c.fail(rc, k, err)
@@ -351,6 +387,24 @@ func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bo
 		return true
 	}
 	return false
+}
+
+// addToPartial is addCarefully for an agg.Combine. If its second function fails, the fault may be that of an earlier
+// value, and only the key's stored value can show that. The task then fails, and the batch runs again uncombined.
+func (c *combine[K, T]) addToPartial(rc *rec, slot int, v T) (ok bool, err error) {
+	cause := catch(func() { err = c.table.Add(slot, v) })
+	if cause == nil {
+		return err == nil && c.locator.accepts(rc, c.table, slot), err
+	}
+	alone := c.newTable()
+	failsAlone := catch(func() { err = alone.Add(alone.New(), v) }) != nil
+	if failsAlone || asTransient(cause, c.step) != nil {
+		rc.bad(c.step, cause)
+		return false, nil
+	}
+	rc.fail(batch.NewError(batch.Permanent, batch.CodeUserError, c.step, cause,
+		"fix the function; nothing of this batch was applied"))
+	return false, nil
 }
 
 // addCarefully adds v to a slot, and restores the slot if v turns out to be a bad record. In that case it applies the
@@ -405,7 +459,6 @@ func (c *combine[K, T]) flush(rc *rec) {
 	if c.timed {
 		c.runs.End()
 	}
-	out := rc.tc.Out[c.index]
 	start := 0
 	for slot, end := range c.ends {
 		key := c.keys[start:end]
@@ -418,7 +471,7 @@ func (c *combine[K, T]) flush(rc *rec) {
 			cells = c.runs.AppendSpan(cells, c.latest[slot])
 		}
 		c.cells = c.locator.appendDelta(rc, cells, c.table, slot, key)
-		if err := out.Add(key, c.cells); err != nil {
+		if err := rc.send(c.index, key, c.cells); err != nil {
 			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 			return
 		}
@@ -453,21 +506,22 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if g.codec == nil {
 		return out
 	}
-	if _, err := decoderOf[R](a.Columns()); err != nil {
+	written := cellWriters(cellTypes(a))
+	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out
 	}
 	p.noteCells("batch aggregate "+name, cellTypes(a))
 	p.sendsCells(cellTypes(a))
 	e := plan.NewExchange(name, a.Merge)
-	own := customOf("aggregate "+name, a)
+	own := p.customOf("aggregate "+name, a)
 	if own != nil {
 		e.Kind = &plan.Shuffle{Merge: custom.Concatenate}
 		e.Custom = own
 	}
 	out.at = []*int{&e.Parallel}
 	e.Next = func() plan.StageTask {
-		dec, err := decoderOf[R](a.Columns())
+		dec, err := decoderOf[R](a.Columns(), written)
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
@@ -528,8 +582,3 @@ func (t *stageTask[K, R]) Row(key, delta []byte) error {
 }
 
 func (t *stageTask[K, R]) End() error { return t.finish() }
-
-// decoderOf returns a function that decodes a row of cells into an R.
-func decoderOf[R any](cols []state.Column) (func(cells []byte, dst *R) error, error) {
-	return agg.Decoder[R](slices.Clone(cols))
-}

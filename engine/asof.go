@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -13,11 +12,15 @@ import (
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // History makes a table of latest rows keep each replaced or removed version for the duration keep, in event time, so
 // that [LookupAsOf] can find it. A version is valid from the event time of the value that wrote it. The table's stream
 // must have event times, and the table cannot also have a TTL. The versions are stored in the state NAME.history.
+//
+// The duration counts back from the lowest watermark of the table and of the streams that look it up, so a stream that
+// lags still finds its versions.
 func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	s := t.rows
 	switch {
@@ -41,7 +44,8 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	if s.captured != nil {
 		ignoreSnapshots(s.sources)
 	}
-	versions := asof.InstallHistory(s.exchange, keep)
+	versions := asof.InstallHistory(s.exchange, keep, s.captured != nil)
+	versions.AsOf = &plan.AsOf{Keep: keep}
 	s.history, t.p.timed[versions] = keep, s.sources
 	for _, name := range []string{versions.Schema.Name, s.exchange.IndexState().Schema.Name} {
 		t.p.define(s.trail, name, "latest")
@@ -54,9 +58,9 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 // row is nil if the key had none. The table needs a [Table.History].
 //
 // Each value waits in a state called name until the table's watermark has passed its time, so the result does not
-// depend on which stream arrives first. Values keep their event times, but not their order. A table that rarely changes
-// needs a short [IdleAfter]. A value is rejected as late if its time is before the watermark of both streams, or before
-// the start of the history. The type of the values must have only exported fields.
+// depend on which stream arrives first. Values keep their event times, but not their order. An idle table (see
+// [IdleAfter]) follows the stream's watermark. A value is rejected as late if its time is before the watermark of both
+// streams, or before the start of the history. The type of the values must have only exported fields.
 func LookupAsOf[T any, K comparable, V, R any](
 	s Stream[T], t Table[K, V], name string, key func(T) K, f func(v T, row *V) R,
 ) Stream[R] {
@@ -73,16 +77,17 @@ func LookupAsOf[T any, K comparable, V, R any](
 		return derive[R](s)
 	}
 	waiting := asof.InstallWait(o.e, o.rowsSchema(keys.Columns(), storedColumns[T]("row")))
-	o.p.timed[waiting] = table.sources
+	l.waitIn(waiting, s.sources, 0)
 	o.add(plantext.Lookup{Verb: plantext.GoLookup, State: t.name, Options: "as of the event time"}.String())
 	o.trail.state = t.name
 	o.defineStates()
 	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).rewrittenBy(func(r reshaping) plan.RewriteRow {
 		return asof.RewriteWait(afterValues(1, rewriteCarried(r.values(storedValue))))
 	})
+	o.p.orderOf(o.e).Emits = roworder.Delayed
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
-	sendAsOf(s, o, table.history, keyEncoder(keys, key), wire)
+	sendAsOf(s, o, table, keyEncoder(keys, key), wire)
 
 	out := outputOf[R](o)
 	out.timed = true
@@ -128,10 +133,10 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 		t.needsLatest(function)
 		return nil
 	}
-	o := newOperator(name, in, input{table.p, table.sources, table.trail, table.timed})
+	o := newOperator(name, in, input{table.p, lookedUp(table.sources), table.trail, table.timed})
 	o.p.inflows.hidden = true // the operator reads the table, which sends it no rows
 	keys, errKeys := value.KeyOf[K]()
-	rows, errRows := value.RowOf[V]()
+	rows, errRows := t.reader()
 	wire, errWire := value.WireOf[T]()
 	switch err := cmp.Or(errKeys, errRows, errWire); {
 	case err != nil:
@@ -147,6 +152,52 @@ func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, i
 	return nil
 }
 
+// lookedUp returns stand-ins for the sources of a table, for the results of a lookup in it.
+func lookedUp(sources []*sourceDef) (standIns []*sourceDef) {
+	for _, s := range sources {
+		standIns = append(standIns, &sourceDef{plan: s.plan, standsFor: s.declared()})
+	}
+	return standIns
+}
+
+// waitIn declares the state in which the values from the given sources wait for the table's watermark.
+func (l *asOf[T, K, V]) waitIn(waiting *plan.State, sources []*sourceDef, retention time.Duration) {
+	p := l.o.p
+	waiting.AsOf = &plan.AsOf{Keep: retention}
+	p.timed[waiting] = l.table.sources
+	for _, s := range sources {
+		if s.plan.Time == nil {
+			p.report.dependsOnBatches(&l.o.name,
+				s.plan.ID+" has no event time, so the table neither follows it nor keeps versions for it (call EventTime)")
+		}
+		p.asOfReaders = append(p.asOfReaders, asOfReader{waiting, s}, asOfReader{l.table.exchange.OwnState(), s})
+	}
+}
+
+// asOfReader is a source that is one of the readers of a state.
+type asOfReader struct {
+	state  *plan.State
+	source *sourceDef
+}
+
+// linkAsOf completes plan.State.AsOf and LookedUp, given the index of each source in the plan.
+func (p *Pipeline) linkAsOf(index map[*sourceDef]int) {
+	for st, sources := range p.timed { // order: the states are independent of each other
+		st.LookedUp = nil
+		for _, s := range sources {
+			if !slices.Contains(sources, s.declared()) {
+				st.LookedUp = append(st.LookedUp, index[s.declared()])
+			}
+		}
+		if st.AsOf != nil {
+			st.AsOf = &plan.AsOf{Table: st.TimeSources, Keep: st.AsOf.Keep}
+		}
+	}
+	for _, r := range p.asOfReaders {
+		r.state.AsOf.AddReader(index[r.source.declared()], r.source.plan)
+	}
+}
+
 // find returns the row that a key had at a time, or nil. If the state cannot be read, it fails the task.
 func (l *asOf[T, K, V]) find(rc *rec, key []byte, at int64) (*V, error) {
 	e := l.table.exchange
@@ -160,8 +211,9 @@ func (l *asOf[T, K, V]) find(rc *rec, key []byte, at int64) (*V, error) {
 }
 
 // historyStart returns the earliest time whose versions are still kept.
-func historyStart(rc *rec, waiting *plan.State, history time.Duration) int64 {
-	return max(int64(rc.tc.Watermark(waiting.TimeSources)), math.MinInt64+int64(history)) - int64(history)
+func historyStart(rc *rec, table *stateRows) int64 {
+	versions := table.exchange.OwnState()
+	return rc.tc.Cutoffs.Of(versions.Schema.Name, versions.AsOf, rc.tc.Watermarks)
 }
 
 func beforeHistory(at, oldest int64) string {
@@ -169,7 +221,7 @@ func beforeHistory(at, oldest int64) string {
 }
 
 // sendAsOf rejects the values whose version cannot be determined, and sends the others to an asof.Wait.
-func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encoder[T], wire *value.Wire[T]) {
+func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T], wire *value.Wire[T]) {
 	all := &plan.State{} // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)
 	attachExchange(s, o.index, func(b *builder) push[T] {
@@ -179,7 +231,7 @@ func sendAsOf[T any](s Stream[T], o *operator, history time.Duration, key encode
 		var keyBuf, row, delta []byte
 		b.begin = append(b.begin, func(rc *rec) {
 			mark = rc.tc.Watermark(all.TimeSources)
-			oldest = historyStart(rc, o.e.OwnState(), history)
+			oldest = historyStart(rc, table)
 		})
 		return func(rc *rec, v T) {
 			switch {

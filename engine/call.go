@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -46,7 +45,8 @@ func Call[T any, K comparable, V, R any](
 		return out
 	}
 	call := &plan.Call{Name: name, Shape: service.shape, Ask: service.request}
-	p.addCall(call, out.trail, line, options)
+	settings := settingsOfCall(options)
+	p.addCall(call, out.flow, line, settings)
 	p.noteSent(e, reflect.TypeFor[V]())
 	p.noteOmissions(name, reflect.TypeFor[K](), gotype.Row)
 	answers := "answers of " + name // no state can have this name
@@ -54,18 +54,13 @@ func Call[T any, K comparable, V, R any](
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return service.keys.Encode(dst, key(v)) }
 	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, encodeKey))
 	e.Next = func() plan.StageTask {
+		reader := &answerReader[K, V]{service: service, call: name, state: answers, shares: settings.sharesAnswers}
 		values := &sideOf[T]{wire: wire}
 		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{values}}
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
-			encoded, _, err := t.rc.tc.State(answers).Get(context.Background(), key)
+			answer, refusal, err := reader.read(key)
 			if err != nil {
 				return err
-			}
-			answer, refusal, err := service.decode(encoded)
-			if err != nil {
-				return batch.NewError(batch.Permanent, batch.CodeUserError, "call "+name,
-					fmt.Errorf("the answer for the key %s cannot be read: %w", value.KeyText(key), err),
-					"make the answer's type read what its marshaler writes")
 			}
 			r := &rows[0] // a lookup takes each row as a separate group
 			t.rc.from, t.rc.wire = r.from, r.wire
@@ -78,7 +73,7 @@ func Call[T any, K comparable, V, R any](
 			t.rc.from, t.rc.wire = nil, nil
 			return nil
 		}
-		return t
+		return callTask[K, V]{t, reader}
 	}
 	return out
 }
@@ -89,7 +84,23 @@ type CallOption func(*callSettings)
 type callSettings struct {
 	size, concurrency int
 	timeout           time.Duration
+	sharesAnswers     bool
 }
+
+func settingsOfCall(options []CallOption) callSettings {
+	s := callSettings{size: 100, concurrency: 8, timeout: 10 * time.Second}
+	for _, apply := range options {
+		apply(&s)
+	}
+	return s
+}
+
+// ShareAnswers lets the values with one key share the decoded answer of a [Call]. By default, each gets a copy, which is
+// slow for large answers. No function may modify a shared answer. Each is checked after its last use, and one that has
+// changed stops the pipeline before the batch commits.
+//
+// A [PartitionPersist] runs after that check, so its values must then have no pointers, slices or maps.
+func ShareAnswers() CallOption { return func(s *callSettings) { s.sharesAnswers = true } }
 
 // RequestSize limits the keys in one request of a [Call]. The default is 100.
 func RequestSize(keys int) CallOption { return func(s *callSettings) { s.size = keys } }
@@ -99,21 +110,20 @@ func RequestSize(keys int) CallOption { return func(s *callSettings) { s.size = 
 func ConcurrentRequests(n int) CallOption { return func(s *callSettings) { s.concurrency = n } }
 
 // RequestTimeout limits the duration of one request of a [Call]. After that time its context ends, its result is
-// ignored, and it is repeated. The default is 10 seconds.
+// ignored, and it is repeated. A function that does not return then is abandoned: it continues in the background, and no
+// longer counts towards [ConcurrentRequests]. The default is 10 seconds.
 func RequestTimeout(d time.Duration) CallOption { return func(s *callSettings) { s.timeout = d } }
 
 // callDef is a call and its place in the lineage of states.
 type callDef struct {
-	plan  *plan.Call
-	trail *trail
+	plan          *plan.Call
+	trail         *trail
+	stage         *int // see flow.at
+	sharesAnswers bool
 }
 
-// addCall applies the options of a call, and adds it to the definition. line is the index of its step in p.lines.
-func (p *Pipeline) addCall(call *plan.Call, t *trail, line int, options []CallOption) {
-	s := callSettings{size: 100, concurrency: 8, timeout: 10 * time.Second}
-	for _, apply := range options {
-		apply(&s)
-	}
+// addCall applies the settings of a call, and adds it to the definition. line is the index of its step in p.lines.
+func (p *Pipeline) addCall(call *plan.Call, out *flow, line int, s callSettings) {
 	if s.size <= 0 || s.concurrency <= 0 || s.timeout <= 0 {
 		p.errorf("Call %s: RequestSize (%d), ConcurrentRequests (%d) and RequestTimeout (%s) must be positive",
 			call.Name, s.size, s.concurrency, s.timeout)
@@ -124,7 +134,7 @@ func (p *Pipeline) addCall(call *plan.Call, t *trail, line int, options []CallOp
 	call.RequestSize = s.size
 	call.Concurrency = s.concurrency
 	call.Timeout = s.timeout
-	p.calls = append(p.calls, callDef{call, t})
+	p.calls = append(p.calls, callDef{plan: call, trail: out.trail, stage: out.at[0], sharesAnswers: s.sharesAnswers})
 	p.lines[line] += fmt.Sprintf(": request size %d, concurrency %d, timeout %s", s.size, s.concurrency, s.timeout)
 	// With the shape in the text and in a flow, replays and other workers see an edit of the types as a changed plan.
 	p.text[line] += ": types " + call.Shape

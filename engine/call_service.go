@@ -128,3 +128,20 @@ func (s *service[K, V]) decode(b []byte) (answer *V, refusal, err error) {
 	}
 	return nil, refusal, nil
 }
+
+// isUnmodified reports whether an answer still has the value that was decoded from recorded.
+func (s *service[K, V]) isUnmodified(answer *V, recorded []byte) bool {
+	current, err := s.values.Append(nil, answer)
+	if err != nil {
+		return false
+	}
+	if bytes.Equal(current, recorded[1:]) {
+		return true
+	}
+	fresh, _, err := s.decode(recorded) // a marshaler may spell a decoded value differently
+	if err != nil {
+		return false
+	}
+	original, err := s.values.Append(nil, fresh)
+	return err == nil && bytes.Equal(current, original)
+}

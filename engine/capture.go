@@ -48,9 +48,11 @@ func Capture[K comparable, V any](
 		}
 	}
 	for _, source := range s.sources {
+		source = source.declared()
 		source.changeOp = func(e codec.ChangeEvent[V]) codec.ChangeOp { return e.Op }
 	}
 	x, step := plan.Table(name, schema), "capture "+name
+	x.Deletable = &plan.Deletable{State: name}
 	c := &captured{first: len(p.exchanges), table: x.Kind}
 	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail, captured: c}
@@ -66,7 +68,7 @@ func Capture[K comparable, V any](
 		return (&capturer[K, V]{
 			b: b, step: step, sender: cdc.Sender{Slot: slot},
 			timed:  c.options.History || c.options.TTL.ByEventTime(),
-			schema: schema, keys: keys, rows: rows, key: key,
+			schema: schema, keys: keys, rows: rows.For(t.rows.use()), key: key,
 		}).add
 	})
 	return t

@@ -10,14 +10,17 @@ import (
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
-// Conversion is an element of [Migration.Convert]. [Convert] returns one.
+// Conversion is an element of [Migration.Convert]. [Convert] and [ConvertKeyed] return one.
 type Conversion struct {
-	state    string
-	from, to reflect.Type
+	state      string
+	from, to   reflect.Type
+	key        reflect.Type // nil unless the function takes the key
+	keyColumns []state.Column
 	// call takes a pointer to the old value, and returns a pointer to the new one.
-	call func(old any) (any, error)
+	call func(row *convertedRow, old any) (any, error)
 }
 
 // Convert keeps the rows of a state after any edit of a type that it stores, without reading the input again. The
@@ -26,12 +29,16 @@ type Conversion struct {
 //	engine.Convert("accounts", func(old accountV1) (Account, error) { return Account{Cents: old.Euros * 100}, nil })
 //
 // New is a type that the state has now: that of its rows, of an accumulator, or of the values that wait in it. Old is a
-// copy of that type as it was, under any name. Keys and the rows that an operator retracts cannot be converted.
+// copy of that type as it was, under any name. Keys and the rows that an operator retracts cannot be converted. For the
+// values of a [KeyedMap], pass TABLE.MAP as the state.
 //
 // The converted values are not emitted, so the states and sinks downstream keep their rows. f must depend only on its
 // argument. If it fails or panics, the migration stops and leaves the store unchanged.
+//
+// If only the meaning of the values changes, such as their unit, also use [State.Version] or [WithRevision]. Otherwise
+// the previous program can still start on the converted values.
 func Convert[Old, New any](state string, f func(Old) (New, error)) Conversion {
-	call := func(old any) (any, error) {
+	call := func(_ *convertedRow, old any) (any, error) {
 		converted, err := f(*old.(*Old))
 		return &converted, err
 	}
@@ -41,19 +48,28 @@ func Convert[Old, New any](state string, f func(Old) (New, error)) Conversion {
 // planConversions finds the stored types to which each function of the migration can apply.
 func (p *Pipeline) planConversions() (errs []error) {
 	for i, c := range p.types.conversions {
-		from, err := c.arguments(p.storedIn(c.state))
+		owner, inMap := c.state, ""
+		if m := p.storedMap(c.state); m != nil {
+			owner, inMap = m.table.Name, m.name
+			c = c.withSetMembers()
+			p.types.conversions[i] = c
+		}
+		from, err := c.arguments(p.storedIn(owner), inMap)
+		if err == nil {
+			err = c.checkKey(p)
+		}
 		if err != nil {
 			err = fmt.Errorf("migration %s: Convert of state %s: %w", p.migration.Name, c.state, err)
 			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, ""))
 			continue
 		}
-		p.migration.Convert[i] = plan.Conversion{State: c.state, GoName: c.to.String(), From: from}
+		p.migration.Convert[i] = plan.Conversion{State: owner, Map: inMap, GoName: c.to.String(), From: from}
 	}
 	return errs
 }
 
-// arguments returns plan.Conversion.From for a state, which may be nil.
-func (c Conversion) arguments(s *storedState) (map[string]*shape.Shape, error) {
+// arguments returns plan.Conversion.From for a state, which may be nil, or for one of its maps.
+func (c Conversion) arguments(s *storedState, inMap string) (map[string]*shape.Shape, error) {
 	if s == nil {
 		return nil, fmt.Errorf("the pipeline stores no Go values under the name %q", c.state)
 	}
@@ -62,7 +78,7 @@ func (c Conversion) arguments(s *storedState) (map[string]*shape.Shape, error) {
 	var obstacle string
 	for _, t := range s.types {
 		switch {
-		case t.codec == nil:
+		case t.codec == nil || t.Map != inMap:
 		case t.codec.Go != c.to:
 			others = append(others, t.GoName)
 		case t.Fixed != "":
@@ -87,8 +103,13 @@ func (c Conversion) arguments(s *storedState) (map[string]*shape.Shape, error) {
 // reshape implements plan.Reshaper.
 func (p *Pipeline) reshape(name string, types map[string]plan.Reshaping) map[string]plan.RewriteRow {
 	s := p.storedIn(name)
+	r := reshaping{s, types, p.types.conversions, new(convertedRow)}
+	byRole := s.rewrite(r)
+	if r.takesKeys() {
+		byRole = r.withKeys(byRole, len(p.keyedSchema(name).Key))
+	}
 	rewriters := map[string]plan.RewriteRow{}
-	for role, rewrite := range s.rewrite(reshaping{s, types, p.types.conversions}) { // order: the result is a map
+	for role, rewrite := range byRole { // order: the result is a map
 		rewriters[role.Of(name)] = rewrite
 	}
 	return rewriters
@@ -99,6 +120,7 @@ type reshaping struct {
 	state       *storedState
 	types       map[string]plan.Reshaping
 	conversions []Conversion
+	row         *convertedRow
 }
 
 // origins returns the previous position of each field of the named type, or -1.
@@ -110,6 +132,20 @@ func (r reshaping) origins(name string) []int {
 	return shape.Origins(is, is)
 }
 
+// dropped returns the previous positions of the fields of the named type whose values are deleted.
+func (r reshaping) dropped(name string) (positions []int) {
+	how, changes := r.types[name]
+	if !changes {
+		return nil
+	}
+	for i, f := range how.Stored.Fields {
+		if slices.Contains(how.Stored.Dropped, f.Name) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
 // values returns the function that rewrites the values of the named type. It keeps them if the type does not change.
 func (r reshaping) values(name string) plan.RewriteValue {
 	how, changes := r.types[name]
@@ -118,8 +154,11 @@ func (r reshaping) values(name string) plan.RewriteValue {
 	}
 	to := r.state.named(name).codec
 	from := to
-	convert := func(v any) (any, error) { return v, nil }
-	if how.Conversion >= 0 {
+	convert := func(_ *convertedRow, v any) (any, error) { return v, nil }
+	var restore func(stored, rewritten []byte) ([]byte, error)
+	if how.Conversion < 0 {
+		restore = to.RestoreRemoved(how.Stored)
+	} else {
 		c := r.conversions[how.Conversion]
 		from, _ = gotype.Of(c.from, to.Encoding) // planConversions has checked it
 		convert = c.call
@@ -137,8 +176,11 @@ func (r reshaping) values(name string) plan.RewriteValue {
 		if err != nil {
 			return nil, err
 		}
-		if v, err = convert(v); err == nil {
+		if v, err = convert(r.row, v); err == nil {
 			rewritten, err = to.Encode(v)
+		}
+		if err == nil && restore != nil {
+			return restore(stored, rewritten)
 		}
 		return rewritten, conversionError(to, err)
 	}
@@ -156,7 +198,7 @@ func conversionError(to *gotype.Type, err error) error {
 func spellConversions(all []plan.Conversion) string {
 	var calls []string
 	for _, c := range all {
-		calls = append(calls, fmt.Sprintf("engine.Convert(%q, func(old Old) (%s, error) { ... })", c.State, c.GoName))
+		calls = append(calls, fmt.Sprintf("engine.Convert(%q, func(old Old) (%s, error) { ... })", c.Target(), c.GoName))
 	}
 	return "[]engine.Conversion{" + strings.Join(calls, ", ") + "}"
 }

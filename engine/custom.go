@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/custom"
@@ -18,6 +21,15 @@ func customOf(step string, a aggregation) *custom.Aggregate {
 		return &custom.Aggregate{Functions: f, Step: step}
 	}
 	return nil
+}
+
+// customOf is like the function, for an aggregate that has an exchange. A query has no batch that could run again.
+func (p *Pipeline) customOf(step string, a aggregation) *custom.Aggregate {
+	aggregate := customOf(step, a)
+	if aggregate != nil {
+		aggregate.Combines = agg.HasCombine(a.Columns()) && p.outer == nil
+	}
+	return aggregate
 }
 
 // locator makes the deltas of a custom aggregate in one task, which name the records of their values. It is nil for
@@ -91,6 +103,19 @@ func (l *locator) appendDelta(rc *rec, dst []byte, table slotEncoder, slot int, 
 	return l.origins.AppendDelta(dst, slot, l.cells)
 }
 
+// accepts reports whether the value that has just been added to a slot can be sent. If a failure has made the step send
+// its values one by one, a value that cannot be stored is a bad record.
+func (l *locator) accepts(rc *rec, table slotEncoder, slot int) bool {
+	if l == nil || !slices.Contains(rc.tc.Uncombined, l.aggregate.Step) {
+		return true
+	}
+	err := l.encode(table, slot)
+	if err != nil {
+		rc.bad(l.aggregate.Step, errors.Unwrap(err))
+	}
+	return err == nil
+}
+
 // encode puts the cells of a slot into l.cells.
 func (l *locator) encode(table slotEncoder, slot int) (err error) {
 	defer func() {
@@ -132,6 +157,8 @@ func (t *customTotal) of(rc *rec, key, deltas []byte) []byte {
 	t.rc = rc
 	c := &t.context
 	c.Batch = rc.tc.Batch
+	c.Legacy = rc.tc.Legacy
+	c.Skipped = rc.tc.Skipped
 	c.OnBad = rc.tc.OnBad
 	c.StepPolicies = rc.tc.StepPolicies
 	c.Meter = rc.tc.Meter

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -26,9 +27,12 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 
 	o.p.report.appendOnly(name)
 
+	keys := o.p.orderOf(o.e)
+	keys.Emits = roworder.Forwarded
 	ordered := len(o.p.exchanges)
 	o.e = dedup.RestoreOrder(o.e, func() plan.StageTask { return &reorderTask{name: name, to: ordered} })
 	o.p.exchanges = append(o.p.exchanges, o.e)
+	*o.p.orderOf(o.e) = roworder.Step{Inputs: []*roworder.Step{keys}, Emits: roworder.Forwarded}
 	out := outputOf[T](o)
 	out.timed = s.timed
 	stageOf(o.e, out, func(t *operatorTask[T], _, b []byte) error {
@@ -90,6 +94,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.stores(reflect.TypeFor[K]())
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)
 	o.p.noteSent(o.e, reflect.TypeFor[T]())
+	o.p.orderOf(o.e).Needs = roworder.KeyOrder
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var sent int64
@@ -111,7 +116,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 			if !encoded {
 				return
 			}
-			if err := rc.tc.Out[o.index].Add(keyBuf, delta); err != nil {
+			if err := rc.send(o.index, keyBuf, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
 			}
 		}

@@ -22,9 +22,11 @@ type trail struct {
 
 	state     string // the state that the operator reads
 	updatesOf string // the state whose Updates start here
+	lateFor   string // the state whose sessions decide which values start here
 
 	id         stepID // the step whose version applies here; zero if there is none
 	storedRows bool   // an updating stream starts here, at the rows of state
+	inserts    bool   // an updating stream starts here, at values that are never retracted
 }
 
 // downstream returns the trail of a stream that an operator derives from t.
@@ -93,6 +95,9 @@ func (t *trail) states() (names []string) {
 	if t.state != "" {
 		names = append(names, t.state)
 	}
+	if t.lateFor != "" {
+		names = append(names, t.lateFor)
+	}
 	return names
 }
 
@@ -132,6 +137,10 @@ func (p *Pipeline) roles() plan.Roles {
 func (p *Pipeline) definition() *plan.Definition {
 	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
 	p.defineVersions(d.Roles)
+	d.Reads = map[string][]string{}
+	for i := range p.defined {
+		d.Reads[p.defined[i].Schema.Name] = p.lineages[i].states()
+	}
 	for _, s := range p.sources {
 		part := plan.Part{Name: s.plan.ID, Settings: []plan.Setting{
 			{Name: "input", Value: s.desc, Items: s.inputs},
@@ -153,6 +162,9 @@ func (p *Pipeline) definition() *plan.Definition {
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
 				plan.Setting{Name: "idle", Value: or(t.Idle, plan.DefaultIdle).String(), Policy: true},
 				plan.Setting{Name: "future", Value: or(t.Future, plan.DefaultFuture).String(), Policy: true})
+			if t.Advances {
+				part.Settings = append(part.Settings, plan.Setting{Name: "on_idle", Value: "advance", Policy: true})
+			}
 		}
 		d.Sources = append(d.Sources, part)
 	}

@@ -11,12 +11,39 @@
 //	engine.Aggregate(words, "counts", agg.Count[string]("n"))
 //	err := engine.Run(ctx, p, engine.Options{})
 //
-// A [Stream] is append-only. To compute over rows that change, such as those of a table or of another aggregate, use an
-// [Updating] stream.
+// # Index by task
 //
-// In a service, [Start] runs the pipeline in the background and a [Reader] reads or follows its states. Package admin
-// has migrations, savepoints and the HTTP API. [FromSpec] embeds a pipeline in SQL or YAML, and [ReadView] and
-// [FollowView] give the rows of its views as structs.
+// Begin with [New]. A [Stream] is append-only:
+//
+//   - Read a source: [From]. Write to a sink: [To].
+//   - Transform records: [Map], [TryMap], [FlatMap], [Stream.Filter], [Process], [Merge].
+//   - Drop duplicates: [Dedup].
+//   - Count or sum: [GroupBy] or [GroupByWindow], and then [Aggregate]. [Updates] and [Closed] emit the results.
+//   - Add running totals to each record: [Over].
+//   - Keep your own value and timers for each key: [UpdateByKey] or [UpdateInTimeOrder], with [OnTimer].
+//   - Keep many entries for each key of such an updater: [NewKeyedMap].
+//   - Ask another service: [Call].
+//   - Keep a table: [Latest] of a stream, [Static] of files, [Replicate] of PostgreSQL, [Capture] of change events.
+//   - Look up a row: [Lookup] in a table, [LookupAsOf] in its history, [StateQuery] in an aggregate.
+//   - Match records that are close in time: [Join], [LeftJoin]. Find those without a match: [AntiJoin].
+//
+// To compute over rows that change, such as those of a table or of another aggregate, use an [Updating] stream:
+//
+//   - Start one: [FromTable], [FromState], [Inserts].
+//   - Transform, aggregate and rank: [MapRows], [GroupRows] with [AggregateRows], [TopN].
+//   - Join as in SQL: [JoinRows], [LeftJoinRows], [MatchRows].
+//   - Write it to a sink: [UpsertTo]. Make a [Stream] of its changes: [Changes], [Upserts].
+//
+// To run a pipeline:
+//
+//   - Run it until its context ends: [Run]. Run it in the background of a service: [Start].
+//   - Read or follow its results: [NewReader], [ReadRows].
+//   - Embed SQL or YAML: [FromSpec]. Read its views as structs: [ReadView], [FollowView].
+//   - Continue after bad records: [OnBadRecord], [DeadLetters].
+//   - Add backups, failover or machines: [WithSavepoints], [WithLedger], [WithCluster].
+//   - Change a deployed pipeline: [WithMigration], [Convert].
+//
+// Package cli gives a program tridentd's commands, and package admin offers them as functions.
 //
 // # Rules for functions
 //

@@ -12,53 +12,67 @@ import (
 	"github.com/tridentd/tridentd/engine"
 )
 
-// This job reserves money, and releases it unless the payment is confirmed within ten minutes. It compares event times,
-// so neither the order of the two events nor the batch boundaries change the outcome, as long as no event is more than
-// a minute out of order.
+// This job keeps a balance for each account, and declines a withdrawal that it does not cover.
 func ExampleUpdateByKey() {
+	type Transfer struct {
+		Account string
+		Cents   int64
+	}
+	onTransfer := func(k *engine.Keyed[string, int64, string], t Transfer) error {
+		balance, _ := k.Value()
+		if balance+t.Cents < 0 {
+			k.Emit(fmt.Sprintf("%s has only %d cents", k.Key(), balance))
+			return nil
+		}
+		k.Set(balance + t.Cents)
+		return nil
+	}
+
+	input := sourceOfLines(
+		`{"account": "alice", "cents": 100}`,
+		`{"account": "alice", "cents": -70}`,
+		`{"account": "alice", "cents": -70}`,
+	)
+	p := engine.New("bank")
+	transfers := engine.From(p, "transfers", input, codec.JSON[Transfer]())
+	byAccount := engine.GroupBy(transfers, func(t Transfer) string { return t.Account }, "account")
+	_, declined := engine.UpdateByKey(byAccount, "balances", onTransfer)
+	drainAndPrint(p, declined)
+	// Output: alice has only 30 cents
+}
+
+// This job reserves money, and releases it unless the payment is confirmed within ten minutes. The events may arrive up
+// to a minute out of order.
+func ExampleUpdateInTimeOrder() {
 	type Event struct {
 		ID, Kind string
 		Cents    int64
 		At       time.Time
 	}
-	type Payment struct {
-		Status              string
-		Cents               int64
-		Deadline, Confirmed time.Time
-	}
-	type Keyed = engine.Keyed[string, Payment, string]
+	type Keyed = engine.Keyed[string, int64, string] // the value is the reserved amount
 
-	enter := func(k *Keyed, p *Payment, status string) {
-		p.Status = status
-		k.Emit(fmt.Sprintf("%s: %d cents %s", k.Key(), p.Cents, status))
+	settle := func(k *Keyed, outcome string) {
+		if cents, isReserved := k.Value(); isReserved {
+			k.Emit(fmt.Sprintf("%s: %d cents %s", k.Key(), cents, outcome))
+			k.Delete()
+		}
 	}
 	onEvent := func(k *Keyed, e Event) error {
-		p, _ := k.Value()
-		switch {
-		case e.Kind == "reserve" && p.Status == "":
-			p.Cents = e.Cents
-			p.Deadline = e.At.Add(10 * time.Minute)
-			k.SetTimer(p.Deadline)
-			enter(k, &p, "reserved")
-		case e.Kind == "confirm" && (p.Confirmed.IsZero() || e.At.Before(p.Confirmed)):
-			p.Confirmed = e.At
+		switch e.Kind {
+		case "reserve":
+			k.Set(e.Cents)
+			k.SetTimer(e.At.Add(10 * time.Minute))
+		case "confirm":
+			settle(k, "captured")
 		}
-		// A confirmation can be too late although the timer has not fired yet.
-		if p.Status == "reserved" && !p.Confirmed.IsZero() && p.Confirmed.Before(p.Deadline) {
-			k.CancelTimer(p.Deadline)
-			enter(k, &p, "captured")
-		}
-		k.Set(p)
 		return nil
 	}
 	onDeadline := func(k *Keyed, _ time.Time) error {
-		p, _ := k.Value()
-		enter(k, &p, "released")
-		k.Set(p)
+		settle(k, "released")
 		return nil
 	}
 
-	lines := []string{
+	input := sourceOfLines(
 		`{"id": "prompt",    "kind": "reserve", "cents": 100, "at": "2024-05-01T12:00:00Z"}`,
 		`{"id": "slow",      "kind": "reserve", "cents": 200, "at": "2024-05-01T12:01:00Z"}`,
 		`{"id": "overtaken", "kind": "confirm", "cents": 300, "at": "2024-05-01T12:02:30Z"}`,
@@ -66,19 +80,30 @@ func ExampleUpdateByKey() {
 		`{"id": "prompt",    "kind": "confirm", "cents": 100, "at": "2024-05-01T12:09:00Z"}`,
 		`{"id": "abandoned", "kind": "reserve", "cents": 400, "at": "2024-05-01T12:15:00Z"}`,
 		`{"id": "slow",      "kind": "confirm", "cents": 200, "at": "2024-05-01T12:16:00Z"}`,
-	}
-	input := gen.New(gen.Config{Count: int64(len(lines)), Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
-		r.Value = append(r.Value, lines[n]...)
-	}})
-
+	)
 	p := engine.New("payments")
 	events := engine.From(p, "events", input, codec.JSON[Event]()).
 		EventTime(func(e Event) time.Time { return e.At }, time.Minute)
 	byID := engine.GroupBy(events, func(e Event) string { return e.ID }, "id")
-	_, movements := engine.UpdateByKey(byID, "payments", onEvent, engine.OnTimer(onDeadline))
-	movements.Peek(func(_ *engine.Batch, line string) { fmt.Println(line) }) // a service would call engine.To
+	_, outcomes := engine.UpdateInTimeOrder(byID, "reserved", onEvent, engine.OnTimer(onDeadline))
+	drainAndPrint(p, outcomes)
+	// Unordered output:
+	// prompt: 100 cents captured
+	// overtaken: 300 cents captured
+	// slow: 200 cents released
+	// abandoned: 400 cents released
+}
 
-	dir, err := os.MkdirTemp("", "payments")
+func sourceOfLines(lines ...string) gen.Source {
+	return gen.New(gen.Config{Count: int64(len(lines)), Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
+		r.Value = append(r.Value, lines[n]...)
+	}})
+}
+
+// drainAndPrint runs a pipeline until its input has ended and its timers have fired. A service would call engine.To.
+func drainAndPrint(p *engine.Pipeline, results engine.Stream[string]) {
+	results.Peek(func(_ *engine.Batch, line string) { fmt.Println(line) })
+	dir, err := os.MkdirTemp("", "updater")
 	if err != nil {
 		panic(err)
 	}
@@ -87,13 +112,4 @@ func ExampleUpdateByKey() {
 	if err := engine.Run(context.Background(), p, options); err != nil {
 		panic(err)
 	}
-	// Unordered output:
-	// prompt: 100 cents reserved
-	// prompt: 100 cents captured
-	// overtaken: 300 cents reserved
-	// overtaken: 300 cents captured
-	// slow: 200 cents reserved
-	// slow: 200 cents released
-	// abandoned: 400 cents reserved
-	// abandoned: 400 cents released
 }

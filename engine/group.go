@@ -14,13 +14,14 @@ type Grouped[K comparable, T any] struct {
 	key     func(T) K
 	codec   *value.Codec[K]
 	windows *windows[T] // nil without windows
+	late    *lateRecords
 }
 
 // GroupBy groups values with equal keys. A key is a scalar (string, integer, float, bool, decimal, time.Time) or a
 // struct. The column of a scalar is called name (default "key"). The columns of a struct are its exported fields, in
 // snake case unless tagged. All NaN keys form one group, as do -0 and 0. Null is a group of its own.
 func GroupBy[K comparable, T any](s Stream[T], key func(T) K, name ...string) Grouped[K, T] {
-	g := Grouped[K, T]{s: s, key: key}
+	g := Grouped[K, T]{s: s, key: key, late: new(lateRecords)}
 	var err error
 	if g.codec, err = value.KeyOf[K](name...); err != nil {
 		s.p.errorf("GroupBy: %w", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -183,6 +184,7 @@ func joinInTime[K comparable, A, B, R any](
 		e.OwnState().Schema.Name, p.defined[defined].Schema.Name = name, name
 	}
 	out.n.renamed()
+	p.orderOf(e).Emits = roworder.Triggered
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
 	right := reflect.TypeFor[B]()
 	if !j.op.Pairs {

@@ -6,10 +6,12 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -89,6 +91,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return t
 	}
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
+	x.Deletable = &plan.Deletable{State: name}
 	if source := runsInSource(s.flow); source != nil {
 		x.LatestOf = source.ID
 	}
@@ -100,10 +103,14 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), rows.Columns())
 	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
+	p.orderOf(x).Needs = roworder.KeyOrder
 	attachExchange(s, index, func(b *builder) push[T] {
+		rows := rows.For(t.rows.use())
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
 		l.slots = map[string]int{}
-		l.everyVersion = t.rows.history > 0
+		if t.rows.history > 0 {
+			l.history = x
+		}
 		l.expires = x.Process() != nil
 		l.remove, _ = t.rows.remove.(func(V) bool)
 		b.begin = append(b.begin, l.begin)
@@ -140,8 +147,9 @@ type lastRows[K comparable, V, T any] struct {
 	remove  func(V) bool // nil for none
 	careful bool
 
-	everyVersion bool // the table has a history, so rows are sent one by one
-	expires      bool // the table has a TTL
+	history *plan.Exchange // the table, if it has a history; rows are then sent one by one
+	late    asof.LateVersions
+	expires bool // the table has a TTL
 
 	timed    bool      // each delta begins with an event time
 	latest   ttl.Times // by slot: the event times, if timed is set
@@ -202,11 +210,19 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 			return
 		}
 	}
-	if l.everyVersion {
+	if l.history != nil {
+		if mark := rc.tc.Watermark(l.history.OwnState().TimeSources); mark.Passed(rc.time) && rc.canBeLate() {
+			rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
+		}
 		l.version = append(ttl.AppendTimed(l.version[:0], rc.time), l.db...)
-		if err := rc.tc.Out[l.index].Add(l.kbuf, l.version); err != nil {
+		if err := rc.send(l.index, l.kbuf, l.version); err != nil {
 			rc.fail(tooLarge(l.step, err))
 		}
+		return
+	}
+	if rc.order.sortsFor(l.index) {
+		l.version = append(l.version[:0], l.db...) // send overwrites l.db
+		rc.fail(l.send(rc, l.kbuf, rc.time, l.version))
 		return
 	}
 	slot, ok := l.slots[string(l.kbuf)]
@@ -256,7 +272,7 @@ func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at int64, delta []byte) er
 		l.db = append(ttl.AppendTimed(l.db[:0], at), delta...)
 		delta = l.db
 	}
-	if err := rc.tc.Out[l.index].Add(key, delta); err != nil {
+	if err := rc.send(l.index, key, delta); err != nil {
 		return tooLarge(l.step, err)
 	}
 	return nil

@@ -101,6 +101,10 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 		m.err = fmt.Errorf("measure %s: %w", m.column.Name, err)
 		return m
 	}
+	cell = cell.For(value.Matched)
+	if m.function.Func == aggfunc.CountDistinct { // it never reads its values
+		cell = cell.For(value.Foreign)
+	}
 	m.function.Args++
 	if m.function.Args == 1 {
 		m.function.Type = cell.Columns()[0].Type

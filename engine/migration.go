@@ -16,6 +16,7 @@ type Migration struct {
 	Name string
 	// Accept keeps the rows of states although the steps that feed them have changed. It also treats a state or source
 	// that appears to have been renamed as a new one, and keeps the values of a stored type that has gained a field.
+	// A field that replaces another at the same position gets its values, with a warning that names both.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
 	// name, prefix it with "state:" or "source:".
@@ -31,6 +32,12 @@ type Migration struct {
 	Drop []string
 	// Convert has the functions that rewrite the stored values of edited types. See [Convert].
 	Convert []Conversion
+	// DropFields names fields that stored Go types have lost, each as "STATE:FIELD", and deletes their values. All other
+	// fields keep theirs. It lets a program take its store back from a later version that has added a field.
+	DropFields []string
+	// StartEmpty names new or changed states that count only the records that are read from now on. Their stored rows
+	// are deleted, and windows that have already begun are not emitted.
+	StartEmpty []string
 }
 
 // WithMigration declares the migration from the previous version of the pipeline. The first run that leads applies it
@@ -43,7 +50,7 @@ func WithMigration(m Migration) PipelineOption {
 	return func(p *Pipeline) {
 		p.checkName("migration", m.Name)
 		p.migration = &plan.Migration{
-			Name: m.Name, Accept: m.Accept, FromInput: m.FromInput,
+			Name: m.Name, Accept: m.Accept, FromInput: m.FromInput, StartEmpty: slices.Clone(m.StartEmpty),
 			Rebuild: slices.Clone(m.Rebuild), Backfill: slices.Clone(m.Backfill), Drop: slices.Clone(m.Drop),
 			Convert: make([]plan.Conversion, len(m.Convert)), // see planConversions
 		}
@@ -55,7 +62,10 @@ func WithMigration(m Migration) PipelineOption {
 			}
 			p.migration.Rename = append(p.migration.Rename, r)
 		}
-		if err := p.migration.Check(); err != nil {
+		var err error
+		if p.migration.DropFields, err = plan.ParseStoredFields(m.DropFields); err != nil {
+			p.errorf("migration %s: DropFields: %v", m.Name, err)
+		} else if err := p.migration.Check(); err != nil {
 			p.errorf("migration %s: %v", m.Name, err)
 		}
 	}
@@ -77,11 +87,17 @@ func spellMigration(m *plan.Migration) string {
 		}
 		renames[old] = r.New
 	}
+	var dropped []string
+	for _, f := range m.DropFields {
+		dropped = append(dropped, f.String())
+	}
 	add(m.Accept, "Accept: true")
 	add(len(renames) > 0, "Rename: %#v", renames)
 	add(len(m.Rebuild) > 0, "Rebuild: %#v", m.Rebuild)
 	add(len(m.Backfill) > 0, "Backfill: %#v", m.Backfill)
+	add(len(m.StartEmpty) > 0, "StartEmpty: %#v", m.StartEmpty)
 	add(len(m.Drop) > 0, "Drop: %#v", m.Drop)
+	add(len(dropped) > 0, "DropFields: %#v", dropped)
 	add(len(m.Convert) > 0, "Convert: %s", spellConversions(m.Convert))
 	add(m.FromInput, "FromInput: true")
 	return "engine.WithMigration(engine.Migration{" + strings.Join(fields, ", ") + "})"

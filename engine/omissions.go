@@ -10,16 +10,23 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// noteOmissions warns of each field that an encoding leaves out of a type, unless another step has. t may be nil.
+// noteOmissions registers an encoded type, which may be nil. It warns of each field that the encoding leaves out or
+// masks, unless another step has.
 func (p *Pipeline) noteOmissions(subject string, t reflect.Type, e gotype.Encoding) {
 	if t == nil {
 		return
 	}
+	p.types.noteTraits(t, e)
 	for _, o := range gotype.Omissions(t, e) {
 		w := plan.Warning{
 			Subject: subject,
 			Text:    fmt.Sprintf("field %s is not stored, because %s", o.Path, o.Cause),
 			Remedy:  fmt.Sprintf(`to store it, %s; to leave it out without this warning, tag it trident:"-"`, o.Remedy),
+		}
+		if o.Masked {
+			w.Text = fmt.Sprintf("field %s is stored only as its marshaler shows it, because %s", o.Path, o.Cause)
+			w.Remedy = fmt.Sprintf(`to store its real value, which queries then show, %s; `+
+				`if it need not come back, tag it trident:"-"`, o.Remedy)
 		}
 		if !slices.ContainsFunc(p.warnings, func(known plan.Warning) bool { return known.Text == w.Text }) {
 			p.warnings = append(p.warnings, w)

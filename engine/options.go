@@ -48,6 +48,10 @@ type Options struct {
 	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. If ApproveOverwrite is
 	// nil, the rows are overwritten.
 	ApproveOverwrite func([]Overwrite) error
+	// SkipRecords lists records that the run rejects without processing them, even under the policy [Stop]. Each has the
+	// form SOURCE/TOPIC-PARTITION@OFFSET, as the error of a bad record prints it. The ledger records the skip, so later
+	// runs, replays and rebuilds do not need the option. In a cluster, set it on every worker.
+	SkipRecords []string
 	// CacheBytes is the size of the store's value cache, and also of its block cache. By default, each starts at
 	// 48 MiB. Once the pipeline has caught up, each may grow to a sixteenth of the memory limit, and up to a further eighth
 	// holds copies of the state that is read often. Setting CacheBytes turns both off.

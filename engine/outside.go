@@ -32,6 +32,7 @@ func WriteThrough(p *Pipeline, name string, to Outside) {
 		p.errorf("state %s: it has two external stores", name)
 		return
 	}
+	p.ownOutput.Add(p.name, name, to)
 	p.noteTarget("state "+name, to)
 	p.noteWriter("state "+name, to, name)
 	p.outside = append(p.outside, outsideDef{name, to})

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -75,6 +76,7 @@ func Over[R any, K comparable, T any](
 	stored.rewrittenBy(func(r reshaping) plan.RewriteRow {
 		return over.RewriteTimed(len(rows.Key), afterValues(1+w.arguments, r.values(storedValue)))
 	})
+	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Released}
 	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, v T) ([]byte, error) {
 		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
 	})
@@ -202,7 +204,7 @@ func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R
 		w.arguments += fn.Args
 	}
 	if w.wire, err = value.WireOf[T](); err == nil {
-		w.decodeCells, err = decoderOf[R](columns)
+		w.decodeCells, err = decoderOf[R](columns, measureWriters(measures))
 	}
 	return w, err
 }

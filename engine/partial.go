@@ -23,7 +23,8 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	if _, err := decoderOf[R](a.Columns()); err != nil {
+	written := cellWriters(cellTypes(a))
+	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
@@ -31,7 +32,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
-		dec, err := decoderOf[R](a.Columns())
+		dec, err := decoderOf[R](a.Columns(), written)
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
@@ -119,7 +120,7 @@ func all[T any](s Stream[T]) Grouped[bool, T] {
 	if err != nil {
 		panic(fmt.Sprintf("engine: a bool as a key: %v", err))
 	}
-	return Grouped[bool, T]{s: s, key: func(T) bool { return true }, codec: key}
+	return Grouped[bool, T]{s: s, key: func(T) bool { return true }, codec: key, late: new(lateRecords)}
 }
 
 // BatchAggregateAll emits one aggregate for each batch that has values. It is Trident's aggregate on an ungrouped

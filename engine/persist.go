@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -62,6 +63,8 @@ func (s *KV[K, V]) Delete(key K) (err error) {
 // writes of the earlier ones. If update fails, nothing of the batch is applied, and the pipeline stops unless the error
 // is [Transient]. That holds under every bad-record policy, because no single record is at fault.
 //
+// After a repartitioning or an updater, the partitions are the tasks of that step.
+//
 // The key columns are named as for [GroupBy].
 func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V]) error, keyName ...string) {
 	persist(s, name, func(b *Batch, values []T, st *KV[K, V], _ plan.ReadWriter) error { return update(b, values, st) }, keyName)
@@ -73,6 +76,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 	p := s.p
 	step := "persist " + name
 	out := Stream[U]{n: &node[U]{}, flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
+	out.at = p.inflows.order.addPersistResults()
 	out.trail.state = name
 	out.trail.id = stepID{plan.VersionOfState, name}
 	if p.hasStage(name) {
@@ -119,6 +123,7 @@ func persist[K comparable, V, T any](
 	p := s.p
 	p.addState(name)
 	p.checkPersist(name)
+	p.checkSharedAnswers(name, s.flow, reflect.TypeFor[T]())
 	key, err := value.KeyOf[K](keyName...)
 	if err != nil {
 		p.errorf("state %s: key: %w", name, err)
@@ -132,8 +137,9 @@ func persist[K comparable, V, T any](
 	index := len(p.persists)
 	step := "persist " + name
 	def := &plan.Persist{
-		Name:   name,
-		Schema: state.Schema{Name: name, Kind: "rows", Key: key.Columns(), Values: row.Columns()},
+		Name:    name,
+		Schema:  state.Schema{Name: name, Kind: "rows", Key: key.Columns(), Values: row.Columns()},
+		Regroup: regroupValues[T],
 		Apply: func(ctx context.Context, b *batch.Batch, part batch.Partition, rows any, st plan.ReadWriter) (err error) {
 			defer func() {
 				if v := recover(); v != nil {
@@ -152,19 +158,36 @@ func persist[K comparable, V, T any](
 	// The size of the memory that a value points to is unknown, so each value is counted with a fixed estimate.
 	valueBytes := 2*int(reflect.TypeFor[T]().Size()) + 64
 	content := spill.Content{Op: step, What: "the values that the function takes in one batch", Remedy: spill.SmallerBatches}
+	order := p.inflows.order.addPersistInput(s.at)
 	attach(s, func(b *builder) push[T] {
 		var rows []T
+		var rowKeys [][]byte // nil unless the batch sorts the rows
+		var size int
 		var account spill.Account
+		keys := p.newOrderKeys(b, order)
 		// Each batch gets a new slice, because the previous batch may still use the old one.
-		b.begin = append(b.begin, func(rc *rec) { rows, account = nil, rc.tc.Space.Account() })
+		b.begin = append(b.begin, func(rc *rec) {
+			rows, rowKeys = nil, nil
+			size = 0
+			account = rc.tc.Space.Account()
+		})
 		b.end = append(b.end, func(rc *rec) {
 			if len(rows) > 0 {
 				rc.tc.Persist[index] = rows
+				if rowKeys != nil {
+					rc.tc.Persist[index] = unsortedValues[T]{rows, rowKeys}
+				}
 				rc.tc.Rows.Add(plan.SentRows{To: len(rc.tc.Out) + index, Rows: int64(len(rows))})
 			}
 		})
 		return func(rc *rec, v T) {
-			if err := account.Pin((len(rows)+1)*valueBytes, &content); err != nil {
+			size += valueBytes
+			if keys != nil && !rc.tc.Legacy.OrdersByTask {
+				key := slices.Clone(keys.next(rc))
+				rowKeys = append(rowKeys, key)
+				size += len(key) + valueBytes // sorting copies the value
+			}
+			if err := account.Pin(size, &content); err != nil {
 				rc.fail(err)
 				return
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -33,6 +34,7 @@ type Pipeline struct {
 	exchanges []*plan.Exchange
 	inflows   inflows
 	persists  []*plan.Persist
+	ownOutput ownoutput.Set
 	sinks     []*sinkDef
 	outside   []outsideDef
 	calls     []callDef
@@ -42,6 +44,8 @@ type Pipeline struct {
 	// timed holds the sources whose watermarks each state follows. Plan turns them into State.TimeSources once the
 	// order of the sources is final.
 	timed map[*plan.State][]*sourceDef
+	// asOfReaders becomes AsOf.Readers in the same way.
+	asOfReaders []asOfReader
 	// placed holds the index of the exchange before which a persist must run, for each persist that feeds a stream or
 	// is looked up.
 	placed map[*plan.Persist]int
@@ -79,6 +83,7 @@ type Pipeline struct {
 	pure       bool // see PureFunctions
 	retractors []*retractor
 	oldRows    map[*plan.Exchange][]oldRowFunc
+	results    map[*plan.Exchange]storedResults // what a fill can read
 
 	tags
 	report report
@@ -105,6 +110,18 @@ type sourceDef struct {
 	changeOp       any                    // if it feeds Capture, the func(codec.ChangeEvent[V]) codec.ChangeOp of its events
 	transactions   *debezium.Transactions // nil unless its batches end at a database's commits
 	changes        *debezium.Decoder      // one of its decoders; nil unless its format is a debezium.Format
+
+	// standsFor is set in the sources of a stream that has only looked that source up: see lookedUp. Of the other
+	// fields, such a stand-in has only plan.
+	standsFor *sourceDef
+}
+
+// declared returns the source as it is listed in Pipeline.sources.
+func (s *sourceDef) declared() *sourceDef {
+	if s.standsFor != nil {
+		return s.standsFor
+	}
+	return s
 }
 
 // PipelineOption is a setting of a whole pipeline.
@@ -355,6 +372,8 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	if len(errs) > 0 {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
 	}
+	pl.SetOwnOutput(p.ownOutput)
+	p.planOrder(pl)
 	p.linkExchanges()
 	for q, n := range p.placed { // order: the persists are independent of each other
 		if n < len(p.exchanges) {
@@ -364,11 +383,12 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	for st, defs := range p.timed { // order: the states are independent of each other
 		st.TimeSources = nil
 		for _, d := range defs {
-			st.TimeSources = append(st.TimeSources, at[d])
+			st.TimeSources = append(st.TimeSources, at[d.declared()])
 		}
 		slices.Sort(st.TimeSources)
 		st.TimeSources = slices.Compact(st.TimeSources)
 	}
+	p.linkAsOf(at)
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
 	if errs := p.planTypes(pl); len(errs) > 0 {
@@ -383,6 +403,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	cdc.CorrectZones(pl)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
+	pl.RowFiller = rowFiller{p, pl}
 	pl.Compiler = p.compiler(pl)
 	fresh, err := pl.Compiler(plan.Choices{})
 	if err != nil {

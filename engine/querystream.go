@@ -60,6 +60,7 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 		p.errorf("query %s: answer: %w", name, err)
 		return q
 	}
+	rows = rows.For(value.Foreign)
 	inner := New(p.name)
 	inner.outer = p
 	n := &node[A]{stepName: stepName{step: "arguments"}}

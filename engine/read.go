@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -127,7 +127,7 @@ func readAll[K comparable, V any](
 	if err != nil {
 		return nil, err
 	}
-	decodeValue, err := valueDecoder[V](schema)
+	decodeValue, err := valueDecoder[V](schema, answers.GoTypes(name))
 	if err != nil {
 		return nil, readError(name, err)
 	}
@@ -204,11 +204,12 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 	return func(key []byte) (K, error) { return codec.Decode(view.ShownKey(schema, key)) }, nil
 }
 
-func valueDecoder[V any](schema state.Schema) (func([]byte, *V) error, error) {
+func valueDecoder[V any](schema state.Schema, stored plan.StoredTypes) (func([]byte, *V) error, error) {
+	written := writersIn(stored, schema.Values)
 	if schema.Kind == "aggregate" {
-		return agg.Decoder[V](schema.Values)
+		return decoderOf[V](schema.Values, written)
 	}
-	row, err := value.RowOf[V]()
+	row, err := rowReader[V](written)
 	if err != nil {
 		return nil, err
 	}

@@ -46,12 +46,13 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 	if err != nil {
 		return nil, err
 	}
-	d, err := newRowDecoder[K, V](schema)
+	stored := run.PlanOf(h.run).Types().States[name]
+	d, err := newRowDecoder[K, V](schema, stored)
 	if err != nil && run.PlanOf(h.run).InSQL {
 		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
 	}
 	if err == nil {
-		err = checkReader(run.PlanOf(h.run).Types().States[name], &schema, reflect.TypeFor[K](), reflect.TypeFor[V]())
+		err = checkReader(stored, &schema, reflect.TypeFor[K](), reflect.TypeFor[V]())
 	}
 	if err != nil {
 		return nil, readError(name, err)

@@ -30,6 +30,9 @@ import (
 //
 // key holds values of the leading columns of the group's or the join's key, and selects their rows. Groups come in key
 // order, and ranks ascend within each. The keys of a join come in no particular order.
+//
+// It also reads a [KeyedMap], by the name TABLE.MAP. T is then a [Result] with an entry's key and value, and key is that
+// of the updater. Its entries come in ascending order.
 func ReadRows[T any](ctx context.Context, p *Pipeline, snap *pebblestate.Snapshot, name string, key ...any) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		err := p.readRows(ctx, snap, name, reflect.TypeFor[T](), key, func(left any) error {
@@ -79,6 +82,9 @@ func (p *Pipeline) readRows(
 // operator's name. If o.obstacle is set, they get an error with that reason instead.
 func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *operatorTask[identified[R]], key, b []byte) error) {
 	stageOf(o.e, out, row)
+	if o.obstacle == "" {
+		o.p.storesResults(o.e, plan.AllResults, o.e.Next)
+	}
 	o.p.readable = append(o.p.readable, func() *plan.Stream {
 		if o.obstacle != "" {
 			return &plan.Stream{Schema: state.Schema{Name: o.name, Kind: "rows"}, Unreadable: batch.NewError(
@@ -86,30 +92,37 @@ func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *
 				fmt.Errorf("the rows of %s cannot be computed from stored state, because %s", o.name, o.obstacle),
 				"keep them with engine.AggregateRows or engine.TopN, and query that")}
 		}
-		flat, collected := flatOf[R]("value"), new(node[identified[R]])
-		collected.outs = append(collected.outs, func(b *builder) push[identified[R]] {
-			var rows []R
-			b.begin = append(b.begin, func(*rec) { rows = nil })
-			b.end = append(b.end, func(rc *rec) { rc.tc.Persist[0] = rows })
-			return func(_ *rec, r identified[R]) { rows = append(rows, r.Row) }
-		})
-		return &plan.Stream{
-			Schema: streamSchema(o.e.OwnState().Schema, flat.columns), GoType: reflect.TypeFor[R](), Unreadable: withoutColumns(o.name, flat.err),
-			Parts: []plan.StreamPart{{Exchange: o.e, NewTask: func() plan.StageTask { return newOperatorTask(o.e, collected, row) }}},
-			Rows: func(left any, emit func([]byte) error) error {
-				for _, r := range left.([]R) {
-					values, err := flat.encode(nil, r)
-					if err != nil {
-						return readError(o.name, err)
-					}
-					if err := emit(values); err != nil {
-						return err
-					}
-				}
-				return nil
-			},
-		}
+		return readableStream(o.name, o.e, flatOf[R]("value"), row)
 	})
+}
+
+// readableStream returns the stream of an exchange's current results, which row decodes.
+func readableStream[R any](
+	name string, e *plan.Exchange, flat flat[R], row func(t *operatorTask[identified[R]], key, b []byte) error,
+) *plan.Stream {
+	collected := new(node[identified[R]])
+	collected.outs = append(collected.outs, func(b *builder) push[identified[R]] {
+		var rows []R
+		b.begin = append(b.begin, func(*rec) { rows = nil })
+		b.end = append(b.end, func(rc *rec) { rc.tc.Persist[0] = rows })
+		return func(_ *rec, r identified[R]) { rows = append(rows, r.Row) }
+	})
+	return &plan.Stream{
+		Schema: streamSchema(e.OwnState().Schema, flat.columns), GoType: reflect.TypeFor[R](), Unreadable: withoutColumns(name, flat.err),
+		Parts: []plan.StreamPart{{Exchange: e, NewTask: func() plan.StageTask { return newOperatorTask(e, collected, row) }}},
+		Rows: func(left any, emit func([]byte) error) error {
+			for _, r := range left.([]R) {
+				values, err := flat.encode(nil, r)
+				if err != nil {
+					return readError(name, err)
+				}
+				if err := emit(values); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
 }
 
 // withoutColumns returns the error that a reader outside the program gets when an operator's rows cannot be converted
@@ -172,7 +185,7 @@ func flatOf[T any](scalar string) flat[T] {
 	if len(columns) == 1 && columns[0].Name == "value" {
 		columns[0].Name = scalar
 	}
-	return flat[T]{columns, nil, row.Encode}
+	return flat[T]{columns, nil, row.For(value.Foreign).Encode}
 }
 
 func (*Ranked[T]) flat() flat[Ranked[T]] {

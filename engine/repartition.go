@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // maxPartitions is how many partitions a repartitioning may have: each is a shard of a store with the default number of shards.
@@ -155,6 +156,7 @@ func (r repartition) declare(m *mover) {
 		p.errorf("%s: %d partitions; expected 1 to %d", r.kind, r.n, maxPartitions)
 		return
 	}
+	p.orderOf(m.exchange).Emits = roworder.Moved(r.n > 1)
 	if r.n == 1 {
 		p.onOneSlot(m.exchange)
 	}

@@ -33,7 +33,7 @@ func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source
 	t := Table[K, V]{p: p, name: name}
 	p.addState(name)
 	keys, errKeys := value.KeyOf[K](keyName...)
-	rows, errRows := value.RowOf[V]()
+	rows, errRows := rowReader[V](writers{use: value.Foreign})
 	from, _ := src.(replicatedSource)
 	received, errSource := p.receivedOf(name, from)
 	if err := cmp.Or(errKeys, errRows, errSource); err != nil {

@@ -35,9 +35,12 @@ type stateRows struct {
 	remove   any             // the func(V) bool of Table.Remove; nil for none
 	// neverCloses is true for count windows of changing rows.
 	neverCloses bool
-	captured    *captured // nil unless it is a table of Capture
-	replicated  bool      // it is a table of Replicate
-	updated     bool      // it is a table of UpdateByKey
+	captured    *captured  // nil unless it is a table of Capture
+	replicated  bool       // it is a table of Replicate
+	updated     bool       // it is a table of UpdateByKey
+	maps        *keyedMaps // of such a table; otherwise nil
+
+	decoded bool // an operator reads the rows of the table as Go values
 }
 
 // Span is a window. A time window is [Start, End), in UTC. A count window holds the values [First, Limit) of its key,
@@ -106,7 +109,8 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	} else {
 		out.timed = schema.Window != nil && !schema.Window.ByBatch
 	}
-	if _, err := decoderOf[R](schema.Values); err != nil {
+	written := p.writersOf(&schema)
+	if _, err := decoderOf[R](schema.Values, written); err != nil {
 		p.errorf("%s: %w", step, err)
 		return out
 	}
@@ -126,12 +130,15 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	}
 	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
 		next := out.n.build(b)
-		dec, err := decoderOf[R](schema.Values)
+		dec, err := decoderOf[R](schema.Values, written)
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
 		return func(rc *rec, row stateRow) {
 			if row.kind != rowKind || row.cells == nil { // deletes are for FromState
+				return
+			}
+			if row.kind == keyedwindow.Final && rc.tc.Cutoffs.IsIncomplete(s.name, row.span.Start.UnixNano()) {
 				return
 			}
 			r := Result[K, R]{Window: row.span}

@@ -25,7 +25,7 @@ func (p *Pipeline) ageRows(kept *plan.State, sources []*sourceDef) {
 // ignoreSnapshots keeps the rows of a database's snapshot from advancing the watermarks of the given sources.
 func ignoreSnapshots(sources []*sourceDef) {
 	for _, s := range sources {
-		s.agesRows = true
+		s.declared().agesRows = true
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -26,7 +27,7 @@ type rowDecoder[K comparable, V any] struct {
 	value         func([]byte, *V) error
 }
 
-func newRowDecoder[K comparable, V any](schema state.Schema) (_ *rowDecoder[K, V], err error) {
+func newRowDecoder[K comparable, V any](schema state.Schema, stored plan.StoredTypes) (_ *rowDecoder[K, V], err error) {
 	d := &rowDecoder[K, V]{schema: schema}
 	if d.key, err = value.KeyOf[K](); err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func newRowDecoder[K comparable, V any](schema state.Schema) (_ *rowDecoder[K, V
 			return nil, err
 		}
 	}
-	d.value, err = valueDecoder[V](schema)
+	d.value, err = valueDecoder[V](schema, stored)
 	return d, err
 }
 

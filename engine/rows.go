@@ -8,9 +8,11 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -19,12 +21,14 @@ import (
 // sending. It has one block per task:
 //
 //	block  source, topic (each its length, its bytes), partition (varint), length of the rows, rows
-//	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed), value.Wire
+//	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed),
+//	       valueOrder.carried (its length, its bytes; if flagOrdered), value.Wire
 const (
-	flagTimed  = 1 << iota // the row has an event time
-	flagRecord             // the event time comes from a source record, so the row can be late
-	flagRead               // the partition and offset locate the row's source record
-	flagPassed             // the row has a partition of its own, which overrides the block's
+	flagTimed   = 1 << iota // the row has an event time
+	flagRecord              // the event time comes from a source record, so the row can be late
+	flagRead                // the partition and offset locate the row's source record
+	flagPassed              // the row has a partition of its own, which overrides the block's
+	flagOrdered             // the row has an order key or an origin
 )
 
 // outbox collects the rows that one task has for one exchange.
@@ -89,6 +93,9 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 			flags |= flagRecord
 		}
 	}
+	if rc.order.carried != nil {
+		flags |= flagOrdered
+	}
 	offset := rc.offset
 	if rc.r != nil {
 		flags |= flagRead
@@ -102,6 +109,9 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	}
 	if flags&flagTimed != 0 {
 		row = binary.AppendVarint(row, rc.time)
+	}
+	if flags&flagOrdered != 0 {
+		row = enc.AppendBytes(row, rc.order.carried)
 	}
 	return slot, row
 }
@@ -174,6 +184,7 @@ type row struct {
 	from      *origin
 	time      int64
 	mayBeLate bool
+	order     []byte // see valueOrder.inherited
 	wire      []byte
 }
 
@@ -242,6 +253,11 @@ func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 					return rows, errCutOff
 				}
 				block = block[w:]
+			}
+			if flags&flagOrdered != 0 {
+				if r.order, block, err = sized(block); err != nil {
+					return rows, err
+				}
 			}
 			r.wire = block
 			if block, r.at, err = sides[r.side].add(block); err != nil {
@@ -339,7 +355,9 @@ func (t *rowsTask[R]) send(v R, time int64, mayBeLate bool) {
 // pass forwards a row from another task, with its origin.
 func (t *rowsTask[R]) pass(v R, r *row) {
 	t.rc.from, t.rc.wire = r.from, r.wire
+	t.rc.order.inherited = r.order
 	t.send(v, r.time, r.mayBeLate)
+	t.rc.order.inherited = nil
 	t.rc.from, t.rc.wire = nil, nil
 }
 
@@ -390,6 +408,9 @@ func sendRows[T any](
 	encode func(dst []byte, v *T) ([]byte, error), place func(b *builder) placer[T],
 ) {
 	s.p.noteSent(e, reflect.TypeFor[T]())
+	if e.IsLookup() {
+		s.p.orderOf(e).Emits = roworder.Forwarded
+	}
 	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
 		var cur T

@@ -69,6 +69,9 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		Delivery:  exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
 		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	}
+	if cfg.Skips, err = exec.ParseSkips(pl, o.SkipRecords); err != nil {
+		return nil, err
+	}
 	if pl.Caller.IsProgram { // a command skips this check, so that it can still serve the status of a refused run
 		cfg.Check = func(ctx context.Context, db *pebblestate.DB) error {
 			_, err := run.Compare(ctx, db, pl)

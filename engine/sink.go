@@ -10,6 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/op/sinkorder"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -49,6 +51,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		}
 	}
 	def := addSink(p, name, target)
+	def.order = newSinkOrder(s.flow, target)
 	p.report.sink(name, s.trail)
 	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, s))
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
@@ -68,6 +71,8 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			buf = &sink.Buffer{} // the previous batch's buffer may not have been delivered yet
 			rc.tc.Sinks[def.index] = buf
 		})
+		keys := p.newOrderKeys(b, &def.order.Step)
+		sorter := sinkorder.Sender{Exchange: def.order.exchange}
 		var r sink.Record
 		var v T
 		encode := func() error { return encodeBatch(v, &r) }
@@ -82,6 +87,13 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			r.Offset = rc.offset
 			if rc.from != nil {
 				r.Offset = rc.from.offset
+			}
+			if def.order.sorts(rc, r.Key) {
+				asRejected := func() plan.Rejected { return rc.withValue(plan.Rejected{Kind: plan.RejectBad, Step: step}) }
+				if err := sorter.Send(rc.tc, keys.next(rc), &r, asRejected); err != nil {
+					rc.fail(tooLarge(step, err))
+				}
+				return
 			}
 			if rc.tc.Refused != nil {
 				if cause, refused := rc.tc.Refused(def.index, &r); refused {
@@ -112,23 +124,23 @@ type transactor interface {
 // sinkDef is a sink under construction.
 type sinkDef struct {
 	plan   *plan.Sink
+	order  *sinkOrder
 	index  int  // in Plan.Sinks; known once the pipeline is compiled
 	upsert bool // it was added by UpsertTo
 	// These are set only by UpsertTo. rows names the state that holds the sink's rows. table is the name of its SQL
 	// table, if it has one, in lower case and without the schema.
 	rows, table string
+	// tableKey is plan.SinkTraits.TableKey.
+	tableKey []string
 	// indivisible says why slots cannot deliver its output; nil if they can.
 	indivisible error
 }
 
-// sinkTraits describes the sinks that upsert.
+// sinkTraits describes how the sinks identify their rows.
 func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.sinks {
-		if !s.upsert {
-			continue
-		}
-		traits := plan.SinkTraits{Rows: s.rows, KeyedByRecord: true}
+		traits := plan.SinkTraits{Rows: s.rows, KeyedByRecord: s.upsert, TableKey: s.tableKey}
 		shares := func(o *sinkDef) bool { return o != s && o.table == s.table }
 		if s.table != "" && slices.ContainsFunc(p.sinks, shares) {
 			traits.SharedRows = s.rows
@@ -145,13 +157,14 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 			p.errorf("sink %s: %w", name, err)
 		}
 	}
-	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}}
+	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}, tableKey: sinkport.TableKeyOf(target)}
 	open := func(name string, env plan.Env) (sink.Sink, error) {
 		env.Upsert = def.upsert
 		return target.Open(p.name, name, env)
 	}
 	def.plan.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
 	def.indivisible = def.plan.Divide(target, open)
+	p.ownOutput.Add(p.name, name, target)
 	p.noteCodec("sink "+name, target)
 	p.noteTarget("sink "+name, target)
 	p.noteWriter("sink "+name, target, "")

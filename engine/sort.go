@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // BatchSort sorts the values of each batch in one task. compare is as for slices.SortFunc. Equal values stay ordered by
@@ -65,6 +66,7 @@ func (l batchLimit) declare(m *mover) {
 	arrange(m, fmt.Sprintf("batch_limit of %d", l.n), l.n, func(t *rowsTask[any], _ []any, rows []row) []row {
 		return first(t, rows, l.n)
 	})
+	m.in.p.orderOf(m.exchange).Emits = roworder.Forwarded
 }
 
 // BatchLimitBy emits the first n values of each group in each batch and drops the rest. Groups are emitted by shard and
@@ -88,6 +90,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 		p.errorf("batch_limit of %d: %w", n, err)
 		return out
 	}
+	p.orderOf(e).Emits = roworder.Shuffled
 	sendRows(g.s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
 		return limited(b, n, byKey(g)(b))
 	})

@@ -59,7 +59,8 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		return derive[R](s)
 	}
 	cols := st.exchange.Rows().Schema.Values
-	if _, err := decoderOf[V](cols); err != nil {
+	written := st.p.writersOf(&st.exchange.Rows().Schema)
+	if _, err := decoderOf[V](cols, written); err != nil {
 		s.p.errorf("query of state %s: %w", st.name, err)
 		return derive[R](s)
 	}
@@ -68,7 +69,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		st.exchange.Rows().NeedWholeRows()
 	}
 	return queryRows(s, "state_query", plantext.GoStateQuery, st.p, st.name, key, f, func() func([]byte, *V) error {
-		dec, err := decoderOf[V](cols)
+		dec, err := decoderOf[V](cols, written)
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
@@ -129,7 +130,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	if err != nil {
 		return derive[R](s) // the table's declaration has recorded the error
 	}
-	rows, err := value.RowOf[V]()
+	rows, err := t.reader()
 	if err != nil {
 		return derive[R](s)
 	}

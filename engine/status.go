@@ -29,7 +29,7 @@ import (
 //	Savepoints   *SavepointStatus   nil if no savepoints are scheduled
 //	Ledger       *LedgerStatus      nil until the run has inspected the ledger
 //	Rejected     []Rejections       the rows that this run has rejected, the most frequent cause first
-//	Warnings     []string           signs that the pipeline misreads rows that it accepts
+//	Warnings     []string           problems that do not stop the pipeline, such as a watermark that stands still
 //	Open         []OpenWindows      what is still open, once a run with UntilCaughtUp has caught up
 //	FailedViews  []FailedView       the views that cannot be read, as of a moment after the last commit
 //	Slow         []SlowWork         the batch and the fill that take long, if any

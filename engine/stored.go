@@ -20,15 +20,19 @@ import (
 // goTypes collects the Go types of a pipeline.
 type goTypes struct {
 	states      []*storedState
+	maps        []*storedMap
 	decoded     map[string]*shape.Shape // by source
 	sent        []*shape.Shape          // what tasks send to each other
 	conversions []Conversion
+	marshaled   []reflect.Type // see plan.GoTypes
+	corrected   bool           // the correction roundTrips applies
 }
 
 // storedState lists the Go types in a state and its companions.
 type storedState struct {
-	name  *string // Stream.Name may still change it
-	types []*storedType
+	name   *string // Stream.Name may still change it
+	types  []*storedType
+	folded reflect.Type // the input of a Fold, which is encoded even if it is not stored
 	// rewrite returns the functions that rewrite the rows. It is nil if no type can be rewritten.
 	rewrite func(reshaping) rewriters
 	// finish, unless it is nil, completes the types once all operators have been declared.
@@ -145,8 +149,10 @@ func (p *Pipeline) planTypes(pl *plan.Plan) []error {
 		}
 	}
 	pl.Definition.Types = plan.GoTypes{
-		States: states, Decoded: p.types.decoded, Digest: digestOf(states), Exchanged: digestOf(states, p.types.sent),
+		States: states, Decoded: p.types.decoded,
+		Digest: digestOf(hashed(states)), Exchanged: digestOf(states, p.types.sent),
 	}
+	p.types.planMethods(pl)
 	pl.Reshaper = p.reshape
 	return p.planConversions()
 }

@@ -95,6 +95,7 @@ func (p *Pipeline) sendsCells(cells aggport.Types) {
 func (p *Pipeline) storesCells(e *plan.Exchange, key reflect.Type, cells aggport.Types) {
 	rows := e.Rows()
 	s := p.stores(&rows.Schema.Name, key)
+	s.folded = cells.Input
 	switch {
 	case cells.Result != nil:
 		s.add(storedValue, cells.Result, gotype.Row, rows.Schema.Values)
@@ -148,6 +149,7 @@ func (r reshaping) cells(e *plan.Exchange, cells aggport.Types) rewriters {
 	edit := aggport.Edit{Result: r.values(storedValue), Input: r.values(storedInput)}
 	if cells.Result == nil {
 		edit.Origins = r.origins(storedAggregates)
+		edit.Dropped = r.dropped(storedAggregates)
 		for _, c := range schema.Values {
 			edit.Values = append(edit.Values, r.values(storedAggregate(c.Name)))
 		}

@@ -140,8 +140,10 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	return Stream[T]{flow: decoded, n: n}
 }
 
-// Merge returns the union of streams. Values of one source partition keep their order. Results of different partitions
-// are combined in the order of source, topic and partition.
+// Merge returns the union of streams. Each key of a later operator or sink gets the values of one source partition in the
+// order of their offsets, even if only some have passed through a [Call], a lookup or an updater. Values of one record
+// are in the order in which their branches were declared. Within a batch, partitions are ordered by source, topic and
+// number.
 func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 	out := derive[T](first)
 	forward := func(b *builder) push[T] { return out.n.build(b) }

@@ -31,6 +31,7 @@ type rec struct {
 	from      *origin // the origin of a row that another task passed on unchanged; otherwise nil
 	wire      []byte  // the encoded value of that row
 	err       error   // stops the task
+	order     valueOrder
 
 	recomputing
 	retracts   bool                             // the task is one of plan.Exchange.Retract
@@ -62,7 +63,8 @@ func (rc *rec) bad(step string, cause error) {
 		rc.fail(t.At(part, offset))
 		return
 	}
-	if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
+	isSkipped := slices.Contains(rc.tc.Skipped, txstate.Location{Partition: part, Offset: offset})
+	if isSkipped || rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
 		var name string
 		if rc.from != nil && !rc.from.record {
 			name = fmt.Sprintf("row of %s at offset %d", part, offset)
@@ -86,9 +88,13 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 
 // rejectWith completes a rejection with the current value and its origin, and records it.
 func (rc *rec) rejectWith(rej plan.Rejected) {
-	if rc.tc.Silent {
-		return
+	if !rc.tc.Silent {
+		rc.addRejected(rc.withValue(rej))
 	}
+}
+
+// withValue adds the current value and its origin to a rejection.
+func (rc *rec) withValue(rej plan.Rejected) plan.Rejected {
 	rej.Offset = rc.offset
 	if rc.r != nil {
 		rej.Timestamp = rc.r.Timestamp
@@ -108,7 +114,7 @@ func (rc *rec) rejectWith(rej plan.Rejected) {
 			rej.Value = value.AppendJSON(nil, v)
 		}
 	}
-	rc.addRejected(rej)
+	return rej
 }
 
 // addRejected records a complete rejection.
@@ -167,6 +173,7 @@ type builder struct {
 	// end-of-batch values before those operators end.
 	end   []func(rc *rec)
 	trace *tracer // nil unless the chain records what each step emits
+	scoped
 }
 
 // build returns the function that passes a value to all consumers of the node. It is built once for each builder, even
@@ -176,11 +183,16 @@ func (n *node[T]) build(b *builder) push[T] {
 		b.trace.enter(n, n.step)
 	}
 	if f, ok := b.memo[n]; ok {
+		b.reachNode(n)
 		return f.(push[T])
 	}
-	sinks := make([]push[T], len(n.outs))
-	for i, o := range n.outs {
-		sinks[i] = o(b)
+	sinks := make([]push[T], 0, len(n.outs))
+	for _, o := range n.outs {
+		before := b.mark()
+		sink := o(b)
+		if b.keeps(n, before) {
+			sinks = append(sinks, sink)
+		}
 	}
 	var f push[T]
 	switch len(sinks) {
@@ -213,8 +225,8 @@ type chainStart[T any] interface {
 	build(b *builder) push[T]
 }
 
-func newChain[T any](n chainStart[T], careful bool, trace *plan.Trace) *chain[T] {
-	b := &builder{careful: careful, memo: map[any]any{}}
+func newChain[T any](n chainStart[T], careful bool, trace *plan.Trace, scope *fillScope) *chain[T] {
+	b := &builder{careful: careful, memo: map[any]any{}, scoped: scoped{scope: scope}}
 	if trace != nil {
 		b.trace = &tracer{out: trace, ids: map[any]int{}}
 	}
@@ -241,9 +253,9 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 	}
 	switch {
 	case tc.Trace != nil: // a traced chain is not kept for later batches
-		c.cur = newChain(c.n, tc.Careful, tc.Trace)
+		c.cur = newChain(c.n, tc.Careful, tc.Trace, c.scope)
 	case *which == nil:
-		*which = newChain(c.n, tc.Careful, nil)
+		*which = newChain(c.n, tc.Careful, nil, c.scope)
 		fallthrough
 	default:
 		c.cur = *which
@@ -255,7 +267,7 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 }
 
 func (c *chains[T]) finish() error {
-	rejectedBefore := len(c.rc.tc.Rejected)
+	rejectedBefore := c.rc.tc.CountRejected()
 	for _, f := range slices.Backward(c.cur.end) {
 		if c.rc.err != nil {
 			break
@@ -263,8 +275,8 @@ func (c *chains[T]) finish() error {
 		f(&c.rc)
 	}
 	// A value that is emitted at the end of a batch can have the offset of an earlier record, so restore the order.
-	if all := c.rc.tc.Rejected; len(all) > rejectedBefore {
-		slices.SortStableFunc(all, func(a, b plan.Rejected) int { return cmp.Compare(a.Offset, b.Offset) })
+	if c.rc.tc.CountRejected() > rejectedBefore {
+		c.rc.tc.SortRejected()
 	}
 	return c.rc.err
 }

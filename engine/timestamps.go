@@ -9,12 +9,20 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// TimeOption is a setting of a source's event time: [IdleAfter] or [FutureBound]. Its parameter is for this module's
-// own use.
+// TimeOption is a setting of a source's event time: [IdleAfter], [AdvanceWhenIdle] or [FutureBound]. Its parameter is
+// for this module's own use.
 type TimeOption func(*plan.EventTime)
 
 // IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
+// Except in a bounded run, the count begins again after a start and after a time in which the partition cannot be read.
 func IdleAfter(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Idle = d } }
+
+// AdvanceWhenIdle lets windows close and timers fire after all input has stopped. While all partitions of the source are
+// idle (see [IdleAfter]), its watermark rises as batch time does, up to the batch timestamp minus the lateness. An
+// operator with several sources needs the option on each. It has no effect in a bounded run.
+//
+// Do not use it if a producer can pause and then send old records, because those would be late.
+func AdvanceWhenIdle() TimeOption { return func(e *plan.EventTime) { e.Advances = true } }
 
 // FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
 // to the state _rejected. The default is an hour.
@@ -78,6 +86,10 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 	}
 	s.root.plan.Time = et
 	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, lateness, et.Idle, et.Future)
+	if et.Advances {
+		s.p.describe("  the watermark of %s advances while it is idle", s.root.plan.ID)
+		s.p.report.dependsOnBatches(&s.root.plan.ID, "its watermark advances with batch time while it is idle (AdvanceWhenIdle)")
+	}
 	return true
 }
 
@@ -96,7 +108,7 @@ func newStamper(b *builder, source *sourceDef) *stamper {
 // stamp gives the current record its event time, or rejects it and returns false. op is zero unless the record is a
 // change event.
 func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
-	if y := t.Year(); y < 1678 || y > 2261 {
+	if !canBeEventTime(t) {
 		if op == codec.OpDelete || op == codec.OpTombstone || op == codec.OpTruncate {
 			rc.time = cdc.Nanos(rc.r.Timestamp)
 			return true
@@ -114,4 +126,13 @@ func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
 		rc.tc.EventTime = max(rc.tc.EventTime, ns)
 	}
 	return true
+}
+
+// canBeEventTime reports whether t lies within the years 1678 to 2261.
+func canBeEventTime(t time.Time) bool {
+	if seconds := t.Unix(); 0 <= seconds && seconds < 1<<33 { // 1970 to 2242, without computing the date
+		return true
+	}
+	year := t.Year()
+	return 1678 <= year && year <= 2261
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -23,11 +24,11 @@ import (
 //
 // It returns the table of the values and the stream of the results. The table is a state called name, which is stored
 // as by [Latest]. It can be queried, and used with [Lookup], [FromTable] and [WriteThrough]. The timers are in the
-// state NAME.timers. T and R must have only exported fields.
+// state NAME.timers. T and R must have only exported fields. For a key with many entries, see [KeyedMap].
 //
 // In each batch, a key first gets its records, ordered by source id, topic, partition and offset. That includes late
 // ones. Its due timers then fire in order of time. A record can therefore arrive before a timer with an earlier time,
-// so compare their times if the results must not depend on batch boundaries.
+// and the results can depend on batch boundaries. [UpdateInTimeOrder] avoids that.
 //
 // The functions must depend only on their arguments. A call that returns an error or panics has no effect, and its
 // record or timer follows the bad-record policy, unless the error is [Transient]. [Stream.OnBadRecord] and
@@ -35,24 +36,50 @@ import (
 func UpdateByKey[K comparable, V, T, R any](
 	g Grouped[K, T], name string, onRecord func(k *Keyed[K, V, R], record T) error, onTimer ...TimerHandler[K, V, R],
 ) (Table[K, V], Stream[R]) {
+	return declareUpdater(orderOfArrival, g, name, onRecord, onTimer)
+}
+
+// updaterOrder is the order of an updater's calls. Its value names the function that selects it, for errors.
+type updaterOrder string
+
+const (
+	orderOfArrival updaterOrder = "UpdateByKey"
+	timeOrder      updaterOrder = "UpdateInTimeOrder"
+)
+
+func declareUpdater[K comparable, V, T, R any](
+	order updaterOrder, g Grouped[K, T], name string,
+	onRecord func(*Keyed[K, V, R], T) error, onTimer []TimerHandler[K, V, R],
+) (Table[K, V], Stream[R]) {
 	o := newOperator(name, inputOf(g.s))
 	p := o.p
 	table := Table[K, V]{p: p, name: name}
 	results := outputOf[R](o)
-	functions, err := newUpdaterFunctions(g, onRecord, onTimer)
+	functions, err := newUpdaterFunctions(order, g, onRecord, onTimer)
 	if err != nil {
-		p.errorf("UpdateByKey %s: %w", name, err)
+		p.errorf("%s %s: %w", order, name, err)
 	}
 	if err != nil || g.codec == nil { // GroupBy has recorded an invalid key
 		return table, results
 	}
 	handler := functions.keyed.handler
 	schema := state.Schema{Name: name, Kind: "rows", Key: g.codec.Columns(), Values: functions.keyed.values.Columns()}
-	timers := updater.Install(o.e, schema, handler.clock, func() updater.Functions { return new(*functions) })
-	if handler.clock == plan.ClockEvent {
-		p.timed[timers] = o.sources
-	}
+	copyFunctions := func() updater.Functions { return new(*functions) }
 	step := "update by key" + handler.text
+	var timers *plan.State
+	if order == timeOrder {
+		step += ", in time order"
+		timers = updater.InstallInTimeOrder(o.e, schema, copyFunctions)
+	} else {
+		timers = updater.Install(o.e, schema, handler.clock, copyFunctions)
+	}
+	if timers.Clock == plan.ClockEvent {
+		p.timed[timers] = o.sources
+	} else if handler.f != nil {
+		for _, s := range o.sources {
+			timers.AwaitedSources = append(timers.AwaitedSources, s.plan.ID)
+		}
+	}
 	o.add(step)
 	p.define(g.s.trail, name, step)
 	p.define(g.s.trail, timers.Schema.Name, step)
@@ -60,17 +87,24 @@ func UpdateByKey[K comparable, V, T, R any](
 	p.noteSent(o.e, reflect.TypeFor[T]())
 	p.noteSent(o.e, reflect.TypeFor[R]())
 	p.report.appendOnly(name)
-	p.report.dependsOnBatches(&name, arrivalOrder)
-	if handler.f != nil {
-		p.report.dependsOnBatches(&name, "a key's due timers fire after all its records in a batch")
+	if order == timeOrder {
+		p.report.dependsOnBatches(&name, lateByBatches)
+		p.storesRecords(name, len(schema.Key), reflect.TypeFor[T]())
+		sendInTimeOrder(g, o, functions.records)
+	} else {
+		p.report.dependsOnBatches(&name, arrivalOrder)
+		if handler.f != nil {
+			p.report.dependsOnBatches(&name, "a key's due timers fire after all its records in a batch")
+		}
+		sendToUpdater(g, o, functions.records)
 	}
-	sendToUpdater(g, o, functions.records)
 
 	results.timed = o.timed && (handler.f == nil || handler.clock == plan.ClockEvent)
 	results.trail.state = name
 	table.moving = o.e.Rows()
 	table.rows = &stateRows{
 		p: p, name: name, exchange: o.e, sources: o.sources, trail: g.s.trail, rows: &node[stateRow]{}, updated: true,
+		maps: &functions.keyed.maps,
 	}
 	stage := &updaterStage[R]{results: results, wire: functions.keyed.results, rows: table.rows.rows}
 	o.e.Next = func() plan.StageTask { return stage.newTask(o.e) }
@@ -86,6 +120,7 @@ type TimerHandler[K comparable, V, R any] struct {
 
 // OnTimer handles timers in event time: f is called with a timer's time, in UTC, once the watermark has reached it. The
 // updater's input must have event times. A result has the event time of the record or the timer that emitted it.
+// With [UpdateInTimeOrder], the watermark must have passed the timer.
 //
 // Options.Drain raises the watermark to the last timer, however far ahead that is. Timers that f then sets beyond that
 // watermark stay set, as do those of a key that reaches the limit in [Keyed.SetTimer].
@@ -96,6 +131,9 @@ func OnTimer[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) err
 // OnTimerByBatch is like [OnTimer] for processing time: a timer fires in the first batch whose timestamp has reached
 // it, and starts that batch if there is no input. The updater's results have no event times. A bounded run does not
 // wait for timers in the future. Batches without input are at least 100 ms apart, so a timer can fire that much later.
+//
+// After a start, a takeover or a stall, timers wait until the input that has arrived meanwhile has been read, because
+// it may cancel them. A source that cannot be read delays them by at most 30 seconds.
 func OnTimerByBatch[K comparable, V, R any](f func(k *Keyed[K, V, R], at time.Time) error) TimerHandler[K, V, R] {
 	return TimerHandler[K, V, R]{f, plan.ClockBatch, ", timers in batch time"}
 }
@@ -110,7 +148,7 @@ type updaterFunctions[K comparable, V, T, R any] struct {
 
 // newUpdaterFunctions checks the arguments of UpdateByKey.
 func newUpdaterFunctions[K comparable, V, T, R any](
-	g Grouped[K, T], onRecord func(*Keyed[K, V, R], T) error, onTimer []TimerHandler[K, V, R],
+	order updaterOrder, g Grouped[K, T], onRecord func(*Keyed[K, V, R], T) error, onTimer []TimerHandler[K, V, R],
 ) (*updaterFunctions[K, V, T, R], error) {
 	handler := TimerHandler[K, V, R]{clock: plan.ClockBatch}
 	if len(onTimer) > 0 {
@@ -123,6 +161,10 @@ func newUpdaterFunctions[K comparable, V, T, R any](
 		return nil, fmt.Errorf("%d timer handlers are given; pass one at most", len(onTimer))
 	case onRecord == nil || len(onTimer) > 0 && handler.f == nil:
 		return nil, errors.New("a function is nil")
+	case order == timeOrder && !g.s.timed:
+		return nil, errors.New("its input has no event time; call EventTime on each source, or use UpdateByKey")
+	case order == timeOrder && handler.f != nil && handler.clock == plan.ClockBatch:
+		return nil, errors.New("timers in batch time cannot be ordered by event time; pass OnTimer, or use UpdateByKey")
 	case handler.clock == plan.ClockEvent && !g.s.timed:
 		return nil, errors.New("its input has no event time; call EventTime on each source, or use OnTimerByBatch")
 	}
@@ -132,19 +174,18 @@ func newUpdaterFunctions[K comparable, V, T, R any](
 	if err := cmp.Or(errValues, errRecords, errResults); err != nil {
 		return nil, err
 	}
-	keyed := Keyed[K, V, R]{keys: g.codec, values: values, results: results, handler: handler}
+	keyed := Keyed[K, V, R]{keys: g.codec, values: values, results: results, handler: handler, order: order}
 	return &updaterFunctions[K, V, T, R]{keyed: keyed, records: records, onRecord: onRecord}, nil
 }
 
 // Record implements updater.Functions.
 func (u *updaterFunctions[K, V, T, R]) Record(call *updater.Call, encoded []byte) (err error) {
 	u.keyed.call = call
-	panicked := catch(func() {
-		if _, err = u.records.DecodeInto(encoded, zeroed(&u.record)); err == nil {
-			err = u.onRecord(&u.keyed, u.record)
-		}
-	})
-	return cmp.Or(panicked, err)
+	defer recoverInto(&err)
+	if _, err := u.records.DecodeInto(encoded, zeroed(&u.record)); err != nil {
+		return err
+	}
+	return u.onRecord(&u.keyed, u.record)
 }
 
 // Timer implements updater.Functions.
@@ -154,38 +195,47 @@ func (u *updaterFunctions[K, V, T, R]) Timer(call *updater.Call, at int64) (err 
 		return nil
 	}
 	u.keyed.call = call
-	panicked := catch(func() { err = onTimer(&u.keyed, time.Unix(0, at).UTC()) })
-	return cmp.Or(panicked, err)
+	defer recoverInto(&err)
+	return onTimer(&u.keyed, time.Unix(0, at).UTC())
+}
+
+// recoverInto turns a panic into an error. It must be deferred.
+func recoverInto(err *error) {
+	if v := recover(); v != nil {
+		*err = panicError(v)
+	}
 }
 
 // sendToUpdater sends each value as a delta of its own, so that those of one key need not fit in memory.
 func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *value.Wire[T]) {
+	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Shuffled}
 	attachExchange(g.s, o.index, func(b *builder) push[T] {
-		var key, encoded, row, delta []byte
+		var key, origin, delta []byte
 		var origins custom.OriginEncoder
 		var current T // the encoder takes a pointer, which would otherwise move each value to the heap
 		return func(rc *rec, v T) {
+			switch {
+			case rc.r != nil:
+				origin = origins.Append(origin[:0], rc.tc.Batch, &rc.tc.Partition, rc.offset, txstate.NoTime)
+			case rc.from != nil && rc.from.record:
+				origin = origins.Append(origin[:0], rc.tc.Batch, &rc.from.part, rc.from.offset, txstate.NoTime)
+			default:
+				origin = origins.Append(origin[:0], rc.tc.Batch, nil, 0, txstate.NoTime)
+			}
+			stamp := updater.Stamp{Time: rc.time, MayBeLate: rc.canBeLate()}
+			delta = updater.AppendRecordHeader(plan.BeginAppended(delta), stamp, rc.order.carried, origin)
 			current = v
 			ok := rc.try(b, o.name, func() (err error) {
 				if key, err = g.codec.Encode(key[:0], g.key(current)); err == nil {
-					encoded, err = wire.Append(encoded[:0], &current)
+					delta, err = wire.Append(delta, &current)
 				}
 				return err
 			})
 			if !ok {
 				return
 			}
-			row = updater.AppendRecord(row[:0], updater.Stamp{Time: rc.time, MayBeLate: rc.canBeLate()}, encoded)
-			switch {
-			case rc.r != nil:
-				row = origins.Append(row, rc.tc.Batch, &rc.tc.Partition, rc.offset, txstate.NoTime)
-			case rc.from != nil && rc.from.record:
-				row = origins.Append(row, rc.tc.Batch, &rc.from.part, rc.from.offset, txstate.NoTime)
-			default:
-				row = origins.Append(row, rc.tc.Batch, nil, 0, txstate.NoTime)
-			}
-			delta = plan.Change{Row: row}.Append(delta[:0])
-			if err := rc.tc.Out[o.index].Add(key, delta); err != nil {
+			delta = plan.EndAppended(delta)
+			if err := rc.send(o.index, key, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
 			}
 		}
@@ -210,7 +260,9 @@ func (s *updaterStage[R]) newTask(e *plan.Exchange) plan.StageTask {
 			if !out.IsResult || !s.results.timed {
 				out.Stamp = updater.Stamp{Time: txstate.NoTime}
 			}
+			t.rc.order.inherited = out.Order
 			t.send(out, out.Stamp.Time, out.Stamp.MayBeLate)
+			t.rc.order.inherited = nil
 			return nil
 		},
 	}

@@ -21,8 +21,10 @@ type Keyed[K comparable, V, R any] struct {
 	values  *value.Row[V]
 	results *value.Wire[R]
 	handler TimerHandler[K, V, R]
+	order   updaterOrder
 
 	call *updater.Call
+	maps keyedMaps
 	buf  []byte
 	// The codecs work on these: see zeroed.
 	value  V
@@ -45,7 +47,8 @@ func (k *Keyed[K, V, R]) Key() K {
 }
 
 // Value returns a deep copy of the key's value, or the zero value and false if it has none. To keep a change, even one
-// within a map, pass the copy to [Keyed.Set]. Both take time in proportion to the value's size.
+// within a map, pass the copy to [Keyed.Set]. Both take time in proportion to the value's size, so keep a
+// collection that grows in a [KeyedMap].
 func (k *Keyed[K, V, R]) Value() (v V, ok bool) {
 	row := k.call.Value()
 	if len(row) == 0 {
@@ -65,8 +68,13 @@ func (k *Keyed[K, V, R]) Set(v V) {
 	k.call.Set(k.buf)
 }
 
-// Delete removes the key's value. Its timers stay set.
-func (k *Keyed[K, V, R]) Delete() { k.call.Set(nil) }
+// Delete removes the key's value and all entries of its maps. Its timers stay set.
+func (k *Keyed[K, V, R]) Delete() {
+	k.call.Set(nil)
+	for _, m := range k.maps.declared {
+		k.call.Map(m.mapName()).Clear()
+	}
+}
 
 // Emit adds a copy of result to the updater's stream. The results of one key keep their order.
 func (k *Keyed[K, V, R]) Emit(result R) {
@@ -80,7 +88,8 @@ func (k *Keyed[K, V, R]) Emit(result R) {
 }
 
 // SetTimer sets a timer for the key, unless it has one for that time. A key can have any number of timers, with or
-// without a value. One that is already due fires in this batch, after the key's records.
+// without a value. One that is already due fires in this batch, after the key's records. With
+// [UpdateInTimeOrder], one before [Keyed.Time] fires next.
 //
 // A timer can set only timers after its own time; any other makes its call fail. In one batch, a key fires at most
 // 100,000 timers more than it had after its records. The rest fire when the clock advances or the key gets a record.
@@ -105,12 +114,30 @@ func (k *Keyed[K, V, R]) CancelTimer(at time.Time) {
 // BatchTime returns the batch timestamp, like [Batch.Time]. It is the clock of [OnTimerByBatch].
 func (k *Keyed[K, V, R]) BatchTime() time.Time { return k.call.Context.Batch.Time }
 
+// Time returns the time of the call, in UTC: the event time of its record, or the time of its timer. It is the zero
+// time for a record without an event time.
+//
+// With [UpdateInTimeOrder], a key's time never decreases: a timer that was set in the past has the time of the call
+// that set it. The handler's argument is still the time for which it was set.
+func (k *Keyed[K, V, R]) Time() time.Time { return timeOrZero(k.call.Time) }
+
 // Watermark returns the clock of [OnTimer]: the watermark that the previous batch left. A record with an earlier event
 // time is late. It is the zero time until there is a watermark, and in an updater without OnTimer.
+//
+// With [UpdateInTimeOrder] it always equals [Keyed.Time], so that it does not depend on batch boundaries.
 func (k *Keyed[K, V, R]) Watermark() time.Time {
-	now := k.call.Context.Now
-	if k.handler.clock != plan.ClockEvent || now == txstate.NoTime {
+	switch {
+	case k.order == timeOrder:
+		return k.Time()
+	case k.handler.clock == plan.ClockEvent:
+		return timeOrZero(k.call.Context.Now)
+	}
+	return time.Time{}
+}
+
+func timeOrZero(nanos int64) time.Time {
+	if nanos == txstate.NoTime {
 		return time.Time{}
 	}
-	return time.Unix(0, now).UTC()
+	return time.Unix(0, nanos).UTC()
 }

@@ -60,7 +60,7 @@ func FromTableEntries[K comparable, V any](t Table[K, V]) Updating[Result[K, V]]
 
 func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R] {
 	keys, errKeys := value.KeyOf[K]()
-	rows, errRows := value.RowOf[V]()
+	rows, errRows := t.reader()
 	s := t.rows
 	if s == nil || errKeys != nil || errRows != nil {
 		t.needsLatest("FromTable")
@@ -84,7 +84,8 @@ func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
 	if s.exchange == nil {
 		return failed // Aggregate has recorded the error
 	}
-	decode, err := decoderOf[R](s.exchange.Rows().Schema.Values)
+	schema := &s.exchange.Rows().Schema
+	decode, err := decoderOf[R](schema.Values, s.p.writersOf(schema))
 	if err != nil {
 		s.p.errorf("FromState %s: %w", s.name, err)
 		return failed
@@ -114,6 +115,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		rows.Emit |= plan.EmitCloses
 	}
 	s.stage(step)
+	s.storesResults()
 	out.trail.storedRows = true
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
@@ -184,7 +186,9 @@ func (w Span) appendKey(dst []byte) []byte {
 // Inserts returns the updating stream in which each value of s is a row that is never retracted. It lets an append-only
 // stream enter [TopN], [JoinRows] or [AggregateRows], and it stores nothing.
 func Inserts[T any](s Stream[T]) Updating[T] {
-	return updatingOf(convert(s, func(v T) identified[T] { return identified[T]{Row: v} }))
+	rows := convert(s, func(v T) identified[T] { return identified[T]{Row: v} })
+	rows.trail.inserts = true
+	return updatingOf(rows)
 }
 
 // NewValues returns each new or changed row of u as a plain value, and drops the retractions. An aggregate downstream

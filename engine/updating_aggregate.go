@@ -49,6 +49,9 @@ func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total 
 	if total {
 		o.e.Total, grouping = &plan.Total{Key: value.AppendKeyBool(nil, true)}, " of all rows"
 	}
+	if a.AppendOnly && !total {
+		o.e.Deletable = &plan.Deletable{State: name}
+	}
 	a.install()
 	o.retract(g.u.producers, slices.Concat(g.codec.Columns(), o.e.OwnState().Schema.Values))
 	s.exchange, s.expires = o.e, a.expire

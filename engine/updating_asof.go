@@ -15,8 +15,9 @@ import (
 // LookupRowsAsOf is [LookupAsOf] for an updating stream. Each version of a row is looked up once, as of the time that
 // at returns for it. When the row is retracted, so is the result of that lookup.
 //
-// The state called name holds each row until it is retracted, or until the table's watermark is retention past its
-// time. After that its result is final, and a change to the row is late. A retention of 0 means no limit.
+// The state called name holds each row until it is retracted, or until the watermarks of the table and the stream are
+// both retention past its time. After that its result is final, and a change to the row is late. A retention of 0 means
+// no limit.
 func LookupRowsAsOf[T any, K comparable, V, R any](
 	u Updating[T], t Table[K, V], name string, key func(T) K, at func(T) time.Time, retention time.Duration, f func(v T, row *V) R,
 ) Updating[R] {
@@ -31,14 +32,14 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 	rows := append(storedColumns[T]("row"), state.Column{Name: step})
 	o.retract(u.producers, slices.Concat(keys, rows))
 	o.needsCopy("which rows are older than the table's history depends on the watermark")
-	o.p.timed[asof.InstallFollow(o.e, o.rowsSchema(keys, rows), horizon)] = l.table.sources
+	l.waitIn(asof.InstallFollow(o.e, o.rowsSchema(keys, rows), horizon), u.s.sources, retention)
 	o.add(step)
 	o.trail.state, o.obstacle = t.name, "what its lookup has found is not stored"
 	o.defineStates()
 	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]())
 	o.p.report.updating(name, "the whole row")
 	o.p.report.dependsOnBatches(&name, lateByBatches)
-	sendChanges(withinHistory(u, o, l.table.history, at), o,
+	sendChanges(withinHistory(u, o, l.table, at), o,
 		keyEncoder(l.keys, func(r rowAt[T]) K { return key(r.row) }),
 		func(_ *rec, dst []byte, r rowAt[T]) ([]byte, error) {
 			return l.wire.Append(value.AppendBinary(dst, value.TimeOf(r.at)), &r.row)
@@ -80,12 +81,12 @@ type rowAt[T any] struct {
 }
 
 // withinHistory pairs each row of u with its time, and rejects the rows that are older than the table's history.
-func withinHistory[T any](u Updating[T], o *operator, history time.Duration, timeOf func(T) time.Time) Updating[rowAt[T]] {
+func withinHistory[T any](u Updating[T], o *operator, table *stateRows, timeOf func(T) time.Time) Updating[rowAt[T]] {
 	out := derive[identified[rowAt[T]]](u.s)
 	attach(u.s, func(b *builder) push[identified[T]] {
 		next := out.n.build(b)
 		var oldest int64
-		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, o.e.OwnState(), history) })
+		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, table) })
 		return func(rc *rec, r identified[T]) {
 			var at int64
 			switch ok := rc.try(b, o.name, func() (err error) {

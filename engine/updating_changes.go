@@ -2,14 +2,20 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -78,6 +84,8 @@ func changesOf[T any](
 		own := upsert.Install(o.e, o.rowsSchema(columns, rows), upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0})
 		if len(u.producers) > 0 {
 			own.Clock = plan.ClockBatch // for the timers of upsert.Resend
+		} else {
+			o.p.orderOf(o.e).Needs = roworder.KeyOrder
 		}
 	}
 	o.add(step)
@@ -138,6 +146,10 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 		return value.AppendKey(value.AppendKey(dst, value.StringOf(r.Topic)), value.StringOf(string(r.Key))), err
 	}
 	columns := []state.Column{{Name: "topic", Type: "string"}, {Name: "key", Type: "string"}}
+	topic, isTopic := unexported.Of[sinkport.TopicTarget](target)
+	if topic.KeyFormat != "" { // the state holds encoded keys, so another format must be another schema
+		columns[1].Name = fmt.Sprintf("key_%016x", xxhash.Sum64String(topic.KeyFormat))
+	}
 	o := uncheckedOperator(name+".sink", inputOf(u.s))
 	o.p.states[o.name] = plan.Identity{Role: plan.RoleSink, Owner: name}
 	changes := changesOf(u, o, nil, columns, key)
@@ -149,6 +161,9 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	})
 	def.upsert = true
 	def.rows = o.name
+	if isTopic { // sinks share the rows of a topic as those of a table
+		def.table = "topic " + topic.Topic
+	}
 	if w, ok := target.(postgresWriter); ok {
 		_, table := w.PostgresTable() // despite its name, this returns the table for any SQL database
 		parts := relname.Split(table)

@@ -96,8 +96,11 @@ type operator struct {
 	retractionsFirst bool
 	upserts          bool   // it is an upsert.Operator
 	obstacle         string // why its results cannot be read from its state; empty if they can
+	dependsOnArrival bool   // see needsCopy
+	readsBatches     bool   // a step before it may depend on more than the row
 
 	// These describe its inputs.
+	inputs  []*trail
 	sources []*sourceDef
 	trail   *trail
 	timed   bool
@@ -132,6 +135,7 @@ func uncheckedOperator(name string, inputs ...input) *operator {
 			o.p.reportForeignStream(name, in.p)
 		}
 		o.trail.from = append(o.trail.from, in.trail)
+		o.inputs = append(o.inputs, in.trail)
 		o.timed = o.timed && in.timed
 		for _, s := range in.sources {
 			if !slices.Contains(o.sources, s) {
@@ -151,11 +155,12 @@ func (o *operator) retract(producers []*producer, rows []state.Column) {
 	o.retractor = &retractor{index: len(o.p.exchanges), producers: producers, of: o}
 	o.p.retractors = append(o.p.retractors, o.retractor)
 	if !o.p.pure {
-		o.needsCopy("the pipeline does not declare engine.PureFunctions")
+		o.keepCopy("the pipeline does not declare engine.PureFunctions")
 	}
 	described := make([]updating.Producer, len(producers))
 	for i, p := range producers {
 		p.followers = append(p.followers, o.retractor)
+		o.e.Producers = append(o.e.Producers, p.name)
 		described[i] = updating.Producer{Name: p.name, Key: p.key}
 	}
 	schema := updating.RetractorSchema(plan.RoleInputs.Of(o.name), rows, described)
@@ -252,7 +257,7 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 				err = out.AddAt(out.Shards()-1, keyBuf, delta)
 			default:
 				delta = plan.Change{Row: rowBuf}.Append(delta[:0])
-				err = out.Add(keyBuf, delta)
+				err = rc.send(o.index, keyBuf, delta)
 			}
 			if err != nil {
 				rc.fail(tooLarge(o.name, err))

@@ -97,7 +97,8 @@ func mergeOld[T any](all []Updating[T]) *oldRows[T] {
 func sendOld[T any](u Updating[T], o *operator, key, row encoder[T]) {
 	if u.old == nil {
 		if len(u.producers) > 0 {
-			o.needsCopy("a step before it depends on more than the row, or does not emit its old rows")
+			o.readsBatches = true
+			o.keepCopy("a step before it depends on more than the row, or does not emit its old rows")
 		}
 		return
 	}
@@ -127,9 +128,15 @@ func sendOld[T any](u Updating[T], o *operator, key, row encoder[T]) {
 	})
 }
 
-// needsCopy makes the operator keep a copy of its input, and records the first reason. It does nothing if the input is
-// append-only.
+// needsCopy is keepCopy for an operator whose states depend on when its rows arrived.
 func (o *operator) needsCopy(reason string) {
+	o.dependsOnArrival = true
+	o.keepCopy(reason)
+}
+
+// keepCopy makes the operator keep a copy of its input, and records the first reason. It does nothing if the input is
+// append-only.
+func (o *operator) keepCopy(reason string) {
 	if r := o.retractor; r != nil && r.needed == "" {
 		r.needed = reason
 	}
@@ -137,8 +144,11 @@ func (o *operator) needsCopy(reason string) {
 
 // recomputing records, for one task, which operators keep no copy of their input in the running plan.
 type recomputing struct {
-	uncopied []bool // by the index of a retractor's exchange; nil if every operator keeps its copy
+	uncopied []bool     // by the index of a retractor's exchange; nil if every operator keeps its copy
+	scope    *fillScope // nil outside a fill
 }
+
+func (r *recomputing) setScope(s *fillScope) { *r = recomputing{uncopied: s.uncopied, scope: s} }
 
 func (r *recomputing) setUncopied(uncopied []bool) { r.uncopied = uncopied }
 
@@ -228,7 +238,7 @@ func (p *Pipeline) withCopies(base *plan.Plan, copies []string) *plan.Plan {
 			}
 			if takers := p.oldRows[old]; takers != nil {
 				e.Retract = func() plan.StageTask {
-					return &retractTask{name: e.Name, takers: takers, rc: rec{recomputing: recomputing{uncopied}, retracts: true}}
+					return &retractTask{name: e.Name, takers: takers, rc: rec{recomputing: recomputing{uncopied: uncopied}, retracts: true}}
 				}
 			}
 		}

@@ -11,6 +11,7 @@ type inflows struct {
 	tasks map[int][]*int // by exchange: the Stream.at of its inputs
 	// hidden is set if an operator has a dependency that tasks does not show. All exchanges then run in order.
 	hidden bool
+	order  ordering
 }
 
 func (f *inflows) add(exchange int, at []*int) {

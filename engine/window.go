@@ -99,13 +99,18 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 // Lateness is decided by the watermark as of the end of the previous batch. A value is late if that watermark has
 // reached the end of all the value's windows. With sessions, a value is late if no open session includes it and the
 // watermark has reached its time plus the session gap. Sessions also require all fields of T to be exported.
+//
+// After an [UpdateInTimeOrder] of g, it returns the values whose time is before that watermark.
 func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
+	if g.late.of != nil {
+		return lateForUpdater(g)
+	}
 	p := g.s.p
 	out := derive[T](g.s)
 	w := g.windows
 	switch {
 	case !w.settings().ByEventTime():
-		p.errorf("LateOf: the group has no event-time windows")
+		p.errorf("LateOf: the group has no event-time windows, and has not been passed to UpdateInTimeOrder")
 		return out
 	case w.late.n != nil:
 		p.errorf("LateOf: it is called twice for one group; attach several operators to the first result instead")
@@ -128,6 +133,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 		return out
 	}
 	w.late.wire = wire
+	out.trail.lateFor = w.late.from.name
 	p.inflows.hidden = true // the values come from the tasks after the aggregate
 	w.late.from.lateRows(func(b *builder) push[stateRow] {
 		next := out.n.build(b)

@@ -14,6 +14,7 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
+	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), g.windows.settings())
 	attachExchange(g.s, index, func(b *builder) push[T] {
 		v := &valueSender[K, T]{g: g, name: name, e: e, index: index, table: a.NewTable(), careful: b.careful}
 		v.locator = newLocator("aggregate "+name, a, false)
@@ -57,7 +58,7 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 		rc.bad("group by", err)
 		return
 	}
-	if !s.lift(rc, v) {
+	if !s.lift(rc, v) || !s.locator.accepts(rc, s.table, 0) {
 		return
 	}
 	s.locator.reset()
@@ -70,7 +71,7 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 		}
 		out = s.buf
 	}
-	if err := rc.tc.Out[s.index].Add(s.key, out); err != nil {
+	if err := rc.send(s.index, s.key, out); err != nil {
 		rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 	}
 }

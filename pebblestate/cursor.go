@@ -123,6 +123,22 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	return c.key, c.value, nil
 }
 
+// Lookup returns the value of a row, or nil if there is none. It suits reads in no order. If the row has changed since
+// the snapshot was taken, it may return a later committed value.
+func (c *Cursor) Lookup(shard int, key []byte) ([]byte, error) {
+	if c.table == nil {
+		return nil, nil
+	}
+	if value, ok := c.resident.Get(shard, key); ok {
+		return value, nil
+	}
+	found, value, err := c.Seek(shard, key)
+	if err != nil || !bytes.Equal(found, key) {
+		return nil, err
+	}
+	return value, nil
+}
+
 // minGapEntries is the least number of Pebble entries worth remembering as a gap. Stepping over fewer takes about as
 // long as a seek.
 const minGapEntries = 32

@@ -37,6 +37,9 @@ const (
 	suspendedVersion = 10
 	// keptVersion adds SinkDigest.Kept and Calls before the checksum. Only entries that need either have it.
 	keptVersion = 11
+	// clocksVersion adds Advanced, HeldClocks, Skipped, Uncombined, Deleted, Active and ResetSinks before the checksum.
+	// Only entries that need one of them have it.
+	clocksVersion = 12
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -62,6 +65,9 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
+	case len(e.Advanced) > 0, len(e.HeldClocks) > 0, len(e.Skipped) > 0, len(e.Uncombined) > 0, len(e.Deleted) > 0,
+		len(e.Active) > 0, len(e.ResetSinks) > 0:
+		return clocksVersion
 	case slices.ContainsFunc(e.Sinks, func(s txstate.SinkDigest) bool { return s.Kept }), len(e.Calls) > 0:
 		return keptVersion
 	case len(e.Suspensions) > 0:
@@ -150,10 +156,7 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	}
 	b = enc.AppendVarint(b, e.Counts.Dead)
 	b = enc.AppendUvarint(b, uint64(e.Semantics))
-	b = enc.AppendUvarint(b, uint64(len(e.Drain)))
-	for _, a := range e.Drain {
-		b = enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
-	}
+	b = enc.AppendList(b, e.Drain, appendAdvance)
 	b = enc.AppendUvarint(b, uint64(len(e.Refusals)))
 	for i := range e.Refusals {
 		b = appendRefusal(b, &e.Refusals[i])
@@ -175,7 +178,24 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 		}
 		b = enc.AppendList(b, e.Calls, appendCall)
 	}
+	if version >= clocksVersion {
+		b = enc.AppendList(b, e.Advanced, appendAdvance)
+		b = enc.AppendList(b, e.HeldClocks, func(b []byte, c batch.HeldClock) []byte {
+			return enc.AppendVarint(enc.AppendString(b, c.Source), c.Time)
+		})
+		b = enc.AppendList(b, e.Skipped, func(b []byte, at txstate.Location) []byte {
+			return enc.AppendVarint(appendPartition(b, at.Partition), at.Offset)
+		})
+		b = enc.AppendList(b, e.Uncombined, enc.AppendString)
+		b = enc.AppendList(b, e.Deleted, appendDeletion)
+		b = enc.AppendList(b, e.Active, appendPartition)
+		b = enc.AppendList(b, e.ResetSinks, enc.AppendString)
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
+}
+
+func appendAdvance(b []byte, a batch.Advance) []byte {
+	return enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
 }
 
 func appendCall(b []byte, c txstate.CallDigest) []byte {
@@ -209,8 +229,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > keptVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, keptVersion)
+	if r.Err() == nil && (version < plainVersion || version > clocksVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, clocksVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -275,7 +295,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion, clocksVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -306,6 +326,17 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 				e.Sinks[i].Kept = r.Bool()
 			}
 			e.Calls = readSlice(r, 12, func() txstate.CallDigest { return readCall(r) })
+		}
+		if version >= clocksVersion {
+			e.Advanced = readSlice(r, 2, func() batch.Advance { return batch.Advance{Source: r.String(), Time: r.Varint()} })
+			e.HeldClocks = readSlice(r, 2, func() batch.HeldClock { return batch.HeldClock{Source: r.String(), Time: r.Varint()} })
+			e.Skipped = readSlice(r, 4, func() txstate.Location {
+				return txstate.Location{Partition: readPartition(r), Offset: r.Varint()}
+			})
+			e.Uncombined = readSlice(r, 1, r.String)
+			e.Deleted = readSlice(r, 4, func() txstate.Deletion { return readDeletion(r) })
+			e.Active = readSlice(r, 3, func() batch.Partition { return readPartition(r) })
+			e.ResetSinks = readSlice(r, 1, r.String)
 		}
 	}
 	return e, r.Done()

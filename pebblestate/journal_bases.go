@@ -17,7 +17,8 @@ const maxCopyBases = 3
 // baseCopy makes a base of a journal's copy, and removes those that are no longer needed.
 func (db *DB) baseCopy(ctx context.Context) {
 	first, last := db.Ledger()
-	if last == 0 || db.opts.Remote != nil || db.Placement().Generation != 0 { // a cluster's master provides the bases
+	// A cluster's store is whole only around a migration. At other times, its master provides the bases.
+	if last == 0 || db.Placement().Generation != 0 {
 		return
 	}
 	var bases []Base

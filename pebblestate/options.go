@@ -72,7 +72,8 @@ type Options struct {
 	// MaxCacheBytes is the size up to which each of the two caches may grow. They grow with the store, and further once
 	// a backlog has ended (see DB.NoteBacklog). If it is less than CacheBytes, they do not grow.
 	MaxCacheBytes int64
-	// ResidentBytes is the memory for complete copies of the shards that are read often, once a backlog has ended.
+	// ResidentBytes is the memory for complete copies of the shards that are read often. During a backlog, only
+	// those of states that are read with Cursor.Lookup are loaded.
 	ResidentBytes int64
 	// MemTableBytes is the size at which a memtable is flushed to an SSTable.
 	MemTableBytes int64

@@ -10,19 +10,21 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
-// loadShards loads into memory the shards that are read often enough to justify it. It stops when a backlog begins.
-func (db *DB) loadShards(ctx context.Context) error {
+// loadShards loads into memory the shards that are read often enough to justify it. States without lookups are loaded
+// only if all is set, and only until a backlog begins.
+func (db *DB) loadShards(ctx context.Context, all bool) error {
 	v := db.current.Load() // only its states are used, so it needs no reference
 	if v == nil {
 		return ErrClosed
 	}
 	before := db.residency.Used()
 	for _, name := range slices.Sorted(maps.Keys(v.states)) {
-		if v.placement.remote(name) {
+		t := v.states[name]
+		if v.placement.remote(name) || !all && !t.cache.HasLookups() {
 			continue
 		}
-		t := v.states[name]
-		if err := t.cache.LoadShards(ctx, storedState{db, name, t}, db.upkeep.InBacklog); err != nil {
+		interrupted := func() bool { return db.upkeep.InBacklog() && !t.cache.HasLookups() }
+		if err := t.cache.LoadShards(ctx, storedState{db, name, t}, interrupted); err != nil {
 			return err
 		}
 	}

@@ -177,6 +177,12 @@ func (p Place) create(ctx context.Context, made Reason, beside string, now time.
 	if err := checkpoint(ctx, copied); err != nil {
 		return Info{}, err
 	}
+	if made != ForMigration { // batches wait for that one, and an earlier release may have to open it
+		o := pebblestate.Options{Dir: copied, Pipeline: p.pipeline, CacheBytes: inspectCache, MemTableBytes: inspectCache}
+		if err := pebblestate.Shrink(ctx, o); err != nil {
+			return Info{}, err
+		}
+	}
 	info, err := p.inspect(ctx, copied, func(info *Info) error {
 		info.Made, info.Created = made, now.UTC().Truncate(time.Millisecond)
 		info.Name = name(info)

@@ -95,6 +95,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 type viewReporter interface {
 	prometheus.Collector
 	ImpairedViews(ctx context.Context) []ViewStatus
+	Histories() []ViewHistory
 }
 
 func (s *Server) currentStatus(ctx context.Context) Status {
@@ -108,6 +109,7 @@ func (s *Server) currentStatus(ctx context.Context) Status {
 	}
 	if v, ok := s.backend.(viewReporter); ok {
 		st.ImpairedViews = v.ImpairedViews(ctx)
+		st.Histories = v.Histories()
 	}
 	if st.InFlight == nil {
 		st.InFlight = []InFlight{}

@@ -121,6 +121,8 @@ type Status struct {
 	// ImpairedViews lists the views and sinks of a pipeline in SQL whose status in tridentd.views is neither current nor
 	// unknown.
 	ImpairedViews []ViewStatus `json:"impaired_views,omitempty"`
+	// Histories lists the views and states whose history is accepted or partial.
+	Histories []ViewHistory `json:"histories,omitempty"`
 	// Slow lists the batch and the fill that have run for ten seconds or more.
 	Slow []SlowWork `json:"slow,omitempty"`
 
@@ -168,6 +170,15 @@ type ViewStatus struct {
 	Name   string `json:"name"`
 	Status string `json:"status"` // such as failed, suspended or held
 	Cause  string `json:"cause,omitempty"`
+}
+
+// ViewHistory says from when a view or a state counts its input as the pipeline is written.
+type ViewHistory struct {
+	Name string `json:"name"`
+	// Kind is accepted if it keeps what an earlier version has counted, and partial if it lacks earlier input.
+	Kind  string     `json:"kind"`
+	Txid  batch.Txid `json:"txid"` // of the migration
+	Since time.Time  `json:"since"`
 }
 
 // SinkStatus describes the output of one sink up to the last committed batch.

@@ -31,19 +31,27 @@ type LedgerEntry struct {
 	// watermark.
 	Joined     []LedgerPosition  `json:"joined,omitempty"`
 	Idle       []LedgerPartition `json:"idle,omitempty"`
-	Watermarks []LedgerWatermark `json:"watermarks,omitempty"` // after the batch
-	Drain      []LedgerWatermark `json:"drain,omitempty"`      // the watermarks that a drain raised to close open windows
-	Statics    []LedgerStatic    `json:"statics,omitempty"`    // the versions of static tables that this batch used first
+	Active     []LedgerPartition `json:"active,omitempty"`      // see batch.Batch.Active
+	Watermarks []LedgerWatermark `json:"watermarks,omitempty"`  // after the batch
+	Drain      []LedgerWatermark `json:"drain,omitempty"`       // the watermarks that a drain raised to close open windows
+	Advanced   []LedgerWatermark `json:"advanced,omitempty"`    // the watermarks of idle sources that rose with batch time
+	HeldClocks []LedgerWatermark `json:"held_clocks,omitempty"` // how far timers fired while these sources caught up
+	Statics    []LedgerStatic    `json:"statics,omitempty"`     // the versions of static tables that this batch used first
 	States     []LedgerState     `json:"states"`
 	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // the sinks that the batch had records for
 	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
 	Calls      []LedgerCall      `json:"calls,omitempty"`    // the recorded answers of external services
 	Chain      string            `json:"chain"`
-	Reset      bool              `json:"reset,omitempty"`      // made by offsets reset or import
-	Imported   string            `json:"imported,omitempty"`   // where offsets import took the positions from
-	Migrated   []string          `json:"migrated,omitempty"`   // what migrate did
-	Corrected  []string          `json:"corrected,omitempty"`  // corrections under which a later release finished the batch
-	HeldSinks  []string          `json:"held_sinks,omitempty"` // sinks whose changes a later batch writes
+	Reset      bool              `json:"reset,omitempty"`       // made by offsets reset or import
+	Imported   string            `json:"imported,omitempty"`    // where offsets import took the positions from
+	Migrated   []string          `json:"migrated,omitempty"`    // what migrate did
+	Corrected  []string          `json:"corrected,omitempty"`   // corrections under which a later release finished the batch
+	HeldSinks  []string          `json:"held_sinks,omitempty"`  // sinks whose changes a later batch writes
+	ResetSinks []string          `json:"reset_sinks,omitempty"` // sinks whose progress was reset just before
+	// SkippedRecords lists the records that were rejected on request, as SOURCE/TOPIC-PARTITION@OFFSET.
+	SkippedRecords []string `json:"skipped_records,omitempty"`
+	// DeletedKeys lists the keys that were deleted on request, by the name of their state or view.
+	DeletedKeys map[string][]string `json:"deleted_keys,omitempty"`
 	// SkippedOperators says why each operator of a suspended view was skipped, by its name.
 	SkippedOperators map[string]string `json:"skipped_operators,omitempty"`
 	Semantics        txstate.Semantics `json:"semantics"` // the version of the rules that produced the batch
@@ -139,7 +147,7 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 		Records: e.Counts.Read, Rejected: e.Counts.Rejected, Late: e.Counts.Late, Future: e.Counts.Future, Dead: e.Counts.Dead,
 		Ranges: make([]LedgerRange, len(e.Ranges)), States: make([]LedgerState, len(e.States)),
 		Chain: digestText(e.Chain), Reset: e.Reset, Imported: e.Imported, Migrated: e.Migrated, Build: e.Build, Arch: archOf(e.Build), Plan: digestText(e.Plan),
-		Semantics: e.Semantics, Corrected: e.Corrected, HeldSinks: e.HeldSinks,
+		Semantics: e.Semantics, Corrected: e.Corrected, HeldSinks: e.HeldSinks, ResetSinks: e.ResetSinks,
 		SkippedOperators: skippedOperators(e.Suspensions),
 		Took:             PhaseSecondsOf(e.Took),
 	}
@@ -156,11 +164,20 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	for _, p := range e.Joined {
 		out.Joined = append(out.Joined, LedgerPosition{ledgerPartition(p.Partition), p.Identity, p.Next})
 	}
+	for _, p := range e.Active {
+		out.Active = append(out.Active, ledgerPartition(p))
+	}
 	for _, p := range e.Idle {
 		out.Idle = append(out.Idle, ledgerPartition(p))
 	}
 	for _, a := range e.Drain {
 		out.Drain = append(out.Drain, LedgerWatermark{a.Source, eventTime(a.Time)})
+	}
+	for _, a := range e.Advanced {
+		out.Advanced = append(out.Advanced, LedgerWatermark{a.Source, eventTime(a.Time)})
+	}
+	for _, c := range e.HeldClocks {
+		out.HeldClocks = append(out.HeldClocks, LedgerWatermark{c.Source, eventTime(c.Time)})
 	}
 	for _, w := range e.Watermarks {
 		out.Watermarks = append(out.Watermarks, LedgerWatermark{w.Source, eventTime(w.Time)})
@@ -173,6 +190,10 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	}
 	for _, c := range e.Calls {
 		out.Calls = append(out.Calls, LedgerCall{Call: c.Call, Keys: c.Keys, Bytes: c.Bytes, Digest: digestText(c.Digest)})
+	}
+	out.DeletedKeys = deletedKeysOf(e)
+	for _, at := range e.Skipped {
+		out.SkippedRecords = append(out.SkippedRecords, fmt.Sprintf("%s@%d", at.Partition, at.Offset))
 	}
 	for _, r := range e.Refusals {
 		out.Refusals = append(out.Refusals, LedgerRefusal{Sink: r.Sink, State: r.State, Key: r.Key, Cause: r.Cause})

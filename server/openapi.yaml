@@ -544,6 +544,38 @@ paths:
                   bytes: {type: integer}
                   base_txid: {type: integer, description: Of the remaining base snapshot; 0 if there is none}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/states/{name}/delete:
+    post:
+      summary: Delete keys from a table, an updater or an aggregate
+      description: >-
+        Returns once the batch that deletes them has committed. Updating states and sinks downstream follow. Only the
+        leader or master accepts it. If the request is interrupted, the deletion may still commit.
+      x-role: operator
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [keys]
+              properties:
+                keys: {type: array, items: {type: array, items: {type: string}}, description: A text for each key column of each key}
+                dry_run: {type: boolean, description: Only check the request}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [txid]
+                properties:
+                  txid: {type: integer, description: Of the batch; 0 after a dry run}
+                  absent: {type: array, items: {type: array, items: {type: string}}, description: The keys that had no row}
+                  views: {type: array, items: {type: string}, description: The other views and sinks that use the same groups}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/resync:
     post:
       summary: Copy tables from PostgreSQL again
@@ -850,6 +882,17 @@ components:
               name: {type: string}
               status: {type: string, description: "Such as failed, suspended or held"}
               cause: {type: string}
+        histories:
+          description: The views and states that count their input as written only from some time on
+          type: array
+          items:
+            type: object
+            required: [name, kind, txid, since]
+            properties:
+              name: {type: string}
+              kind: {type: string, description: "accepted if it keeps what an earlier version counted, or partial if it lacks input"}
+              txid: {type: integer, description: Of the migration}
+              since: {type: string, format: date-time}
         failed_views:
           description: The views that cannot be read, because their query fails on a row. Reading one gives 409.
           type: array
@@ -1147,8 +1190,11 @@ components:
             properties:
               {source: {type: string}, topic: {type: string}, partition: {type: integer}, topic_id: {type: string}, next: {type: integer}}
         idle: {type: array, items: {$ref: "#/components/schemas/Partition"}}
+        active: {type: array, items: {$ref: "#/components/schemas/Partition"}}
         watermarks: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
         drain: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
+        advanced: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
+        held_clocks: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
         statics:
           type: array
           items:
@@ -1189,7 +1235,10 @@ components:
         imported: {type: string}
         migrated: {type: array, items: {type: string}}
         corrected: {type: array, items: {type: string}, description: The corrections under which a later release finished the batch.}
+        reset_sinks: {type: array, items: {type: string}, description: The sinks whose progress was reset just before.}
         held_sinks: {type: array, items: {type: string}, description: The sinks whose changes a later batch writes.}
+        skipped_records: {type: array, items: {type: string}, description: The locations of the records that were rejected on request.}
+        deleted_keys: {type: object, additionalProperties: {type: array, items: {type: string}}, description: The keys that were deleted on request from each state or view.}
         skipped_operators: {type: object, additionalProperties: {type: string}, description: Why each operator of a suspended view was skipped.}
         semantics: {type: integer}
         build: {type: string}

@@ -85,6 +85,7 @@ func (s *Server) routes() []route {
 		{"POST /api/v1/reload", RoleOperator, answer(s, c.reload, reload)},
 		{"POST /api/v1/resync", RoleOperator, answer(s, c.reload, resync)},
 		{"POST /api/v1/resync/dry-run", RoleOperator, answer(s, c.compare, compareTables)},
+		{"POST /api/v1/states/{name}/delete", RoleOperator, answer(s, c.reload, deleteKeys)},
 		{"POST /api/v1/stop", RoleOperator, s.stop},
 		{"POST /api/v1/checkpoint", roleSocket, needs(s, s.checkpoint)},
 	}

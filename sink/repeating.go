@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 )
 
 // Sender writes to a destination that cannot store a sink's progress with the output, such as an HTTP service.
@@ -26,17 +27,20 @@ type ScreeningSender interface {
 // Repeating is an at-least-once sink built on a Sender. Only the store records what was sent. If the process dies
 // between sending a batch and committing it, the batch is resent with the same output, txid and chain.
 type Repeating struct {
-	sender Sender
+	senderField // for the runtime, which uses further abilities of the built-in senders
+	sender      Sender
 
 	mu       sync.Mutex
 	progress Progress
 	prepared *Output
 }
 
+type senderField = unexported.Field
+
 var _ Screener = (*Repeating)(nil)
 
 // AtLeastOnce wraps a Sender in a sink.
-func AtLeastOnce(s Sender) *Repeating { return &Repeating{sender: s} }
+func AtLeastOnce(s Sender) *Repeating { return &Repeating{senderField: unexported.New(s), sender: s} }
 
 // Recall sets the sink's progress to the one recorded in the store. The engine calls it before Progress.
 func (s *Repeating) Recall(p Progress) {

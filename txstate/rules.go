@@ -57,9 +57,12 @@ func AlreadyAdmitted(p SavedPosition) error {
 func (e *Entry) Clone() Entry {
 	c := *e
 	c.Ranges = slices.Clone(e.Ranges)
+	c.Active = slices.Clone(e.Active)
 	c.Idle = slices.Clone(e.Idle)
 	c.Joined = slices.Clone(e.Joined)
 	c.Drain = slices.Clone(e.Drain)
+	c.Advanced = slices.Clone(e.Advanced)
+	c.HeldClocks = slices.Clone(e.HeldClocks)
 	c.Watermarks = slices.Clone(e.Watermarks)
 	c.States = slices.Clone(e.States)
 	c.Statics = slices.Clone(e.Statics)
@@ -67,6 +70,10 @@ func (e *Entry) Clone() Entry {
 	c.Migrated = slices.Clone(e.Migrated)
 	c.Refusals = slices.Clone(e.Refusals)
 	c.Corrected = slices.Clone(e.Corrected)
+	c.Skipped = slices.Clone(e.Skipped)
+	c.Uncombined = slices.Clone(e.Uncombined)
+	c.Deleted = cloneDeletions(e.Deleted)
+	c.ResetSinks = slices.Clone(e.ResetSinks)
 	c.HeldSinks = slices.Clone(e.HeldSinks)
 	c.Suspensions = slices.Clone(e.Suspensions)
 	c.Calls = slices.Clone(e.Calls)

@@ -28,9 +28,11 @@ const (
 	Semantics6 Semantics = 6
 	// Semantics7 includes the corrections that docs/internals/format.md lists for version 7.
 	Semantics7 Semantics = 7
+	// Semantics8 includes the corrections that docs/internals/format.md lists for version 8.
+	Semantics8 Semantics = 8
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics7
+	CurrentSemantics = Semantics8
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.

@@ -98,11 +98,17 @@ type Entry struct {
 	// Ranges holds the partitions that moved, in batch.Partition order.
 	Ranges []RangeEntry
 	Idle   []batch.Partition
+	// Active is batch.Batch.Active.
+	Active []batch.Partition
 	// Joined lists the partitions that were admitted since the previous batch, with their start positions, in
 	// batch.Partition order. From this batch on they count for the watermark.
 	Joined []batch.Position
 	// Drain lists the watermarks that the batch raised to close open windows, by source name.
 	Drain []batch.Advance
+	// Advanced lists the watermarks that the batch raised because their sources had stayed idle, by source name.
+	Advanced []batch.Advance
+	// HeldClocks lists the sources whose unread input delayed timers in batch time, by source name.
+	HeldClocks []batch.HeldClock
 	// Watermarks holds the watermark of each source after this batch, by source name. Sources without one are left out.
 	Watermarks []Watermark
 	// Reset marks a manual entry (offsets reset). Its ranges were not processed: they were skipped or will be reread.
@@ -139,6 +145,21 @@ type Entry struct {
 	Suspensions []Suspension
 	// Calls lists the recorded answers by the name of their call. Calls without keys are left out.
 	Calls []CallDigest
+	// Skipped lists the records that the batch rejected on request (run --skip-record), by partition and offset.
+	Skipped []Location
+	// Uncombined names the steps with an agg.Combine whose values were sent one by one, to find a bad record.
+	Uncombined []string
+	// ResetSinks names the sinks whose progress was reset just before this entry (sinks reset), sorted. The entry is a
+	// Reset without ranges, or the batch that was recorded at the time.
+	ResetSinks []string
+	// Deleted lists the keys that the batch deleted on request, at most once for each state. Such a batch has no ranges.
+	Deleted []Deletion
+}
+
+// Location identifies a source record.
+type Location struct {
+	Partition batch.Partition
+	Offset    int64
 }
 
 // Suspension is an operator of a view in SQL that has exceeded its timeout, the memory limit or its share of the disk.

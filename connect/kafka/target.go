@@ -16,9 +16,15 @@ import (
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/unexported"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/kafkasink"
 )
+
+type destination = ownoutput.Destination
 
 // Target is an engine.Target that writes a stream's values to a topic, in one transaction per batch. Consumers with
 // isolation.level=read_committed see each batch atomically and exactly once. Its methods return modified copies.
@@ -26,6 +32,8 @@ import (
 // Values with a key go to the partition that Kafka's own clients would choose. All keyless values of a batch go to one
 // partition.
 type Target[T any] struct {
+	destination
+	topicField
 	cluster *Cluster
 	cfg     kafkasink.Config
 	form    string
@@ -35,10 +43,13 @@ type Target[T any] struct {
 	topic   func(T) string
 	headers func(T) []batch.Header
 	head    codec.Head // nil: none
+	keyHead codec.Head // nil: none
 
 	timestamp func(T) time.Time
 	deleteIf  func(T) bool
 }
+
+type topicField = unexported.Field
 
 // JSON writes values as JSON objects with the fields that codec.JSON reads: snake_case names, or the names in tags. A
 // value that is not a struct is written as the corresponding JSON value, such as an array or a string. The record's key
@@ -53,7 +64,8 @@ func JSON[T, K any](c *Cluster, topic string, key func(T) K) Target[T] {
 	return encoding(t, key, enc)
 }
 
-// Encoded writes values as records of a schema: see schema.Avro and schema.Protobuf. The key is as with JSON.
+// Encoded writes values as records of a schema: see schema.Avro and schema.Protobuf. The key is as with JSON, unless
+// EncodedKey replaces it.
 func Encoded[T, K any](c *Cluster, topic string, key func(T) K, format codec.Encoder[T]) Target[T] {
 	t := newTarget[T](c, topic, format.Describe())
 	enc, head, err := format.Writer(topic)
@@ -86,15 +98,22 @@ func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[
 	return t
 }
 
+const recordsForm = "records"
+
 // Records writes the record that encode builds for each value. Key and Value are null unless encode sets them.
 func Records[T any](c *Cluster, topic string, encode func(v T, r *sink.Record) error) Target[T] {
-	t := newTarget[T](c, topic, "records")
+	t := newTarget[T](c, topic, recordsForm)
 	t.encode = encode
 	return t
 }
 
 func newTarget[T any](c *Cluster, topic, form string) Target[T] {
-	return Target[T]{cluster: c, cfg: kafkasink.Config{Topic: topic}, form: form}
+	name := unexported.New(sinkport.TopicTarget{Topic: topic})
+	t := Target[T]{topicField: name, cluster: c, cfg: kafkasink.Config{Topic: topic}, form: form}
+	if c != nil {
+		t.destination = kafkaconn.OwnTopic(topic, c.cfg.Brokers, c.cfg.ClientOptions)
+	}
+	return t
 }
 
 // checkSettings returns an error if the target or its cluster is misconfigured. Encoding checks only t.err, so that
@@ -110,7 +129,7 @@ func (t Target[T]) Headers(f func(T) []batch.Header) Target[T] { t.headers = f; 
 
 // Timestamp sets each record's timestamp; the zero time selects the batch timestamp. It is sent as it is, so a topic
 // that refuses it stops the pipeline. By default a record has the value's event time, or the batch timestamp if there
-// is none or it is too far in the future for the topic.
+// is none, or it is before 1970 or too far in the future for the topic.
 func (t Target[T]) Timestamp(f func(T) time.Time) Target[T] {
 	t.timestamp, t.cfg.ExactTimestamps = f, true
 	return t
@@ -173,6 +192,9 @@ func (t Target[T]) Describe() string {
 	what := []string{"kafka topic " + t.cfg.Topic, t.form}
 	if t.topic != nil {
 		what[0] = "kafka topics by value, else " + t.cfg.Topic
+	}
+	if t.cfg.KeyFormat != "" {
+		what = append(what, "key in "+t.cfg.KeyFormat)
 	}
 	if t.timestamp != nil {
 		what = append(what, "timestamps by value")
@@ -246,6 +268,8 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	if err := t.checkSettings(); err != nil {
 		return nil, err
 	}
+	t.cfg.Routed = t.topic != nil
+	t.cfg.Deletes = env.Upsert || t.deleteIf != nil
 	return NewSink(t.cluster.cfg, t.cfg, pipeline, name, env)
 }
 
@@ -255,8 +279,10 @@ func (t Target[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 		return []doctor.Finding{doctor.Of("kafka", err)}
 	}
 	found := CheckSink(ctx, t.cluster.cfg, t.cfg, env.Pipeline, env.Sink)
-	if ch, ok := t.head.(doctor.Checker); ok {
-		found = append(found, ch.Check(ctx, env)...)
+	for _, head := range []codec.Head{t.head, t.keyHead} {
+		if ch, ok := head.(doctor.Checker); ok {
+			found = append(found, ch.Check(ctx, env)...)
+		}
 	}
 	return found
 }

@@ -52,7 +52,8 @@ func describeSchema[T any](schema string) string {
 // Registry sets the schema registry. Records then begin with their schema's ID in r.
 func (f Format[T]) Registry(r *Registry) Format[T] { f.registry = r; return f }
 
-// Subject sets the registry subject of the writer schema. The default is the topic's name followed by "-value".
+// Subject sets the registry subject of the writer schema. The default is the topic's name followed by "-value", or by
+// "-key" for keys.
 func (f Format[T]) Subject(name string) Format[T] { f.subject = name; return f }
 
 // Register makes a sink register the schema at startup if the subject lacks it. By default the schema must already be
@@ -107,6 +108,14 @@ func (f Format[T]) Writer(topic string) (codec.Encode[T], codec.Head, error) {
 		return nil, nil, err
 	}
 	return f.form.encode, s, nil
+}
+
+// KeyWriter is like Writer, for a topic's keys. It implements kafka.KeyFormat.
+func (f Format[T]) KeyWriter(topic string) (codec.Encode[T], codec.Head, error) {
+	if f.registry != nil {
+		f.subject = cmp.Or(f.subject, topic+"-key")
+	}
+	return f.Writer(topic)
 }
 
 // reader decodes the records of one writer schema, or says why none can be decoded.

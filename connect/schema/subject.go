@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -92,14 +93,20 @@ func (s *Subject) failure(err error) error {
 	switch {
 	case ok && (e.ErrorCode == sr.ErrSubjectNotFound.Code || e.ErrorCode == sr.ErrSchemaNotFound.Code):
 		return phrase.Advise(wrong(fmt.Errorf("it doesn't hold the schema of the file: %w", err), ""),
-			phrase.Of("register the schema, name the subject that holds it, or let the sink do it: %s",
-				phrase.Option("register", "true").InGo("schema.Format.Register")))
+			phrase.Of("register the schema, name the subject that holds it, or let the sink do it: %s%s",
+				phrase.Option("register", "true").InGo("schema.Format.Register"), s.keyHint()))
 	case ok && e.StatusCode == http.StatusConflict:
 		return wrong(fmt.Errorf("the file's schema is incompatible with the registered versions: %w", err), "change the file so that it is compatible with them, or write to another subject")
 	case ok && e.StatusCode == http.StatusUnprocessableEntity:
 		return wrong(fmt.Errorf("the registry rejects the file's schema: %w", err), "fix the problem that the registry reports in the file")
 	}
 	return s.registry.failure(s.op(), err)
+}
+
+// keyHint names the option that registers a key's schema in SQL, where register alone applies to the value.
+func (s *Subject) keyHint() phrase.Phrase {
+	format := strings.ToLower(s.schema.Type.String())
+	return phrase.ByLanguage{SQL: `, or for a key "encode_key.` + format + `.register" = 'true'`}
 }
 
 // Check implements doctor.Checker. It looks up the schema's ID and registers nothing.

@@ -98,6 +98,14 @@ groups:
           summary: "Pipeline {{ $labels.pipeline }} reads source {{ $labels.source }}, but its watermark does not advance."
           runbook: runbook.md#tridentdwatermarkstuck
 
+      - alert: TridentdFieldVanished
+        expr: max by (namespace, job, pipeline, source, field) (tridentd_field_vanished) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Source {{ $labels.source }} of pipeline {{ $labels.pipeline }} no longer has the field {{ $labels.field }}."
+          runbook: runbook.md#tridentdfieldvanished
+
       - alert: TridentdSinkHeld
         expr: max by (namespace, job, pipeline, sink) (tridentd_sink_held) > 0
         for: 15m

@@ -196,6 +196,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
 
+  - name: a producer renames a field
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_field_vanished{pipeline="p", instance="a", source="orders", field="units"}', values: 1x10 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="TridentdFieldVanished", pipeline="p", source="orders", field="units"}', value: 1}
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+
   - name: a sink stays held
     interval: 1m
     input_series:

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/linger"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
 // Emitter reads the files of one source. A few workers read ahead, and a poller looks for files that have changed or
@@ -30,8 +31,11 @@ type Emitter struct {
 	gathering atomic.Bool
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
+	idle    time.Duration // emitter.Env.Idle
 	// begun has the names of the files that earlier runs have read from. No pattern skips them. Open completes it.
 	begun map[string]bool
+	// own has the files that are left out because the pipeline writes them. Open sets it.
+	own ownoutput.Set
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -60,11 +64,12 @@ type Emitter struct {
 	err      error
 	closed   bool
 
-	warned struct{ header, crowded bool }
+	warned struct{ header, crowded, link bool }
 
 	// refused is a permanent error that occurred while looking for files. Err does not report it during a replay, which
 	// reads only recorded ranges.
 	refused error
+	listErr error // of the latest listing; while it is set, no file is known to be at its end
 	// replaying is true if Open was called as in a replay (no saved positions, and first is false), and Discovered has
 	// not been called since.
 	replaying bool
@@ -85,7 +90,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 	e := &Emitter{
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
-		begun: map[string]bool{},
+		begun: map[string]bool{}, idle: env.Idle,
 	}
 	e.work.L = &e.mu
 	e.cursors.most = r.files
@@ -150,10 +155,19 @@ func (e *Emitter) list(added []*partition) {
 	}
 	e.order = append(e.order, added...)
 	slices.SortFunc(e.order, byID)
-	for i := 1; i < len(e.order); i++ {
-		if prev, f := e.order[i-1], e.order[i]; e.source.ordered || prev.id.Topic == f.id.Topic {
-			f.prev, prev.leads = prev, true
+	e.linkSequences()
+}
+
+// linkSequences links each file of a sequence to the one before it.
+func (e *Emitter) linkSequences() {
+	var prev *partition
+	for _, f := range e.order {
+		f.prev = nil
+		if prev != nil && (e.source.ordered || prev.id.Topic == f.id.Topic) {
+			f.prev = prev
+			prev.leads = true
 		}
+		prev = f
 	}
 }
 
@@ -253,6 +267,7 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 	for _, r := range ranges {
 		if f := e.parts[r.Partition]; f != nil {
 			f.ack(r.End)
+			f.ackedAt = time.Now()
 			e.measure(f)
 			e.surface(f)
 		}
@@ -288,6 +303,10 @@ func (e *Emitter) Status() []emitter.Status {
 	current := 0
 	for i, f := range e.order {
 		st[i] = f.status()
+		if st[i].AtEnd && e.listErr != nil {
+			st[i].AtEnd = false
+			st[i].Err = e.listErr
+		}
 		switch {
 		case f.prev == nil:
 			current = i

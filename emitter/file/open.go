@@ -52,6 +52,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 			return err
 		}
 	}
+	e.findOwnOutput(ctx)
 	files, err := e.expand()
 	if err != nil {
 		return err
@@ -82,7 +83,10 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 }
 
 func (e *Emitter) expand() ([]found, error) {
-	return expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] })
+	return e.listWithoutLinks(func() ([]found, error) {
+		files, err := expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] })
+		return e.withoutOwnOutput(files), err
+	})
 }
 
 // bind assigns each file to the partition with its name.

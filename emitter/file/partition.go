@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -18,6 +19,7 @@ type partition struct {
 
 	admitted bool
 	acked    int64 // the records before this offset have committed
+	ackedAt  time.Time
 	planned  int64 // where the last range ended
 	counted  int64 // the number of records at the last count, or -1
 
@@ -54,6 +56,7 @@ type partition struct {
 	failed  error       // a permanent error at next
 	trouble error       // a transient error; reading is retried after the next poll
 	stalled error       // an open quote has kept further records back for some time
+	unseen  error       // why the last poll could not tell whether the file has changed
 	gone    bool        // the file does not exist any more
 	lost    bool        // the content of a rotated log is no longer at path
 	found   os.FileInfo // of the file in which the poller found the content of a rotated log
@@ -162,13 +165,13 @@ func (f *partition) ack(n int64) {
 }
 
 func (f *partition) status() emitter.Status {
-	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled)}
+	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled, f.unseen)}
 	switch {
 	case f.failed != nil || f.stalled != nil:
 		s.End = max(f.next+1, f.counted) // the record at the error exists, although it cannot be read
 	case f.ended:
 		s.End = f.next
-		s.AtEnd = f.planned >= f.next
+		s.AtEnd = f.planned >= f.next && f.unseen == nil
 	case f.counted >= 0:
 		s.End = max(f.counted, f.next)
 	}

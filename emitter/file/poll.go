@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"time"
@@ -92,7 +93,11 @@ func (e *Emitter) discoverNow(ctx context.Context) error {
 func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	e.looking.Lock()
 	defer e.looking.Unlock()
-	if files, err = e.expand(); err != nil {
+	files, err = e.expand()
+	e.mu.Lock()
+	e.listErr = err
+	e.mu.Unlock()
+	if err != nil {
 		return files, false, err
 	}
 	e.warnOfStaleRows(files)
@@ -131,17 +136,40 @@ func infosByPath(files []found) map[string]os.FileInfo {
 // checkFiles wakes the files that have changed since they were read to their end, and those that have waited too long.
 func (e *Emitter) checkFiles(files []found) {
 	infos := infosByPath(files)
+	unseen := e.unseenFiles(infos)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, f := range e.order {
+		f.unseen = unseen[f]
 		if f.trouble != nil {
 			f.trouble = nil
 			e.wake(f)
 		}
-		if f.ended && f.failed == nil && !(f.gone && e.rotates()) {
+		if f.ended && f.failed == nil && f.unseen == nil && !(f.gone && e.rotates()) {
 			e.checkFile(f, infos[f.path])
 		}
 	}
+	e.unlistDeleted()
+}
+
+// unseenFiles returns the error of each file that a listing lacks although it may still exist. Unlike a deleted file,
+// such a file must not become idle.
+func (e *Emitter) unseenFiles(listed map[string]os.FileInfo) map[*partition]error {
+	missing := map[*partition]string{}
+	e.mu.Lock()
+	for _, f := range e.order {
+		if !f.gone && listed[f.path] == nil {
+			missing[f] = f.path
+		}
+	}
+	e.mu.Unlock()
+	unseen := map[*partition]error{}
+	for f, path := range missing { // order: the files are independent
+		if _, err := os.Stat(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+			unseen[f] = batch.NewError(batch.Transient, batch.CodeUnavailable, "read", err, "").At(f.id, batch.NoOffset)
+		}
+	}
+	return unseen
 }
 
 func (e *Emitter) checkFile(f *partition, info os.FileInfo) {

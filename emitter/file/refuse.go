@@ -31,6 +31,10 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		if g.mark.bytes == 0 {
 			continue
 		}
+		if g.gone { // there may be many, which the listing has not found
+			replaced = append(replaced, g)
+			continue
+		}
 		info, err := os.Stat(g.path)
 		if err != nil || g.info != nil && (!os.SameFile(info, g.info) || info.Size() < g.info.Size()) {
 			replaced = append(replaced, g)

@@ -24,6 +24,7 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 			_ = e.restore(p) // a position with a corrupt identity can still be reset
 		}
 	}
+	e.findOwnOutput(ctx)
 	if e.rotates() {
 		err = e.followAtStart(ctx, len(q.Saved) == 0)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -129,6 +130,20 @@ func (e *Emitter) warnOfReading(f *partition) {
 	}
 }
 
+// justWritten is the age up to which a file may still be being written.
+const justWritten = time.Minute
+
+// warnOfLastLine warns if a last line has been taken for a record, although its writer may not have finished it. A JSON
+// object that is cut off is a bad record instead.
+func (e *Emitter) warnOfLastLine(f *partition) {
+	isObject := !e.source.csv && f.cut.last == '}'
+	if f.cut.tail && e.bounded && !f.complete && !isObject && time.Since(f.info.ModTime()) < justWritten {
+		e.warn("last line", "the last line of "+f.name+" counts as a record, but may be unfinished: it has no line end, "+
+			"and the file has only just been written",
+			phrase.Plain("end each line, or write the file under another name and then rename it"))
+	}
+}
+
 // acceptBlock accepts the records that a worker has read.
 func (e *Emitter) acceptBlock(f *partition, b *block) {
 	e.warnOfReading(f)
@@ -147,6 +162,7 @@ func (e *Emitter) acceptBlock(f *partition, b *block) {
 		f.mark = at
 	}
 	if b.next() > f.from {
+		e.warnOfLastLine(f)
 		f.blocks = append(f.blocks, b)
 		e.measure(f)
 		e.signal()

@@ -19,6 +19,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/durability"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
 const (
@@ -47,6 +48,7 @@ type topicState struct {
 
 // topics returns the findings about the topics, and how many of their partitions each broker leads.
 func (c *checker) topics(ctx context.Context) ([]doctor.Finding, map[int32]int) {
+	c.e.own.Set = ownoutput.FromContext(ctx)
 	m, err := c.e.wanted(ctx, c.env.Positions)
 	// A broker's metadata may be stale, so retry once if a topic is missing.
 	if err == nil && slices.ContainsFunc(c.cfg.Topics, func(name string) bool { return m[name] == nil }) && delay.Sleep(ctx, 2*settleTime) == nil {

@@ -28,6 +28,7 @@ type Emitter struct {
 	role    role
 	cfg     Config
 	pattern *regexp.Regexp
+	own     ownTopics
 	log     hclog.Logger
 	now     func() time.Time // for status and backoff; no result depends on it
 	dec     kgo.Decompressor

@@ -132,9 +132,8 @@ func epochText(e int32) string {
 
 func topicChanged(p batch.Partition, next int64, had, has string) *batch.Error {
 	return phrase.NewError(batch.Permanent, batch.CodeTopicChanged, "read",
-		fmt.Errorf("topic %s was deleted and recreated: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
-		phrase.Of("to keep the results and read the new topic from its start, %s; to drop them, %s",
-			remedy.RereadTopic(p).Run(), remedy.StartOver)).At(p, next)
+		fmt.Errorf("topic %s was deleted and recreated, or is in another cluster: its id was %s, now it is %s; position %d of partition %d belongs to the old one", p.Topic, had, has, next, p.Number),
+		phrase.Of("%s; to drop the results, %s", remedy.OtherTopic(p), remedy.StartOver)).At(p, next)
 }
 
 func (e *Emitter) topicMissing(topic, near string) *batch.Error {
@@ -161,7 +160,7 @@ func unreplayable(r batch.Range, at int64, format string, args ...any) *batch.Er
 func badBatch(p batch.Partition, offset int64, err error) *batch.Error {
 	skip := cmdline.ResetOffsets.With(cmdline.To.Placeholder("OFFSET"),
 		cmdline.Source.Set(p.Source), cmdline.Topic.Set(p.Topic), cmdline.Partition.Set(p.Number))
-	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err,
+	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "read", err,
 		phrase.Of("the broker holds a record batch that can't be read: find the offset after it with kafka-dump-log, "+
 			"and skip all unprocessed records before that offset %s", skip.By())).At(p, offset)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
 // openPatience bounds how long Open waits for single brokers once the cluster has answered. Their partitions are
@@ -35,6 +36,10 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 		panic("kafka: Open of an emitter that was opened or closed before")
 	}
 	e.first = first
+	e.own.Set = ownoutput.FromContext(ctx)
+	if e.pattern != nil && e.own.NotePattern != nil {
+		e.own.NotePattern(e.readsRouted)
+	}
 	client, err := kafkaconn.NewClient("", e.opts...)
 	e.client = client
 	e.mu.Unlock()
@@ -46,6 +51,7 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 	if err != nil {
 		return nil, err
 	}
+	e.own.noteLeftOut()
 	e.restore(m, saved)
 	e.update(m)
 	if err := e.loadCommitted(ctx); err != nil {

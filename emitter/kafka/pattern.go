@@ -27,6 +27,9 @@ func (e *Emitter) matching(ctx context.Context, saved []batch.Position) (map[str
 	maps.DeleteFunc(m, func(name string, t *kmsg.MetadataResponseTopic) bool {
 		return t.IsInternal || !e.pattern.MatchString(name)
 	})
+	if err := e.leaveOutOwn(ctx, m, saved); err != nil {
+		return nil, err
+	}
 	e.mu.RLock()
 	missing := sortedKeys(e.topics)
 	e.mu.RUnlock()

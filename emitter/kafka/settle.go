@@ -28,6 +28,7 @@ type unsettled struct {
 	epochEnd               epochEnd
 	needsEnd, needsAtTime  bool
 	needsEpoch, needsCheck bool
+	replaced               bool // another leader has written the offset before next
 }
 
 // settle queries a leader to resolve the start offsets of new partitions, and to validate the positions of partitions
@@ -142,6 +143,9 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 		default:
 			u.epochEnd, u.err = as[i], as[i].err
 		}
+		if u.err == nil {
+			u.err = e.checkZeroAnswer(ctx, leader, u.p.topic, u.p.id.Number, u)
+		}
 	}
 }
 
@@ -174,6 +178,10 @@ func (u *unsettled) truncation() (truncation, bool) {
 	t := truncation{
 		next: u.next, start: u.logStart, end: u.logEnd, epoch: u.epoch, nowEpoch: u.leaderEpoch,
 		cut: min(u.next, u.logEnd),
+	}
+	if u.replaced {
+		t.cut = u.next - 1
+		return t, true
 	}
 	if u.needsEpoch {
 		ee := u.epochEnd

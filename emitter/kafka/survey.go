@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/reuse"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
 const (
@@ -71,6 +72,7 @@ func (c surveyClient) Close() {
 }
 
 func (c surveyClient) survey(ctx context.Context, q emitter.SurveyQuery) ([]emitter.Survey, error) {
+	c.e.own.Set = ownoutput.FromContext(ctx)
 	for tries := 0; ; tries++ {
 		s := &surveyor{e: c.e, q: q, saved: map[batch.Partition]batch.Position{}, first: len(q.Saved) == 0}
 		for _, p := range q.Saved {
@@ -251,7 +253,9 @@ func (s *surveyor) findTruncations(ctx context.Context, leader int32, parts []*s
 		}
 	}
 	for u, c := range checks { // order: each sets its own partition
-		if t, ok := c.truncation(); ok {
+		if err := s.e.checkZeroAnswer(ctx, leader, u.topic, u.Number, c); err != nil {
+			s.fail(u, leader, err)
+		} else if t, ok := c.truncation(); ok {
 			u.Invalid = t.report(u.Partition)
 		}
 	}

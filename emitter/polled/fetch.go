@@ -3,6 +3,7 @@ package polled
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -18,6 +19,9 @@ const (
 	// slowRead is when a read stops counting towards concurrentReads, so that reads that hang cannot block the others.
 	slowRead   = time.Second
 	maxBackoff = 5 * time.Second
+	// slowListing is how much longer than the previous one a listing may take before the partitions count as unreadable,
+	// and so not as idle.
+	slowListing = 5 * time.Second
 )
 
 // run polls the log and fills the buffers, until ctx is done or a failure is permanent. Each partition has at most one
@@ -62,12 +66,19 @@ func (e *poller) refresh(ctx context.Context) error {
 		return err
 	}
 	defer e.refreshing.Release(1)
+	e.mu.Lock()
+	e.listSince = time.Now()
+	e.mu.Unlock()
 	listed, err := e.list(ctx)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err == nil {
+		e.listTook = time.Since(e.listSince)
+	}
+	e.listSince = time.Time{}
 	if ctx.Err() != nil { // the log is not at fault
 		return context.Cause(ctx)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	if err != nil || e.listErr != nil || !maps.Equal(listed, e.listed) {
 		e.ready.send()
 	}
@@ -77,6 +88,15 @@ func (e *poller) refresh(ctx context.Context) error {
 	e.listErr = err
 	e.noteFailure(err)
 	return err
+}
+
+// overdueListing returns an error while a listing hangs. The caller holds e.mu.
+func (e *poller) overdueListing() error {
+	if e.listSince.IsZero() || time.Since(e.listSince) < e.listTook+slowListing {
+		return nil
+	}
+	cause := fmt.Errorf("listing the partitions of %s has taken more than %s", e.topic, slowListing)
+	return batch.NewError(batch.Transient, batch.CodeTimeout, "read", cause, "")
 }
 
 // apply makes a listing the current one. The caller holds e.mu.

@@ -33,9 +33,11 @@ type poller struct {
 	listed     listing    // the latest
 	admitted   map[batch.Partition]*partition
 	discovered []batch.Position
-	fetched    []*fetch // ended, and not collected yet
-	listErr    error    // of the latest listing
-	failure    error    // permanent
+	fetched    []*fetch      // ended, and not collected yet
+	listErr    error         // of the latest listing
+	listSince  time.Time     // when the listing in progress began; zero if there is none
+	listTook   time.Duration // by the latest listing that has succeeded
+	failure    error         // permanent
 }
 
 type partition struct {
@@ -173,10 +175,11 @@ func (e *poller) Status() []emitter.Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var all []emitter.Status
+	overdue := e.overdueListing()
 	for id, p := range e.admitted {
 		held := e.listed[id]
 		s := emitter.Status{Partition: id, Start: held.Start, End: held.End, LogEnd: held.End}
-		s.Err = cmp.Or(e.listErr, p.readErr)
+		s.Err = cmp.Or(e.listErr, p.readErr, overdue)
 		s.AtEnd = s.Err == nil && p.planned >= held.End
 		if waiting := p.slice(p.planned, p.end()); len(waiting) > 0 {
 			s.Oldest = waiting[0].Timestamp

@@ -24,7 +24,7 @@ const recordVariable = "TRIDENTD_RECORD_DEPLOYED"
 // Deployable asserts that p can start on the store of the deployed version, whose definition is in the given file. It
 // makes the same comparison as a real start: of steps, stored types, versions and the declared migration. A failure
 // shows the migration that is missing. It contacts no source or sink, so it cannot tell whether the input for a rebuild
-// still exists.
+// still exists. It logs the migration's warnings, such as each field that gets the values of another.
 //
 //	enginetest.Deployable(t, Orders(), "testdata/deployed.json")
 //
@@ -45,7 +45,7 @@ func Deployable(t testing.TB, p *engine.Pipeline, file string) {
 	case !missing && err != nil:
 		t.Fatal(err)
 	}
-	is, err := deploy(t.Context(), was, pl)
+	is, err := deploy(t.Context(), was, pl, func(text string) { t.Logf("%s: warning: %s", file, text) })
 	switch {
 	case err != nil:
 		t.Fatalf("%s: %v", file, err)
@@ -60,7 +60,7 @@ func Deployable(t testing.TB, p *engine.Pipeline, file string) {
 }
 
 // deploy returns the content of a deployment's file after a start of pl. content is nil if there is no file.
-func deploy(ctx context.Context, content []byte, pl *plan.Plan) (_ []byte, err error) {
+func deploy(ctx context.Context, content []byte, pl *plan.Plan, warn func(text string)) (_ []byte, err error) {
 	var previous *migrate.Deployment
 	if content != nil {
 		if previous, err = parseDeployment(content, pl.Name); err != nil {
@@ -72,7 +72,7 @@ func deploy(ctx context.Context, content []byte, pl *plan.Plan) (_ []byte, err e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	next, err := migrate.Deploy(ctx, db, previous, pl)
+	next, err := migrate.Deploy(ctx, db, previous, pl, warn)
 	if err != nil {
 		return nil, fmt.Errorf("a start on this deployment would fail: %w", err)
 	}

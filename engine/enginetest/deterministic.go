@@ -5,8 +5,6 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 // Deterministic asserts that a pipeline always produces the same bytes. It computes each batch twice, runs on 1, 2 and
@@ -22,18 +20,11 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again := func() (*plan.Plan, error) {
-		pl, err := released.Unwrap(build().Plan())
-		if err != nil {
-			return nil, err
-		}
-		return w.script.Plan(pl), nil
-	}
 	var options scripted.Options
 	if own, ok := t.(scripted.TestWithOptions); ok {
 		options = own.VerifyOptions()
 	}
-	differences, err := w.script.Input().Verify(t.Context(), again, options)
+	differences, err := w.script.Input().Verify(t.Context(), w.planner(build), options)
 	for _, d := range differences {
 		t.Errorf("%s", d)
 	}

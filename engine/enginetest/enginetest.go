@@ -103,13 +103,13 @@ type Result struct {
 	// Entries are the ledger's entries, in txid order.
 	Entries []txstate.Entry
 	// snaps holds a snapshot after each batch, by txid. snaps[0] is the empty store.
-	snaps    []*pebblestate.Snapshot
-	outputs  scripted.Outputs
-	sinks    []string
-	persists []string
+	snaps   []*pebblestate.Snapshot
+	outputs scripted.Outputs
+	plan    *plan.Plan
 }
 
-// Run runs p on the batches. A failure fails the test.
+// Run runs p on the batches. A failure fails the test. So does a stored or sent value that its own marshaler and
+// unmarshaler change. Parallel tests of pipelines with such methods take turns.
 func Run(t testing.TB, p *engine.Pipeline, in ...Input) *Result {
 	t.Helper()
 	r, err := Try(t, p, in...)
@@ -130,13 +130,7 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Result{t: t, db: db, outputs: scripted.Outputs{}}
-	for _, s := range w.plan.Sinks {
-		r.sinks = append(r.sinks, s.Name)
-	}
-	for _, q := range w.plan.Persists {
-		r.persists = append(r.persists, q.Name)
-	}
+	r := &Result{t: t, db: db, outputs: scripted.Outputs{}, plan: w.plan}
 	t.Cleanup(func() {
 		for _, s := range r.snaps {
 			if err := s.Close(); err != nil {
@@ -157,12 +151,15 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 		r.snaps = append(r.snaps, snap)
 	}
 	keep()
-	runErr := w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, scripted.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
+	circumstances := scripted.Circumstances{Pending: 2, OnOutput: r.outputs.Add, OnCommit: func(e *txstate.Entry) {
 		keep()
 		if len(r.snaps) != int(e.Txid)+1 && snapErr == nil {
 			panic(fmt.Sprintf("enginetest: txid %d committed as number %d", e.Txid, len(r.snaps)-1))
 		}
-	}})
+	}}
+	runErr := checkingValues(w.plan, func() error {
+		return w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, circumstances)
+	})
 	if snapErr != nil {
 		t.Fatal(snapErr)
 	}
@@ -181,7 +178,7 @@ func (r *Result) At(txid batch.Txid) *Result {
 	if int64(txid) >= int64(len(r.snaps)) {
 		r.t.Fatalf("At(%d): txid %d was the last that committed", txid, r.Txid())
 	}
-	return &Result{t: r.t, db: r.db, Entries: r.Entries[:txid], snaps: r.snaps[:txid+1], outputs: r.outputs, sinks: r.sinks, persists: r.persists}
+	return &Result{t: r.t, db: r.db, Entries: r.Entries[:txid], snaps: r.snaps[:txid+1], outputs: r.outputs, plan: r.plan}
 }
 
 func (r *Result) snap() *pebblestate.Snapshot { return r.snaps[len(r.snaps)-1] }
@@ -206,7 +203,7 @@ func (r *Result) has(name string) bool {
 func (r *Result) Output(name string, txid batch.Txid) []sink.Record {
 	r.t.Helper()
 	r.At(txid)
-	if !slices.Contains(r.sinks, name) {
+	if !slices.ContainsFunc(r.plan.Sinks, func(s *plan.Sink) bool { return s.Name == name }) {
 		r.t.Fatalf("the pipeline has no sink %q", name)
 	}
 	return r.outputs[name][txid]
@@ -279,6 +276,17 @@ func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
 	}
 	w.script, err = scripted.NewScript(pl, "enginetest", fields, steps)
 	return w, err
+}
+
+// planner returns a function that builds the pipeline again, for another run on the same input.
+func (w *world) planner(build func() *engine.Pipeline) scripted.Build {
+	return func() (*plan.Plan, error) {
+		pl, err := released.Unwrap(build().Plan())
+		if err != nil {
+			return nil, err
+		}
+		return w.script.Plan(pl), nil
+	}
 }
 
 // readInput adds one key of an Input to a step.

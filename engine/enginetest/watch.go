@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // watched is the key of a row in a state that Watch keeps. Row -1 holds the number of rows in the batch.
@@ -41,6 +42,18 @@ func Watch[T any](s engine.Stream[T], name string) {
 	}, "txid", "row")
 }
 
+// watchedStates returns the names of the states that Watch has added to a plan.
+func watchedStates(pl *plan.Plan) (names []string) {
+	for _, p := range pl.Persists {
+		key := p.Schema.Key
+		holdsBytes := len(p.Schema.Values) == 1 && p.Schema.Values[0].Type == "bytes"
+		if holdsBytes && len(key) == 2 && key[0].Name == "txid" && key[1].Name == "row" {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 // count returns the number of rows that Watch has stored for a batch so far.
 func count(st *engine.KV[watched, []byte], txid int64) (int64, error) {
 	b, ok, err := st.Get(watched{txid, -1})
@@ -55,7 +68,7 @@ func count(st *engine.KV[watched, []byte], txid int64) (int64, error) {
 // downstream stages, and within each in the order of arrival.
 func Rows[T any](r *Result, name string, txid batch.Txid) []T {
 	r.t.Helper()
-	if !slices.Contains(r.persists, name) {
+	if !slices.Contains(watchedStates(r.plan), name) {
 		r.t.Fatalf("no stream is watched as %q; pass Rows the same name as Watch", name)
 	}
 	at := r.At(txid)

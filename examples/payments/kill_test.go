@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -92,15 +93,21 @@ func TestRolloutOfTheSecondVersion(t *testing.T) {
 			for i := range processes {
 				d.replace(i)
 			}
+			d.awaitBases()
+			earlier := d.sent
 			d.killAndRestart(duringRecovery)
 			d.killAndRestart(afterWrite)
 			d.awaitProgress()
-			d.awaitBase()
 			d.finish()
 
 			d.service.Close()
-			_, err := d.output("replay", "--verify")
+			report, err := d.output("replay", "--verify")
 			must(t, err)
+			var verified int
+			fmt.Sscan(regexp.MustCompile(`\d+ records:`).FindString(strings.ReplaceAll(report, ",", "")), &verified)
+			if verified < d.sent-earlier {
+				t.Errorf("the replay has not verified the %d records since the rollout:\n%s", d.sent-earlier, report)
+			}
 			if state, err := d.output("query", "payments"); err != nil || !strings.Contains(state, "held") {
 				t.Errorf("the state is not converted: %v\n%.300s", err, state)
 			}
@@ -321,13 +328,16 @@ func (d *deployment) awaitProgress() {
 	})
 }
 
-// awaitBase waits until the first process has a base snapshot, where a replay after a migration begins. A cluster's new
-// master makes one in the background, and a worker copies it when it is asked for a replay.
-func (d *deployment) awaitBase() {
+// awaitBases waits until each process has the migration's base snapshot. It runs no command, which would fetch that.
+func (d *deployment) awaitBases() {
 	d.t.Helper()
 	d.await(func() error {
-		_, err := d.output("replay")
-		return err
+		for i := range d.processes {
+			if bases, _ := filepath.Glob(filepath.Join(d.data(i), d.name, "base", "*[0-9]")); bases == nil {
+				return fmt.Errorf("process %d has no base snapshot", i)
+			}
+		}
+		return nil
 	})
 }
 
@@ -390,6 +400,9 @@ func (d *deployment) finish() {
 	for len(d.model.unsent) > 0 {
 		d.send(d.model.step(0))
 	}
+	// This payment waits until each partition has delivered its last event, so agreement shows that all have been read.
+	d.model.begin(stories[0])
+	d.send(d.model.rest())
 	end := d.model.now.Add(time.Hour).Format(time.RFC3339)
 	for i := range partitions {
 		d.send([]string{fmt.Sprintf(`{"id":"last-%d","kind":"confirm","at":%q}`, i, end)})
@@ -408,9 +421,6 @@ func (d *deployment) agrees() error {
 	state, err := d.output("query", "payments", "--format", "json")
 	if err != nil {
 		return err
-	}
-	if n := strings.Count(state, `"last-`); n != partitions {
-		return fmt.Errorf("the state has %d of the %d last events", n, partitions)
 	}
 	entries, err := Books(filepath.Join(d.dir, string(books))).Values(d.t.Context())
 	if err != nil {

@@ -83,33 +83,26 @@ func newModel(seed uint64) *model {
 	return &model{random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)}
 }
 
-// stories lists when a payment is confirmed, counted from its reservation, and what becomes of it.
-var stories = []struct {
+// story says when a payment is confirmed, counted from its reservation, and what becomes of it.
+type story struct {
 	confirmations []time.Duration
 	outcome       string
-}{
+}
+
+var stories = []story{
 	{nil, "released"},
 	{[]time.Duration{time.Second}, "captured"}, // often overtakes the reservation
 	{[]time.Duration{3 * time.Minute, 12 * time.Minute}, "captured"},
-	{[]time.Duration{10*time.Minute - time.Millisecond}, "captured"},
+	{[]time.Duration{10 * time.Minute}, "captured"},
 	{[]time.Duration{599 * time.Second, 601 * time.Second}, "captured"},
-	{[]time.Duration{10 * time.Minute}, "released"},
+	{[]time.Duration{10*time.Minute + time.Millisecond}, "released"},
 	{[]time.Duration{13 * time.Minute}, "released"},
 }
 
 // step begins n payments, advances event time by 20 seconds, and returns the events that arrive meanwhile.
 func (m *model) step(n int) (lines []string) {
 	for range n {
-		story := stories[m.random.IntN(len(stories))]
-		p := planned{
-			id: fmt.Sprint("payment-", len(m.payments)), account: fmt.Sprint("account-", m.random.IntN(30)),
-			cents: 1 + m.random.Int64N(10000), outcome: story.outcome,
-		}
-		m.payments = append(m.payments, p)
-		m.schedule(m.now, fmt.Sprintf(`"id":%q,"kind":"reserve","account":%q,"cents":%d`, p.id, p.account, p.cents))
-		for _, delay := range story.confirmations {
-			m.schedule(m.now.Add(delay), fmt.Sprintf(`"id":%q,"kind":"confirm"`, p.id))
-		}
+		m.begin(stories[m.random.IntN(len(stories))])
 	}
 	m.now = m.now.Add(20 * time.Second)
 	slices.SortFunc(m.unsent, func(a, b delivery) int { return a.at.Compare(b.at) })
@@ -118,6 +111,18 @@ func (m *model) step(n int) (lines []string) {
 		m.unsent = m.unsent[1:]
 	}
 	return lines
+}
+
+func (m *model) begin(s story) {
+	p := planned{
+		id: fmt.Sprint("payment-", len(m.payments)), account: fmt.Sprint("account-", m.random.IntN(30)),
+		cents: 1 + m.random.Int64N(10000), outcome: s.outcome,
+	}
+	m.payments = append(m.payments, p)
+	m.schedule(m.now, fmt.Sprintf(`"id":%q,"kind":"reserve","account":%q,"cents":%d`, p.id, p.account, p.cents))
+	for _, delay := range s.confirmations {
+		m.schedule(m.now.Add(delay), fmt.Sprintf(`"id":%q,"kind":"confirm"`, p.id))
+	}
 }
 
 // schedule makes an event arrive up to 30 seconds after its time. One in ten arrives twice.

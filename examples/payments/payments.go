@@ -34,12 +34,11 @@ type Checked struct {
 
 // Payment is a row of the state payments.
 type Payment struct {
-	Status    string // "declined", "reserved", "captured" or "released"; empty until the reservation arrives
+	Status    string // "declined", "reserved", "captured" or "released"
 	Account   string
 	Cents     int64
 	Reference string // of the verdict
 	Deadline  time.Time
-	Confirmed time.Time // the earliest confirmation; zero if there is none
 }
 
 // Entry is written to the books whenever a payment's status changes.
@@ -62,7 +61,7 @@ type Config struct {
 func Payments(c Config) *engine.Pipeline {
 	p := engine.New(c.Name, c.Options...)
 	byID := engine.GroupBy(checkedEvents(p, c), func(e Checked) string { return e.ID }, "id")
-	_, entries := engine.UpdateByKey(byID, "payments", onEvent, engine.OnTimer(onDeadline))
+	_, entries := engine.UpdateInTimeOrder(byID, "payments", onEvent, engine.OnTimer(onDeadline))
 	engine.To(entries, "books", storesink.New("books", c.Books))
 	return p
 }
@@ -99,12 +98,12 @@ func withVerdict(e Event, v *Verdict) Checked {
 
 type keyed = engine.Keyed[string, Payment, Entry]
 
-// onEvent accepts a payment's reservation and its confirmation in either order, and ignores duplicates.
+// onEvent gets a payment's events in the order of their times, and ignores duplicates.
 func onEvent(k *keyed, e Checked) error {
-	p, _ := k.Value()
+	p, known := k.Value()
 	switch {
-	case e.Kind == "reserve" && p.Status == "":
-		p = Payment{Account: e.Account, Cents: e.Cents, Reference: e.Reference, Confirmed: p.Confirmed}
+	case e.Kind == "reserve" && !known:
+		p = Payment{Account: e.Account, Cents: e.Cents, Reference: e.Reference}
 		if e.Approved {
 			p.Deadline = e.At.Add(holdFor)
 			k.SetTimer(p.Deadline)
@@ -112,27 +111,22 @@ func onEvent(k *keyed, e Checked) error {
 		} else {
 			p.enter(k, "declined")
 		}
-	case e.Kind == "confirm" && (p.Confirmed.IsZero() || e.At.Before(p.Confirmed)):
-		p.Confirmed = e.At
-	}
-	// A confirmation can be too late although the timer has not fired yet, so compare the times.
-	if p.Status == "reserved" && !p.Confirmed.IsZero() && p.Confirmed.Before(p.Deadline) {
+	case e.Kind == "confirm" && p.Status == "reserved":
 		k.CancelTimer(p.Deadline)
 		p.enter(k, "captured")
 	}
-	k.Set(p)
 	return nil
 }
 
 func onDeadline(k *keyed, _ time.Time) error {
 	p, _ := k.Value()
 	p.enter(k, "released")
-	k.Set(p)
 	return nil
 }
 
-// enter changes the status, and emits the entry for the books.
-func (p *Payment) enter(k *keyed, status string) {
+// enter stores the payment with a new status, and emits the entry for the books.
+func (p Payment) enter(k *keyed, status string) {
 	p.Status = status
+	k.Set(p)
 	k.Emit(Entry{ID: k.Key(), Status: status, Account: p.Account, Cents: p.Cents, Reference: p.Reference})
 }

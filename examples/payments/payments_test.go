@@ -37,13 +37,13 @@ func TestReleaseAfterTenMinutes(t *testing.T) {
 	deadline := time.Date(2025, 5, 1, 12, 10, 0, 0, time.UTC)
 	r := enginetest.Run(t, Payments(testConfig(t)),
 		enginetest.Input{"events": {reserve}},
-		enginetest.AdvanceTo(deadline.Add(-time.Millisecond)),
 		enginetest.AdvanceTo(deadline),
+		enginetest.AdvanceTo(deadline.Add(time.Millisecond)),
 	)
 	before := enginetest.State[string, Payment](r.At(2), "payments")["a"]
 	after := enginetest.State[string, Payment](r.At(3), "payments")["a"]
 	if before.Status != "reserved" || after.Status != "released" {
-		t.Errorf("the payment is %s before its deadline, and then %s", before.Status, after.Status)
+		t.Errorf("the payment is %s at its deadline, and then %s", before.Status, after.Status)
 	}
 }
 

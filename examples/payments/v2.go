@@ -15,7 +15,6 @@ type PaymentV2 struct {
 	Held, Paid int64
 	Reference  string
 	Deadline   time.Time
-	Confirmed  time.Time
 }
 
 // PaymentsV2 is the next version of [Payments], and continues with its rows and timers. In your own program, you would
@@ -27,16 +26,13 @@ func PaymentsV2(c Config) *engine.Pipeline {
 	})
 	p := engine.New(c.Name, append(slices.Clone(c.Options), migration)...)
 	byID := engine.GroupBy(checkedEvents(p, c), func(e Checked) string { return e.ID }, "id")
-	_, entries := engine.UpdateByKey(byID, "payments", onEventV2, engine.OnTimer(onDeadlineV2))
+	_, entries := engine.UpdateInTimeOrder(byID, "payments", onEventV2, engine.OnTimer(onDeadlineV2))
 	engine.To(entries, "books", storesink.New("books", c.Books))
 	return p
 }
 
 func splitAmount(old Payment) (PaymentV2, error) {
-	p := PaymentV2{
-		Status: old.Status, Account: old.Account, Reference: old.Reference,
-		Deadline: old.Deadline, Confirmed: old.Confirmed,
-	}
+	p := PaymentV2{Status: old.Status, Account: old.Account, Reference: old.Reference, Deadline: old.Deadline}
 	switch old.Status {
 	case "reserved":
 		p.Held = old.Cents
@@ -49,10 +45,10 @@ func splitAmount(old Payment) (PaymentV2, error) {
 type keyedV2 = engine.Keyed[string, PaymentV2, Entry]
 
 func onEventV2(k *keyedV2, e Checked) error {
-	p, _ := k.Value()
+	p, known := k.Value()
 	switch {
-	case e.Kind == "reserve" && p.Status == "":
-		p = PaymentV2{Account: e.Account, Reference: e.Reference, Confirmed: p.Confirmed}
+	case e.Kind == "reserve" && !known:
+		p = PaymentV2{Account: e.Account, Reference: e.Reference}
 		if e.Approved {
 			p.Held = e.Cents
 			p.Deadline = e.At.Add(holdFor)
@@ -61,28 +57,25 @@ func onEventV2(k *keyedV2, e Checked) error {
 		} else {
 			p.enter(k, "declined", e.Cents)
 		}
-	case e.Kind == "confirm" && (p.Confirmed.IsZero() || e.At.Before(p.Confirmed)):
-		p.Confirmed = e.At
-	}
-	if p.Status == "reserved" && !p.Confirmed.IsZero() && p.Confirmed.Before(p.Deadline) {
+	case e.Kind == "confirm" && p.Status == "reserved":
 		k.CancelTimer(p.Deadline)
-		p.enter(k, "captured", p.Held)
 		p.Paid = p.Held
 		p.Held = 0
+		p.enter(k, "captured", p.Paid)
 	}
-	k.Set(p)
 	return nil
 }
 
 func onDeadlineV2(k *keyedV2, _ time.Time) error {
 	p, _ := k.Value()
-	p.enter(k, "released", p.Held)
+	released := p.Held
 	p.Held = 0
-	k.Set(p)
+	p.enter(k, "released", released)
 	return nil
 }
 
-func (p *PaymentV2) enter(k *keyedV2, status string, cents int64) {
+func (p PaymentV2) enter(k *keyedV2, status string, cents int64) {
 	p.Status = status
+	k.Set(p)
 	k.Emit(Entry{ID: k.Key(), Status: status, Account: p.Account, Cents: cents, Reference: p.Reference})
 }

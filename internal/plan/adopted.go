@@ -25,7 +25,7 @@ type Following struct {
 	Unstored map[string][]UnstoredColumn
 	// Unused names the tables that it leaves out altogether.
 	Unused []string
-	// OmittedSinks has the sinks into SQL databases that the import leaves out. They are opened only to find out which
+	// OmittedSinks has the SQL and Kafka sinks that the import leaves out. They are opened only to find out which
 	// other sinks share a table or a foreign key with them.
 	OmittedSinks []Sink
 }

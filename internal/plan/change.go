@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"encoding/binary"
 	"iter"
 	"slices"
 
@@ -39,10 +40,29 @@ func (c Change) Append(dst []byte) []byte {
 	return enc.AppendBytes(enc.AppendVarint(dst, c.Weight), c.Row)
 }
 
+// BeginAppended starts the delta of an appended row in buf, so that the row can be encoded in place. The caller appends
+// the row, and passes the result to EndAppended.
+func BeginAppended(buf []byte) []byte { return append(buf[:0], 0, 0) }
+
+// EndAppended fills in the length of the row, for which BeginAppended has left one byte after the weight.
+func EndAppended(delta []byte) []byte {
+	size := len(delta) - 2
+	if size < 0x80 {
+		delta[1] = byte(size)
+		return delta
+	}
+	var length [binary.MaxVarintLen64]byte
+	return slices.Replace(delta, 1, 2, enc.AppendUvarint(length[:0], uint64(size))...)
+}
+
 // ReadChanges appends the changes in concatenated deltas to dst. Their rows refer to the deltas.
 func ReadChanges(dst []Change, deltas ...[]byte) ([]Change, error) {
 	dst = slices.Grow(dst, len(deltas))
 	for _, d := range deltas {
+		if len(d) >= 2 && d[0]|d[1] < 0x80 && int(d[1]) == len(d)-2 { // one short change, as most deltas are
+			dst = append(dst, Change{Weight: enc.Signed(uint64(d[0])), Row: slices.Clip(d[2:])})
+			continue
+		}
 		r := enc.NewReader(d)
 		for len(r.Rest()) > 0 {
 			dst = append(dst, Change{Weight: r.Varint(), Row: r.Bytes()})

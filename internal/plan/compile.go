@@ -24,6 +24,9 @@ type Choices struct {
 	QueryPlans []QueryPlan
 	// Joins says where the store has the rows of the joins of those queries.
 	Joins JoinLayout
+	// Separate names the views and sinks in SQL in which each aggregate function has accumulators of its own, because
+	// they have not all counted the same rows. It is sorted.
+	Separate []string
 	// Copies names the optional copies that operators keep of their input. See Copy.
 	Copies []string
 }
@@ -36,7 +39,8 @@ func (c Choices) Equal(o Choices) bool {
 // sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
 	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
-		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins)
+		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins) &&
+		slices.Equal(c.Separate, o.Separate)
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
@@ -48,7 +52,7 @@ type Compiler func(Choices) (*Plan, error)
 // The result has the connectors and the settings of p, including changes that the caller has made to them. Compile does
 // not modify p, and returns p itself if the choices make no difference.
 func (p *Plan) Compile(c Choices) (*Plan, error) {
-	replans := p.hasOtherPlanThan(c.QueryPlans)
+	replans := p.hasOtherPlanThan(c.QueryPlans) || !slices.Equal(c.Separate, p.Choices.Separate)
 	if !replans {
 		c.QueryPlans = p.Choices.QueryPlans
 	}
@@ -81,6 +85,7 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	}
 	if replans {
 		q.Lines, q.FillPlanner = other.Lines, other.FillPlanner
+		q.RowFiller = other.RowFiller
 		q.Indexes = other.Indexes
 		q.SQLColumns = other.SQLColumns
 		q.Declarations = other.Declarations
@@ -163,8 +168,8 @@ func (p *Plan) WithExchanges(exchanges []*Exchange) *Plan {
 	return &q
 }
 
-// FillPlanner builds the one-off plans with which a migration fills states from other states, without reading the sources
-// again. Each source of such a plan is named after a stored state, and has Source.Results.
+// FillPlanner builds further one-off plans from a relational plan. Unlike a RowFiller, it computes only operators that are
+// AlwaysFromRows. Each source of such a plan is named after a stored state, and has Source.Results.
 type FillPlanner interface {
 	// Repeatable lists all states of the operator with the given one, if computing it again from its present input gives
 	// exactly the results that it has. Otherwise it returns nil.
@@ -173,9 +178,6 @@ type FillPlanner interface {
 	States(names []string) *Plan
 	// Needs names the sources of the plan that States would return, without building it. ok is false if there is none.
 	Needs(names []string) (stored []string, ok bool)
-	// Tolerant is States for a pipeline that stops at a failing row. The plan instead keeps such rows in failure states
-	// until they are retracted, because its input is incomplete at first. Those states must be empty in the end.
-	Tolerant(names []string) (*Plan, []Tolerated)
 	// Tables returns a plan with only the named sources, which are Received, and their tables. They take their usual records.
 	Tables(sources []string) *Plan
 	// Copies returns a plan that computes the named copies with the steps of an earlier Plan.Logical.
@@ -185,7 +187,7 @@ type FillPlanner interface {
 	Inputs(logical json.RawMessage, names []string) (inputs []string, ok bool)
 }
 
-// Tolerated is a failure state of FillPlanner.Tolerant.
+// Tolerated is a failure state of a plan for FillStep.Tolerant.
 type Tolerated struct {
 	State string
 	// Stop returns the error with which a run would stop at one of its rows.

@@ -25,6 +25,8 @@ type Definition struct {
 	// Roles has the identity of each state. In a store, it also covers the states that earlier pipelines have left.
 	// Package definition stores it beside the other fields.
 	Roles Roles `json:"-"`
+	// Reads names the states whose rows each state receives or looks up. It is not stored. See Lineage.
+	Reads map[string][]string `json:"-"`
 	// Types has the shapes of the Go types that are stored. Package definition stores it beside the other fields.
 	Types GoTypes `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.
@@ -39,6 +41,9 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
 	Outlived []OutlivedPlan `json:"-"`
+	// Succession is set in SQL. Successors has its results for the store's definition. Neither is stored.
+	Succession Succession  `json:"-"`
+	Successors []Successor `json:"-"`
 	// SinkOperators names the states of the operators before each sink in SQL. It is not stored.
 	SinkOperators map[string][]string `json:"-"`
 	// JoinIndexes are the indexes that the joins of those queries share, sorted by name. See Choices.Joins.
@@ -46,6 +51,10 @@ type Definition struct {
 	// Layers are the plans of the large views that Queries refer to. They have no Name, and their Query is a digest of
 	// their Plan, by which they are sorted.
 	Layers []QueryPlan `json:"layers,omitempty"`
+	// Separate is Choices.Separate.
+	Separate []string `json:"separate,omitempty"`
+	// Operators is set in the definition of a plan in SQL. It is not stored.
+	Operators OperatorComparer `json:"-"`
 	// Parts has the Relation.Parts of each view, by its name. It is not stored.
 	Parts map[string][]string `json:"-"`
 	// Sinks are the sinks of a pipeline in SQL, sorted by name.
@@ -90,6 +99,8 @@ type Definition struct {
 	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
 	// Migrations, it belongs to the store.
 	RemovedViews map[string]string `json:"removed_views,omitempty"`
+	// Retired describes those of RemovedViews that read a stream, sorted by name.
+	Retired []RetiredView `json:"retired,omitempty"`
 	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
 	IncompleteViews []string `json:"incomplete_views,omitempty"`
 	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
@@ -98,8 +109,16 @@ type Definition struct {
 	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
 	// they are rebuilt. It belongs to the store too. Once all are rebuilt, it is empty but not nil.
 	MixedFrames []string `json:"mixed_frames,omitzero"`
+	// MisreadValues is like MixedFrames, for the correction json-methods.
+	MisreadValues []string `json:"misread_values,omitzero"`
 	// MixedJoins is like MixedFrames, for the correction large-join-keys.
 	MixedJoins []string `json:"mixed_joins,omitzero"`
+	// Marks has the states with an accepted or a partial history, and those that read them. It belongs to the store too.
+	Marks map[string]Mark `json:"marks,omitempty"`
+	// Unrepeatable has the last change of each kind that a rebuild of a state would undo. It belongs to the store too.
+	Unrepeatable map[string][]Undone `json:"unrepeatable,omitempty"`
+	// RaisedRetention says that windows may have expired under a shorter retention. It belongs to the store too.
+	RaisedRetention bool `json:"raised_retention,omitempty"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }

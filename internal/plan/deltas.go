@@ -298,7 +298,16 @@ const prefetchedBytes = 512
 
 // Prefetch brings the entries of a shard into the processor's cache. Its loop is short, so that many misses overlap.
 func (d *Deltas) Prefetch(shard int) {
-	for _, e := range d.Shard(shard) {
+	entries := d.Shard(shard)
+	if len(entries) == 0 {
+		return
+	}
+	last := entries[len(entries)-1]
+	if all := d.arena[entries[0].key : last.key+last.keyLen+last.valLen]; len(all) <= scatteredBytes*len(entries) {
+		mem.Prefetch(all) // they share cache lines
+		return
+	}
+	for _, e := range entries {
 		d.PrefetchEntry(e)
 	}
 }

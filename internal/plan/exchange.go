@@ -11,6 +11,10 @@ type Exchange struct {
 	Kind ExchangeKind
 	// Custom is set if the deltas are those of an agg.Combine, agg.Reduce or agg.Fold.
 	Custom CustomAggregate
+	// Ordered gives each key its deltas by their order keys, instead of in task order. See package roworder and SortsRows.
+	Ordered bool
+	// OfSink is an index in Plan.Sinks if the exchange only sorts the records of that sink, and otherwise nil.
+	OfSink *int
 
 	// Next creates a task of the next stage. It is nil if nothing reads the exchange's rows.
 	Next func() StageTask
@@ -25,6 +29,10 @@ type Exchange struct {
 	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a
 	// Fold or a Process.
 	Total *Total
+	// Deletable is nil unless users can delete keys of the exchange.
+	Deletable *Deletable
+	// Producers names the exchanges whose results it retracts when they change. Only messages depend on it.
+	Producers []string
 
 	// Helper marks an exchange that does part of the work of the following one, such as keeping a copy of its input.
 	// Statistics show them as one operator, and leave out the helpers that no operator follows.
@@ -81,6 +89,8 @@ type Process struct {
 	Changes ChangeOrder
 	// Combine, if set, merges two deltas, in either order, into one with the same effect. See Exchange.Combiner.
 	Combine MergeFunc
+	// NewRecombiner, if set, is used in a batch that sorts the rows. It gets TaskContext.Uncombined, and may return nil.
+	NewRecombiner func(uncombined []string) Recombiner
 
 	// State holds the operator's private value for each key. It has no windows, and its Update and Emit are not used.
 	State *State

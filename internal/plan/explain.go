@@ -209,9 +209,15 @@ func (p *Process) explainStates(x *Explanation) {
 // explainGrowth lists the states that no window, TTL or retention bounds.
 func (p *Plan) explainGrowth(x *Explanation) {
 	grows := func(s *state.Schema, how string) {
-		if how != "" {
-			x.Unbounded = append(x.Unbounded, Remark{What: "state " + s.Name, Says: how, part: s.Name})
+		if how == "" {
+			return
 		}
+		if p.Outline != nil {
+			if op := p.Outline.InternalOf(s.Name); op != nil && op.Bounded != "" {
+				how += "; to limit it, " + op.Bounded
+			}
+		}
+		x.Unbounded = append(x.Unbounded, Remark{What: "state " + s.Name, Says: how, part: s.Name})
 	}
 	for _, e := range p.Exchanges {
 		if e.Rows() == nil {

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/shape"
@@ -18,6 +20,10 @@ type GoTypes struct {
 	Decoded map[string]*shape.Shape `json:"decoded,omitempty"`
 	// Exchanged is like Digest, but also covers the values that tasks send to each other. It is not stored.
 	Exchanged string `json:"-"`
+	// Marshaled lists the stored and sent types that are encoded through a user's marshaler.
+	Marshaled []reflect.Type `json:"-"`
+	// Misread names the states to which the correction json-methods applies.
+	Misread []string `json:"-"`
 }
 
 // StoredTypes are the types in one state.
@@ -35,6 +41,8 @@ func (all StoredTypes) Named(name string) *StoredType {
 type StoredType struct {
 	// Name says what the values are to the state, such as "key" or "left value".
 	Name string `json:"name"`
+	// Map names the updater's map whose keys or values they are, if they are any.
+	Map string `json:"map,omitempty"`
 	// Aggregate names the aggregate whose arguments they are, if they are any.
 	Aggregate string       `json:"aggregate,omitempty"`
 	Shape     *shape.Shape `json:"shape"`
@@ -57,10 +65,22 @@ type UnmatchedField struct{ Reader, Path string }
 // Conversion describes a user's function that converts the values of one type in one state.
 type Conversion struct {
 	State  string
+	Map    string // see StoredType.Map
 	GoName string // of the function's result
 	// From has the shape of the function's argument for each StoredType to which the function can apply, by its name.
 	From map[string]*shape.Shape
 }
+
+// Target returns the name by which the user refers to the values.
+func (c Conversion) Target() string {
+	if c.Map == "" {
+		return c.State
+	}
+	return MapName(c.State, c.Map)
+}
+
+// MapName returns the name by which users query and convert the entries of an updater's map.
+func MapName(table, name string) string { return table + "." + name }
 
 // Reshaping says how a migration rewrites the values of one StoredType.
 type Reshaping struct {
@@ -76,12 +96,19 @@ type Reshaper func(state string, types map[string]Reshaping) map[string]RewriteR
 // RewriteRow returns the new value of a stored row. The rows of a state are passed in their stored order.
 type RewriteRow func(row StoredRow) ([]byte, error)
 
+// ErrRowDeleted is what a RewriteRow returns to leave its row out.
+var ErrRowDeleted = errors.New("the row is deleted")
+
 // StoredRow is a row of a state that is being rewritten.
 type StoredRow struct {
 	Key, Value []byte
 	Shards     int
 	// Get reads another row of the state, as it was before.
 	Get func(key []byte) ([]byte, bool, error)
+	// GetOwner is like Get for the state that it belongs to.
+	GetOwner func(key []byte) ([]byte, bool, error)
+	// Packed says that the value shares a row with those of other keys, so it cannot be deleted.
+	Packed bool
 }
 
 // RewriteValue returns the new encoding of a value. It does not modify its argument.

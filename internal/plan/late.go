@@ -20,12 +20,16 @@ const NoWatermark = Watermark(txstate.NoTime)
 // Watermark returns the lowest watermark that the previous batch left for the given sources, which are indices in
 // Plan.Sources. It returns NoWatermark if there are no sources.
 func (tc *TaskContext) Watermark(sources []int) Watermark {
+	return lowestWatermark(tc.Watermarks, sources)
+}
+
+func lowestWatermark(marks []int64, sources []int) Watermark {
 	if len(sources) == 0 {
 		return NoWatermark
 	}
-	mark := tc.Watermarks[sources[0]]
+	mark := marks[sources[0]]
 	for _, i := range sources[1:] {
-		mark = min(mark, tc.Watermarks[i])
+		mark = min(mark, marks[i])
 	}
 	return Watermark(mark)
 }

@@ -85,6 +85,20 @@ type Legacy struct {
 	// event time, it lets a value on which an aggregate's function fails connect the values before and after it, and
 	// folds only the values that the row covers at the end of the batch.
 	KeepsFailedCalls bool
+
+	// Behaviours of versions 1 to 7.
+
+	// OrdersByTask gives a key its rows in the order of the tasks that sent them, even where that differs from the order
+	// of their source records.
+	OrdersByTask bool
+	// TablesIgnoreReaders lets an idle table hold back its as-of lookups, and trims its history by its own watermark
+	// alone. It also lets a table raise an idle stream that looks it up.
+	TablesIgnoreReaders bool
+	// RejectsCombinedValues rejects the second argument of a failing agg.Combine, even if it stands for many records, and
+	// even if the first lacks the stored value.
+	RejectsCombinedValues bool
+	// ListsOpenSessions keeps all open sessions of a key in its value, however many they are.
+	ListsOpenSessions bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -125,6 +139,12 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	}
 	if Predates(version, txstate.Semantics7) {
 		l.KeepsFailedCalls = true
+	}
+	if Predates(version, txstate.Semantics8) {
+		l.OrdersByTask = true
+		l.TablesIgnoreReaders = true
+		l.RejectsCombinedValues = true
+		l.ListsOpenSessions = true
 	}
 	return l
 }

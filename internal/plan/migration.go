@@ -20,6 +20,9 @@ type Migration struct {
 	FromInput bool
 	Drop      []string
 	Convert   []Conversion // no flag can say this
+
+	DropFields []StoredField
+	StartEmpty []string
 }
 
 // Check returns an error if the migration cannot be applied to any store.
@@ -28,7 +31,7 @@ func (m *Migration) Check() error {
 	switch {
 	case m.FromInput && !fills:
 		return errors.New("it reads from the input, but rebuilds and backfills no state")
-	case !fills && !m.Accept && len(m.Rename)+len(m.Drop)+len(m.Convert) == 0:
+	case !fills && !m.Accept && len(m.Rename)+len(m.Drop)+len(m.DropFields)+len(m.Convert)+len(m.StartEmpty) == 0:
 		return errors.New("it decides nothing")
 	}
 	return nil

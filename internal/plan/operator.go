@@ -17,8 +17,9 @@ import (
 // Its results must be a function of its arguments: it keeps only buffers from call to call. One goroutine uses it at a
 // time. It must recover the panics of users' functions that it calls, because any other panic ends the process.
 type Operator interface {
-	// Key processes one key of a batch. old is the stored value, or nil. deltas are in task order, and within a task in
-	// the order in which they were added. There are none if only the timer fires, or if Process.Changes is set.
+	// Key processes one key of a batch. old is the stored value, or nil. Unless Exchange.Ordered applies, deltas are in
+	// task order, and within a task in the order in which they were added.
+	// There are none if only the timer fires, or if Process.Changes is set.
 	//
 	// It returns the new value, or false to remove the key. The timer of the new value must be later than c.Now. The
 	// arguments are valid until Key returns, and value must stay valid until the next call.
@@ -52,9 +53,13 @@ type KeyContext struct {
 	OnBad OnBad
 	// StepPolicies lists the steps that override OnBad.
 	StepPolicies StepPolicies
+	// Skipped is as in txstate.Entry.
+	Skipped []txstate.Location
 	// Now is the operator's current time in nanoseconds: the watermark or the batch timestamp, as the Clock of
 	// Process.State says. Timers up to it are due. It is txstate.NoTime while there is no watermark.
 	Now int64
+	// Cutoff and NextCutoff are the cutoff of Process.State during the batch and after it, or txstate.NoTime. See Cutoffs.
+	Cutoff, NextCutoff int64
 	// Meter counts the operator's work, and unwinds Key when the batch is cancelled. It may be nil. The deltas, the rows of
 	// the indexes and the results are counted already. A long loop over other rows must call Meter.Examine.
 	Meter *effort.Meter

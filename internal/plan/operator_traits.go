@@ -31,6 +31,14 @@ type Waiting interface {
 	Waits(value []byte) (count, until int64, err error)
 }
 
+// Buffering is a Waiting operator that also holds its input back. A drain releases that input first, because it can add
+// to what the operator waits with.
+type Buffering interface {
+	Waiting
+	// Buffer describes the input that waits in the operator's values.
+	Buffer() Waiting
+}
+
 // Enumerating is an Operator whose current results can be computed from its state, for readers and migrations.
 type Enumerating interface {
 	// Results emits the current results of a key, as Key has emitted them. It changes nothing, and uses only Index,

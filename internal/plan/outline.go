@@ -105,6 +105,8 @@ type Internal struct {
 	// Serves names the relations that need it, in the order of the file. Queries share an operator if they have an equal
 	// part. A plain view has no operators: they serve the materialized views and the sinks that read it.
 	Serves []string
+	// Bounded says what to write so that its states do not grow with a stream. It may be empty.
+	Bounded string
 }
 
 // Relation returns the relation with a name, or nil.

@@ -17,12 +17,20 @@ type Persist struct {
 	Schema state.Schema
 	// Apply applies the rows of one task. It sees the writes of earlier tasks.
 	Apply func(ctx context.Context, b *batch.Batch, p batch.Partition, rows any, st ReadWriter) error
+	// Regroup, if it is set, turns the rows of a batch's tasks into those for the calls of Apply.
+	Regroup func(b *batch.Batch, tasks []PersistInput) []PersistInput
 	// Before is the first exchange that runs after the persist, and so can read its state and receive what Next sends.
 	// If it is nil, the persist runs after all exchanges. All its rows must come from earlier stages.
 	Before *Exchange
 	// Next creates a task of the next stage, one for each call of Apply that emits rows. It may be nil. Such a task can
 	// send rows only to later persists.
 	Next func() RowTask
+}
+
+// PersistInput holds the rows of one task, or those for one call of Persist.Apply.
+type PersistInput struct {
+	Partition batch.Partition
+	Rows      any
 }
 
 // ReadWriter is the state of a Persist during a batch. Reads see the batch's own writes.

@@ -47,7 +47,9 @@ type Plan struct {
 	Versions Versions
 	// Compiler implements Compile. It may be nil if no choice can affect the plan.
 	Compiler Compiler
-	// FillPlanner lets a migration fill states from other states. It is nil for a pipeline in Go.
+	// RowFiller lets a migration fill states from other states.
+	RowFiller RowFiller
+	// FillPlanner is nil for a pipeline in Go.
 	FillPlanner FillPlanner
 	// Reshaper lets a migration rewrite the values of Go types. It is nil unless the pipeline is in Go.
 	Reshaper Reshaper
@@ -66,6 +68,8 @@ type Computation struct {
 	Exchanges []*Exchange
 	// Skipped has the names of the exchanges and persists that do not run. Only the plan of a fill has any.
 	Skipped map[string]bool
+	// WindowCutoffs replaces the stored cutoffs of windows. Only the plan of a fill has any.
+	WindowCutoffs Cutoffs
 	// Persists are the states that a Go function updates directly.
 	Persists []*Persist
 	// Sinks are sorted by name.
@@ -102,8 +106,8 @@ type Computation struct {
 	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
 	// if no copy is optional.
 	Copies []Copy
-	// Logical is the encoded relational plan, which the store keeps for FillPlanner.Copies. It is nil unless a copy is
-	// optional.
+	// Logical is the encoded relational plan, which the store keeps for FillPlanner.Copies and OperatorComparer. Outside
+	// SQL, it is nil unless a copy is optional.
 	Logical json.RawMessage
 }
 

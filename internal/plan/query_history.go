@@ -5,6 +5,8 @@ type QueryHistory struct {
 	Name string
 	// Query is the QueryPlan.Query that the text has now.
 	Query string
+	// Views names the views that it reads, also through others.
+	Views []string
 	// Earlier, if set, reports whether an earlier release gave the text the digest that a stored query has, and returns the
 	// corrections that have changed it since. Such a store keeps its stored plan, and so its old meaning, until a migration
 	// rebuilds it.

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
@@ -53,6 +52,21 @@ type Rejected struct {
 	From *Origin
 
 	row, reason string // the two parts from which NameRow has built Cause
+	policy      OnBad  // see WithPolicy; Stop, which rejects no bad row, stands for the policy of the task
+}
+
+// WithPolicy returns r for a task that rejects it on behalf of an earlier task, which has the given policy.
+func WithPolicy(policy OnBad, r Rejected) Rejected {
+	r.policy = policy
+	return r
+}
+
+// PolicyOf returns the policy that WithPolicy has been given, or else that of the row's task.
+func PolicyOf(r *Rejected, ofTask OnBad) OnBad {
+	if r.policy != Stop {
+		return r.policy
+	}
+	return ofTask
 }
 
 // NameRow returns r with the name of its row, such as "key 7", in front of its cause. An empty name changes nothing.
@@ -78,43 +92,4 @@ func PartsOfCause(r *Rejected) (name, reason string) {
 type Origin struct {
 	Partition batch.Partition
 	Offset    int64
-}
-
-// rejectedSize accounts for the rejected rows of a task.
-type rejectedSize struct {
-	account        spill.Account
-	counted, bytes int
-}
-
-var rejectedRows = spill.Content{
-	Op: "process", What: "the rejected rows of the batch",
-	Remedy: "fix what rejects them, or " + spill.SmallerBatches,
-}
-
-// CheckRejected refuses the batch if its rejected rows, which stay in memory, take too much of it. A task calls it
-// after it has added some to Rejected.
-func (tc *TaskContext) CheckRejected() error {
-	s := &tc.rejected
-	if s.counted == 0 {
-		s.account = tc.Space.Account()
-	}
-	for ; s.counted < len(tc.Rejected); s.counted++ {
-		s.bytes += rejectedBytes(&tc.Rejected[s.counted])
-	}
-	return s.account.Pin(s.bytes, &rejectedRows)
-}
-
-// PinRejected is like CheckRejected, for the rejected rows of a task that ran in another process. If they do not fit in
-// memory, it records the error in space instead of returning it.
-func PinRejected(space *spill.Space, rows []Rejected) {
-	account, size := space.Account(), 0
-	for i := range rows {
-		size += rejectedBytes(&rows[i])
-	}
-	account.PinDeferred(size, &rejectedRows)
-}
-
-func rejectedBytes(r *Rejected) int {
-	const perRow, copies = 400, 2 // a row is also in memory as a write or a dead letter
-	return perRow + copies*(len(r.Key)+len(r.Value)+len(r.Cause))
 }

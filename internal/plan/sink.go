@@ -37,10 +37,13 @@ type SinkTraits struct {
 	Destination string
 	// Rows names the state of package upsert that holds the sink's rows by key. It is empty unless the sink upserts.
 	Rows string
-	// SharedRows is Rows if another sink upserts to a SQL table of the same name.
+	// SharedRows is Rows if another sink upserts to a SQL table or a topic of the same name.
 	SharedRows string
 	// KeyedByRecord says that the key of that state is the topic and the key of a sink.Record, and not the table's columns.
 	KeyedByRecord bool
+	// TableKey is set if the records are rows of a table, as JSON objects. A row replaces the one that has the same
+	// values in these fields. A record without a value deletes the row, and has those fields in its key.
+	TableKey []string
 	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
 	OnServer bool
 }

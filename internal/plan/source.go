@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -19,6 +20,8 @@ type Source struct {
 	Framing emitter.Framing
 	// Open returns the emitter that reads the records.
 	Open func(env Env) (emitter.Emitter, error)
+	// OwnOutput is what the source's patterns and directories leave out. It is passed with ownoutput.NewContext.
+	OwnOutput ownoutput.Set
 	// Received is set for a source that cannot reread. Open then fails, and package runtime/inbox has its emitter.
 	Received *Received
 	// NewTask creates a task, which processes the records of one partition.
@@ -66,6 +69,8 @@ type EventTime struct {
 	Lateness time.Duration
 	// Idle is how long a partition without records holds the watermark back. Zero means DefaultIdle.
 	Idle time.Duration
+	// Advances makes the watermark rise with batch time while all partitions are idle.
+	Advances bool
 	// Future is how far an event time may be ahead of the batch timestamp before the row is rejected. Zero means
 	// DefaultFuture.
 	Future time.Duration

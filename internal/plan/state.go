@@ -1,6 +1,12 @@
 package plan
 
-import "github.com/tridentd/tridentd/state"
+import (
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/state"
+)
 
 // State is a table in the store that one exchange writes.
 type State struct {
@@ -18,12 +24,20 @@ type State struct {
 	Clock Clock
 	// TimeSources are the indices in Plan.Sources of the sources whose lowest watermark is the ClockEvent.
 	TimeSources []int
+	// LookedUp are the TimeSources that reach the state only through the tables of as-of lookups. They hold its clock
+	// back, but do not raise its idle sources.
+	LookedUp []int
+	// AsOf is nil unless the state holds the versions of a table or the rows of an as-of lookup.
+	AsOf *AsOf
 	// FollowsClock says that the operator's results must be those for the present time. A run is then not caught up while
 	// one of its timers is overdue. It requires ClockBatch.
 	FollowsClock bool
 	// UserTimers says that the user's functions set the operator's timers. They can be any distance apart, and can set
 	// further timers without end. A run is not caught up while one of them is overdue.
 	UserTimers bool
+	// AwaitedSources are the IDs of the sources whose records can cancel the operator's timers in batch time. Its clock
+	// stands while one of them catches up: see BatchClock.
+	AwaitedSources []string
 
 	// The remaining fields describe the rows of an aggregate, whose values are cells (package agg).
 
@@ -40,8 +54,22 @@ type State struct {
 	Appends bool
 	// Gap is the gap of session windows in nanoseconds, if the rows are those of sessions, and otherwise 0.
 	Gap int64
+	// Reach is how long before the start of a window its records may lie, in nanoseconds. It is 0 unless the windows only
+	// mark the times at which groups are complete.
+	Reach int64
 	// Derived says that the cells are valid only together with a companion state, so rows cannot be imported.
 	Derived bool
+}
+
+// BatchClock returns the ClockBatch of the state in a batch with the given timestamp and held clocks.
+func (s *State) BatchClock(timestamp time.Time, held []batch.HeldClock) int64 {
+	now := timestamp.UnixNano()
+	for _, c := range held {
+		if slices.Contains(s.AwaitedSources, c.Source) {
+			now = min(now, c.Time)
+		}
+	}
+	return now
 }
 
 // NeedWholeRows makes each batch compute and write the complete value of every row that it changes.

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Task runs the steps of the source stage over one partition, one batch at a time. One goroutine uses it at a time, and
@@ -95,6 +96,9 @@ type TaskContext struct {
 	OnBad OnBad
 	// StepPolicies is Plan.StepPolicies.
 	StepPolicies StepPolicies
+	// Skipped and Uncombined are as in txstate.Entry.
+	Skipped    []txstate.Location
+	Uncombined []string
 	// Future is the source's EventTime.Future. See FutureLimit.
 	Future time.Duration
 	// Careful makes the task recover the panic of each user function, and treat it as a bad record of that step.
@@ -103,6 +107,8 @@ type TaskContext struct {
 	// Watermarks holds the watermarks that the previous batch left, by index in Plan.Sources. A source without one has
 	// txstate.NoTime.
 	Watermarks []int64
+	// Cutoffs holds the cutoffs that the previous batch left.
+	Cutoffs Cutoffs
 	// Statics holds the results of Static.Build, by index in Plan.Statics.
 	Statics []any
 	// Space accounts for the memory of the task's buffers, and holds on disk what does not fit. It is nil if there is
@@ -132,7 +138,7 @@ type TaskContext struct {
 	sinkLogs []sinkLog // one for each element of Sinks
 	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
-	rejected rejectedSize
+	rejected rejectedLog
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64
 	// Built counts the bytes that the steps have built beyond their input, if the task keeps buffers of that size. The

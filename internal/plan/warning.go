@@ -16,13 +16,16 @@ type Warning struct {
 	Subject string
 	Text    string
 	Remedy  string // what to do, as an imperative phrase
+	Count   int64  // the number of rows that it is about; 0 if they are not counted
 }
 
-// Warn reports w when the batch commits. It ignores a subject that the task has already reported in this batch.
+// Warn reports w when the batch commits. If the task has already reported the subject, only the count is added.
 func (tc *TaskContext) Warn(w Warning) {
-	if !slices.ContainsFunc(tc.Warnings, func(o Warning) bool { return o.Subject == w.Subject }) {
-		tc.Warnings = append(tc.Warnings, w)
+	if i := slices.IndexFunc(tc.Warnings, func(o Warning) bool { return o.Subject == w.Subject }); i >= 0 {
+		tc.Warnings[i].Count += w.Count
+		return
 	}
+	tc.Warnings = append(tc.Warnings, w)
 }
 
 // Fields lists the fields that a pipeline reads from a source or static table. A run compares them with the first

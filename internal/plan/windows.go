@@ -85,3 +85,16 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 
 // DefaultRetention is how long the rows of a window are kept after it has closed, in batch time.
 const DefaultRetention = 7 * 24 * time.Hour
+
+// HasTimeWindows reports whether the exchange aggregates in tumbling, sliding or session windows.
+func (e *Exchange) HasTimeWindows() bool {
+	st := e.Rows()
+	return st != nil && (st.Schema.Window != nil || st.Gap > 0)
+}
+
+// IsIncomplete reports whether the window of a state with the given start lacks records, because the state was filled
+// from partial input or started empty. Such a window has no final results.
+func (c Cutoffs) IsIncomplete(state string, start int64) bool {
+	cutoff, isCut := c[state]
+	return isCut && start < cutoff
+}

@@ -167,6 +167,7 @@ func (l Live) run(ctx context.Context, x *exec.Executor) error {
 			b = &next
 			b.Ranges = nil
 			b.Idle = nil
+			b.Active = nil
 			b.Joined = nil
 			if err := planBatch(ctx, x, b); err != nil {
 				return err

@@ -140,8 +140,12 @@ type batchLine struct {
 	Ranges []rangeLine `json:"ranges"`
 	Joined []rangeLine `json:"joined,omitempty"`
 	Idle   []rangeLine `json:"idle,omitempty"`
+	Active []rangeLine `json:"active,omitempty"`
 	// Drain holds the raised watermarks by source, in nanoseconds since 1970.
 	Drain map[string]int64 `json:"drain,omitempty"`
+	// Advanced and HeldClocks are like Drain, for the fields of txstate.Entry with those names.
+	Advanced   map[string]int64 `json:"advanced,omitempty"`
+	HeldClocks map[string]int64 `json:"held_clocks,omitempty"`
 }
 
 // write saves the records and batches of in as a recording in dir.
@@ -183,6 +187,17 @@ func write(dir string, in *scripted.Input) error {
 		l.Drain = map[string]int64{}
 		for _, a := range e.Drain {
 			l.Drain[a.Source] = a.Time
+		}
+		l.Advanced = map[string]int64{}
+		for _, a := range e.Advanced {
+			l.Advanced[a.Source] = a.Time
+		}
+		l.HeldClocks = map[string]int64{}
+		for _, c := range e.HeldClocks {
+			l.HeldClocks[c.Source] = c.Time
+		}
+		for _, p := range e.Active {
+			l.Active = append(l.Active, lineOf(p, 0, 0))
 		}
 		for _, p := range e.Idle {
 			l.Idle = append(l.Idle, lineOf(p, 0, 0))
@@ -359,6 +374,9 @@ func parseBatches(in *scripted.Input, path string, b []byte) error {
 			next[p] = r.End
 			e.Ranges = append(e.Ranges, txstate.RangeEntry{Range: batch.Range{Partition: p, Start: r.Start, End: r.End, LeaderEpoch: batch.NoEpoch}})
 		}
+		for i := range l.Active {
+			e.Active = append(e.Active, l.Active[i].partition())
+		}
 		for i := range l.Idle {
 			if _, ok := next[l.Idle[i].partition()]; !ok {
 				return fmt.Errorf("%s is idle, and hasn't joined", l.Idle[i].partition())
@@ -368,7 +386,13 @@ func parseBatches(in *scripted.Input, path string, b []byte) error {
 		for _, source := range slices.Sorted(maps.Keys(l.Drain)) {
 			e.Drain = append(e.Drain, batch.Advance{Source: source, Time: l.Drain[source]})
 		}
-		if !rising(l.Ranges) || !rising(l.Joined) || !rising(l.Idle) {
+		for _, source := range slices.Sorted(maps.Keys(l.Advanced)) {
+			e.Advanced = append(e.Advanced, batch.Advance{Source: source, Time: l.Advanced[source]})
+		}
+		for _, source := range slices.Sorted(maps.Keys(l.HeldClocks)) {
+			e.HeldClocks = append(e.HeldClocks, batch.HeldClock{Source: source, Time: l.HeldClocks[source]})
+		}
+		if !rising(l.Ranges) || !rising(l.Joined) || !rising(l.Idle) || !rising(l.Active) {
 			return errors.New("partitions aren't in order, each once: by source, topic and number")
 		}
 		in.Batches = append(in.Batches, e)

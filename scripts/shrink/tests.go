@@ -13,6 +13,7 @@ type testPackage struct {
 
 var (
 	differential = testPackage{dir: "internal/test/differential", cases: 2, short: true}
+	backlog      = testPackage{dir: "internal/test/differential/backlog", cases: 2}
 	sqldiff      = testPackage{dir: "internal/test/sqldiff", cases: 1, short: true}
 	replay       = testPackage{dir: "replay", short: true}
 	executor     = testPackage{dir: "internal/runtime/exec"}
@@ -42,6 +43,7 @@ var tests = []test{
 	{differential, "TestEveryCommitEqualsSQL", 1},
 	{differential, "TestMigrationsKeepTheResultsOfSQL", 10},
 	{differential, "TestSinksOfChangeStreamsEqualSQL", 50},
+	{backlog, "TestBacklogGivesTheResultsOfLiveInput", 2},
 	{sqldiff, "TestGenerated", 3},
 	{sqldiff, "TestLargeGroups", 25},
 	{sqldiff, "TestSlidingFrames", 3},

@@ -23,6 +23,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -85,7 +86,7 @@ func New(cfg Config) (*Sink, error) {
 }
 
 // hiddenDir holds the journal and the staged files. Readers skip it, because its name begins with a dot.
-const hiddenDir = ".tridentd"
+const hiddenDir = ownoutput.ProgressDir
 
 // open opens the sink's directory or bucket, unless it is already open.
 func (s *Sink) open(ctx context.Context) error {

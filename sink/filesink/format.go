@@ -80,13 +80,22 @@ const (
 	TypeTimestampMicros
 	// TypeJSONText is TypeJSON, but a string holds the text of the document. JSON's null can then differ from a null.
 	TypeJSONText
+	// TypeDate is a day, such as "2026-01-31".
+	TypeDate
+	// TypeLocalTimestamp is like TypeTimestampMicros, but has no time zone: readers in any zone see its time in UTC.
+	TypeLocalTimestamp
 )
 
 var typeNames = [...]string{
 	"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list", "timestamp_us", "json text",
+	"date", "local timestamp",
 }
 
 func (t Type) String() string { return typeNames[t] }
+
+func (t Type) isTimestamp() bool {
+	return t == TypeTimestamp || t == TypeTimestampMicros || t == TypeLocalTimestamp
+}
 
 // A Parquet decimal has at most Precision digits, Scale of them after the point.
 const (
@@ -252,7 +261,7 @@ func (f *Format) Fits() func(row []byte) error {
 		if t == TypeList {
 			t = c.Elem
 		}
-		if t == TypeDecimal || t == TypeTimestamp || t == TypeTimestampMicros {
+		if t == TypeDecimal || t == TypeDate || t.isTimestamp() {
 			doubtful = append(doubtful, c)
 		}
 	}

@@ -73,8 +73,8 @@ func (st *step) progress() (sink.Progress, error) {
 
 func damaged(number uint64, err error) error {
 	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress", fmt.Errorf("step %d of the journal: %w", number, err),
-		phrase.Of("restore the directory, or give the sink another name; to write all output again, "+
-			"move the directory away and %s", cmdline.StartOver))
+		phrase.Of("restore the directory, or remove the sink's subdirectory of %s there and %s; to write all output again, "+
+			"move the directory away and %s", hiddenDir, cmdline.ResetSink("SINK").Run(), cmdline.StartOver))
 }
 
 // parseStep decodes and validates step n. It rejects file names that lead out of the sink's directory.

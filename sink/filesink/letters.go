@@ -11,15 +11,17 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
 // DeadLetters returns a target for engine.DeadLetters that writes JSON lines to files in a directory. Pipelines may
 // share the directory.
 func DeadLetters(dir string) Target[*deadletter.Letter] {
-	return Target[*deadletter.Letter]{dir: dir, shared: true, form: "dead letters", encode: func(dst []byte, l *deadletter.Letter) ([]byte, error) {
-		return l.AppendJSON(dst), nil
-	}}
+	return Target[*deadletter.Letter]{
+		destination: ownoutput.InSharedDir(dir), dir: dir, shared: true, form: "dead letters",
+		encode: func(dst []byte, l *deadletter.Letter) ([]byte, error) { return l.AppendJSON(dst), nil },
+	}
 }
 
 // ReadLetters reads a pipeline's dead letters from the target's directory.

@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// All Parquet columns are optional. The function node maps each Type to its Parquet type. Timestamps are adjusted to
-// UTC, and lists use the standard three-level structure.
+// All Parquet columns are optional. The function node maps each Type to its Parquet type. Lists use the standard
+// three-level structure.
 
 // message is a group that keeps its fields in the given order. A plain parquet.Group sorts them by name.
 type message struct {
@@ -55,6 +55,10 @@ func node(c *Column, t Type) parquet.Node {
 		return parquet.Timestamp(parquet.Nanosecond)
 	case TypeTimestampMicros:
 		return parquet.Timestamp(parquet.Microsecond)
+	case TypeLocalTimestamp:
+		return parquet.TimestampAdjusted(parquet.Microsecond, false)
+	case TypeDate:
+		return parquet.Date()
 	case TypeJSON, TypeJSONText:
 		return parquet.JSON()
 	case TypeList:
@@ -162,7 +166,9 @@ func leaf(v value.Value, t Type, level, at int) parquet.Value {
 	switch t {
 	case TypeBool:
 		x = parquet.BooleanValue(v.Bool())
-	case TypeInt, TypeUint, TypeTimestamp, TypeTimestampMicros:
+	case TypeDate:
+		x = parquet.Int32Value(int32(v.Int()))
+	case TypeInt, TypeUint, TypeTimestamp, TypeTimestampMicros, TypeLocalTimestamp:
 		x = parquet.Int64Value(v.Int())
 	case TypeFloat:
 		x = parquet.DoubleValue(v.Float())

@@ -147,7 +147,7 @@ func (d *document) valueOf(f jsonscan.Field, c *Column, t Type) (value.Value, er
 			b, err := unscaled(n, c.Scale)
 			return value.BytesOf(b), err
 		}
-	case TypeString, TypeBytes, TypeTimestamp, TypeTimestampMicros:
+	case TypeString, TypeBytes, TypeTimestamp, TypeTimestampMicros, TypeLocalTimestamp, TypeDate:
 		if f.Kind == jsonscan.String {
 			text, err := d.str(f)
 			if err != nil {
@@ -164,7 +164,10 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		b, err := base64.StdEncoding.AppendDecode(nil, text)
 		return value.BytesOf(b), err
 	}
-	if t == TypeTimestamp || t == TypeTimestampMicros {
+	if t == TypeDate {
+		return daysOf(string(text))
+	}
+	if t.isTimestamp() {
 		switch string(text) { // as DuckDB writes and reads them
 		case "infinity":
 			return value.IntOf(math.MaxInt64), nil
@@ -175,7 +178,7 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		if err != nil {
 			return value.Value{}, fmt.Errorf("%q is no time of RFC 3339", text)
 		}
-		if t == TypeTimestampMicros {
+		if t != TypeTimestamp {
 			if at.Nanosecond()%1000 != 0 {
 				return value.Value{}, fmt.Errorf("time %s has a fraction of a microsecond", text)
 			}
@@ -189,6 +192,22 @@ func ofText(text []byte, t Type) (value.Value, error) {
 		return value.IntOf(nanos), err
 	}
 	return value.StringOf(string(text)), nil
+}
+
+// daysOf returns a date as the number of days since 1970.
+func daysOf(date string) (value.Value, error) {
+	const secondsPerDay = 24 * 60 * 60
+	switch date { // as DuckDB writes and reads them
+	case "infinity":
+		return value.IntOf(math.MaxInt32), nil
+	case "-infinity":
+		return value.IntOf(-math.MaxInt32), nil
+	}
+	at, err := value.ParseTime(time.DateOnly, date)
+	if err != nil {
+		return value.Value{}, fmt.Errorf("%q is not a date in the years 1 to 9999", date)
+	}
+	return value.IntOf(at.Unix() / secondsPerDay), nil
 }
 
 var (

@@ -10,12 +10,21 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 )
+
+type destination = ownoutput.Destination
+
+type keyless = roworder.Keyless //nolint:unused // Target embeds it
 
 // Target is an engine.Target that writes a stream's values to a directory or a bucket: one file per batch, or one per
 // batch and subdirectory with By. Its methods return modified copies.
 type Target[T any] struct {
+	keyless //nolint:unused // roworder.NeedOf calls its method
+	destination
+
 	dir    string
 	shared bool   // file names begin with the pipeline's name
 	form   string // names the encoding in Describe; empty means format.Form
@@ -33,7 +42,7 @@ type Target[T any] struct {
 // the working directory.
 func JSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeJSON[T]()
-	return Target[T]{dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
+	return Target[T]{destination: ownoutput.InDir(dir), dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
 }
 
 // CSV writes structs as CSV, after a header line of field names. Null is an empty field, and an empty string is "".
@@ -47,7 +56,7 @@ func CSV[T any](dir string) Target[T] { return columns[T](dir, FormCSV) }
 func Parquet[T any](dir string) Target[T] { return columns[T](dir, FormParquet).Scale(DefaultScale) }
 
 func columns[T any](dir string, form Form) Target[T] {
-	t := Target[T]{dir: dir, format: Format{Form: form}}
+	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, format: Format{Form: form}}
 	t.encode, t.err = codec.EncodeRow[T]()
 	if t.err != nil {
 		return t

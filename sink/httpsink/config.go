@@ -23,7 +23,7 @@ const DefaultTimeout = 30 * time.Second
 
 // Headers that the sink sets.
 const (
-	KeyHeader  = "Idempotency-Key" // <pipeline>.<sink>.<txid>.<digest>; PerRecord appends .<record number>
+	KeyHeader  = "Idempotency-Key" // <pipeline>.<sink>.<txid>.<digest>; a record appends .<number>, a piece .<first>-<last>
 	TxidHeader = "Tridentd-Txid"
 )
 
@@ -54,6 +54,14 @@ type Config struct {
 	Client  *http.Client
 	Timeout time.Duration
 	Logger  hclog.Logger
+	// RejectOn lists the statuses, besides 413 and 422, with which the service refuses a request for its records.
+	RejectOn []int
+}
+
+// notAboutRecords lists the client errors that Config.RejectOn must not have: an expired token must not reject rows.
+var notAboutRecords = []int{
+	http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusRequestTimeout,
+	http.StatusTooEarly, http.StatusTooManyRequests,
 }
 
 func configError(remedy, format string, args ...any) *batch.Error {
@@ -86,6 +94,12 @@ func (c *Config) Validate() error {
 		}
 	default:
 		return configError("write array or lines", "body: %q is unknown", c.Body)
+	}
+	for _, status := range c.RejectOn {
+		if status < 400 || status > 499 || slices.Contains(notAboutRecords, status) {
+			return configError("list statuses from 400 to 499, except 401, 403, 407, 408, 425 and 429",
+				"reject_on: the status %d does not say that a row is bad", status)
+		}
 	}
 	seen := map[string]bool{}
 	for _, name := range slices.Concat(slices.Sorted(maps.Keys(c.Headers)), slices.Sorted(maps.Keys(c.HeaderFiles))) {

@@ -4,4 +4,7 @@
 // sending a batch and committing it, the same requests are resent in the same order, with the same Idempotency-Key and
 // body. A service that deduplicates by that key gets each record once. Batches are sent sequentially, so it needs to
 // remember only the last batch's keys.
+//
+// A request that the service refuses for its size or its records is halved. The key of each half names its first and
+// last record. A record that is refused alone follows the pipeline's policy for bad records.
 package httpsink

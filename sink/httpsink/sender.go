@@ -8,13 +8,17 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/secret"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -29,11 +33,12 @@ const (
 
 // sender sends the batches of one run.
 type sender struct {
-	cfg    Config
-	client *http.Client
+	sinkport.Port
+	cfg          Config
+	client       *http.Client
+	skipsRefused bool
 
-	chain     uint64    // identifies the output of the last call of Send
-	confirmed int       // how many of that output's requests have succeeded
+	delivery  delivery
 	notBefore time.Time // from the Retry-After header of the last failed request
 }
 
@@ -46,8 +51,13 @@ func New(cfg Config) (*sink.Repeating, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sink.AtLeastOnce(&sender{cfg: cfg, client: client}), nil
+	s := &sender{cfg: cfg, client: client}
+	s.Port = sinkport.ForSender(s)
+	return sink.AtLeastOnce(s), nil
 }
+
+// SkipRefused implements sinkport.Skipper.
+func (s *sender) SkipRefused() { s.skipsRefused = true }
 
 // Send implements sink.Sender.
 func (s *sender) Send(ctx context.Context, out *sink.Output) error {
@@ -58,32 +68,27 @@ func (s *sender) Send(ctx context.Context, out *sink.Output) error {
 	if err != nil {
 		return err
 	}
-	if out.Chain != s.chain {
-		s.chain, s.confirmed = out.Chain, 0
-	}
 	key := fmt.Sprintf("%s.%s.%d.%016x", s.cfg.Pipeline, s.cfg.Sink, out.Txid, out.Chain)
+	if key != s.delivery.key {
+		s.delivery = delivery{key: key}
+	}
 	header.Set(TxidHeader, strconv.FormatUint(uint64(out.Txid), 10))
-	if !s.cfg.PerRecord {
-		header.Set(KeyHeader, key)
-		if err := s.request(ctx, header, s.body(out)); err != nil {
-			return err
-		}
-		return nil
+	send := s.sendPieces
+	if s.cfg.PerRecord {
+		send = s.sendEach
 	}
-	n := 0
-	for p, r := range out.All() {
-		n++
-		if n <= s.confirmed {
-			continue
-		}
-		header.Set(KeyHeader, key+"."+strconv.Itoa(n))
-		if err := s.request(ctx, header, value(r)); err != nil {
-			return err.At(p, r.Offset)
-		}
-		s.confirmed = n
+	if err := send(ctx, header, out); err != nil {
+		return err
 	}
-	return out.Err()
+	refused := s.delivery.refused
+	s.delivery = delivery{}
+	if len(refused) > 0 {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, s.cfg.Method, &sinkport.SkippedError{Refused: refused}, changeRemedy)
+	}
+	return nil
 }
+
+const changeRemedy = "change the output or the service so that the request is accepted"
 
 // Streamer implements sink.Streamer. A batch that is sent as one request must be in memory.
 func (s *sender) Streamer() sink.Streamer {
@@ -121,21 +126,19 @@ func value(r *sink.Record) []byte {
 	return r.Value
 }
 
-// body returns the request body for a batch. It never reuses a buffer, because the transport may still be reading a
+// body returns the request body for some rows. It never reuses a buffer, because the transport may still be reading a
 // body after the response has arrived.
-func (s *sender) body(out *sink.Output) []byte {
+func (s *sender) body(rows []row) []byte {
 	var b bytes.Buffer
 	lines := s.cfg.Body == Lines
 	if !lines {
 		b.WriteByte('[')
 	}
-	first := true
-	for _, r := range out.All() {
-		if !lines && !first {
+	for i, r := range rows {
+		if !lines && i > 0 {
 			b.WriteByte(',')
 		}
-		first = false
-		b.Write(value(r))
+		b.Write(value(r.Record))
 		if lines {
 			b.WriteByte('\n')
 		}
@@ -146,29 +149,29 @@ func (s *sender) body(out *sink.Output) []byte {
 	return b.Bytes()
 }
 
-// request sends one request, and returns nil if the response has a 2xx status.
-func (s *sender) request(ctx context.Context, header http.Header, body []byte) *batch.Error {
+// request sends one request, and fails unless the response has a 2xx status. The status is 0 without a response.
+func (s *sender) request(ctx context.Context, header http.Header, body []byte) (status int, _ *batch.Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, s.cfg.Method, s.cfg.URL, bytes.NewReader(body))
 	if err != nil {
-		return configError("correct the settings", "%s", secret.MaskAddresses(err.Error()))
+		return 0, configError("correct the settings", "%s", secret.MaskAddresses(err.Error()))
 	}
 	req.Header = header.Clone()
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return s.cfg.unanswered(s.cfg.Method, err)
+		return 0, s.cfg.unanswered(s.cfg.Method, err)
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, readBytes))
 	if resp.StatusCode >= 200 && resp.StatusCode < 300 {
-		return nil // the service has accepted the request, even if its response body was cut off
+		return resp.StatusCode, nil // the service has accepted the request, even if its response body was cut off
 	}
 	if err != nil && len(text) == 0 {
 		text = []byte("(its answer was cut off)")
 	}
 	s.notBefore = retryAfter(resp.Header.Get("Retry-After"), time.Now())
-	return s.cfg.refused(resp, string(text), s.cfg.secretsOf(header))
+	return resp.StatusCode, s.cfg.refused(resp, string(text), s.cfg.secretsOf(header))
 }
 
 // retryAfter parses a response's Retry-After header: seconds, or a date.
@@ -199,26 +202,38 @@ func (c *Config) unanswered(method string, err error) *batch.Error {
 	return batch.NewError(batch.Transient, code, method, fmt.Errorf("%s %s: %w", c.place(), what, err), "check that the service runs and can be reached from here")
 }
 
+// refusesRecords reports whether a status says that the service has taken nothing of a request because of its records.
+func (c *Config) refusesRecords(status int) bool {
+	return status == http.StatusRequestEntityTooLarge || status == http.StatusUnprocessableEntity ||
+		slices.Contains(c.RejectOn, status)
+}
+
 // refused returns the error for an unsuccessful response with the given body.
 func (c *Config) refused(resp *http.Response, body string, secrets []string) *batch.Error {
-	fail := func(kind batch.Kind, code batch.Code, remedy string) *batch.Error {
-		err := fmt.Errorf("%s answers %s", c.place(), beginning(secret.Remove(resp.Status, secrets)))
-		if shown := beginning(secret.Remove(body, secrets)); shown != "" {
-			err = fmt.Errorf("%w: %s", err, shown)
-		}
-		return batch.NewError(kind, code, c.Method, err, remedy)
+	err := fmt.Errorf("%s answers %s", c.place(), beginning(secret.Remove(resp.Status, secrets)))
+	if shown := beginning(secret.Remove(body, secrets)); shown != "" {
+		err = fmt.Errorf("%w: %s", err, shown)
+	}
+	fail := func(kind batch.Kind, code batch.Code, advice string) *batch.Error {
+		return batch.NewError(kind, code, c.Method, err, advice)
 	}
 	switch s := resp.StatusCode; {
+	case s == http.StatusRequestEntityTooLarge:
+		return phrase.NewError(batch.Permanent, batch.CodeBatchTooLarge, c.Method, err,
+			phrase.Of("raise the service's request size limit, or %s", remedy.SkipBad))
+	case c.refusesRecords(s):
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, c.Method, err,
+			phrase.Of("%s, or %s", changeRemedy, remedy.SkipBad))
+	case s == http.StatusBadRequest:
+		rejectOn := phrase.Option("reject_on", "400").List().InGo("httpsink.Target.RejectOn(400)")
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, c.Method, err,
+			phrase.Of("%s; if this is its answer to a bad row, %s on the sink", changeRemedy, phrase.Set(rejectOn)))
 	case s >= 500, s == http.StatusTooManyRequests, s == http.StatusRequestTimeout, s == http.StatusTooEarly:
 		return fail(batch.Transient, batch.CodeUnavailable, "check the service")
 	case s == http.StatusConflict: // the service may still be processing an earlier request with this idempotency key
 		return fail(batch.Transient, batch.CodeUnavailable, "if this persists, find out why the service refuses the request")
 	case s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusProxyAuthRequired:
 		return fail(batch.Transient, batch.CodeUnauthorized, "configure credentials that the service accepts")
-	case s == http.StatusRequestEntityTooLarge:
-		return fail(batch.Permanent, batch.CodeBatchTooLarge, "raise the service's request size limit, or lower batch.max_records")
-	case s == http.StatusBadRequest, s == http.StatusUnprocessableEntity:
-		return fail(batch.Permanent, batch.CodeBadRecord, "change the output or the service so that the request is accepted")
 	case s >= 300 && s < 400:
 		return fail(batch.Permanent, batch.CodeConfiguration, "set the URL to the redirect's destination; redirects aren't followed")
 	}

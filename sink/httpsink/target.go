@@ -5,18 +5,24 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/jsontag"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 )
+
+type keyless = roworder.Keyless //nolint:unused // Target embeds it
 
 // Target is an engine.Target that sends a stream's values to a service at least once; see the package documentation.
 // Its methods return modified copies.
 type Target[T any] struct {
+	keyless //nolint:unused // roworder.NeedOf calls its method
+
 	cfg    Config
 	encode codec.Encode[T]
 	std    bool // encode follows encoding/json
@@ -86,6 +92,13 @@ func (t Target[T]) TokenFile(path string) Target[T] { t.cfg.TokenFile = path; re
 
 // Timeout bounds each request; the default is 30 s.
 func (t Target[T]) Timeout(d time.Duration) Target[T] { t.cfg.Timeout = d; return t }
+
+// RejectOn names the statuses, besides 413 and 422, with which the service refuses a request for its values. Such a
+// request is halved, and a value that is refused alone is a bad record. The service must take nothing of such a request.
+func (t Target[T]) RejectOn(statuses ...int) Target[T] {
+	t.cfg.RejectOn = slices.Clone(statuses)
+	return t
+}
 
 // Client sets a custom HTTP client, for example for a proxy or certificates. Redirects are never followed.
 func (t Target[T]) Client(c *http.Client) Target[T] { t.cfg.Client = c; return t }

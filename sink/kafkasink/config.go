@@ -42,14 +42,16 @@ type Config struct {
 	// TransactionTimeout is Kafka's transaction.timeout.ms, after which brokers abort an open transaction. It must not
 	// exceed their transaction.max.timeout.ms, and must be long enough to send a batch.
 	TransactionTimeout time.Duration
-	// ExactTimestamps sends every timestamp as it is. By default, one that is too far in the future for the topic is
-	// replaced by the batch timestamp.
+	// ExactTimestamps sends every timestamp as it is. By default, one that is before 1970, or too far in the future
+	// for the topic, is replaced by the batch timestamp.
 	ExactTimestamps bool
 	// Keyless declares that no record has a key, so that Check reports a compacted topic, and such a topic stops the
 	// run instead of refusing every record.
 	Keyless bool
 	// Routed declares that records name their own topics, so that Check does not require Topic to take keyless records.
 	Routed bool
+	// Deletes declares that the sink writes tombstones. Each key then stays in its partition when a topic gains partitions.
+	Deletes bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32
 	// AcceptLossUpTo lets the sink continue although the brokers have lost output of batches up to this txid. Any other
@@ -58,6 +60,12 @@ type Config struct {
 	// Head returns the prefix of each non-null record value: its schema ID. It is called at each claim, and digests
 	// exclude its result. nil means no prefix.
 	Head func(ctx context.Context) ([]byte, error)
+	// KeyHead is like Head, for each non-null key, including that of a tombstone. The partitioner gets the key with this
+	// prefix, as in Kafka's own clients.
+	KeyHead func(ctx context.Context) ([]byte, error)
+	// KeyFormat identifies the schema of the keys; empty for text. If it or the result of KeyHead changes, a
+	// transactional sink with Deletes fails until Forget, because its tombstones would miss their rows.
+	KeyFormat string
 	// Timeout limits each step that waits for the brokers.
 	Timeout time.Duration
 	Logger  hclog.Logger
@@ -100,6 +108,10 @@ func (c *Config) validate() error {
 	}
 	if _, ok := codecs[c.Compression]; !ok {
 		return configError("compression", "write none, gzip, snappy, lz4 or zstd", "%q is unknown", c.Compression)
+	}
+	if c.Plain && c.Deletes && c.KeyHead != nil {
+		return configError("transactions", "turn them on, or encode the key without a registry",
+			"without them, the sink cannot notice a new ID of the key's schema, and its tombstones would miss their rows")
 	}
 	for _, f := range []struct {
 		name  string

@@ -13,7 +13,7 @@
 // in transactions that it aborts.
 //
 // The group also holds the end of the output in each partition, by which the sink notices that a leader election has
-// removed records.
+// removed records. It has the topic's ID and number of partitions too, in case the topic is recreated or grows.
 //
 // NewPlain uses no transactions and no group, and delivers at least once.
 package kafkasink

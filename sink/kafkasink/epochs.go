@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -101,27 +102,23 @@ func epochEnds(ctx context.Context, client *kgo.Client, of tails) (map[topicPart
 	return ends, err
 }
 
-// deletedTopics returns the topics of partitions that are known not to exist.
-func deletedTopics(ctx context.Context, client *kgo.Client, partitions []topicPartition) map[string]bool {
-	if len(partitions) == 0 {
-		return nil
+// stillHas reports whether the log shows that a tail was not truncated. Some services answer OffsetForLeaderEpoch with 0
+// whatever their log holds.
+func (c *Config) stillHas(ctx context.Context, client *kgo.Client, p topicPartition, t tail) (intact bool, _ error) {
+	starts, err := kadm.NewClient(client).ListStartOffsets(ctx, p.topic)
+	if start, ok := starts.Lookup(p.topic, p.number); !ok || start.Err != nil {
+		return false, cmp.Or(err, start.Err)
+	} else if start.Offset >= t.End { // it has expired, and no epoch ends before the start of a log
+		return true, nil
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
-	for name := range byTopic(partitions) {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(name)})
+	err = c.readLog(ctx, p.topic, map[int32]kgo.Offset{p.number: kgo.NewOffset().At(t.End - 1)}, func(r *kgo.Record) bool {
+		intact = r.LeaderEpoch <= t.Epoch
+		return false
+	})
+	if isDenied(err) {
+		return false, nil
 	}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil || len(resp.Brokers) == 0 { // a broker that is starting knows neither brokers nor topics
-		return nil
-	}
-	deleted := map[string]bool{}
-	for _, topic := range resp.Topics {
-		if topic.Topic != nil && topic.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			deleted[*topic.Topic] = true
-		}
-	}
-	return deleted
+	return intact, err
 }
 
 func byTopic(partitions []topicPartition) map[string][]int32 {

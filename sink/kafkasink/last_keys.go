@@ -17,13 +17,15 @@ import (
 type port = sinkport.Port
 
 // abilities has the methods of a Sink that only the runtime calls.
-type abilities struct{ *Sink }
+type abilities struct{ producer }
 
-var _ sinkport.Log = abilities{}
+var _ sinkport.KeyScanner = abilities{}
 
 // KeyOf implements sinkport.Log.
 func (s abilities) KeyOf(r *sink.Record) sinkport.LogKey {
-	return sinkport.LogKey{Topic: cmp.Or(r.Topic, s.cfg.Topic), Key: string(r.Key)}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return sinkport.LogKey{Topic: cmp.Or(r.Topic, s.cfg.Topic), Key: string(s.keyHeadOf(r)) + string(r.Key)}
 }
 
 // LastKeys implements sinkport.Log. It returns the keys of the sink's last committed transaction in each partition. The
@@ -35,16 +37,13 @@ func (s abilities) LastKeys(ctx context.Context, topics []string) (map[sinkport.
 	if s.client == nil {
 		return nil, s.failure(op, errUnclaimed)
 	}
-	if !slices.Contains(topics, s.cfg.Topic) {
-		topics = append(slices.Clip(topics), s.cfg.Topic)
-	}
 	scans, err := s.planScans(ctx, topics)
 	if err != nil {
 		return nil, s.failure(op, err)
 	}
 	keys := map[sinkport.LogKey]bool{}
 	for _, scan := range scans {
-		if err := scan.run(ctx, &s.cfg); err != nil {
+		if err := scan.run(ctx, &s.cfg, scan.take); err != nil {
 			return nil, s.failure(op, err)
 		}
 		maps.Copy(keys, scan.keys)
@@ -52,8 +51,36 @@ func (s abilities) LastKeys(ctx context.Context, topics []string) (map[sinkport.
 	return keys, nil
 }
 
-// planScans returns a scan for each partition that has records.
+// ScanKeys implements sinkport.KeyScanner.
+func (s abilities) ScanKeys(ctx context.Context, topics []string, found func(sinkport.LogKey, bool)) error {
+	const op = "reading the topic's keys"
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.client == nil {
+		return s.failure(op, errUnclaimed)
+	}
+	scans, err := s.planScans(ctx, topics)
+	if err != nil {
+		return s.failure(op, err)
+	}
+	take := func(r *kgo.Record) {
+		if r.Key != nil && !r.Attrs.IsControl() {
+			found(sinkport.LogKey{Topic: r.Topic, Key: string(r.Key)}, r.Value == nil)
+		}
+	}
+	for _, scan := range scans {
+		if err := scan.run(ctx, &s.cfg, take); err != nil {
+			return s.failure(op, err)
+		}
+	}
+	return nil
+}
+
+// planScans returns a scan for each partition that has records, in topics and in the sink's default topic.
 func (s *Sink) planScans(ctx context.Context, topics []string) (scans []keyScan, _ error) {
+	if !slices.Contains(topics, s.cfg.Topic) {
+		topics = append(slices.Clip(topics), s.cfg.Topic)
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	producer, _, err := s.client.ProducerID(ctx)
@@ -86,7 +113,8 @@ type keyScan struct {
 	inTransaction bool
 }
 
-func (k *keyScan) run(ctx context.Context, cfg *Config) error {
+// run passes the partition's committed records and transaction markers to take.
+func (k *keyScan) run(ctx context.Context, cfg *Config, take func(*kgo.Record)) error {
 	from := map[string]map[int32]kgo.Offset{k.end.Topic: {k.end.Partition: kgo.NewOffset().AtStart()}}
 	consumer, err := kafkaconn.NewClient(cfg.Pipeline, append(slices.Clone(cfg.Client),
 		kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())...)
@@ -103,7 +131,7 @@ func (k *keyScan) run(ctx context.Context, cfg *Config) error {
 			return err
 		}
 		for r := range fetches.RecordsAll() {
-			k.take(r)
+			take(r)
 			if r.Offset >= k.end.Offset-1 {
 				return nil
 			}

@@ -57,17 +57,25 @@ type tails map[topicPartition]tail
 type lossWatch struct {
 	cfg *Config
 
-	mu       sync.Mutex  // guards the fields below; never held during I/O
-	client   *kgo.Client // the sink's latest client, which may be closed; nil before the first
-	tails    tails
-	losses   []string   // of the first check that has found any
-	lastLost batch.Txid // the highest tail.Txid among them
+	mu        sync.Mutex  // guards the fields below; never held during I/O
+	client    *kgo.Client // the sink's latest client, which may be closed; nil before the first
+	tails     tails
+	losses    []string          // of the first check that has found any
+	lastLost  batch.Txid        // the highest tail.Txid among them
+	layouts   map[string]layout // by topic
+	recreated []string          // the topics that were recreated and must not lose output
+	siblings  []*lossWatch      // see PlaceKeysLike
+
+	writtenKeys keyEncoding // of the output so far
+	currentKeys keyEncoding // of further output
 }
 
-func newLossWatch(cfg *Config) *lossWatch { return &lossWatch{cfg: cfg, tails: tails{}} }
+func newLossWatch(cfg *Config) *lossWatch {
+	return &lossWatch{cfg: cfg, tails: tails{}, layouts: map[string]layout{}}
+}
 
 // Loss implements sinkport.LossWatcher.
-func (s abilities) Loss() error { return s.watch.Loss() }
+func (s producer) Loss() error { return s.watch.Loss() }
 
 // Loss returns the first loss that has been found and is not accepted, or nil.
 func (w *lossWatch) Loss() error { return w.lossBefore(1) }
@@ -77,6 +85,12 @@ func (w *lossWatch) Loss() error { return w.lossBefore(1) }
 func (w *lossWatch) lossBefore(next batch.Txid) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.recreated) > 0 {
+		return w.cfg.recreatedError(w.recreated[0])
+	}
+	if w.writtenKeys != w.currentKeys {
+		return w.cfg.keyEncodingError(w.writtenKeys, w.currentKeys)
+	}
 	if w.losses == nil {
 		return nil
 	}
@@ -93,7 +107,10 @@ func (w *lossWatch) use(client *kgo.Client) {
 func (w *lossWatch) committed(newer tails) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.Copy(w.tails, newer)
+	for p, t := range newer {
+		w.tails[p] = t
+		w.wrote(p.topic)
+	}
 }
 
 // all returns a copy of the tails.
@@ -118,6 +135,15 @@ func (w *lossWatch) forget() {
 		w.tails[p] = tail{}
 	}
 	w.losses = nil
+	w.writtenKeys = w.currentKeys
+	for topic, l := range w.layouts { // the keys stay in their partitions, because the topic keeps the output
+		l.written = false
+		w.layouts[topic] = l
+	}
+	for _, topic := range w.recreated {
+		delete(w.layouts, topic)
+	}
+	w.recreated = nil
 }
 
 // start checks all tails regularly, until stop is called.
@@ -142,34 +168,26 @@ func (w *lossWatch) start() (stop func()) {
 	}
 }
 
-// checkAll validates the tails in all partitions whose leaders answer. Loss has the result.
+// checkAll validates the topics, and the tails in all partitions whose leaders answer. Loss has the result.
 func (w *lossWatch) checkAll(ctx context.Context) {
 	w.mu.Lock()
 	client := w.client
-	partitions := slices.Collect(maps.Keys(w.tails))
 	w.mu.Unlock()
+	if client == nil {
+		return
+	}
+	comparing, cancel := context.WithTimeout(ctx, lossCheckTimeout)
+	defer cancel()
+	uncompared := w.checkTopics(comparing, client)
+	partitions := slices.Collect(maps.Keys(w.all()))
 	listing, cancel := context.WithTimeout(ctx, lossCheckTimeout)
 	defer cancel()
 	heads, unlisted := logHeads(listing, client, partitions)
 	validating, cancel := context.WithTimeout(ctx, lossCheckTimeout)
 	defer cancel()
-	if err := errors.Join(unlisted, w.validate(validating, client, heads)); err != nil {
+	if err := errors.Join(uncompared, unlisted, w.validate(validating, client, heads)); err != nil {
 		w.cfg.Logger.Debug("some partitions were not checked for lost records", "error", err)
 	}
-	unanswered := slices.DeleteFunc(partitions, func(p topicPartition) bool {
-		_, answered := heads[p]
-		return answered
-	})
-	w.forgetDeleted(validating, client, unanswered)
-}
-
-// forgetDeleted drops the tails of those partitions whose topics have been deleted. A sink that routes its records to
-// ever new topics would otherwise watch them all forever.
-func (w *lossWatch) forgetDeleted(ctx context.Context, client *kgo.Client, partitions []topicPartition) {
-	deleted := deletedTopics(ctx, client, partitions)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	maps.DeleteFunc(w.tails, func(p topicPartition, _ tail) bool { return deleted[p.topic] })
 }
 
 // errBatchLost is the cause of a transient failure. The batch has not committed, so it can still be sent again.
@@ -186,6 +204,7 @@ func batchLost(p topicPartition, evidence string) error {
 func (w *lossWatch) advance(ctx context.Context, client *kgo.Client, txid batch.Txid, sent produced) (tails, error) {
 	heads, err := logHeads(ctx, client, slices.Collect(maps.Keys(sent)))
 	if err == nil {
+		w.checkRewound(heads, sent)
 		err = w.validate(ctx, client, heads)
 	}
 	if err = cmp.Or(w.lossBefore(txid), err); err != nil {
@@ -218,6 +237,19 @@ func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, heads map[
 		}
 	}
 	ends, err := epochEnds(ctx, client, doubted)
+	for p, end := range ends {
+		if end > 0 || heads[p].end < doubted[p].End {
+			continue
+		}
+		intact, unread := w.cfg.stillHas(ctx, client, p, doubted[p])
+		if intact {
+			w.confirm(p, doubted[p], heads[p].epoch)
+		}
+		if intact || unread != nil {
+			delete(ends, p)
+		}
+		err = cmp.Or(err, unread)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var losses []string
@@ -246,6 +278,16 @@ func (w *lossWatch) validate(ctx context.Context, client *kgo.Client, heads map[
 	return err
 }
 
+// confirm notes that the leader of an epoch has a tail, so that the log is read only once for each election.
+func (w *lossWatch) confirm(p topicPartition, t tail, epoch int32) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.tails[p] == t {
+		t.Epoch = epoch
+		w.tails[p] = t
+	}
+}
+
 // lossError returns the error for truncated partitions. No batch after last has lost records.
 func (c *Config) lossError(losses []string, last batch.Txid) error {
 	if more := len(losses) - shownLosses; more > 0 {
@@ -256,6 +298,9 @@ func (c *Config) lossError(losses []string, last batch.Txid) error {
 	accept := phrase.Of("%s on the sink, and start again", phrase.Set(setting))
 	if c.Plain { // it stores no tails
 		accept = phrase.Plain("start again")
+	}
+	if c.Deletes {
+		accept = phrase.Of("%s; to write the rows of a sink that upserts again, %s", accept, cmdline.ResetSink(c.Sink).Run())
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "checking the output",
 		fmt.Errorf("the brokers have lost acknowledged output of batches up to txid %d, as in an unclean leader election: %s",

@@ -60,7 +60,9 @@ func (e *electing) send(s sink.Sink, txid batch.Txid, topic string) error {
 }
 
 // electUncleanly begins new leader epochs, and reports that the earlier ones end at offset 1.
-func (e *electing) electUncleanly() {
+func (e *electing) electUncleanly() { e.electWithEpochEnd(1) }
+
+func (e *electing) electWithEpochEnd(end int64) {
 	e.cluster.ShufflePartitionLeaders()
 	e.cluster.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		e.cluster.KeepControl()
@@ -69,7 +71,7 @@ func (e *electing) electUncleanly() {
 			topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: asked.Topic}
 			for _, p := range asked.Partitions {
 				topic.Partitions = append(topic.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{
-					Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, EndOffset: 1,
+					Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, EndOffset: end,
 				})
 			}
 			resp.Topics = append(resp.Topics, topic)

@@ -8,11 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // plain sends batches without transactions, by an idempotent producer.
 type plain struct {
+	port
 	s        *Sink
 	verified bool // the brokers have answered a check for lost records
 }
@@ -25,7 +27,8 @@ func NewPlain(cfg Config) (*sink.Repeating, error) {
 		return nil, err
 	}
 	cfg.Plain = true
-	return sink.AtLeastOnce(&plain{s: newSink(cfg)}), nil
+	s := newSink(cfg)
+	return sink.AtLeastOnce(&plain{port: sinkport.ForSender(producer{s}), s: s}), nil
 }
 
 // Refusals implements sink.ScreeningSender. Without a transaction no record can be sent on trial, so only the topics'
@@ -44,7 +47,11 @@ func (p *plain) connect(ctx context.Context) error {
 		return nil
 	}
 	// By default, the client would continue after a gap in its sequence numbers.
-	if err := p.s.connect(ctx, kgo.StopProducerOnDataLossDetected()); err != nil {
+	err := p.s.connect(ctx, kgo.StopProducerOnDataLossDetected())
+	if err == nil {
+		err = p.s.watch.checkTopics(ctx, p.s.client)
+	}
+	if err != nil {
 		p.s.drop()
 		return p.s.failure("sending the batch", err)
 	}

@@ -19,6 +19,7 @@ import (
 type produced map[topicPartition]*acknowledged
 
 type acknowledged struct {
+	start  int64 // the offset of the first record
 	end    int64 // the offset after the last record
 	leader int32 // the broker that took the first record
 	epoch  int32 // its leader epoch as the client knew it, which may be too low
@@ -37,7 +38,7 @@ func (sent produced) add(client *kgo.Client, rec *kgo.Record) error {
 	}
 	a := sent[p]
 	if a == nil {
-		a = new(acknowledged)
+		a = &acknowledged{start: rec.Offset}
 		a.leader, a.epoch, _ = client.PartitionLeader(rec.Topic, rec.Partition) // an unknown leader counts as replaced
 		sent[p] = a
 	}
@@ -61,6 +62,7 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output, sent produced) err
 	var headed arena
 	var unflushed piece
 	var buffered int // bytes of a stream that the client may still hold
+	topics := batchTopics{byName: map[string]*batchTopic{}}
 parts:
 	for part := range out.Pieces() {
 		for records := range slices.Chunk(part.Records, slabRecords) {
@@ -89,6 +91,9 @@ parts:
 					unflushed = piece(s.size(&records[i]))
 				}
 				s.convert(ctx, &slab[i], &records[i], out.Time, &headed)
+				if err := topics.place(ctx, s, &slab[i]); err != nil {
+					return err
+				}
 				s.client.Produce(ctx, &slab[i], done)
 			}
 			if out.Stream != nil {
@@ -100,6 +105,11 @@ parts:
 		}
 	}
 	ferr := s.client.Flush(ctx)
+	for name, topic := range topics.byName {
+		if ctx.Err() == nil { // the records were accepted
+			s.checkRetention(ctx, name, topic.oldest)
+		}
+	}
 	mu.Lock()
 	defer mu.Unlock()
 	if errors.Is(failed, context.DeadlineExceeded) || errors.Is(ferr, context.DeadlineExceeded) {
@@ -108,6 +118,38 @@ parts:
 			"check the brokers; if they are healthy, raise the sink's transaction_timeout or lower batch.max_records")
 	}
 	return cmp.Or(failed, ferr, out.Err())
+}
+
+// batchTopics has the topics that a batch has written to so far.
+type batchTopics struct {
+	byName map[string]*batchTopic
+	last   *batchTopic
+}
+
+type batchTopic struct {
+	name          string
+	keyPartitions int32     // see layout
+	oldest        time.Time // of its records' timestamps
+}
+
+// place notes a record, and prepares it for the partitioner.
+func (b *batchTopics) place(ctx context.Context, s *Sink, rec *kgo.Record) error {
+	if b.last == nil || b.last.name != rec.Topic {
+		b.last = b.byName[rec.Topic]
+	}
+	if b.last == nil {
+		n, err := s.watch.keyPartitions(ctx, s.client, rec.Topic)
+		if err != nil {
+			return s.topicFailure("sending to topic "+rec.Topic, rec.Topic, err)
+		}
+		b.last = &batchTopic{name: rec.Topic, keyPartitions: n, oldest: rec.Timestamp}
+		b.byName[rec.Topic] = b.last
+	}
+	if rec.Timestamp.Before(b.last.oldest) {
+		b.last.oldest = rec.Timestamp
+	}
+	rec.Partition = b.last.keyPartitions
+	return nil
 }
 
 // maxStreamed returns how many bytes of a stream's records may wait for the brokers. The client limits only their
@@ -150,6 +192,9 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 	rec.Key = r.Key
 	rec.Value = r.Value
 	rec.Timestamp = s.timestamp(ctx, rec.Topic, r.Timestamp, batchTime)
+	if head := s.keyHeadOf(r); len(head) > 0 {
+		rec.Key = headed.join(head, r.Key)
+	}
 	if len(s.head) > 0 && r.Value != nil {
 		rec.Value = headed.join(s.head, r.Value)
 	}
@@ -159,16 +204,21 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 }
 
 // timestamp returns the timestamp to send for a record whose Timestamp is own. An event time that is too far ahead for
-// the topic, such as the end of a window that is still open, is replaced by the batch timestamp.
+// the topic, such as the end of a window that is still open, is replaced by the batch timestamp. So is one before 1970,
+// which brokers store, but on which Kafka Streams and Kafka Connect fail.
 func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime time.Time) time.Time {
 	now := batchTime.UnixMilli()
-	if own == sink.NoTimestamp || own > now && !s.cfg.ExactTimestamps && s.rulesOf(ctx, topic).tooFarAhead(own, now) {
+	switch {
+	case own == sink.NoTimestamp:
+		return batchTime
+	case s.cfg.ExactTimestamps:
+	case own < 0, own > now && s.rulesOf(ctx, topic).tooFarAhead(own, now):
 		return batchTime
 	}
 	return time.UnixMilli(own)
 }
 
-// arena allocates, in chunks, the values that are prefixed with Config.Head.
+// arena allocates, in chunks, the values and keys that are prefixed with Config.Head and Config.KeyHead.
 type arena []byte
 
 // arenaSize is the minimum size of an arena's chunk, in bytes.

@@ -16,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -42,17 +44,18 @@ type stamp struct {
 	Pipeline string      `json:"pipeline"`
 	Sink     string      `json:"sink"`
 	Epoch    batch.Epoch `json:"epoch"`
-	Chain    string      `json:"chain"`         // 16 hexadecimal digits
-	Tail     tail        `json:"tail,omitzero"` // see tails.go
+	Chain    string      `json:"chain"`          // 16 hexadecimal digits
+	Tail     tail        `json:"tail,omitzero"`  // see tails.go
+	Topic    layout      `json:"topic,omitzero"` // only in partition 0
 }
 
 // stampVersion is the format version of the metadata. Readers accept later versions, which only add fields.
 const stampVersion = 1
 
-func (c *Config) stamp(p sink.Progress, t tail) string {
+func (c *Config) stamp(p sink.Progress, t tail, topic layout) string {
 	b, err := json.Marshal(stamp{
 		Version: stampVersion, Pipeline: c.Pipeline, Sink: c.Sink,
-		Epoch: p.Epoch, Chain: fmt.Sprintf("%016x", p.Chain), Tail: t,
+		Epoch: p.Epoch, Chain: fmt.Sprintf("%016x", p.Chain), Tail: t, Topic: topic,
 	})
 	if err != nil {
 		panic("kafkasink: metadata of plain fields doesn't encode: " + err.Error())
@@ -66,9 +69,10 @@ func (c *Config) parse(offset int64, metadata *string) (sink.Progress, error) {
 		return sink.Progress{}, nil
 	}
 	foreign := func(format string, args ...any) error {
-		return batch.NewError(batch.Permanent, batch.CodeGroupForeign, "progress",
+		return phrase.NewError(batch.Permanent, batch.CodeGroupForeign, "progress",
 			fmt.Errorf("consumer group %s, topic %s: the offset %d "+format, append([]any{Group(c.Pipeline, c.Sink), c.Topic, offset}, args...)...),
-			"find out what else commits offsets to this group, which only the sink may use; then rename the sink, or start over")
+			phrase.Of("find out what else commits offsets to this group, which only the sink may use; "+
+				"then delete the group and, if the pipeline has run before, %s", cmdline.ResetSink(c.Sink).Run()))
 	}
 	if metadata == nil {
 		return sink.Progress{}, foreign("is not the sink's progress: it has no metadata")
@@ -182,14 +186,25 @@ func (s *Sink) write(ctx context.Context, p sink.Progress, newer tails) error {
 	if err != nil {
 		return err
 	}
-	topic := kmsg.NewTxnOffsetCommitRequestTopic()
-	topic.Topic, topic.Partitions = s.cfg.Topic, s.offsetsOf(p, newer)
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID = txn
 	req.ProducerID = id
 	req.ProducerEpoch = epoch
 	req.Group = group
-	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{topic}
+	for offsets := range slices.Chunk(s.offsetsOf(p, newer), offsetsPerRequest) {
+		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: s.cfg.Topic, Partitions: offsets}}
+		if err := s.commitOffsets(ctx, req); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// offsetsPerRequest limits a request that commits offsets. The coordinator writes each request as one record batch, which
+// must fit the max.message.bytes of __consumer_offsets. An offset takes about 250 bytes, and 1 kB with very long names.
+const offsetsPerRequest = 128
+
+func (s *Sink) commitOffsets(ctx context.Context, req *kmsg.TxnOffsetCommitRequest) error {
 	resp, err := req.RequestWith(ctx, s.client)
 	if err != nil {
 		return err

@@ -117,12 +117,13 @@ const (
 
 // size returns the size of an uncompressed record batch that holds only r.
 func (s *Sink) size(r *sink.Record) int {
+	key := len(s.keyHeadOf(r)) + len(r.Key)
 	value := len(r.Value)
 	if r.Value != nil {
 		value += len(s.head)
 	}
 	const fixed = 3 // attributes, timestamp delta and offset delta
-	n := fixed + withLength(len(r.Key)) + withLength(value) + varintBytes(len(r.Headers))
+	n := fixed + withLength(key) + withLength(value) + varintBytes(len(r.Headers))
 	for _, h := range r.Headers {
 		n += withLength(len(h.Key)) + withLength(len(h.Value))
 	}

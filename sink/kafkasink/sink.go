@@ -29,6 +29,8 @@ type Sink struct {
 	watch        *lossWatch
 	stopWatching func()
 
+	identities map[string]sinkport.TopicIdentity // the results of Identify
+
 	unplaced sync.Map // the error of each *kgo.Record on which Config.Partitioner has failed
 
 	mu       sync.Mutex
@@ -40,11 +42,13 @@ type Sink struct {
 	bare     bool       // the open transaction has no records, so the client does not know of it
 	txid     batch.Txid // selects the partition for records without a key
 	head     []byte     // the result of Config.Head
+	keyHead  []byte     // the result of Config.KeyHead
 	closing  chan struct{}
 	refresh  sync.WaitGroup
 	rules    map[string]topicRules // by topic; valid if there is a client
 	// pieceBytes, if not 0, limits what is sent at once, because a topic has refused the client's full record batches.
-	pieceBytes int
+	pieceBytes    int
+	pastRetention map[string]bool // the topics that checkRetention has warned of
 
 	// connected is set once a claim or a batch has succeeded in this run, and sent once a batch has. See denied.
 	connected, sent atomic.Bool
@@ -65,9 +69,11 @@ func New(cfg Config) (*Sink, error) {
 // newSink returns a sink with validated settings. The caller closes it.
 func newSink(cfg Config) *Sink {
 	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
+	s.identities = map[string]sinkport.TopicIdentity{}
+	s.pastRetention = map[string]bool{}
 	s.watch = newLossWatch(&s.cfg)
 	s.stopWatching = s.watch.start()
-	s.port = sinkport.New(s, abilities{s})
+	s.port = sinkport.New(s, abilities{producer{s}})
 	return s
 }
 
@@ -140,11 +146,16 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if p.Epoch > epoch {
 		return fail("claim", sink.Deposed("topic "+s.cfg.Topic, p.Epoch, epoch))
 	}
-	stored, err := s.fetchTails(ctx)
+	stored, topic, err := s.fetchTails(ctx)
 	if err != nil {
 		return fail("reading the progress", err)
 	}
+	s.watch.restore(topic, p.Txid)
+	s.watch.restoreKeyEncoding(topic.Keys, p.Txid, s.keyHead)
 	s.watch.committed(stored)
+	if err := s.watch.checkTopics(ctx, client); err != nil {
+		return fail("metadata", err)
+	}
 	if !s.connected.Load() { // a loss does not fail the claim, because starting over needs one
 		s.watch.checkAll(ctx)
 	}
@@ -168,7 +179,7 @@ const (
 	metadataMinAge = time.Second
 )
 
-// connect creates the producer and fetches the prefix of each value.
+// connect creates the producer and fetches the prefixes of values and keys.
 func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	// The batch is in memory anyway, so the client buffers much of it and sends full record batches.
 	defaults := []kgo.Opt{
@@ -188,6 +199,9 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 	s.watch.use(client)
 	if s.cfg.Head != nil {
 		s.head, err = s.cfg.Head(ctx)
+	}
+	if s.cfg.KeyHead != nil && err == nil {
+		s.keyHead, err = s.cfg.KeyHead(ctx)
 	}
 	return err
 }
@@ -332,6 +346,7 @@ func (s *Sink) end(ctx context.Context, how kgo.TransactionEndTry) error {
 	}
 	if how == kgo.TryCommit {
 		s.progress = p
+		s.watch.restore(layout{}, p.Txid)
 		s.watch.committed(s.pending)
 	}
 	return nil
@@ -411,6 +426,8 @@ func (s *Sink) refreshProgress() {
 
 // partitioner assigns a record with a key to a partition by the key's hash. All records of a batch that have no key go
 // to one partition, chosen by the txid, so that a retry uses the same partition.
+//
+// Until then, a record's Partition holds layout.KeyPartitions, so that the partitioner needs no lock.
 func (s *Sink) partitioner() kgo.Partitioner {
 	keyed := kgo.StickyKeyPartitioner(s.cfg.Partitioner)
 	return kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
@@ -418,6 +435,9 @@ func (s *Sink) partitioner() kgo.Partitioner {
 		return func(r *kgo.Record, n int) int {
 			if r.Key == nil {
 				return int(uint64(s.txid) % uint64(n))
+			}
+			if r.Partition > 0 {
+				n = min(n, int(r.Partition))
 			}
 			return s.partitionOf(of, r, n)
 		}

@@ -18,11 +18,11 @@ import (
 
 // offsetsOf returns the offsets that store a progress and some tails.
 func (s *Sink) offsetsOf(p sink.Progress, newer tails) []kmsg.TxnOffsetCommitRequestTopicPartition {
-	offset := func(number int32, at int64, t tail) kmsg.TxnOffsetCommitRequestTopicPartition {
+	offset := func(number int32, at int64, t tail, topic layout) kmsg.TxnOffsetCommitRequestTopicPartition {
 		part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 		part.Partition = number
 		part.Offset = at
-		part.Metadata = new(s.cfg.stamp(p, t))
+		part.Metadata = new(s.cfg.stamp(p, t, topic))
 		return part
 	}
 	first := topicPartition{s.cfg.Topic, 0}
@@ -30,17 +30,19 @@ func (s *Sink) offsetsOf(p sink.Progress, newer tails) []kmsg.TxnOffsetCommitReq
 	if !ok {
 		firstTail = s.watch.of(first)
 	}
-	all := []kmsg.TxnOffsetCommitRequestTopicPartition{offset(0, int64(p.Txid), firstTail)}
+	topic, _ := s.watch.layoutOf(s.cfg.Topic)
+	topic.Keys = s.watch.writtenKeyEncoding()
+	all := []kmsg.TxnOffsetCommitRequestTopicPartition{offset(0, int64(p.Txid), firstTail, topic)}
 	for partition, t := range newer {
 		if partition.topic == s.cfg.Topic && partition != first {
-			all = append(all, offset(partition.number, t.End, t))
+			all = append(all, offset(partition.number, t.End, t, layout{}))
 		}
 	}
 	return all
 }
 
-// fetchTails reads the stored tails. No transaction of the sink is pending.
-func (s *Sink) fetchTails(ctx context.Context) (tails, error) {
+// fetchTails reads the stored tails, and the layout of their topic. No transaction of the sink is pending.
+func (s *Sink) fetchTails(ctx context.Context) (_ tails, topic layout, _ error) {
 	var offsets kadm.OffsetResponses
 	err := retryUntilSettled(ctx, func() (err error) {
 		if offsets, err = kadm.NewClient(s.client).FetchOffsets(ctx, Group(s.cfg.Pipeline, s.cfg.Sink)); err != nil {
@@ -49,14 +51,20 @@ func (s *Sink) fetchTails(ctx context.Context) (tails, error) {
 		return offsets.Error()
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, err
+		return nil, topic, err
 	}
 	stored := tails{}
 	for number, offset := range offsets[s.cfg.Topic] {
 		var meta stamp
-		if json.Unmarshal([]byte(offset.Metadata), &meta) == nil && meta.Tail.End > 0 { // else another client has written it
+		if json.Unmarshal([]byte(offset.Metadata), &meta) != nil { // another client has written it
+			continue
+		}
+		if number == 0 {
+			topic = meta.Topic
+		}
+		if meta.Tail.End > 0 {
 			stored[topicPartition{s.cfg.Topic, number}] = meta.Tail
 		}
 	}
-	return stored, nil
+	return stored, topic, nil
 }

@@ -11,18 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// topicRules are the settings by which a topic refuses records.
+// topicRules are the settings by which a topic refuses or deletes records.
 type topicRules struct {
 	known     bool // the brokers have reported them
 	compacted bool // records need a key
 	// maxAhead and maxBehind are how far a timestamp may be from the broker's clock, in milliseconds.
 	maxAhead, maxBehind int64
 	maxBytes            int64
+	retention           int64             // how long after its own timestamp a record is kept, in milliseconds
 	settings            map[string]string // the whole configuration; nil unless known
 }
 
 // defaultRules are those of Kafka 4. They apply if the user may not describe the topic's configuration.
-var defaultRules = topicRules{maxAhead: time.Hour.Milliseconds(), maxBehind: math.MaxInt64, maxBytes: math.MaxInt64}
+var defaultRules = topicRules{
+	maxAhead: time.Hour.Milliseconds(), maxBehind: math.MaxInt64, maxBytes: math.MaxInt64,
+	retention: (7 * 24 * time.Hour).Milliseconds(),
+}
 
 // describeTopic reads the rules of a topic. It falls back on defaultRules, since the broker enforces the real ones.
 func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicRules {
@@ -50,7 +54,12 @@ func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicR
 	read("message.timestamp.before.max.ms", &rules.maxBehind)
 	read("max.message.bytes", &rules.maxBytes)
 	rules.compacted = strings.Contains(settings["cleanup.policy"], "compact")
+	read("retention.ms", &rules.retention)
+	if rules.retention < 0 || !strings.Contains(settings["cleanup.policy"], "delete") {
+		rules.retention = math.MaxInt64
+	}
 	if settings["message.timestamp.type"] == "LogAppendTime" {
+		rules.retention = math.MaxInt64
 		rules.maxAhead, rules.maxBehind = math.MaxInt64, math.MaxInt64
 	}
 	return rules

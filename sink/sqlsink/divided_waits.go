@@ -24,12 +24,16 @@ const lockNotAvailable = "55P03"
 var remedyPool = phrase.Of("if a pooler such as PgBouncer is in between, give its pool at least cluster.slots + 1 connections "+
 	"for each sink with %s, or remove that setting; otherwise check the load of the server", bySlots)
 
-// limitBegin bounds the wait of a divided sink for BEGIN, which a pooler holds back until a connection is free.
+// limitBegin bounds the wait for BEGIN, which a pooler holds back until a connection is free. A divided sink gives up
+// sooner, because its other slots hold connections meanwhile.
 func (s *Sink) limitBegin(ctx context.Context) (context.Context, context.CancelFunc) {
-	if !s.cfg.Divided {
-		return ctx, func() {}
+	switch {
+	case s.cfg.Divided:
+		return context.WithTimeout(ctx, s.cfg.Timeout/3)
+	case s.isPostgres():
+		return s.limit(ctx)
 	}
-	return context.WithTimeout(ctx, s.cfg.Timeout/3)
+	return ctx, func() {}
 }
 
 // interrupted returns why ctx has ended, along with err if the server was not reached.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
@@ -42,9 +43,10 @@ func SQLiteDeadLetters(path, table string) Target[*deadletter.Letter] {
 }
 
 func deadLetters(cfg Config) Target[*deadletter.Letter] {
-	return Target[*deadletter.Letter]{cfg: cfg.ForLetters(), encode: func(dst []byte, l *deadletter.Letter) ([]byte, error) {
-		return l.AppendTableRow(dst), nil
-	}}
+	return Target[*deadletter.Letter]{
+		destination: ownoutput.InDatabase(cfg.Path), cfg: cfg.ForLetters(),
+		encode: func(dst []byte, l *deadletter.Letter) ([]byte, error) { return l.AppendTableRow(dst), nil },
+	}
 }
 
 // ForLetters returns the settings with the dead-letter columns, for records written by Letter.AppendTableRow.

@@ -2,6 +2,7 @@ package sqlsink
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"time"
 )
@@ -27,6 +28,31 @@ SET LOCAL idle_in_transaction_session_timeout = %d;
 SELECT set_config('transaction_timeout', ms, true) FROM unnest(ARRAY['0', '%d']) ms
 WHERE current_setting('transaction_timeout', true) IS NOT NULL`,
 		asTimeout(t.limit), asTimeout(t.limit*2/3), asTimeout(t.limit*2), asTimeout(longestTransaction)))
+}
+
+// bounded gives a statement a deadline if it has none. A healthy server cancels the statement before that.
+func (t *transaction) bounded(ctx context.Context) context.Context {
+	if _, has := ctx.Deadline(); has || t.statementLimit == 0 {
+		return ctx
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.statementLimit+t.limit/3)
+	context.AfterFunc(t.ended, cancel) // the caller reads its rows later
+	return ctx
+}
+
+// ExecContext is that of sql.Tx, with a deadline.
+func (t *transaction) ExecContext(ctx context.Context, statement string, args ...any) (sql.Result, error) {
+	return t.Tx.ExecContext(t.bounded(ctx), statement, args...)
+}
+
+// QueryContext is that of sql.Tx, with a deadline.
+func (t *transaction) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
+	return t.Tx.QueryContext(t.bounded(ctx), query, args...)
+}
+
+// QueryRowContext is that of sql.Tx, with a deadline.
+func (t *transaction) QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row {
+	return t.Tx.QueryRowContext(t.bounded(ctx), query, args...)
 }
 
 // asTimeout converts d to the milliseconds of a timeout setting. It returns at least 1, because 0 turns a timeout off.
@@ -56,6 +82,7 @@ func (s *Sink) allowLongStatements(ctx context.Context, tx *transaction) error {
 	if !s.isPostgres() {
 		return nil
 	}
+	tx.statementLimit = longestTransaction
 	return tx.exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d", asTimeout(longestTransaction)))
 }
 

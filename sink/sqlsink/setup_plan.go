@@ -148,7 +148,7 @@ func (p *setupPlanner) resetProgress(ctx context.Context) error {
 	}
 	if !p.cfg.holdsState() { // the progress of a state belongs to its table, and that of a sink does not
 		p.earlierOutput = fmt.Sprintf("the sink has written output up to txid %d, which a new table lacks "+
-			"unless a migration fills it or you start over", progress.Txid)
+			"unless a migration or a reset of the sink fills it, or you start over", progress.Txid)
 		p.problems = append(p.problems, p.earlierOutput)
 		used, err := p.sink.usedTables(ctx, p.q)
 		if err != nil {

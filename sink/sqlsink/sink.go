@@ -149,8 +149,8 @@ func (s *Sink) read(ctx context.Context, q sqldb.Queryer) (sink.Progress, error)
 	if err != nil || txid < 0 || epoch < 0 {
 		return sink.Progress{}, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "progress",
 			fmt.Errorf("the row of %s in %s says txid %d, epoch %d, chain %q", s.cfg.Sink, progressTable, txid, epoch, chain),
-			phrase.Of("restore the database, or give the sink another name; to write all output again, "+
-				"remove the row, empty the table and %s", cmdline.StartOver))
+			phrase.Of("restore the database, or remove the row and %s; to write all output again, "+
+				"remove the row, empty the table and %s", cmdline.ResetSink(s.cfg.Sink).Run(), cmdline.StartOver))
 	}
 	return sink.Progress{Txid: batch.Txid(txid), Epoch: batch.Epoch(epoch), Chain: digest}, nil
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -18,11 +20,18 @@ import (
 // Target is an engine.Target that writes a stream's values to a table, one transaction per batch. Each column takes the
 // field of the same name, as codec.JSON spells it: in snake_case, or as tagged. Its methods return modified copies.
 type Target[T any] struct {
+	tableKey
+	destination
+
 	cfg    Config
 	encode codec.Encode[T]
 	remove func(T) bool
 	err    error
 }
+
+type destination = ownoutput.Destination
+
+type tableKey = sinkport.TableKey
 
 // Postgres writes to a PostgreSQL table. The URL is postgres://user:password@host:port/database?sslmode=…, or a
 // connection string (host=… user=…).
@@ -51,7 +60,7 @@ func newTarget[T any](cfg Config) Target[T] {
 	} else {
 		err = missing[T](&cfg)
 	}
-	return Target[T]{cfg: cfg, encode: enc, err: err}
+	return Target[T]{destination: ownoutput.InDatabase(cfg.Path), cfg: cfg, encode: enc, err: err}
 }
 
 // missing returns an error if the struct T has no field for one of the columns. It cannot check other types, such as
@@ -70,7 +79,11 @@ func missing[T any](cfg *Config) error {
 }
 
 // Key sets the columns that identify a row. A value replaces the row with its key. Without Key, values are appended.
-func (t Target[T]) Key(columns ...string) Target[T] { t.cfg.Key = slices.Clone(columns); return t }
+func (t Target[T]) Key(columns ...string) Target[T] {
+	t.cfg.Key = slices.Clone(columns)
+	t.tableKey = sinkport.NewTableKey(t.cfg.Key)
+	return t
+}
 
 // Remove deletes the row with a value's key, instead of writing it, if f returns true. It needs a Key.
 func (t Target[T]) Remove(f func(T) bool) Target[T] { t.remove = f; return t }

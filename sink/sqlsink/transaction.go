@@ -15,6 +15,9 @@ type transaction struct {
 	*sql.Tx
 	limit time.Duration
 	stop  context.CancelFunc
+	// statementLimit is the server's statement_timeout, or zero. ended is canceled by stop.
+	statementLimit time.Duration
+	ended          context.Context
 	// lockWait is the limit that limitLockWaits has set, or zero.
 	lockWait time.Duration
 	// unchecked is set if a deferred constraint can still fail the commit.
@@ -50,7 +53,7 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 		stop()
 		return nil, err
 	}
-	t := &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop}
+	t := &transaction{Tx: tx, limit: s.cfg.Timeout, stop: stop, ended: own}
 	if !s.isPostgres() {
 		return t, nil
 	}
@@ -58,6 +61,7 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 		t.rollback() //nolint:errcheck // the first failure is the one to report
 		return nil, err
 	}
+	t.statementLimit = t.limit
 	go t.keepAlive(own, t.limit)
 	return t, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -50,8 +51,12 @@ type Batch[T any] struct {
 	Values iter.Seq2[T, error]
 }
 
+type keyed = roworder.Keyed //nolint:unused // Target embeds it
+
 // Target writes a stream to a [Store]. It is an engine.Target, and for strings and records also a connector.Sink.
 type Target[T any] struct {
+	keyed //nolint:unused // roworder.NeedOf calls its method
+
 	description string
 	store       Store[T]
 	codec       codec[T]

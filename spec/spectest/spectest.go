@@ -22,6 +22,9 @@ type Options struct {
 	// Deterministic also reruns the batches as enginetest.Deterministic does: with different numbers of processors and
 	// in-flight batches, and with a crash at every point. It changes GOMAXPROCS while it runs.
 	Deterministic bool
+	// Backlog also reruns the records as enginetest.Backlog does: one by one, as one batch, with each source ahead of
+	// the others, and in random batches. A test that expects late rows or an error gets a note instead.
+	Backlog bool
 }
 
 // Outcome is the result of a test.
@@ -32,6 +35,8 @@ type Outcome struct {
 	Batches  int // that committed
 	Records  int64
 	Took     time.Duration
+	// Notes names the requested checks that do not apply to the test, with the reasons.
+	Notes []string
 }
 
 // Run runs each test of a pipeline file as a subtest. It reads the file with the given options.
@@ -80,6 +85,11 @@ func RunTest(ctx context.Context, p *spec.Pipeline, test *spec.Test, o Options) 
 		}
 		for _, d := range differences {
 			out.Failures = append(out.Failures, "not deterministic: "+strings.TrimSpace(d))
+		}
+	}
+	if o.Backlog && len(out.Failures) == 0 {
+		if err := r.checkBacklog(ctx, out); err != nil {
+			return nil, err
 		}
 	}
 	out.Took = time.Since(began)

@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
@@ -40,7 +41,8 @@ func (t *table) runClaim(ctx context.Context, args ...string) (redisdb.Reply, er
 	if fields, ok := replies[0].([]redisdb.Reply); ok && len(fields) == 0 {
 		return nil, phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "claim",
 			fmt.Errorf("the hash %s does not have as many entries as the sink has left there", t.key),
-			phrase.Of("write all output again: %s", remedy.StartOver))
+			phrase.Of("stop all workers and %s, or write all output again: %s",
+				cmdline.ResetSink(t.schema.Name).Run(), remedy.StartOver))
 	}
 	return replies[0], nil
 }

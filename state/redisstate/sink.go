@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -84,7 +85,7 @@ func (h Hash) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	}
 	t.ours = true // entries that are there before the first batch stay, like the rows of a table
 	s := &hashSink{Sink: t, t: t}
-	s.Port = sinkport.New(s, abilities{h, t})
+	s.Port = sinkport.New(s, abilities{exclusive{t}, h})
 	return s, nil
 }
 
@@ -100,10 +101,27 @@ type hashSink struct {
 	t *table
 }
 
+// lostRowsScript returns 'lost' if the hash KEYS[1] does not have the number of rows that the progress hash KEYS[2] counts.
+const lostRowsScript = `
+return redis.call('HLEN', KEYS[1]) == tonumber(redis.call('HGET', KEYS[2], 'rows') or '0') and 'intact' or 'lost'`
+
+// Progress implements sink.Sink. Like a claim, it reports no output if another client has added or removed entries.
+func (s hashSink) Progress(ctx context.Context) (sink.Progress, error) {
+	p, err := s.t.Progress(ctx)
+	if err != nil || p.Txid == 0 {
+		return p, err
+	}
+	replies, err := s.t.do(ctx, redisdb.Command{"EVAL", lostRowsScript, "2", s.t.key, s.t.counted})
+	if err == nil && text(replies[0]) == "lost" {
+		p = sink.Progress{Epoch: p.Epoch}
+	}
+	return p, s.t.failure("counting rows", err)
+}
+
 // abilities has the methods of a hashSink that only the runtime calls.
 type abilities struct {
+	exclusive
 	hash Hash
-	t    *table
 }
 
 // Replace implements sinkport.Replacer.

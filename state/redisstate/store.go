@@ -107,9 +107,30 @@ func (s Store) check(ctx context.Context, subject, afterLoss string, schema stat
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	server := "redis " + t.db.Place
-	replies, err := t.db.Do(ctx, redisdb.Command{"INFO"}, redisdb.Command{"TYPE", t.key})
-	if err != nil {
+	kind := "none"
+	if replies, err := t.db.Do(ctx, redisdb.Command{"TYPE", t.key}); err == nil {
+		kind = text(replies[0])
+	} else if _, unusable := t.Progress(ctx); unusable != nil { // an ACL may deny TYPE, which a run does not need
 		return []doctor.Finding{doctor.Of(server, t.db.Failure("querying the server's status", err))}
+	}
+	all := t.checkSettings(ctx, server, afterLoss)
+	if kind != "hash" && kind != "none" {
+		return append(all, doctor.Of(subject, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf("the key %s holds a %s", t.key, kind), "name another key")))
+	}
+	p, err := t.Progress(ctx)
+	if err != nil {
+		return append(all, doctor.Of(subject, err))
+	}
+	return append(all, doctor.Finding{Subject: subject, Text: p.Text()})
+}
+
+// checkSettings warns of settings with which the server can lose rows. A run does not need INFO, which ACLs often deny.
+func (t *table) checkSettings(ctx context.Context, server, afterLoss string) []doctor.Finding {
+	replies, err := t.db.Do(ctx, redisdb.Command{"INFO"})
+	if err != nil {
+		unknown := doctor.Of(server, t.db.Failure("querying the server's settings", err))
+		unknown.Level = doctor.Warn
+		return []doctor.Finding{unknown}
 	}
 	info := fieldsOf(text(replies[0]))
 	all := []doctor.Finding{{Subject: server, Text: "Redis " + info["redis_version"]}}
@@ -125,14 +146,7 @@ func (s Store) check(ctx context.Context, subject, afterLoss string, schema stat
 			Remedy: "set maxmemory-policy noeviction, or a volatile one",
 		})
 	}
-	if kind := text(replies[1]); kind != "hash" && kind != "none" {
-		return append(all, doctor.Of(subject, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", fmt.Errorf("the key %s holds a %s", t.key, kind), "name another key")))
-	}
-	p, err := t.Progress(ctx)
-	if err != nil {
-		return append(all, doctor.Of(subject, err))
-	}
-	return append(all, doctor.Finding{Subject: subject, Text: p.Text()})
+	return all
 }
 
 // fieldsOf parses the name:value lines of a reply to INFO.

@@ -134,14 +134,15 @@ func newTable(db *redisdb.DB, key string, s state.Schema, form Form, timeout tim
 	}
 	t := &table{db: db, key: key, prefix: prefix, schema: s, form: form, timeout: timeout, keys: newReader(s.Key), values: newReader(s.Values)}
 	t.counted = t.progress()
-	t.Port = sinkport.New(t, overwriter{})
+	t.Port = sinkport.New(t, tableAbilities{exclusive{t}})
 	return t
 }
 
-type overwriter struct{}
+// tableAbilities has the methods of a table that only the runtime calls.
+type tableAbilities struct{ exclusive }
 
 // OverwritesLastBatch implements sinkport.Overwriter.
-func (overwriter) OverwritesLastBatch() {}
+func (tableAbilities) OverwritesLastBatch() {}
 
 func (t *table) failure(op string, err error) error {
 	if err == nil {

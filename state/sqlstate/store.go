@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
@@ -17,9 +18,13 @@ import (
 
 // Store is an engine.Outside that writes states to a SQL database. Its methods return modified copies.
 type Store struct {
+	destination
+
 	cfg     sqlsink.Config
 	expires bool
 }
+
+type destination = ownoutput.Destination
 
 // Postgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection string
 // (host=… user=…).
@@ -27,7 +32,9 @@ func Postgres(url string) Store { return Store{cfg: sqlsink.Config{URL: url}} }
 
 // SQLite returns the database in a file, which is created if missing. A relative path is resolved against the pipeline
 // file, if any, or else the working directory.
-func SQLite(path string) Store { return Store{cfg: sqlsink.Config{Path: path}} }
+func SQLite(path string) Store {
+	return Store{destination: ownoutput.InDatabase(path), cfg: sqlsink.Config{Path: path}}
+}
 
 // Database returns the database that a dialect opens.
 func Database(d sqlsink.Dialect) Store { return Store{cfg: sqlsink.Config{Dialect: d}} }

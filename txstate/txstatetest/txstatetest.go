@@ -99,6 +99,22 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Suspensions: optionalList(rapid.Custom(drawSuspension)).Draw(t, "suspensions"),
 			Calls:       optionalList(rapid.Custom(drawCall)).Draw(t, "calls"),
 		}
+		e.Uncombined = optionalList(rapid.String()).Draw(t, "uncombined")
+		e.ResetSinks = optionalList(rapid.String()).Draw(t, "reset sinks")
+		if len(e.Ranges) > 0 && rapid.Bool().Draw(t, "skipped") {
+			e.Skipped = []txstate.Location{{Partition: e.Ranges[0].Partition, Offset: e.Ranges[0].Start}}
+		}
+		if keys := optionalList(rapid.String()).Draw(t, "deleted keys"); len(keys) > 0 {
+			names := []txstate.KeyNames{{Of: "totals", Columns: []string{"customer"}}}
+			e.Deleted = []txstate.Deletion{{State: "totals", Keys: keys, Types: []string{"string"}, Names: names}}
+		}
+		if rapid.Bool().Draw(t, "advanced") {
+			e.Active = []batch.Partition{{Source: "s"}, {Source: "s", Topic: "t", Number: 1}}
+			e.Advanced = []batch.Advance{batch.Advance(drawWatermark(t))}
+		}
+		if rapid.Bool().Draw(t, "held clocks") {
+			e.HeldClocks = []batch.HeldClock{batch.HeldClock(drawWatermark(t))}
+		}
 		if e.Imported == "" {
 			e.Migrated = rapid.SampledFrom([][]string{nil, {"accept"}, {"rename a=b", "drop c"}}).Draw(t, "migrated")
 		}

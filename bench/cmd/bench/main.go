@@ -125,9 +125,9 @@ func run(ctx context.Context) (err error) {
 			err = errors.Join(err, b.kafka.end(keep))
 		}
 	}()
-	// The Nexmark, cluster and postgres scenarios build and start what they need.
+	// The Nexmark, cluster, postgres and hourly scenarios build and start what they need.
 	if slices.ContainsFunc(todo, func(s scenario) bool {
-		return !slices.Contains([]string{"nexmark", "cluster", "postgres"}, s.family())
+		return !slices.Contains([]string{"nexmark", "cluster", "postgres", "hourly"}, s.family())
 	}) {
 		if err := b.build(ctx); err != nil {
 			return err

@@ -44,6 +44,7 @@ var scenarios = []scenario{
 	{"postgres-load", "the CPU time of loading a table of PostgreSQL, against a file of Debezium events", withShop(postgresLoad)},
 	{"postgres-memory", "the peak memory for a transaction and a snapshot of five times the limit", withShop(postgresMemory)},
 	{"postgres-idle", "the CPU time while the database is idle, or writes only another table", withShop(postgresIdle)},
+	{"hourly", "deduplicate, enrich and sum by hour: SQL against YAML, and the growth of the savepoint", hourly},
 	{"nexmark", "the Nexmark queries from files, against DuckDB", nexmarkFloor},
 	{nexmarkScale.scenario, "their CPU per event with 10 times the events", nexmarkScale.run},
 	{nexmarkMemory.scenario, "those with joins, under a memory limit of 256 MiB", nexmarkMemory.run},

@@ -141,7 +141,7 @@ public class Peer {
     return totals.values().stream().mapToLong(t -> t[0]).sum();
   }
 
-  public static void main(String[] args) throws Exception {
+  static Configuration configuration() throws IOException {
     Path work = Path.of(env("WORK", ".")).toAbsolutePath();
     Files.createDirectories(work.resolve("tmp"));
     Files.createDirectories(work.resolve("rocksdb"));
@@ -157,6 +157,11 @@ public class Peer {
     c.setString("state.backend.rocksdb.localdir", work.resolve("rocksdb").toString());
     c.setString("taskmanager.memory.managed.size", env("MANAGED", "512m"));
     c.setString("taskmanager.numberOfTaskSlots", "2");
+    return c;
+  }
+
+  public static void main(String[] args) throws Exception {
+    Configuration c = configuration();
     long records = env("JOB", "views").equals("payments") ? Payments.run(c) : countViews(c);
     long commit = System.currentTimeMillis();
     System.out.printf("RESULT {\"records\":%d,\"first\":%d,\"commit\":%d,\"batches\":%d}%n", records, began.get(), commit, checkpoints.get());

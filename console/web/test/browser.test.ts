@@ -323,8 +323,9 @@ describe("the console in Chromium", () => {
     const notice = page.locator("main > :first-child").filter({ hasText: "Stopped by a permanent error" });
     const text = (await notice.textContent())?.toLowerCase() ?? "";
     const { message, remedy } = (await status()).last_error ?? {};
-    for (const part of [message, remedy])
+    for (const part of [message, remedy?.replaceAll("`", "")])
       assert(part && text.includes(part.toLowerCase()), `${part} is not in ${text}`);
+    assert.equal(await notice.locator("code", { hasText: "--skip-record" }).count(), 1);
     await shows("The record: not JSON");
 
     await open("states/strict_total");

@@ -82,6 +82,9 @@ const (
 	Arrival        // the order always affects the result
 )
 
+// Selects reports whether the order can decide which values a result has, beyond their rounding.
+func (o Order) Selects() bool { return o == Ties || o == Arrival }
+
 // Class is a set of types that an argument may have. Its value describes it in errors.
 type Class string
 

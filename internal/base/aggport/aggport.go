@@ -37,6 +37,7 @@ type Edit struct {
 	// The remaining fields are for built-in aggregates. Values and Origins have an element for each of the new cells.
 	Values  []func([]byte) ([]byte, error)
 	Origins []int // the cell's previous position, or -1 for a new one
+	Dropped []int // the previous positions of the cells to delete, none of which is a list
 	// OnlyLists says that the cells are only those of collect, as agg.CutLists returns them.
 	OnlyLists bool
 }

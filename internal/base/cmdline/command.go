@@ -53,6 +53,11 @@ var (
 		phrase.Of("move the data directory away and %s", Run.With(Fresh).Run()))
 )
 
+// ResetSink returns the command that makes a sink's destination continue from the store's last commit.
+func ResetSink(name string) Command {
+	return Command{name: "sinks reset", function: "admin.ResetSinks"}.For(name)
+}
+
 // For adds operands, such as the names of tables.
 func (c Command) For(operands ...string) Command {
 	c.operands = slices.Concat(c.operands, operands)

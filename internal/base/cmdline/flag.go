@@ -25,16 +25,23 @@ var (
 	Accept     = Flag{name: "--accept", field: "MigrateOptions.Accept"}
 	Backfill   = Flag{name: "--backfill", field: "MigrateOptions.Backfill"}
 	Drop       = Flag{name: "--drop", field: "MigrateOptions.Drop"}
+	DropField  = Flag{name: "--drop-field", field: "MigrateOptions.DropFields"}
 	DryRun     = Flag{name: "--dry-run", field: "MigrateOptions.DryRun"}
 	FromInput  = Flag{name: "--from-input", field: "MigrateOptions.FromInput"}
 	Rebuild    = Flag{name: "--rebuild", field: "MigrateOptions.Rebuild"}
 	RebuildAll = Flag{name: "--rebuild all", field: "MigrateOptions.RebuildAll"}
 	Rename     = Flag{name: "--rename", field: "MigrateOptions.Rename"}
+	StartEmpty = Flag{name: "--start-empty", field: "MigrateOptions.StartEmpty"}
+
+	SkipRecord = Flag{name: "--skip-record", field: "Options.SkipRecords"}
 
 	From = Flag{name: "--from", field: "VerifyOptions.From"}
 
 	Delete   = Flag{name: "--delete", field: "KeepOptions.Delete"}
 	NoDelete = Flag{name: "--no-delete", field: "KeepOptions.NoDelete"}
+
+	DeleteExtra = Flag{name: "--delete", field: "ResetSinksOptions.Delete"}
+	KeepExtra   = Flag{name: "--no-delete", field: "ResetSinksOptions.NoDelete"}
 
 	Name       = Flag{name: "--name", field: "SavepointOptions.Name"}
 	AnySinks   = Flag{name: "--any-sinks", field: "RestoreOptions.AnySinks"}

@@ -90,7 +90,8 @@ func PrefixEnd(prefix []byte) []byte {
 // Reader decodes values in the order in which they were appended. After the first error every method returns zero
 // values, and Err and Done return that error.
 type Reader struct {
-	b   []byte
+	b   []byte // nil after an error
+	at  int    // the bytes that have been read; shortening b instead would need a write barrier
 	err error
 }
 
@@ -102,61 +103,61 @@ func (r *Reader) Err() error { return r.err }
 
 // Done returns the first error. It also returns an error if unread bytes remain.
 func (r *Reader) Done() error {
-	if r.err == nil && len(r.b) > 0 {
-		r.Fail("%d bytes left over", len(r.b))
+	if r.err == nil && r.left() > 0 {
+		r.Fail("%d bytes left over", r.left())
 	}
 	return r.err
 }
 
 // Rest returns what hasn't been read.
-func (r *Reader) Rest() []byte { return r.b }
+func (r *Reader) Rest() []byte { return r.b[r.at:] }
+
+func (r *Reader) left() int { return len(r.b) - r.at }
 
 // Fail makes the reader fail with ErrMalformed, unless it has failed already.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: "+format, append([]any{ErrMalformed}, args...)...)
 	}
-	r.b = nil
+	r.b, r.at = nil, 0
 }
 
 // Uvarint reads what AppendUvarint wrote.
 func (r *Reader) Uvarint() uint64 {
-	if b := r.b; len(b) > 0 && b[0] < 0x80 {
-		r.b = b[1:]
-		return uint64(b[0])
+	if v, ok := r.small(); ok {
+		return v
 	}
-	v, n := binary.Uvarint(r.b)
+	v, n := Uvarint(r.Rest())
 	if n <= 0 {
 		r.Fail("no unsigned varint")
 		return 0
 	}
-	r.b = r.b[n:]
+	r.at += n
 	return v
 }
 
 // Varint reads what AppendVarint wrote.
 func (r *Reader) Varint() int64 {
-	if b := r.b; len(b) > 0 && b[0] < 0x80 {
-		r.b = b[1:]
-		return int64(b[0]>>1) ^ -int64(b[0]&1)
+	if v, ok := r.small(); ok {
+		return Signed(v)
 	}
-	// A time since 1972 takes nine bytes. Operators read one for each row, so they are decoded without a loop.
-	const more = 0x8080808080808080
-	if b := r.b; len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&more == more {
-		u := binary.LittleEndian.Uint64(b)
-		u = u&0x007f007f007f007f | u&0x7f007f007f007f00>>1
-		u = u&0x00003fff00003fff | u&0x3fff00003fff0000>>2
-		u = u&0x000000000fffffff | u&0x0fffffff00000000>>4 | uint64(b[8])<<56
-		r.b = b[9:]
-		return int64(u>>1) ^ -int64(u&1)
-	}
-	v, n := binary.Varint(r.b)
+	v, n := Uvarint(r.Rest())
 	if n <= 0 {
 		r.Fail("no varint")
 		return 0
 	}
-	r.b = r.b[n:]
-	return v
+	r.at += n
+	return Signed(v)
+}
+
+// small reads an unsigned varint if it has only one byte.
+func (r *Reader) small() (v uint64, ok bool) {
+	if uint(r.at) >= uint(len(r.b)) || r.b[r.at] >= 0x80 {
+		return 0, false
+	}
+	v = uint64(r.b[r.at])
+	r.at++
+	return v, true
 }
 
 // Int32 reads a varint within int32.
@@ -190,12 +191,12 @@ func (r *Reader) Uint64() uint64 {
 
 // Byte reads one byte.
 func (r *Reader) Byte() byte {
-	if len(r.b) == 0 {
+	if r.left() == 0 {
 		r.take(1) // fails
 		return 0
 	}
-	c := r.b[0]
-	r.b = r.b[1:]
+	c := r.b[r.at]
+	r.at++
 	return c
 }
 
@@ -213,9 +214,9 @@ func (r *Reader) Bool() bool {
 
 // Bytes reads what AppendBytes wrote; never nil without an error.
 func (r *Reader) Bytes() []byte {
-	n := r.Uvarint()
-	if r.err != nil {
-		return nil
+	n, ok := r.small()
+	if !ok {
+		n = r.Uvarint()
 	}
 	return r.take(n)
 }
@@ -248,8 +249,8 @@ func (r *Reader) Time() time.Time {
 // remaining input is too short for such a list, so the caller can safely allocate that many elements.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
-	if r.err == nil && n > uint64(len(r.b)/size) {
-		r.Fail("%d elements announced, %d bytes left", n, len(r.b))
+	if r.err == nil && n > uint64(r.left()/size) {
+		r.Fail("%d elements announced, %d bytes left", n, r.left())
 	}
 	if r.err != nil {
 		return 0
@@ -260,7 +261,7 @@ func (r *Reader) Count(size int) int {
 // KeyString reads what AppendKeyString wrote.
 func (r *Reader) KeyString() string {
 	var s []byte
-	for i := 0; i < len(r.b); i++ {
+	for i := r.at; i < len(r.b); i++ {
 		if r.b[i] != 0 {
 			s = append(s, r.b[i])
 			continue
@@ -273,7 +274,7 @@ func (r *Reader) KeyString() string {
 		case 0xff:
 			s = append(s, 0)
 		case 1:
-			r.b = r.b[i+1:]
+			r.at = i + 1
 			return string(s)
 		default:
 			r.Fail("byte %#x after 0x00 in a string of a key", r.b[i])
@@ -294,14 +295,11 @@ func (r *Reader) KeyInt32() int32 {
 }
 
 func (r *Reader) take(n uint64) []byte {
-	if r.err != nil {
+	if n > uint64(r.left()) {
+		r.Fail("%d bytes announced, %d left", n, r.left())
 		return nil
 	}
-	if n > uint64(len(r.b)) {
-		r.Fail("%d bytes announced, %d left", n, len(r.b))
-		return nil
-	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
+	from := r.at
+	r.at += int(n)
+	return r.b[from:r.at:r.at]
 }

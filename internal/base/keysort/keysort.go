@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/effort"
@@ -51,25 +52,11 @@ const maxSortDepth = 6
 
 // sort sorts words that are in the order of their indices, and whose keys share at least their first skip bytes.
 func (s *keySorter) sort(words []uint64, skip, depth int) {
-	common, same := s.keyOf(words[0])[skip:], true
-	for _, w := range words[1:] {
-		key := s.keyOf(w)[skip:]
-		if !bytes.HasPrefix(key, common) {
-			common, same = commonPrefix(key, common), false
-		}
-		same = same && len(key) == len(common)
-	}
-	skip += len(common)
-	switch {
-	case same:
-		s.number(words)
-		return
-	case depth == maxSortDepth:
+	common, complete := s.abbreviate(words, skip)
+	skip += common
+	if depth == maxSortDepth && !complete {
 		s.sortByComparison(words)
 		return
-	}
-	for i, w := range words {
-		words[i] = firstWord(s.keyOf(w)[skip:])&^s.index | w&s.index
 	}
 	if len(words) > maxUncheckedWords {
 		sortInParts(s.meter, words)
@@ -81,14 +68,49 @@ func (s *keySorter) sort(words []uint64, skip, depth int) {
 		for n < len(words) && words[0]^words[n] <= s.index {
 			n++
 		}
-		if n == 1 {
-			s.number(words[:1])
+		if n == 1 || complete {
+			s.number(words[:n])
 		} else {
 			s.sort(words[:n], skip, depth+1)
 		}
 		words = words[n:]
 	}
 }
+
+// abbreviate sets the high bits of each word to the bytes that follow the common prefix of all keys, reading each key
+// once. It returns how far that prefix extends beyond skip, and whether only equal keys have equal high bits.
+func (s *keySorter) abbreviate(words []uint64, skip int) (commonBytes int, complete bool) {
+	common := s.keyOf(words[0])[skip:]
+	words[0] &= s.index
+	shortest, longest := len(common), len(common)
+	looksPadded := endsWithZero(common)
+	for i := 1; i < len(words); i++ {
+		key := s.keyOf(words[i])[skip:]
+		if !bytes.HasPrefix(key, common) {
+			shorter := commonPrefix(key, common)
+			s.prepend(words[:i], common[len(shorter):])
+			common = shorter
+		}
+		rest := key[len(common):]
+		words[i] = firstWord(rest)&^s.index | words[i]&s.index
+		shortest = min(shortest, len(key))
+		longest = max(longest, len(key))
+		looksPadded = looksPadded || len(rest) <= 8 && endsWithZero(key) // a longer rest cannot fit anyway
+	}
+	fits := 8*(longest-len(common)) <= bits.LeadingZeros64(s.index)
+	return len(common), fits && (shortest == longest || !looksPadded)
+}
+
+// prepend shifts bytes into the high bits of words.
+func (s *keySorter) prepend(words []uint64, lead []byte) {
+	s.meter.Check()
+	high, shift := firstWord(lead), 8*uint(len(lead))
+	for i, w := range words {
+		words[i] = (high|w>>shift)&^s.index | w&s.index
+	}
+}
+
+func endsWithZero(b []byte) bool { return len(b) > 0 && b[len(b)-1] == 0 }
 
 func (s *keySorter) sortByComparison(words []uint64) {
 	slices.SortFunc(words, func(a, b uint64) int { return cmp.Or(bytes.Compare(s.keyOf(a), s.keyOf(b)), cmp.Compare(a, b)) })
@@ -124,8 +146,8 @@ func firstWord(b []byte) (word uint64) {
 	if len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)
 	}
-	for i, c := range b {
-		word |= uint64(c) << (56 - 8*i)
+	for _, c := range b {
+		word = word<<8 | uint64(c)
 	}
-	return word
+	return word << (8 * uint(8-len(b)))
 }

@@ -22,7 +22,7 @@ func TestSortByKey(t *testing.T) {
 		for i, p := range rapid.SliceOfN(rapid.SliceOfN(parts, 0, 5), 0, 200).Draw(t, "keys") {
 			keys, words, want = append(keys, slices.Concat(p...)), append(words, uint64(i)), append(want, uint64(i))
 		}
-		const index = 0xff
+		index := uint64(1)<<rapid.IntRange(8, 50).Draw(t, "index bits") - 1
 		slices.SortStableFunc(want, func(a, b uint64) int { return bytes.Compare(keys[a], keys[b]) })
 		got, distinct := Sort(words, index, func(w uint64) []byte { return keys[w&index] }), 0
 		for i, w := range words {
@@ -38,6 +38,23 @@ func TestSortByKey(t *testing.T) {
 			t.Fatalf("%d distinct keys, want %d", got, distinct)
 		}
 	})
+}
+
+// Short keys are padded with zeros, so their words alone do not show whether they are equal.
+func TestKeysThatDifferInTrailingZeros(t *testing.T) {
+	const index = 3
+	all := []string{"", "\x00", "a", "a\x00", "a\x00\x00", "a\x01", "abcdefg", "abcdefg\x00", "abcdefg\x01", "abcdefghi"}
+	n := len(all)
+	for i := range n * n * n {
+		keys := []string{all[i%n], all[i/n%n], all[i/n/n]}
+		words := []uint64{0, 1, 2}
+		distinct := Sort(words, index, func(w uint64) []byte { return []byte(keys[w&index]) })
+		got := []string{keys[words[0]&index], keys[words[1]&index], keys[words[2]&index]}
+		want := slices.Sorted(slices.Values(keys))
+		if !slices.Equal(got, want) || distinct != len(slices.Compact(want)) {
+			t.Fatalf("%q is sorted as %q, with %d distinct keys", keys, got, distinct)
+		}
+	}
 }
 
 func TestStable(t *testing.T) {
@@ -63,7 +80,7 @@ func TestRadixSort(t *testing.T) {
 	const index = 1<<10 - 1
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, varying := range []uint64{0, 1 << 10, 1 << 63, 0x1ff << 20, 0xf00f00f0 << 32, 1<<64 - 1} {
-		words := make([]uint64, 3*minRadixWords)
+		words := make([]uint64, 24*minWordsPerPass)
 		for i := range words {
 			words[i] = random.Uint64()&varying&^index | uint64(i)
 		}
@@ -107,14 +124,14 @@ func TestALargeSortCanBeCancelled(t *testing.T) {
 	err := meter.Run(ctx, 0, nil, func() error {
 		SortMetered(&meter, words, index, func(word uint64) []byte {
 			calls++
-			if calls == 2*len(words) { // the last one before the words themselves are sorted
+			if calls == len(words) { // the last one before the words themselves are sorted
 				cancel()
 			}
 			return keyOf(word)
 		})
 		return nil
 	})
-	if !errors.Is(err, context.Canceled) || calls != 2*len(words) {
+	if !errors.Is(err, context.Canceled) || calls != len(words) {
 		t.Errorf("got %v after %d keys of %d words", err, calls, len(words))
 	}
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/tridentd/tridentd/internal/base/effort"
 )
 
-// A radix sort is used for this range of lengths. Below it, clearing the counts costs more than comparing. The upper
-// bound limits the second buffer, which is in no memory account.
 const (
-	minRadixWords = 256
+	// minWordsPerPass is how many words a radix sort needs for each of its passes. With fewer, summing the counts costs
+	// more than comparing.
+	minWordsPerPass = 32
+	// maxRadixWords limits the second buffer, which is in no memory account.
 	maxRadixWords = 256 << 10
 )
 
@@ -19,7 +20,7 @@ var radixBuffers = sync.Pool{New: func() any { return new([]uint64) }}
 
 // sortWords sorts words that are in the order of their indices, which are the bits that the mask index selects.
 func sortWords(words []uint64, index uint64) {
-	if len(words) < minRadixWords || len(words) > maxRadixWords {
+	if len(words) < minWordsPerPass || len(words) > maxRadixWords {
 		slices.Sort(words)
 		return
 	}
@@ -27,6 +28,10 @@ func sortWords(words []uint64, index uint64) {
 		return
 	}
 	differing := differingBits(words) &^ index
+	if len(words) < minWordsPerPass*passesFor(differing) {
+		slices.Sort(words)
+		return
+	}
 
 	buffer := radixBuffers.Get().(*[]uint64)
 	defer radixBuffers.Put(buffer)
@@ -39,6 +44,14 @@ func sortWords(words []uint64, index uint64) {
 		differing &^= 0xff << shift
 	}
 	copy(words, from)
+}
+
+// passesFor returns how many groups of eight bits cover the given bits.
+func passesFor(differing uint64) (passes int) {
+	for ; differing != 0; passes++ {
+		differing &^= 0xff << bits.TrailingZeros64(differing)
+	}
+	return passes
 }
 
 // differingBits returns the bits that are not the same in all words.
@@ -72,12 +85,13 @@ func sortInParts(meter *effort.Meter, words []uint64) {
 
 // distribute copies words in the order of the eight bits from shift on. Words with the same bits keep their order.
 func distribute(to, from []uint64, shift uint) {
+	shift &= 63 // saves a check at each shift
 	var next [256]int32
 	for _, w := range from {
 		next[byte(w>>shift)]++
 	}
 	var start int32
-	for digit, count := range next {
+	for digit, count := range &next {
 		next[digit] = start
 		start += count
 	}

@@ -171,6 +171,18 @@ func (s Scalar) Time() time.Time { return *(*time.Time)(s.as(Time)) }
 // Decimal reads a Decimal.
 func (s Scalar) Decimal() decimal.Decimal { return *(*decimal.Decimal)(s.as(Decimal)) }
 
+// SetBool writes a Bool.
+func (s Scalar) SetBool(b bool) { *(*bool)(s.as(Bool)) = b }
+
+// SetInt64 writes an Int64.
+func (s Scalar) SetInt64(i int64) { *(*int64)(s.as(Int64)) = i }
+
+// SetFloat64 writes a Float64.
+func (s Scalar) SetFloat64(f float64) { *(*float64)(s.as(Float64)) = f }
+
+// SetText writes a String.
+func (s Scalar) SetText(text string) { *(*string)(s.as(String)) = text }
+
 // SetTime writes a Time. Unlike reflection, it can also write one that is embedded under an unexported name.
 func (s Scalar) SetTime(t time.Time) { *(*time.Time)(s.as(Time)) = t }
 

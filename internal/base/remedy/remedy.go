@@ -78,6 +78,13 @@ func RereadTopic(p batch.Partition) cmdline.Command {
 	return resetToEarliest.With(cmdline.Source.Set(p.Source), cmdline.Topic.Set(p.Topic))
 }
 
+// OtherTopic is the remedy for a position in a topic that has been replaced, by an empty one or by a mirror's copy.
+func OtherTopic(p batch.Partition) phrase.Phrase {
+	toEnds := cmdline.ResetOffsets.With(cmdline.To.Set("latest"), cmdline.Source.Set(p.Source))
+	return phrase.Of("if the new topic has only new records, %s; a mirror's copy would then count twice, so if all its "+
+		"records have been processed, %s, and otherwise see docs/guide/moving-kafka.md", RereadTopic(p).Run(), toEnds.Run())
+}
+
 // Reset returns the command that moves p, and no other partition, to an offset.
 func Reset(p batch.Partition, offset int64) cmdline.Command {
 	return cmdline.ResetOffsets.With(

@@ -17,8 +17,14 @@ const (
 	Adds
 	// Removes: a field is gone.
 	Removes
+	// Returns: a removed field is back, and gets the values that are still stored under its name.
+	Returns
+	// Drops: the user has decided to delete the values of a field.
+	Drops
 	// Renames: a field that is stored by position has another name.
 	Renames
+	// AddsMarshaler: a field is written by a method that has not written its stored values.
+	AddsMarshaler
 	// Reencodes: stored values stay readable, but equal values have other bytes from now on.
 	Reencodes
 	// Misreads: the new type would take stored values for those of another field, or miss them, without an error.
@@ -41,13 +47,20 @@ type Edit struct {
 	Changes []string
 	// Added and Removed have the paths of fields, including those of Protobuf messages.
 	Added, Removed []string
-	// Kept is the shape to record if the stored values are not rewritten: the new one, with the removed names.
+	// Lost has those of Removed that are stored by position, so that their values cannot stay in the rows.
+	Lost []string
+	// Renamed lists the fields that get the values of others.
+	Renamed []Rename
+	// Kept is the shape to record unless a function converts the values: the new one, with the removed names.
 	Kept *Shape
 }
 
-// Rewritten returns the shape to record if the stored values are rewritten. That deletes the values of removed fields,
+// Rename has the paths of a field before and after an edit.
+type Rename struct{ Old, New string }
+
+// Converted returns the shape to record if a function converts the values. That deletes the values of removed fields,
 // except in Protobuf messages.
-func (e *Edit) Rewritten() *Shape {
+func (e *Edit) Converted() *Shape {
 	s := e.Kept.clone()
 	s.forgetRemoved()
 	return s
@@ -58,7 +71,7 @@ func (e *Edit) Has(effects Effect) bool { return e.Effects&effects != 0 }
 
 // OnlyReorders reports whether the edit changes the order of fields, and nothing else.
 func (e *Edit) OnlyReorders() bool {
-	return e.Has(NeedsRewrite) && !e.Has(Widens|Adds|Removes|Renames|NeedsFunction)
+	return e.Has(NeedsRewrite) && !e.Has(Widens|Adds|Removes|Returns|Drops|Renames|NeedsFunction)
 }
 
 // String lists the changes.
@@ -68,7 +81,7 @@ func (e *Edit) String() string { return strings.Join(e.Changes, ", ") }
 func Compare(was, is *Shape) *Edit {
 	c := comparison{Edit: Edit{Kept: is.clone()}, seen: map[[2]*Shape]bool{}}
 	c.compare(Root(was), Root(c.Kept), place{})
-	if c.Has(Adds) && c.Has(Removes) { // a field may have been renamed, or moved to another struct
+	if c.Has(Adds|Returns) && c.Has(Removes) { // a field may have been renamed, or moved to another struct
 		c.Effects |= NeedsFunction
 	} else if len(c.Added) > 0 && len(c.Removed) > 0 { // the same, to or from a Protobuf message
 		c.Effects |= NeedsAccept
@@ -79,6 +92,8 @@ func Compare(was, is *Shape) *Edit {
 type comparison struct {
 	Edit
 	seen map[[2]*Shape]bool
+	// beforeFields, unless it is nil, is called before the fields of two structs are matched.
+	beforeFields func(was, is *Shape, at place)
 }
 
 // place locates a part of a value.
@@ -112,6 +127,9 @@ func (c *comparison) compare(was, is *Node, at place) {
 	c.seen[pair] = true
 	retyped := func(effects Effect) { c.note(effects, "%s was %s and is %s", at, was, is) }
 	switch {
+	case predatesMethods(was.Shape, is.Shape):
+	case at.inJSON && GainsMarshaler(was.Shape, is.Shape): // only the rewrite can show that the values stay equal
+		c.note(AddsMarshaler|Reencodes|NeedsRewrite, "%s was %s and is stored by %s", at, was, is.Methods)
 	case was.Kind == is.Kind && was.Size == is.Size && was.Format == is.Format:
 		c.compareParts(was, is, at)
 	case was.Kind == Array && is.Kind == Slice:
@@ -123,8 +141,6 @@ func (c *comparison) compare(was, is *Node, at place) {
 	case is.Kind == Boxed && was.Kind != Nullable:
 		retyped(Widens | NeedsRewrite | NeedsAccept)
 		c.compare(was, is.Element(), at)
-	case is.Kind == Opaque && at.inJSON: // only the rewrite can show that its unmarshaler reads the stored values
-		retyped(Reencodes | NeedsRewrite)
 	default:
 		retyped(scalarEffects(was.Shape, is.Shape, at.inJSON))
 	}
@@ -168,16 +184,28 @@ func (c *comparison) compareParts(was, is *Node, at place) {
 }
 
 func (c *comparison) compareFields(was, is *Node, at place) {
+	if c.beforeFields != nil {
+		c.beforeFields(was.Shape, is.Shape, at)
+	}
 	origins := Origins(was.Shape, is.Shape)
-	is.Removed = append(is.Removed, was.Removed...)
+	for _, name := range was.Dropped {
+		c.noteRemoved(Drops|NeedsRewrite, at.within("."+name))
+	}
+	for _, name := range was.Removed {
+		if !slices.Contains(was.Dropped, name) {
+			is.Removed = append(is.Removed, name)
+		}
+	}
 	for i, f := range was.Fields {
-		if slices.Contains(origins, i) {
+		if slices.Contains(origins, i) || slices.Contains(was.Dropped, f.Name) {
 			continue
 		}
 		effects := Removes | NeedsFunction
 		if at.inJSON {
 			effects = Removes | Reencodes
 			is.Removed = append(is.Removed, f.Name)
+		} else {
+			c.Lost = append(c.Lost, at.within("."+f.Name).path)
 		}
 		if slices.Contains(origins, -1) {
 			effects |= Misreads
@@ -189,14 +217,14 @@ func (c *comparison) compareFields(was, is *Node, at place) {
 		f := &is.Fields[i]
 		field := at.within("." + f.Name)
 		if origin < 0 {
-			c.noteAdded(was.Shape, f.Name, field)
+			c.noteAdded(is.Shape, f.Name, field)
 			continue
 		}
 		if origin < last {
 			c.noteMoved(was.Fields[last].Name, field)
 		}
 		last = max(last, origin)
-		c.compareLabels(&was.Fields[origin], f, field)
+		c.compareLabels(&was.Fields[origin], f, at)
 		c.compare(was.Field(origin), is.Field(i), field)
 	}
 }
@@ -206,17 +234,31 @@ func (c *comparison) noteRemoved(effects Effect, field place) {
 	c.note(effects, "%s is removed", field)
 }
 
-func (c *comparison) noteAdded(was *Shape, name string, field place) {
+// noteAdded notes a new field of is. If it is a removed one that returns, it takes its name off that list.
+func (c *comparison) noteAdded(is *Shape, name string, field place) {
 	c.Added = append(c.Added, field.path)
 	sameName := func(other string) bool { return strings.EqualFold(other, name) }
 	switch {
 	case !field.inJSON:
 		c.note(Adds|NeedsRewrite|NeedsAccept, "%s is added", field)
-	case slices.ContainsFunc(was.Removed, sameName):
-		c.note(Adds|NeedsRewrite|Misreads, "%s is added again", field)
+	case slices.ContainsFunc(is.Removed, sameName):
+		is.Removed = slices.DeleteFunc(is.Removed, sameName)
+		c.noteReturned(field)
 	default:
 		c.note(Adds|Reencodes, "%s is added", field)
 	}
+}
+
+// noteReturned notes a field that returns. Its former type is not recorded, so only a rewrite can show that the stored
+// values fit it.
+func (c *comparison) noteReturned(field place) {
+	c.note(Returns|NeedsAccept|NeedsRewrite|Misreads, "%s is added again", field)
+}
+
+func (c *comparison) noteRenamed(was, is string, parent place) {
+	field := parent.within("." + is)
+	c.Renamed = append(c.Renamed, Rename{Old: parent.within("." + was).path, New: field.path})
+	c.note(Renames|NeedsAccept, "%s takes the place of %s", field, was)
 }
 
 func (c *comparison) noteMoved(after string, field place) {
@@ -228,18 +270,18 @@ func (c *comparison) noteMoved(after string, field place) {
 }
 
 // compareLabels compares the names and options of a field.
-func (c *comparison) compareLabels(was, is *Field, field place) {
+func (c *comparison) compareLabels(was, is *Field, parent place) {
+	field := parent.within("." + is.Name)
 	if was.Omit != is.Omit {
 		c.note(Reencodes, "%s has other options", field)
 	}
-	effects := Renames | NeedsAccept
 	switch {
 	case was.Name == is.Name:
-		return
 	case field.inJSON:
-		effects = Reencodes
+		c.note(Reencodes, "%s takes the place of %s", field, was.Name)
 	case was.Embedded && is.Embedded:
-		effects = 0
+		c.note(0, "%s takes the place of %s", field, was.Name)
+	default:
+		c.noteRenamed(was.Name, is.Name, parent)
 	}
-	c.note(effects, "%s takes the place of %s", field, was.Name)
 }

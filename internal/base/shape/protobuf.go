@@ -70,18 +70,19 @@ func (c *messageComparison) message(from, to int, at place) {
 			c.noteRemoved(Reencodes, at.within("."+f.Name))
 		}
 		if c.is[to-1].numbered(f.Number) == nil {
-			removed := MessageField{Number: f.Number, Name: f.Name, Type: f.Type, Removed: true}
+			removed := MessageField{Number: f.Number, Name: f.Name, Label: f.Label, Type: f.Type, Oneof: f.Oneof, Removed: true}
 			c.is[to-1] = append(slices.Clip(c.is[to-1]), removed)
 		}
 	}
 	for i := range is {
-		c.field(was, is, &is[i], at.within("."+is[i].Name))
+		c.field(was, is, &is[i], at)
 	}
 }
 
 // field compares a field of is with the one that had its number in was.
-func (c *messageComparison) field(was, is Message, f *MessageField, at place) {
+func (c *messageComparison) field(was, is Message, f *MessageField, parent place) {
 	const breaks = Misreads | NeedsFunction
+	at := parent.within("." + f.Name)
 	old := was.numbered(f.Number)
 	named := slices.IndexFunc(was, func(o MessageField) bool { return o.Name == f.Name && !o.Removed })
 	switch {
@@ -92,11 +93,13 @@ func (c *messageComparison) field(was, is Message, f *MessageField, at place) {
 		c.Added = append(c.Added, at.path)
 		c.note(Reencodes, "%s is added", at)
 		return
+	case old.Removed && old.Name == f.Name:
+		c.noteReturned(at)
 	case old.Removed:
 		c.note(breaks, "%s has the number %d of the removed field %s", at, f.Number, old.Name)
 		return
 	case old.Name != f.Name:
-		c.note(Renames|NeedsAccept, "%s takes the place of %s", at, old.Name)
+		c.noteRenamed(old.Name, f.Name, parent)
 	}
 	sameCount := old.Label == f.Label || !old.isList() && !f.isList()
 	if !sameCount || old.Type != f.Type && !slices.Contains(widerTypes[old.Type], f.Type) {

@@ -51,8 +51,13 @@ type Shape struct {
 	Key    *Shape  `json:"key,omitempty"`
 	Elem   *Shape  `json:"elem,omitempty"`
 	Fields []Field `json:"fields,omitempty"`
+	// Methods is set for a type within JSON that has a marshaler and an unmarshaler. It names the method that writes an
+	// Opaque, or is UnusedMethods. Releases up to 8657f48b did not record it, and took all such types for opaque.
+	Methods string `json:"methods,omitempty"`
 	// Removed names the former fields of an Object, of which stored rows may still have values.
 	Removed []string `json:"removed,omitempty"`
+	// Dropped names the fields, present or former, whose values a migration is about to delete. See Drop.
+	Dropped []string `json:"-"`
 	// Messages has the message of a Protobuf, followed by those that it contains.
 	Messages []Message `json:"messages,omitempty"`
 }
@@ -151,7 +156,8 @@ func (n *Node) Element() *Node { return n.Enter(n.Elem) }
 func (n *Node) Field(i int) *Node { return n.Enter(&n.Fields[i].Shape) }
 
 // Origins returns, for each field of is, the index of the field of was that has its values, or -1. Fields are matched by
-// name. In a Struct whose fields are neither moved nor changed in number, the other fields count as renamed.
+// name. In a Struct whose fields are neither moved nor changed in number, the other fields count as renamed. A
+// dropped field is the origin of none.
 func Origins(was, is *Shape) []int {
 	origins := make([]int, len(is.Fields))
 	inPlace := is.Kind == Struct && len(was.Fields) == len(is.Fields)
@@ -163,7 +169,7 @@ func Origins(was, is *Shape) []int {
 		for j, old := range was.Fields {
 			// Package encoding/json ignores case.
 			matches := inPlace && i == j || is.Kind == Object && strings.EqualFold(old.Name, f.Name)
-			if matches && origins[i] < 0 && !slices.Contains(origins, j) {
+			if matches && origins[i] < 0 && !slices.Contains(origins, j) && !slices.Contains(was.Dropped, old.Name) {
 				origins[i] = j
 			}
 		}

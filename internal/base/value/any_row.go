@@ -28,12 +28,13 @@ type RowField struct {
 	Type     reflect.Type // without the wrapper of a Nullable scalar
 	Nullable bool         // it is a pointer to a scalar, or has the form {V X; Valid bool}
 	Message  bool         // it is a Protobuf message, or a pointer to one
+	Form     *JSONForm    // nil for a scalar
 }
 
 // Fields describes the columns.
 func (r *AnyRow) Fields() (all []RowField) {
 	for _, f := range r.fields {
-		all = append(all, RowField{Name: f.name, Type: f.typ, Nullable: f.null != never, Message: f.message})
+		all = append(all, RowField{Name: f.name, Type: f.typ, Nullable: f.null != never, Message: f.message, Form: f.form})
 	}
 	return all
 }
@@ -45,7 +46,7 @@ func (r *AnyRow) Append(dst []byte, from any) (_ []byte, err error) {
 		f := &r.fields[i]
 		switch v := f.in(whole); {
 		case f.kind == kindJSON:
-			dst, err = f.appendJSON(dst, v)
+			dst, err = r.appendJSON(dst, f, v)
 		case f.null == pointer && v.IsNil(), f.null == pair && !v.Field(pairValid).Bool():
 			dst = append(dst, binNull)
 		case f.null == pair:
@@ -59,7 +60,7 @@ func (r *AnyRow) Append(dst []byte, from any) (_ []byte, err error) {
 
 // DecodeInto is like Row.DecodeInto.
 func (r *AnyRow) DecodeInto(b []byte, into any) error {
-	return r.decode(b, reflect.ValueOf(into).Elem(), (*field).decodeCell)
+	return r.decodeRow(b, into, r.memory.In(reflect.ValueOf(into).Elem()))
 }
 
 // Marshals reports whether the type is encoded by its own methods.

@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"math"
 	"math/big"
+	"math/bits"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
 // Tags that begin a value in the binary encoding.
@@ -38,7 +40,7 @@ func AppendBinary(dst []byte, v Value) []byte {
 	case Bool:
 		return append(dst, binFalse+byte(v.ref.Bits()))
 	case Int:
-		return binary.AppendVarint(append(dst, binInt), int64(v.ref.Bits()))
+		return AppendBinaryInt(dst, int64(v.ref.Bits()))
 	case Float:
 		bits := v.ref.Bits()
 		if f := math.Float64frombits(bits); f != f {
@@ -82,11 +84,46 @@ func AppendBinary(dst []byte, v Value) []byte {
 }
 
 // AppendBinaryInt appends an int as AppendBinary does.
-func AppendBinaryInt(dst []byte, i int64) []byte { return binary.AppendVarint(append(dst, binInt), i) }
+func AppendBinaryInt(dst []byte, i int64) []byte {
+	u := uint64(i<<1 ^ i>>63)
+	switch {
+	case u < 1<<7:
+		return append(dst, binInt, byte(u))
+	case u < 1<<14:
+		return append(dst, binInt, byte(u)|0x80, byte(u>>7))
+	case u >= 1<<49 || cap(dst)-len(dst) < 8:
+		return binary.AppendUvarint(append(dst, binInt), u)
+	}
+	// The tag and the varint take four to eight bytes, so two overlapping stores write exactly those.
+	groups := splitGroups(u)
+	last := uint(bits.Len64(groups)-1) / 8 // the index of the varint's last byte
+	word := (groups|highs&(1<<(8*last&63)-1))<<8 | uint64(binInt)
+	at := len(dst)
+	dst = dst[:at+int(last)+2]
+	binary.LittleEndian.PutUint32(dst[at:], uint32(word))
+	binary.LittleEndian.PutUint32(dst[len(dst)-4:], uint32(word>>(8*(last-2)&63)))
+	return dst
+}
+
+// splitGroups spreads the low 56 bits over eight bytes, seven to each.
+func splitGroups(u uint64) uint64 {
+	u = u&0xfffffff | u<<4&0x0fffffff00000000
+	u = u&0x00003fff00003fff | u<<2&0x3fff00003fff0000
+	return u&0x007f007f007f007f | u<<1&0x7f007f007f007f00
+}
 
 // AppendBinaryString appends a string as AppendBinary does.
 func AppendBinaryString(dst, s []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, binString), uint64(len(s))), s...)
+}
+
+// AppendBinaryDecimal appends a decimal as AppendBinary does.
+func AppendBinaryDecimal(dst []byte, d decimal.Decimal) []byte {
+	coef, exp, isSmall := d.Small()
+	if !isSmall {
+		return appendWideDecimal(dst, d)
+	}
+	return binary.AppendVarint(binary.AppendVarint(append(dst, binDecimal), int64(exp)), coef)
 }
 
 // AppendBinaryTime appends a timestamp in nanoseconds since 1970 as AppendBinary does.
@@ -95,11 +132,8 @@ func AppendBinaryTime(dst []byte, nanos int64) []byte {
 	if u>>56 == 0 || u>>63 != 0 {
 		return binary.AppendUvarint(append(dst, binTime), u)
 	}
-	// The years 1971 to 2116 take nine bytes. Three rounds spread the low 56 bits over the first eight.
-	x := u&0xfffffff | u<<4&0x0fffffff00000000
-	x = x&0x00003fff00003fff | x<<2&0x3fff00003fff0000
-	x = x&0x007f007f007f007f | x<<1&0x7f007f007f007f00
-	return append(binary.LittleEndian.AppendUint64(append(dst, binTime), x|highs), byte(u>>56))
+	// The years 1971 to 2116 take nine bytes.
+	return append(binary.LittleEndian.AppendUint64(append(dst, binTime), splitGroups(u)|highs), byte(u>>56))
 }
 
 func appendWideDecimal(dst []byte, d decimal.Decimal) []byte {
@@ -228,18 +262,11 @@ func decodeBinary(b []byte, depth int, shared bool) (v Value, rest []byte, err e
 }
 
 func readVarint(b []byte) (int64, []byte, error) {
-	if len(b) >= 9 && b[8] < 0x80 && binary.LittleEndian.Uint64(b)&highs == highs { // see AppendBinaryTime
-		x := binary.LittleEndian.Uint64(b)
-		x = x&0x007f007f007f007f | x&0x7f007f007f007f00>>1
-		x = x&0x00003fff00003fff | x&0x3fff00003fff0000>>2
-		u := x&0xfffffff | x&0x0fffffff00000000>>4 | uint64(b[8])<<56
-		return int64(u>>1) ^ -int64(u&1), b[9:], nil
-	}
-	i, w := binary.Varint(b)
+	u, w := enc.Uvarint(b)
 	if w <= 0 {
 		return 0, nil, corrupt("a number is cut off")
 	}
-	return i, b[w:], nil
+	return enc.Signed(u), b[w:], nil
 }
 
 func readBytes(b []byte) (s, rest []byte, err error) {

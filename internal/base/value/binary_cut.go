@@ -1,9 +1,8 @@
 package value
 
 import (
-	"encoding/binary"
-
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/enc"
 )
 
 // These functions are ViewBinary for the usual form of one kind. rest is nil for any other value, and for malformed bytes.
@@ -16,25 +15,27 @@ func CutBinaryTime(b []byte) (nanos int64, rest []byte) { return cutVarint(b, bi
 
 func cutVarint(b []byte, tag byte) (int64, []byte) {
 	if len(b) > 1 && b[0] == tag {
-		if i, rest, err := readVarint(b[1:]); err == nil {
-			return i, rest
+		if u, n := enc.Uvarint(b[1:]); n > 0 {
+			return enc.Signed(u), b[1+n:]
 		}
 	}
 	return 0, nil
 }
 
-// CutBinaryDecimal decodes a decimal whose coefficient is an int64.
+// CutBinaryDecimal decodes a decimal whose exponent takes one byte, and whose coefficient is an int64.
 func CutBinaryDecimal(b []byte) (d decimal.Decimal, rest []byte) {
-	exp, rest := cutVarint(b, binDecimal)
-	coef, n := binary.Varint(rest)
-	if n <= 0 || exp != int64(int32(exp)) {
+	if len(b) < 3 || b[0] != binDecimal || b[1] >= 0x80 {
 		return d, nil
 	}
-	d, err := decimal.New(coef, int32(exp))
+	coef, n := enc.Uvarint(b[2:])
+	if n <= 0 {
+		return d, nil
+	}
+	d, err := decimal.New(enc.Signed(coef), int32(enc.Signed(uint64(b[1]))))
 	if err != nil {
 		return d, nil
 	}
-	return d, rest[n:]
+	return d, b[2+n:]
 }
 
 // CutBinaryString decodes a string that is not JSON text. It refers to b.

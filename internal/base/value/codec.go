@@ -23,7 +23,8 @@ type Codec[T any] struct {
 // one column of type "any" that holds JSON text (maps by sorted key). A Protobuf message is a column of bytes.
 type Row[T any] struct {
 	layout
-	at []mem.Field[T] // by field
+	typed mem.TypedLayout[T]
+	at    []mem.Field[T] // by field
 }
 
 // KeyOf returns the codec of keys of type T. Scalars are strings, integers, floats, bools, decimal.Decimal, time.Time,
@@ -45,7 +46,7 @@ func RowOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, fieldAccessors[T](l.fields)}, nil
+	return &Row[T]{l, mem.Typed[T](l.memory), fieldAccessors[T](l.fields)}, nil
 }
 
 // CellOf is RowOf with always exactly one column: a struct that isn't a scalar becomes JSON text as a whole.
@@ -54,7 +55,7 @@ func CellOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, fieldAccessors[T](l.fields)}, nil
+	return &Row[T]{l, mem.Typed[T](l.memory), fieldAccessors[T](l.fields)}, nil
 }
 
 // Encode appends the key of t. Only a value that its column can't hold is an error (a time out of range).
@@ -75,12 +76,12 @@ func (c *Codec[T]) Append(dst []byte, t T) []byte {
 // Decode reads a key that Encode wrote. No other bytes may follow it.
 func (c *Codec[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := c.decode(b, reflect.ValueOf(&t).Elem(), (*field).decodeKey)
+	err := c.decodeKey(b, reflect.ValueOf(&t).Elem())
 	return t, err
 }
 
 // Encode appends the row of t. Only a value that its column can't hold is an error: a time out of range; within
-// JSON a NaN or a string that isn't UTF-8.
+// JSON a NaN, a string that isn't UTF-8, or a value that its own methods cannot read back.
 func (r *Row[T]) Encode(dst []byte, t T) ([]byte, error) {
 	if r.json {
 		// Encoding JSON needs reflection, which moves its argument to the heap; other types stay off it.
@@ -107,13 +108,13 @@ func cannotHold(err error) *batch.Error {
 // Decode reads a row that Encode wrote. No other bytes may follow it.
 func (r *Row[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := r.decode(b, reflect.ValueOf(&t).Elem(), (*field).decodeCell)
+	err := r.DecodeInto(b, &t)
 	return t, err
 }
 
 // DecodeInto is Decode into *t, which must be zero.
 func (r *Row[T]) DecodeInto(b []byte, t *T) error {
-	return r.decode(b, reflect.ValueOf(t).Elem(), (*field).decodeCell)
+	return r.decodeRow(b, t, r.typed.In(t))
 }
 
 // fieldAccessors returns an accessor for each of the given fields of T.
@@ -188,14 +189,16 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 	return dst, nil
 }
 
-func (r *Row[T]) appendRow(dst []byte, t *T) ([]byte, error) {
-	for i := range r.fields {
-		var err error
-		if dst, err = r.fields[i].appendCell(dst, r.at[i].In(t)); err != nil {
-			return dst, err
+func (r *Row[T]) appendRow(dst []byte, t *T) (_ []byte, err error) {
+	fields := r.typed.In(t)
+	for i := 0; err == nil; i++ {
+		dst, i = appendPlainFields(dst, fields, i)
+		if i == len(r.fields) {
+			break
 		}
+		dst, err = r.fields[i].appendCell(dst, r.at[i].In(t))
 	}
-	return dst, nil
+	return dst, err
 }
 
 // appendJSONRow is appendRow for a t on the heap.
@@ -204,7 +207,7 @@ func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
 		f := &r.fields[i]
 		var err error
 		if f.kind == kindJSON {
-			dst, err = f.appendJSON(dst, f.in(reflect.ValueOf(t).Elem()))
+			dst, err = r.appendJSON(dst, f, f.in(reflect.ValueOf(t).Elem()))
 		} else {
 			dst, err = f.appendCell(dst, r.at[i].In(t))
 		}
@@ -213,23 +216,6 @@ func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
 		}
 	}
 	return dst, nil
-}
-
-func (f *field) appendJSON(dst []byte, v reflect.Value) ([]byte, error) {
-	if f.message {
-		return appendMessage(dst, v)
-	}
-	text, err := marshalJSON(v, 0)
-	if err != nil {
-		return dst, fmt.Errorf("column %s: %w", f.name, err)
-	}
-	if string(text) == "null" {
-		return AppendBinary(dst, NullValue()), nil
-	}
-	if replaced(text) {
-		return dst, fmt.Errorf("column %s: a string within it isn't UTF-8", f.name)
-	}
-	return AppendBinary(dst, JSONOf(mem.Text(text))), nil
 }
 
 // replaced reports whether encoding/json has replaced invalid UTF-8 with U+FFFD in text. It writes such a replacement
@@ -253,7 +239,7 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 	}
 	switch s.Kind() {
 	case mem.String:
-		return AppendBinary(dst, StringOf(s.Text())), nil
+		return AppendBinaryString(dst, mem.Bytes(s.Text())), nil
 	case mem.Bool:
 		return AppendBinary(dst, BoolOf(s.Bool())), nil
 	case mem.Float32, mem.Float64:
@@ -267,7 +253,7 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 		}
 		return AppendBinary(dst, v), nil
 	case mem.Decimal:
-		return AppendBinary(dst, DecimalOf(s.Decimal())), nil
+		return AppendBinaryDecimal(dst, s.Decimal()), nil
 	case kindJSON:
 		panic("value: a JSON column without JSON")
 	case mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
@@ -282,34 +268,44 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 	panic("value: a column of an unknown kind")
 }
 
-func (l *layout) decode(b []byte, whole reflect.Value, next fieldDecoder) error {
+// decodeKey stores the values of a key in the fields of whole.
+func (l *layout) decodeKey(b []byte, whole reflect.Value) (err error) {
 	for i := range l.fields {
 		f := &l.fields[i]
-		rest, err := next(f, b, f.in(whole))
+		var v Value
+		if v, b, err = DecodeKey(b); err == nil {
+			err = f.store(f.in(whole), v)
+		}
 		if err != nil {
 			return fmt.Errorf("column %s: %w", f.name, err)
 		}
-		b = rest
 	}
-	if len(b) > 0 {
-		return corrupt("%d bytes after the last column of %s", len(b), l.typ)
+	return l.checkEnd(b)
+}
+
+// decodeRow is decodeKey for the binary encoding. It takes a pointer to the variable, and that variable's fields.
+func (l *layout) decodeRow(b []byte, pointer any, fields mem.Fields) (err error) {
+	for i := 0; ; i++ {
+		b, i = decodePlainFields(b, fields, i)
+		if i == len(l.fields) {
+			return l.checkEnd(b)
+		}
+		f := &l.fields[i]
+		if b, err = f.decodeCell(b, f.in(reflect.ValueOf(pointer).Elem())); err != nil {
+			return fmt.Errorf("column %s: %w", f.name, err)
+		}
+	}
+}
+
+func (l *layout) checkEnd(rest []byte) error {
+	if len(rest) > 0 {
+		return corrupt("%d bytes after the last column of %s", len(rest), l.typ)
 	}
 	return nil
 }
 
-// fieldDecoder stores the first value of b in the field's variable, and returns what follows that value.
-type fieldDecoder func(f *field, b []byte, target reflect.Value) (rest []byte, _ error)
-
-// decodeKey is the fieldDecoder for the key encoding.
-func (f *field) decodeKey(b []byte, target reflect.Value) ([]byte, error) {
-	v, rest, err := DecodeKey(b)
-	if err != nil {
-		return nil, err
-	}
-	return rest, f.store(target, v)
-}
-
-// decodeCell is the fieldDecoder for the binary encoding. It stores the most common kinds without building a Value.
+// decodeCell stores the first value of b in the field's variable, and returns what follows that value. It stores the
+// most common kinds without building a Value.
 func (f *field) decodeCell(b []byte, target reflect.Value) ([]byte, error) {
 	if len(b) > 0 && f.null == never {
 		switch tag := b[0]; {
@@ -382,17 +378,7 @@ func (f *field) store(target reflect.Value, v Value) error {
 			mem.ScalarOf(target).SetDecimal(v.Decimal())
 		}
 	case kindJSON:
-		if f.message {
-			return storeMessage(target, v)
-		}
-		if v.IsNested() { // an imported row
-			v = JSONOf(mem.Text(AppendJSON(nil, v)))
-		}
-		if ok = v.IsJSON(); ok {
-			if err := unmarshalJSON(v.ref.Bytes(), target); err != nil {
-				return fmt.Errorf("%w: %w", ErrCorrupt, err)
-			}
-		}
+		return f.storeJSON(target, v)
 	case mem.Int8, mem.Int16, mem.Int32, mem.Int64, mem.Uint8, mem.Uint16, mem.Uint32, mem.Uint64:
 		ok = f.storeInteger(target, v)
 	}

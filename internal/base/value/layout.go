@@ -1,13 +1,11 @@
 package value
 
 import (
-	"encoding"
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/state"
@@ -19,7 +17,8 @@ import (
 type layout struct {
 	typ    reflect.Type
 	fields []field
-	json   bool // some field is JSON
+	memory mem.Layout // has the same fields
+	json   bool       // some field is JSON
 }
 
 // Columns describes the encoded columns.
@@ -41,7 +40,10 @@ type field struct {
 	index []int        // the path through embedded structs; empty for the whole value
 	typ   reflect.Type // the type without its nullable wrapper: X for *X and {V X; Valid bool}
 
-	message bool // a field of kindJSON is a Protobuf message or a pointer to one, and is kept as bytes instead
+	message bool      // a field of kindJSON is a Protobuf message or a pointer to one, and is kept as bytes instead
+	form    *JSONForm // of a field of kindJSON
+	use     Use
+	cells   []field // the codecs of a list's elements; see Source.Collects
 }
 
 // kindJSON is the kind of a field that is not a scalar, and so is kept as JSON text.
@@ -83,8 +85,8 @@ const (
 	pairValid
 )
 
-// fieldOf compiles a type that becomes one column.
-func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
+// scalarField compiles a scalar, which may be nullable.
+func scalarField(t reflect.Type) (field, bool) {
 	if k := mem.KindOf(t); k != mem.None {
 		return field{kind: k, typ: t}, true
 	}
@@ -101,57 +103,37 @@ func fieldOf(t reflect.Type, jsonToo bool) (field, bool) {
 			}
 		}
 	}
-	if !jsonToo || !encodable(t, map[reflect.Type]bool{}) {
-		return field{}, false
-	}
-	return field{kind: kindJSON, typ: t, message: isMessage(t) && isExtended(t)}, true
+	return field{}, false
 }
 
-// encodable reports whether a value of type t survives a round trip through a JSON column.
-func encodable(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] {
-		return true
+// fieldOf compiles a field that becomes one column of a row or a key. For a whole value, sf has only a type.
+func fieldOf(sf reflect.StructField, row bool) (field, error) {
+	t := sf.Type
+	if f, ok := scalarField(t); ok {
+		return f, nil
 	}
-	seen[t] = true
-	if marshalsJSON(t) || isMessage(t) {
-		return true
+	if !row {
+		return field{}, fmt.Errorf("type %s can't be (part of) a key; "+
+			"use strings, numbers, bools, decimals, times, bytes, or a flat struct of these", t)
 	}
-	if isExtended(t) && jsontag.Custom(t) { // marshalJSON would bypass its methods
-		return false
+	if err := (admission{}).check(t, cmp.Or(sf.Name, "value"), isRaw(sf)); err != nil {
+		return field{}, fmt.Errorf("type %s can't be kept: %w", t, err)
 	}
-	switch t.Kind() {
-	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer, reflect.Interface:
-		return false
-	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return encodable(t.Elem(), seen)
-	case reflect.Map:
-		switch k := t.Key().Kind(); {
-		case k == reflect.String, k >= reflect.Int && k <= reflect.Uintptr, implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t.Key()):
-			return encodable(t.Elem(), seen)
-		}
-		return false
-	case reflect.Struct:
-		for f := range t.Fields() {
-			f = asStored(f)
-			if f.Tag.Get("json") != "-" && (!f.IsExported() && !f.Anonymous || !encodable(f.Type, seen)) {
-				return false
-			}
-		}
-		if isExtended(t) {
-			return !slices.ContainsFunc(JSONFields(t), func(f jsontag.Field) bool { return !isReachable(t, f) })
-		}
-	}
-	return true
+	form := formAt(position{Type: t, raw: isRaw(sf)})
+	return field{kind: kindJSON, typ: t, message: isMessage(t) && isExtended(t), form: form}, nil
 }
 
-// marshalsJSON reports whether encoding/json always uses the type's own methods, in both directions.
-func marshalsJSON(t reflect.Type) bool {
-	return implements[json.Marshaler, json.Unmarshaler](t) ||
-		implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t)
+// hasColumns reports whether t is a struct whose fields become columns.
+func hasColumns(t reflect.Type, row bool) bool {
+	_, isScalar := scalarField(t)
+	return !isScalar && t.Kind() == reflect.Struct && !isMessage(t) && (!row || !isSealed(t))
 }
 
-func implements[M, U any](t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[M]()) && reflect.PointerTo(t).Implements(reflect.TypeFor[U]())
+// isSealed reports whether a struct shows its content only through its methods, as big.Int does.
+func isSealed(t reflect.Type) bool {
+	isPrivate := func(sf reflect.StructField) bool { return !sf.Anonymous && !mayBeLost(sf) }
+	return hasBothMethods(t) && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported) &&
+		slices.ContainsFunc(slices.Collect(t.Fields()), isPrivate)
 }
 
 func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
@@ -161,23 +143,24 @@ func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
 	if len(rename) == 1 {
 		name = rename[0]
 	}
-	f, ok := fieldOf(t, true)
-	if !ok {
-		return layout{}, unsupported(t, "", true)
+	f, err := fieldOf(reflect.StructField{Type: t}, true)
+	if err != nil {
+		return layout{}, err
 	}
 	f.name = name
-	return layout{typ: t, fields: []field{f}, json: f.kind == kindJSON}, nil
+	memory := mem.LayoutOf(t)
+	memory.Add()
+	return layout{typ: t, fields: []field{f}, memory: memory, json: f.kind == kindJSON}, nil
 }
 
 func layoutOf(t reflect.Type, name string, rename []string, row bool) (layout, error) {
-	_, single := fieldOf(t, false)
-	if single || t.Kind() != reflect.Struct || isMessage(t) {
-		if _, ok := fieldOf(t, row); !ok {
-			return layout{}, unsupported(t, "", row)
+	if !hasColumns(t, row) {
+		if _, err := fieldOf(reflect.StructField{Type: t}, row); err != nil {
+			return layout{}, err
 		}
 		return cellLayout(t, name, rename)
 	}
-	l := layout{typ: t}
+	l := layout{typ: t, memory: mem.LayoutOf(t)}
 	if err := l.addFields(t, nil, row); err != nil {
 		return layout{}, err
 	}
@@ -208,9 +191,7 @@ func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
 		if tag == "-" || sf.Name == "_" {
 			continue
 		}
-		f, ok := fieldOf(sf.Type, row)
-		embedded := sf.Anonymous && tag == "" && sf.Type.Kind() == reflect.Struct && !isMessage(sf.Type)
-		if embedded && (!ok || f.kind == kindJSON) {
+		if sf.Anonymous && tag == "" && hasColumns(sf.Type, row) {
 			if err := l.addFields(sf.Type, slices.Concat(base, sf.Index), row); err != nil {
 				return err
 			}
@@ -219,21 +200,16 @@ func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
 		if !sf.IsExported() {
 			return fmt.Errorf(`field %s of %s is unexported and would be lost; export it, or leave it out by a trident:"-" tag`, sf.Name, l.typ)
 		}
-		if !ok {
-			return unsupported(sf.Type, fmt.Sprintf("field %s of %s: ", sf.Name, l.typ), row)
+		f, err := fieldOf(sf, row)
+		if err != nil {
+			return fmt.Errorf("field %s of %s: %w", sf.Name, l.typ, err)
 		}
 		f.name, f.index = tag, slices.Concat(base, sf.Index)
 		if tag == "" {
 			f.name = names.Snake(sf.Name)
 		}
 		l.fields = append(l.fields, f)
+		l.memory.Add(f.index...)
 	}
 	return nil
-}
-
-func unsupported(t reflect.Type, where string, row bool) error {
-	if row {
-		return fmt.Errorf("%stype %s can't be kept: it holds functions, channels, interfaces or unexported fields", where, t)
-	}
-	return fmt.Errorf("%stype %s can't be (part of) a key; use strings, numbers, bools, decimals, times, bytes, or a flat struct of these", where, t)
 }

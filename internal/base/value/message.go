@@ -60,4 +60,4 @@ func (w *wire) protobuf() {
 
 // HasMarshaler reports whether t has methods with which a Wire can encode it. They take precedence over the canonical
 // form of the messages within t.
-func HasMarshaler(t reflect.Type) bool { return marshaled(new(wire), t) }
+func HasMarshaler(t reflect.Type) bool { return wireMethodsOf(t) != nil }

@@ -3,10 +3,8 @@ package value
 import (
 	"fmt"
 	"reflect"
-	"runtime"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/base/mem"
 )
 
@@ -15,14 +13,20 @@ type Omission struct {
 	Path   string // from the outermost type, such as "main.Account.Cards[].PIN"
 	Cause  string
 	Remedy string // how to store the field
+	// Masked says that the field is stored, but only as its marshaler shows it.
+	Masked bool
 }
 
 // Omissions lists the fields that are lost in a row.
 func (l *layout) Omissions() []Omission {
-	a := audit{seen: map[reflect.Type]bool{}}
+	a := audit{seen: map[reflect.Type]bool{}, forms: map[*JSONForm]bool{}}
 	for _, f := range l.fields {
 		if f.kind == kindJSON {
-			a.json(f.typ, pathOf(l.typ.String(), l.typ, f.index), false)
+			remedy := rawRemedy(f.name)
+			if len(f.index) == 0 {
+				remedy = "make it a field of a struct, and " + remedy
+			}
+			a.json(f.form, pathOf(l.typ.String(), l.typ, f.index), remedy)
 		}
 	}
 	return a.found
@@ -46,11 +50,12 @@ func pathOf(path string, t reflect.Type, index []int) string {
 // audit collects omissions. It visits each type once, because one tag settles all paths to a field.
 type audit struct {
 	seen  map[reflect.Type]bool
+	forms map[*JSONForm]bool // those on the current path
 	found []Omission
 }
 
 func (a *audit) add(sf reflect.StructField, path, cause, remedy string) {
-	if sf.Name != "_" && sf.Type.Size() > 0 && sf.Tag.Get("trident") != "-" {
+	if sf.Type.Size() > 0 && !mayBeLost(sf) {
 		a.found = append(a.found, Omission{Path: path, Cause: cause, Remedy: remedy})
 	}
 }
@@ -74,6 +79,10 @@ func (a *audit) enter(t reflect.Type, path string, visit func(reflect.Type, stri
 func (a *audit) wire(t reflect.Type, path string) {
 	if w, err := AnyWireOf(t); err == nil && w.w.marshals {
 		a.marshaler(t, path, marshalBinary, marshalText, marshalJSONText)
+		if wireMethodsOf(t).masks(t) {
+			a.mask(path, fmt.Sprintf("the marshaler of %s hides a string", t),
+				"export its fields, or give it MarshalBinary and UnmarshalBinary that keep them")
+		}
 	} else if a.enter(t, path, a.wire) {
 		for sf := range t.Fields() {
 			if sf.Tag.Get("trident") != "-" {
@@ -83,47 +92,74 @@ func (a *audit) wire(t reflect.Type, path string) {
 	}
 }
 
-// json checks a part of a JSON column. encoding/json calls a method with a pointer receiver only if the part is
-// addressable.
-func (a *audit) json(t reflect.Type, path string, addressable bool) {
-	_, hasJSON := marshalJSONText(t)
-	_, hasText := marshalText(t)
-	if (addressable || hasJSON || hasText) && a.marshaler(t, path, marshalJSONText, marshalText) {
+func rawRemedy(name string) string { return fmt.Sprintf("tag it %s:%q", storeTag, name+","+rawOption) }
+
+// mask notes a field whose marshaler may hide its value. remedy is empty if the user has accepted that.
+func (a *audit) mask(path, cause, remedy string) {
+	if remedy != "" {
+		a.found = append(a.found, Omission{Path: path, Cause: cause, Remedy: remedy, Masked: true})
+	}
+}
+
+// json checks a part of a JSON column. unmask is the remedy for a mask in the enclosing field.
+func (a *audit) json(f *JSONForm, path, unmask string) {
+	if f == nil || a.forms[f] {
 		return
 	}
-	kind := t.Kind()
-	addressable = kind == reflect.Pointer || kind == reflect.Slice || kind != reflect.Map && addressable
-	if !a.enter(t, path, func(elem reflect.Type, path string) { a.json(elem, path, addressable) }) {
-		return
-	}
-	first := len(a.found)
-	a.members(t, path, nil, JSONFields(t), addressable || isExtended(t))
-	if jsontag.Custom(t) { // such a type cannot have a storeTag
+	a.forms[f] = true
+	defer delete(a.forms, f)
+	switch t := f.Type; {
+	case f.Marshaler != "":
+		a.marshaler(t, path, f.Marshaler.lookup())
+		a.jsonMask(f, path, unmask)
+	case t.Kind() == reflect.Pointer:
+		a.json(f.Elem, path, unmask)
+	case f.Elem != nil:
+		a.json(f.Key, path+"[key]", unmask)
+		a.json(f.Elem, path+"[]", unmask)
+	case f.texts != nil && !a.seen[t]:
+		a.seen[t] = true
+		first := len(a.found)
+		a.members(t, path, nil, f.Members)
 		for i := first; i < len(a.found); i++ {
-			a.found[i].Remedy = fmt.Sprintf("write it in a method MarshalJSON of %s with a value receiver", t)
+			if hasMarshaler(t) && !f.raw && !a.found[i].Masked { // a storeTag would not apply to such a type
+				a.found[i].Remedy = fmt.Sprintf("write it in a method MarshalJSON of %s with a value receiver", t)
+			}
 		}
 	}
 }
 
+func (a *audit) jsonMask(f *JSONForm, path, remedy string) {
+	t := f.Type
+	if !f.Opaque {
+		a.mask(path, fmt.Sprintf("%s has %s but no unmarshaler", t, f.Marshaler), remedy)
+		return
+	}
+	if remedy != "" && (admission{}).parts(t, "", true) != nil {
+		remedy = "export the fields of its type, and " + remedy
+	}
+	if f.methods().masks(t) {
+		a.mask(path, fmt.Sprintf("%s of %s hides a string", f.Marshaler, t), remedy)
+	}
+}
+
 // members checks the fields of a struct in JSON. t is that struct, or one that it embeds at the given index.
-func (a *audit) members(t reflect.Type, path string, index []int, stored []jsontag.Field, addressable bool) {
+func (a *audit) members(t reflect.Type, path string, index []int, stored []JSONMember) {
 	for sf := range t.Fields() {
 		at := slices.Concat(index, sf.Index)
 		path := path + "." + sf.Name
 		tag := fmt.Sprintf("tag it %s:%q", storeTag, sf.Name)
-		i := slices.IndexFunc(stored, func(f jsontag.Field) bool { return slices.Equal(f.Index, at) })
-		hidden := asStored(sf).Tag.Get("json") == "-"
-		of := sf.Type
-		if of.Kind() == reflect.Pointer {
-			of = of.Elem()
-		}
-		const maxEmbedding = 8 // a struct can embed a pointer to itself
+		i := slices.IndexFunc(stored, func(f JSONMember) bool { return slices.Equal(f.Index, at) })
+		hidden := isHidden(sf)
+		of := pointee(sf.Type)
 		switch {
+		case i >= 0 && mayBeLost(sf):
+			a.json(stored[i].Form, path, "")
 		case i >= 0:
-			a.json(sf.Type, path, addressable)
+			a.json(stored[i].Form, path, rawRemedy(stored[i].Name))
 		case !hidden && asStored(sf).Anonymous && of.Kind() == reflect.Struct && of != t && len(at) < maxEmbedding:
 			if sf.Tag.Get("trident") != "-" {
-				a.members(of, path, at, stored, addressable || of != sf.Type)
+				a.members(of, path, at, stored)
 			}
 		case !sf.IsExported() && hidden:
 			a.add(sf, path, "it is unexported", "export it and give it a "+storeTag+" tag")
@@ -137,29 +173,9 @@ func (a *audit) members(t reflect.Type, path string, index []int, stored []jsont
 	}
 }
 
-// methodLookup finds one method. The names must be constants, or the linker would keep all methods of all types.
-type methodLookup func(reflect.Type) (reflect.Method, bool)
-
-func marshalBinary(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("MarshalBinary") }
-
-func marshalText(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("MarshalText") }
-
-func marshalJSONText(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("MarshalJSON") }
-
-// of looks in a type, and then in the pointer to it.
-func (find methodLookup) of(t reflect.Type) (reflect.Method, bool) {
-	if m, ok := find(t); ok {
-		return m, true
-	}
-	return find(reflect.PointerTo(t))
-}
-
-// marshaler reports whether t has one of the methods. If a struct inherits the first that it has from an embedded
-// field, as from a time.Time, its other fields are lost. A method of its own is its author's responsibility.
-func (a *audit) marshaler(t reflect.Type, path string, methods ...methodLookup) bool {
-	if t.Kind() == reflect.Pointer {
-		return false
-	}
+// marshaler checks the first of the methods that t has. If a struct inherits it from an embedded field, as from a
+// time.Time, its other fields are lost.
+func (a *audit) marshaler(t reflect.Type, path string, methods ...methodLookup) {
 	for _, find := range methods {
 		m, ok := find.of(t)
 		if !ok {
@@ -169,9 +185,8 @@ func (a *audit) marshaler(t reflect.Type, path string, methods ...methodLookup) 
 			a.seen[t] = true
 			a.inherited(t, path, find)
 		}
-		return true
+		return
 	}
-	return false
 }
 
 func (a *audit) inherited(t reflect.Type, path string, find methodLookup) {
@@ -189,11 +204,4 @@ func (a *audit) inherited(t reflect.Type, path string, find methodLookup) {
 		a.marshaler(from.Type, path+"."+from.Name, find)
 		return
 	}
-}
-
-// isGenerated reports whether the compiler wrote a method. Reflection has no other way to recognize a promoted one.
-func isGenerated(m reflect.Method) bool {
-	pc := m.Func.Pointer()
-	file, _ := runtime.FuncForPC(pc).FileLine(pc)
-	return file == "<autogenerated>"
 }

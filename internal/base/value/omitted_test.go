@@ -134,6 +134,8 @@ type byPointer struct {
 
 func (p *byPointer) MarshalJSON() ([]byte, error) { return json.Marshal(p.PIN) }
 
+func (p *byPointer) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &p.PIN) }
+
 func TestOmissionsWhereJSONSkipsAMarshaler(t *testing.T) {
 	type cards struct {
 		Called  []byPointer

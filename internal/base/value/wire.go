@@ -2,9 +2,7 @@ package value
 
 import (
 	"bytes"
-	"encoding"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -18,7 +16,11 @@ import (
 // slices and arrays are lists, a map is a list of keys and values by encoded key, nil is null. Decode(Append(x)) is x,
 // except that times come back in UTC without a monotonic reading, and all NaNs become the same NaN. Equal values have
 // equal bytes, as far as the types' own marshalers give equal bytes. It is safe for use by many goroutines at once.
-type Wire[T any] struct{ w *AnyWire }
+type Wire[T any] struct {
+	w *AnyWire
+	// plain has the fields of a struct that has only plain ones. Such a struct is encoded without w.
+	plain *mem.TypedLayout[T]
+}
 
 // WireOf returns the codec of T: scalars as in KeyOf, structs of exported fields (a `trident:"-"` tag leaves a field out, which
 // then is zero on the other side), pointers, slices, arrays and maps of these, and types that marshal and unmarshal themselves as
@@ -29,22 +31,40 @@ func WireOf[T any]() (*Wire[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Wire[T]{w}, nil
+	c := &Wire[T]{w: w}
+	if w.w.plain != nil {
+		c.plain = new(mem.Typed[T](*w.w.plain))
+	}
+	return c, nil
 }
 
 // Append appends the encoded *t. It fails only for a time outside the years 1 to 9999, a cycle of pointers, or a value
-// whose own marshaler fails.
+// that its own methods cannot write or read back.
 func (c *Wire[T]) Append(dst []byte, t *T) ([]byte, error) {
-	return c.w.Append(dst, t)
+	if c.plain == nil {
+		return c.w.Append(dst, t)
+	}
+	fields := c.plain.In(t)
+	dst, _ = appendPlainFields(appendList(dst, fields.Len()), fields, 0)
+	return dst, nil
 }
 
 // DecodeInto reads a value into *t, which must be zero, and returns what follows it. Nothing of b is kept.
 func (c *Wire[T]) DecodeInto(b []byte, t *T) (rest []byte, err error) {
+	if c.plain != nil {
+		if rest, ok := decodePlainStruct(b, c.plain.In(t)); ok {
+			return rest, nil
+		}
+	}
 	return c.w.DecodeInto(b, t)
 }
 
 // AnyWire is a Wire for a type that is known only at run time. Its methods take a pointer to a value of that type.
-type AnyWire struct{ w *wire }
+type AnyWire struct {
+	w *wire
+	// exact also fails for a value that does not come back equal. It is nil if no marshaler is called. See Losses.
+	exact *wire
+}
 
 // AnyWireOf is like WireOf.
 func AnyWireOf(t reflect.Type) (*AnyWire, error) {
@@ -53,12 +73,34 @@ func AnyWireOf(t reflect.Type) (*AnyWire, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &AnyWire{w}, nil
+	codec := &AnyWire{w: w}
+	if c.marshals {
+		c = wireCompiler{types: map[reflect.Type]*wire{}, exact: true}
+		codec.exact, err = c.compile(t, "")
+	}
+	return codec, err
+}
+
+// Traits returns the traits of the type.
+func (c *AnyWire) Traits() Traits {
+	if c.exact != nil {
+		return CallsMarshaler
+	}
+	return 0
 }
 
 // Append is like Wire.Append.
 func (c *AnyWire) Append(dst []byte, pointer any) ([]byte, error) {
-	return c.w.enc(dst, reflect.ValueOf(pointer).Elem(), 0)
+	v := reflect.ValueOf(pointer).Elem()
+	dst, err := c.w.enc(dst, v, 0)
+	if c.exact == nil || err != nil {
+		return dst, err
+	}
+	if w := watchOf(v.Type()); w != nil {
+		_, loss := c.exact.enc(nil, v, 0)
+		w.note(v.Type(), loss)
+	}
+	return dst, nil
 }
 
 // DecodeInto is like Wire.DecodeInto.
@@ -74,6 +116,8 @@ type wire struct {
 	nullable bool
 	message  bool // the type is encoded as a Protobuf message
 	marshals bool // the type is encoded by its own methods
+	// plain is nil unless the type is a struct that has only plain fields.
+	plain *mem.Layout
 }
 
 type wireCompiler struct {
@@ -81,6 +125,8 @@ type wireCompiler struct {
 	// noMessages is set within a type that has a marshaler. If such a type contains a Protobuf message, stores hold
 	// the output of its marshaler.
 	noMessages bool
+	exact      bool // see AnyWire
+	marshals   bool // some compiled type is encoded by its own methods
 }
 
 // compile compiles t, which lies at path within the outermost type.
@@ -88,16 +134,23 @@ func (c *wireCompiler) compile(t reflect.Type, path string) (*wire, error) {
 	if w := c.types[t]; w != nil {
 		return w, nil
 	}
-	if !c.noMessages && marshaled(new(wire), t) {
-		within := wireCompiler{types: map[reflect.Type]*wire{}, noMessages: true}
-		return within.compile(t, path)
+	methods := wireMethodsOf(t)
+	if !c.noMessages && methods != nil {
+		inner := wireCompiler{types: map[reflect.Type]*wire{}, noMessages: true, exact: c.exact}
+		w, err := inner.compile(t, path)
+		c.marshals = c.marshals || inner.marshals
+		return w, err
 	}
 	w := &wire{}
 	c.types[t] = w
-	err := c.fill(w, t, path)
-	if err != nil && !marshaled(w, t) {
+	switch err := c.fill(w, t, path); {
+	case err == nil:
+	case methods == nil:
 		delete(c.types, t)
 		return nil, err
+	default: // the last resort, because a struct that embeds a time.Time inherits methods that ignore its other fields
+		w.marshaled(t, methods, c.exact)
+		c.marshals = true
 	}
 	return w, nil
 }
@@ -257,7 +310,7 @@ func appendElems(dst []byte, v reflect.Value, elem *wire, depth int) (_ []byte, 
 	dst = appendList(dst, v.Len())
 	for i := range v.Len() {
 		if dst, err = elem.enc(dst, v.Index(i), depth+1); err != nil {
-			return dst, err
+			return dst, extendPath("[]", err)
 		}
 	}
 	return dst, nil
@@ -286,10 +339,10 @@ func (w *wire) pairs(t reflect.Type, key, elem *wire) {
 			k.Set(it.Key())
 			e.Set(it.Value())
 			if p.key, err = key.enc(nil, k, depth+1); err != nil {
-				return dst, err
+				return dst, extendPath("[key]", err)
 			}
 			if p.both, err = elem.enc(p.key, e, depth+1); err != nil {
-				return dst, err
+				return dst, extendPath("[]", err)
 			}
 			all = append(all, p)
 		}
@@ -364,6 +417,8 @@ func (c *wireCompiler) structure(w *wire, t reflect.Type, path string) error {
 		w     *wire
 	}
 	var members []member
+	memory := mem.LayoutOf(t)
+	allPlain := true
 	for i := range t.NumField() {
 		sf := t.Field(i)
 		if sf.Tag.Get("trident") == "-" || sf.Name == "_" {
@@ -378,89 +433,42 @@ func (c *wireCompiler) structure(w *wire, t reflect.Type, path string) error {
 			return err
 		}
 		members = append(members, member{i, m})
+		memory.Add(i)
+		allPlain = allPlain && isPlainKind(mem.KindOf(sf.Type))
+	}
+	if allPlain {
+		w.plain = &memory
 	}
 	w.enc = func(dst []byte, v reflect.Value, depth int) (_ []byte, err error) {
 		dst = appendList(dst, len(members))
-		for _, m := range members {
+		fields := memory.In(v)
+		for i := 0; ; i++ {
+			dst, i = appendPlainFields(dst, fields, i)
+			if i == len(members) {
+				return dst, nil
+			}
+			m := members[i]
 			if dst, err = m.w.enc(dst, v.Field(m.index), depth+1); err != nil {
-				return dst, err
+				return dst, extendPath("."+t.Field(m.index).Name, err)
 			}
 		}
-		return dst, nil
 	}
 	w.dec = func(b []byte, v reflect.Value) ([]byte, error) {
 		n, _, b, err := listOf(b)
 		if err == nil && n != len(members) {
 			err = corrupt("%d fields of %s, which has %d", n, t, len(members))
 		}
-		for _, m := range members {
-			if err != nil {
-				return nil, err
+		fields := memory.In(v)
+		for i := 0; err == nil; i++ {
+			b, i = decodePlainFields(b, fields, i)
+			if i == len(members) {
+				return b, nil
 			}
-			b, err = m.w.dec(b, v.Field(m.index))
+			b, err = members[i].w.dec(b, v.Field(members[i].index))
 		}
-		return b, err
+		return nil, err
 	}
 	return nil
-}
-
-// marshaled sets up w to use the marshaling methods of t, and returns false if t has none. It is the last resort,
-// because a struct that embeds a time.Time inherits methods that ignore its other fields.
-func marshaled(w *wire, t reflect.Type) bool {
-	if t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer {
-		return false
-	}
-	p := reflect.PointerTo(t)
-	var marshal func(v any) (Value, error)
-	var unmarshal func(s Value, v any) error
-	switch {
-	case both[encoding.BinaryMarshaler, encoding.BinaryUnmarshaler](p):
-		marshal = func(v any) (Value, error) {
-			b, err := v.(encoding.BinaryMarshaler).MarshalBinary()
-			return BytesOf(b), err
-		}
-		unmarshal = func(s Value, v any) error { return v.(encoding.BinaryUnmarshaler).UnmarshalBinary(s.ref.Bytes()) }
-	case both[encoding.TextMarshaler, encoding.TextUnmarshaler](p):
-		marshal = func(v any) (Value, error) {
-			b, err := v.(encoding.TextMarshaler).MarshalText()
-			return StringOf(mem.Text(b)), err
-		}
-		unmarshal = func(s Value, v any) error { return v.(encoding.TextUnmarshaler).UnmarshalText(s.ref.Bytes()) }
-	case both[json.Marshaler, json.Unmarshaler](p):
-		marshal = func(v any) (Value, error) {
-			b, err := json.Marshal(v)
-			return JSONOf(mem.Text(b)), err
-		}
-		unmarshal = func(s Value, v any) error { return json.Unmarshal(s.ref.Bytes(), v) }
-	default:
-		return false
-	}
-	w.marshals = true
-	w.enc = func(dst []byte, v reflect.Value, _ int) ([]byte, error) {
-		s, err := marshal(v.Addr().Interface())
-		if err != nil {
-			return dst, fmt.Errorf("%s: %w", t, err)
-		}
-		return AppendBinary(dst, s), nil
-	}
-	w.dec = func(b []byte, v reflect.Value) ([]byte, error) {
-		s, rest, err := DecodeBinary(b)
-		if err != nil {
-			return nil, err
-		}
-		if s.kind != Bytes && s.kind != String {
-			return nil, corrupt("%s where a %s is due", s.kind, t)
-		}
-		if err := unmarshal(s, v.Addr().Interface()); err != nil {
-			return nil, fmt.Errorf("%s: %w", t, err)
-		}
-		return rest, nil
-	}
-	return true
-}
-
-func both[M, U any](p reflect.Type) bool {
-	return p.Implements(reflect.TypeFor[M]()) && p.Implements(reflect.TypeFor[U]())
 }
 
 // DecodeRow appends to dst all values of b, which is in the row encoding.

@@ -15,7 +15,7 @@ func AppendRow(dst []byte, columns []*Column, i int) []byte {
 		case c.Type.Kind == Time && len(c.Era) == 0:
 			dst = value.AppendBinaryTime(dst, c.Int[i])
 		case c.Type.Kind == Decimal:
-			dst = value.AppendBinary(dst, value.DecimalOf(c.Dec[i]))
+			dst = value.AppendBinaryDecimal(dst, c.Dec[i])
 		default:
 			dst = value.AppendBinary(dst, c.Value(i))
 		}

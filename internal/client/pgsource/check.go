@@ -135,7 +135,7 @@ func (x *examination) run(ctx context.Context) (err error) {
 	x.fail(x.checkSlot(ctx))
 	x.fail(x.checkResources(ctx, cat))
 	x.fail(x.checkPublication(ctx, cat))
-	x.fail(x.checkGuard(ctx))
+	x.fail(x.checkGuard(ctx, cat))
 	for i, t := range x.tables {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
@@ -217,6 +217,10 @@ func (x *examination) checkSlot(ctx context.Context) error {
 		log, err := identify(ctx, x.stream)
 		if err != nil {
 			return err
+		}
+		if x.db.isFormerPrimary(&x.state, log) {
+			clear(x.state.Tables)
+			return formerPrimaryError(batch.Permanent, batch.CodeChangesMissed, &x.state, log)
 		}
 		heals = x.db.healsOn(&x.state, log)
 		if cause, err = logGap(ctx, x.stream, &x.state, log, max(position, x.state.lastPoint())); err != nil {

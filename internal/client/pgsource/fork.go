@@ -64,6 +64,9 @@ func (f *fork) Run(ctx context.Context, in receiver.Inbox) error {
 
 // prepareFork is prepare for a fork. It returns the snapshot of the session's temporary slot.
 func (s *session) prepareFork(ctx context.Context, original *state) (snapshot, error) {
+	if original.ReplacesSlot {
+		return snapshot{}, batch.NewError(batch.Transient, batch.CodeUnavailable, "copy", receiver.ErrResubscribing, "")
+	}
 	log, err := s.connect(ctx)
 	if err != nil {
 		return snapshot{}, err

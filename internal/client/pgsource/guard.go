@@ -17,8 +17,11 @@ import (
 
 const remedyGuard = "have an administrator install the guard from docs/guide/postgres.md#protect-your-migrations"
 
-// guardWarning says why the guard does not cover a publication, or returns nil. The name is empty for one of our own.
-func guardWarning(ctx context.Context, c *conn, publication string) (*warning, error) {
+const remedyReinstall = "remove it with DROP SCHEMA tridentd_guard CASCADE, and " + remedyGuard
+
+// guardWarning says why the guard does not cover some tables of a publication, or returns nil. The name is empty for one
+// of our own.
+func guardWarning(ctx context.Context, c *conn, publication string, tables []*relation) (*warning, error) {
 	row, err := c.row(ctx, "look for the guard", `SELECT evtenabled IN ('O', 'A'), (
 	  SELECT pubname ~ '_[0-9a-f]{12}$' OR obj_description(oid, 'pg_publication') = 'tridentd'
 	  FROM pg_publication WHERE pubname = `+sqldb.Literal(publication)+`)
@@ -37,7 +40,11 @@ func guardWarning(ctx context.Context, c *conn, publication string) (*warning, e
 		cause = "does not cover the publication " + publication
 		remedy = "have an administrator run: COMMENT ON PUBLICATION " + sqldb.QuoteColumn(publication) + " IS 'tridentd'"
 	default:
-		return nil, nil
+		cause, err = guardDenial(ctx, c, tables)
+		if cause == "" {
+			return nil, err
+		}
+		remedy = remedyReinstall
 	}
 	return &warning{
 		text: "the guard " + cause + ", so a migration that drops the key of a published table makes " +
@@ -46,9 +53,49 @@ func guardWarning(ctx context.Context, c *conn, publication string) (*warning, e
 	}, nil
 }
 
+// guardDenial says which permission the installed guard lacks for some tables, or returns "". It runs either as the owner
+// of its function, or as the role that alters a table.
+func guardDenial(ctx context.Context, c *conn, tables []*relation) (string, error) {
+	const firstWithParameterGrants = 15
+	var leaves []uint32
+	for _, r := range tables {
+		if r == nil {
+			continue
+		}
+		for _, leaf := range r.leaves() {
+			leaves = append(leaves, leaf.OID)
+		}
+	}
+	maySet := "rolsuper"
+	if c.version >= firstWithParameterGrants {
+		maySet = "has_parameter_privilege(rolname, 'session_replication_role', 'SET')"
+	}
+	row, err := c.row(ctx, "check the guard's permissions", `SELECT runner,
+	  (SELECT min(c.oid::regclass::text) FROM pg_class c WHERE f.prosecdef AND c.oid = ANY (`+oidArray(leaves)+`)
+	    AND NOT (pg_has_role(rolname, relowner, 'USAGE') AND has_schema_privilege(rolname, relnamespace, 'USAGE'))),
+	  EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = f.pronamespace AND p.oid <> f.oid
+	    AND NOT (has_schema_privilege(runner, p.pronamespace, 'USAGE') AND has_function_privilege(runner, p.oid, 'EXECUTE'))),
+	  EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = f.pronamespace
+	    AND 'session_replication_role=replica' = ANY (p.proconfig) AND NOT (f.prosecdef AND `+maySet+`))
+	FROM pg_event_trigger JOIN pg_proc f ON f.oid = evtfoid JOIN pg_roles o ON o.oid = f.proowner,
+	  LATERAL (SELECT CASE WHEN f.prosecdef THEN rolname ELSE 'public' END) r (runner)
+	WHERE evtname = 'tridentd_guard'`)
+	switch {
+	case row == nil:
+		return "", err
+	case row[1] != "":
+		return fmt.Sprintf("runs as the role %s, which cannot alter the table %s", row[0], row[1]), nil
+	case row[2] == "t":
+		return fmt.Sprintf("has functions that the role %s cannot call", row[0]), nil
+	case row[3] == "t":
+		return fmt.Sprintf("sets session_replication_role, for which the role %s has no permission", row[0]), nil
+	}
+	return "", nil
+}
+
 // checkGuard sets x.guarded.
-func (x *examination) checkGuard(ctx context.Context) error {
-	w, err := guardWarning(ctx, x.control, x.db.Publication)
+func (x *examination) checkGuard(ctx context.Context, cat *catalog) error {
+	w, err := guardWarning(ctx, x.control, x.db.Publication, cat.Tables)
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,13 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// installGuard runs the SQL that the guide shows.
 func (f *fixture) installGuard() {
+	f.t.Helper()
+	f.sql(f.guardScript())
+}
+
+// guardScript returns the SQL that the guide shows.
+func (f *fixture) guardScript() string {
 	f.t.Helper()
 	guide, err := os.ReadFile("../../../docs/guide/postgres.md")
 	if err != nil {
@@ -26,7 +31,7 @@ func (f *fixture) installGuard() {
 	if block == nil {
 		f.t.Fatal("the guide has no guard")
 	}
-	f.sql(string(block[1]))
+	return string(block[1])
 }
 
 // newGuardFixture returns a fixture with published tables of several kinds. The guard is not installed yet.
@@ -211,5 +216,41 @@ func TestGuardFiresNoOtherEventTrigger(t *testing.T) {
 	got := f.sql(dropKeyOfA + "DELETE FROM a; SELECT count(*), current_setting('session_replication_role') FROM audit")
 	if got != "1 origin" {
 		t.Errorf("the number of audited statements and the replication role are %s, want 1 origin", got)
+	}
+}
+
+// newRole creates a role that may create schemas in the fixture's database.
+func (f *fixture) newRole() string {
+	role := sqldb.QuoteColumn(testenv.Unique("role"))
+	f.sql("CREATE ROLE " + role + "; GRANT CREATE ON DATABASE " + f.sql("SELECT current_database()") + " TO " + role)
+	f.t.Cleanup(func() { f.sql("RESET ROLE; DROP OWNED BY " + role + " CASCADE; DROP ROLE " + role) })
+	return role
+}
+
+// The administrator of a managed service is no superuser, but the service creates event triggers on its behalf.
+func TestGuardNeedsNoSuperuser(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	admin := f.newRole()
+	owner := f.newRole()
+	f.sql("TRUNCATE a, b; ALTER TABLE a OWNER TO " + owner + "; CREATE PUBLICATION " + newSlotName("shop") + " FOR TABLE a")
+	f.installGuard()
+	f.sql("ALTER FUNCTION tridentd_guard.keep_identity OWNER TO " + admin)
+	f.leavesFull(dropKeyOfA, "")
+	if found := f.identityFindings(); len(found) != 1 || !strings.Contains(found[0].Text, "cannot alter the table public.a") {
+		t.Fatalf("doctor finds %v", found)
+	}
+
+	f.sql("DROP SCHEMA tridentd_guard CASCADE; SET ROLE " + admin)
+	f.sql(strings.Replace(f.guardScript(), "CREATE EVENT TRIGGER", "RESET ROLE; CREATE EVENT TRIGGER", 1))
+	if found := f.identityFindings(); found != nil {
+		t.Errorf("doctor finds %v", found)
+	}
+	f.sql(`CREATE TABLE audit (who text); GRANT ALL ON audit TO PUBLIC;
+		CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (current_user); END';
+		CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit()`)
+	got := f.sql("SET LOCAL ROLE " + owner + ";" + dropKeyOfA + "DELETE FROM a; SELECT bool_and(who = current_user) FROM audit")
+	if got != "t" {
+		t.Error("another event trigger has run with other permissions than the migration")
 	}
 }

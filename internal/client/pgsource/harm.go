@@ -48,7 +48,7 @@ func (s *session) warnOfPartitions(ctx context.Context, cat *catalog) error {
 	if warnings == nil {
 		return nil
 	}
-	unguarded, err := guardWarning(ctx, s.control, s.db.Publication)
+	unguarded, err := guardWarning(ctx, s.control, s.db.Publication, cat.Tables)
 	if unguarded != nil {
 		s.warnOnce(warnings)
 	}

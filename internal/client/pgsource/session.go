@@ -149,6 +149,9 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return s.loginFailure(s.standbyFailure(err))
 	}
 	s.hasLoggedIn = true
+	if err := s.checkTimeline(log); err != nil {
+		return err
+	}
 	if left := leftDescriptions.Swap(nil); left != nil {
 		s.control.tables = *left
 	}
@@ -177,7 +180,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.state.Tables) == 0 {
-		err = s.startOver(ctx, found, sameLog)
+		err = s.startOver(ctx, found, log, sameLog)
 		if err == nil {
 			cat, err = s.review(ctx) // the publication may have another name now
 		}
@@ -197,7 +200,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil || s.state.Started {
 		return err
 	}
-	return s.createSlot(ctx, log)
+	return s.createSlot(ctx)
 }
 
 func (s *session) connect(ctx context.Context) (log serverLog, err error) {

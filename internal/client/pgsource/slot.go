@@ -73,12 +73,17 @@ func dropSlot(ctx context.Context, c *conn, name string) error {
 	}
 }
 
-// startOver gives up our slot, if there is one, and saves the name of the next. No table may be tracked.
-func (s *session) startOver(ctx context.Context, found *slot, sameLog bool) error {
+// startOver gives up our slot, if there is one, and saves the name and the log of the next. No table may be tracked.
+func (s *session) startOver(ctx context.Context, found *slot, log serverLog, sameLog bool) error {
 	old := s.state
 	keepsName := old.Slot != "" && !old.Restored && (found == nil || sameLog && old.isOurs(found, s.position()))
 	s.state = state{Slot: old.Slot, Tables: old.Tables, Faults: old.Faults, Assumed: old.Assumed, Reconnects: true}
 	s.state.Namesakes = old.Namesakes
+	s.state.ReplacesSlot = old.Started || old.ReplacesSlot
+	s.state.System = log.system
+	s.state.Database = log.database
+	s.state.Timeline = log.timeline
+	s.state.Hosts = s.db.hosts()
 	if !keepsName {
 		s.state.Slot = newSlotName(s.env.Pipeline)
 	}
@@ -102,7 +107,7 @@ func removalOf(name string) string {
 }
 
 // createSlot creates our slot, and makes its start the inbox's position. The publication must exist.
-func (s *session) createSlot(ctx context.Context, log serverLog) error {
+func (s *session) createSlot(ctx context.Context) error {
 	const firstWithFailover = 17
 	options := "LOGICAL pgoutput NOEXPORT_SNAPSHOT"
 	if s.stream.version >= firstWithFailover {
@@ -114,10 +119,7 @@ func (s *session) createSlot(ctx context.Context, log serverLog) error {
 	}
 	s.env.Logger.Info("the replication slot is created", "slot", s.state.Slot, "position", start.String())
 	s.state.Started = true
-	s.state.System = log.system
-	s.state.Database = log.database
-	s.state.Timeline = log.timeline
-	s.state.Hosts = s.db.hosts()
+	s.state.ReplacesSlot = false
 	s.createdSlot = true
 	s.received.Store(uint64(start))
 	if err := s.in.Commit(ctx, receiver.Checkpoint{Position: uint64(start)}); err != nil {

@@ -21,9 +21,11 @@ type state struct {
 	Slot string `json:"slot,omitempty"`
 	// Started says that the slot has been created, and that the inbox's position is one in the log below.
 	Started bool `json:"started,omitempty"`
+	// ReplacesSlot says that Started is false only until a new slot has replaced an earlier one.
+	ReplacesSlot bool `json:"replaces_slot,omitempty"`
 	// Restored says that the slot belongs to the store that this one is a savepoint of.
 	Restored bool `json:"restored,omitempty"`
-	// System, Database and Timeline identify the log.
+	// System, Database and Timeline identify the log. They are saved before the slot is created: see former_primary.go.
 	System   string `json:"system,omitempty"`
 	Database string `json:"database,omitempty"`
 	Timeline int    `json:"timeline,omitempty"`

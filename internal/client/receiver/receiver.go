@@ -173,6 +173,10 @@ type Receiver interface {
 // at which the two could meet.
 var ErrNotSubscribed = errors.New("the pipeline has not begun to follow the server's changes")
 
+// ErrResubscribing is like ErrNotSubscribed for an original that has followed the server before. Its views may still be
+// readable, so the caller should wait for it.
+var ErrResubscribing = errors.New("the pipeline is waiting to follow the server's changes again")
+
 // Fork copies tables and then follows their changes, while the receiver that it comes from continues. Their positions
 // are comparable. Its Run may be called once, commits all copies before the first change, and leaves nothing on the
 // server that could be resumed.

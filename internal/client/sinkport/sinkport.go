@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -18,12 +19,22 @@ type Port struct {
 // New returns the port of a sink. abilities implements some of this package's interfaces.
 func New(owner sink.Sink, abilities any) Port { return Port{owner, abilities} }
 
+// ForSender returns the port that a built-in sink.Sender embeds. As finds it through the sink.Repeating.
+func ForSender(abilities any) Port { return Port{abilities: abilities} }
+
+type ported interface{ sinkPort() Port }
+
 func (p Port) sinkPort() Port { return p }
 
 // As returns an ability of a sink. An application's wrapper around a built-in sink has none, so it is never bypassed.
 func As[T any](s sink.Sink) (ability T, ok bool) {
-	embeds, ok := s.(interface{ sinkPort() Port })
-	if !ok || embeds.sinkPort().owner != s {
+	embeds, ok := s.(ported)
+	owner := s
+	if _, repeats := s.(*sink.Repeating); repeats {
+		embeds, ok = unexported.Of[ported](s)
+		owner = nil
+	}
+	if !ok || embeds.sinkPort().owner != owner {
 		return ability, false
 	}
 	ability, ok = embeds.sinkPort().abilities.(T)
@@ -40,6 +51,8 @@ type Form struct {
 	WiderKey bool `json:"-"`
 	// Zone is the pipeline's time zone, if the destination may need times converted to another type.
 	Zone string `json:"zone,omitempty"`
+	// SQLTypes is the setting sql_types of a sink that writes Parquet.
+	SQLTypes bool `json:"sql_types,omitempty"`
 	// Outdated says that the sink runs without the corrections SinkKeys and SinkZone.
 	Outdated bool `json:"outdated,omitempty"`
 }
@@ -119,4 +132,18 @@ type Log interface {
 }
 
 // LogKey identifies a row in a Log.
-type LogKey struct{ Topic, Key string }
+type LogKey struct {
+	Topic string
+	Key   string // as the log has it, including Producer.KeyPrefix
+}
+
+// tombstoneOffset marks the results of LogKey.Tombstone. No input has this offset.
+const tombstoneOffset = -1 << 63
+
+// Tombstone returns the record that deletes the key.
+func (k LogKey) Tombstone() sink.Record {
+	return sink.Record{Topic: k.Topic, Key: []byte(k.Key), Timestamp: sink.NoTimestamp, Offset: tombstoneOffset}
+}
+
+// HasLogKey reports whether a record comes from LogKey.Tombstone, so that its key must not get another prefix.
+func HasLogKey(r *sink.Record) bool { return r.Offset == tombstoneOffset }

@@ -49,6 +49,8 @@ type endpoint struct {
 	waiting atomic.Int64  // the number of reads and writes in progress
 	reads   atomic.Uint64 // the number of reads that have returned data
 
+	inspecting sync.Mutex // limits the inspections of backends to one connection
+
 	sockets []*socket          // the open ones; guarded by liveness.mu
 	stop    context.CancelFunc // ends watch
 }
@@ -103,6 +105,7 @@ func (l *liveness) watch(ctx context.Context, e *endpoint) {
 		if delay.Sleep(ctx, livenessTick) != nil {
 			return
 		}
+		l.superviseBackends(ctx, e)
 		silence += livenessTick
 		if e.waiting.Load() == 0 || e.reads.Load() != reads {
 			silence = 0
@@ -174,23 +177,39 @@ type socket struct {
 	endpoint *endpoint
 	closed   atomic.Bool
 	cause    atomic.Pointer[error] // set by abort
+
+	// These are for the supervision of its backend.
+	backend     atomic.Pointer[backend] // nil until the login has succeeded
+	waiting     atomic.Int64            // as in endpoint
+	reads       atomic.Uint64           // as in endpoint
+	unanswered  atomic.Int64            // the bytes that have been written since the last read
+	supervised  atomic.Bool
+	readsAtTick uint64 // guarded by liveness.mu
 }
 
 func (s *socket) Read(b []byte) (int, error) {
-	s.endpoint.waiting.Add(1)
+	s.addWaiting(1)
 	n, err := s.Conn.Read(b)
-	s.endpoint.waiting.Add(-1)
+	s.addWaiting(-1)
 	if n > 0 {
 		s.endpoint.reads.Add(1)
+		s.reads.Add(1)
+		s.unanswered.Store(0)
 	}
 	return n, s.explain(err)
 }
 
 func (s *socket) Write(b []byte) (int, error) {
-	s.endpoint.waiting.Add(1)
+	s.unanswered.Add(int64(len(b)))
+	s.addWaiting(1)
 	n, err := s.Conn.Write(b)
-	s.endpoint.waiting.Add(-1)
+	s.addWaiting(-1)
 	return n, s.explain(err)
+}
+
+func (s *socket) addWaiting(n int64) {
+	s.endpoint.waiting.Add(n)
+	s.waiting.Add(n)
 }
 
 func (s *socket) SetWriteDeadline(t time.Time) error { return s.explain(s.Conn.SetWriteDeadline(t)) }

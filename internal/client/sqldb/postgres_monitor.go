@@ -10,6 +10,7 @@ import (
 
 // monitor holds what the process knows about the servers of a URL. It does no work while there are no connections.
 type monitor struct {
+	config   func() (*pgconn.Config, error) // for the monitor's own connections
 	liveness *liveness
 	tracker  *primaryTracker
 }
@@ -26,12 +27,15 @@ type monitorKey struct{ url, passwordFile, hosts string }
 func monitorConnection(ctx context.Context, url, passwordFile string, cfg *pgconn.Config) {
 	hosts := hostNames(cfg)
 	key := monitorKey{url: url, passwordFile: passwordFile, hosts: strings.Join(hosts, ",")}
+	config := func() (*pgconn.Config, error) { return PostgresSession(url, passwordFile) }
 	shared, _ := monitors.LoadOrStore(key, &monitor{
+		config:   config,
 		liveness: newLiveness(cfg.DialFunc, cfg.ConnectTimeout),
-		tracker:  newPrimaryTracker(hosts, func() (*pgconn.Config, error) { return PostgresSession(url, passwordFile) }),
+		tracker:  newPrimaryTracker(hosts, config),
 	})
 	m := shared.(*monitor)
 	cfg.DialFunc = m.liveness.dial
+	cfg.AfterConnect = m.noteBackend
 	if len(hosts) > 1 {
 		m.tracker.direct(ctx, cfg)
 	}

@@ -96,7 +96,7 @@ func (r Renaming) Node(n *Node) *Node {
 	c.Ties, c.Time = r.All(n.Ties), r.Of(n.Time)
 	c.Known = n.Known.renamed(r)
 	c.Into = each(n.Into, func(x Column) Column { return Column{r.Of(x.ID), x.Name, x.Type} })
-	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, r.Exprs(x.Args), x.At} })
+	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, r.Exprs(x.Args), x.Owner, x.At} })
 	c.Order = each(n.Order, func(x Sort) Sort { return Sort{r.Of(x.Column), x.Descending} })
 	return c
 }
@@ -204,9 +204,11 @@ type Age int
 
 // The ages of plans. A new plan has the age zero.
 const (
+	// BeforeIntervalGuards is release 8657f48b, in which a list below an interval join fails for a row without a match.
+	BeforeIntervalGuards Age = iota + 1
 	// BeforeLists is release b338e9e1, which stores a document with each of its elements, bounds only the first of
 	// several joins within a time, and catches the limits on memory in the operands that a join seeks.
-	BeforeLists Age = iota + 1
+	BeforeLists
 	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
 	// only by primary keys.
 	BeforeSeeks

@@ -57,7 +57,7 @@ const (
 	// the rows of a side apart.
 	Join Op = "join"
 	// Lookup adds to each row of its first input the latest row, not after its own event time, among the rows of its
-	// second input that have equal Columns. Its Kind is Inner or Left.
+	// second input that have equal Columns. Its Kind is Inner or Left. With Finds, it looks up the relation Name instead.
 	Lookup Op = "lookup"
 	// Aggregate has a row for each group of equal Keys, and only the columns Keys and Into. Into has the result of each
 	// of Calls and then, with Windows, the window's start and end. Time, if set, is a key that determines the window.
@@ -137,6 +137,8 @@ type Node struct {
 	Layer *Layer `json:",omitempty"`
 	// Duplicates says that the rows of a Table change although it has no Keys.
 	Duplicates bool `json:",omitempty"`
+	// Final is set in the View of a query whose operators must all work in event time.
+	Final bool `json:",omitempty"`
 	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
 	// there is one. Release d8447103 and earlier ones had none.
 	KeepsOrder bool `json:",omitempty"`
@@ -145,6 +147,10 @@ type Node struct {
 	Hints Hints `json:",omitempty"`
 	// SinkKey is set in the root of the stored plan of a sink whose key is added or checked.
 	SinkKey *SinkKey `json:",omitempty"`
+	// Inherited is set in the root of a stored plan whose operators continue the rows of an earlier version.
+	Inherited []Inheritance `json:",omitempty"`
+	// Inherits is the element of Inherited for an operator. Package lower sets it in its own copy of the tree.
+	Inherits *Inheritance `json:"-"`
 	// Known is set by WithKeysOf.
 	Known *KnownKeys `json:",omitempty"`
 	// Mentions has the offsets of the names in FROM that lead to an input of a query, through views and WITH queries. The
@@ -152,6 +158,10 @@ type Node struct {
 	Mentions []int `json:"-"`
 	// Early says that the planner has moved an Unnest before the join whose key it supplies. Only later rules read it.
 	Early bool `json:"-"`
+	// BelowList says that an input is joined, and that the query has a subquery over a list above that join.
+	BelowList bool `json:"-"`
+	// OthersFail says that only the first input of a Union has rows. The others raise failures.
+	OthersFail bool `json:"-"`
 
 	Settings
 
@@ -161,10 +171,14 @@ type Node struct {
 // Settings are the fields of a Node that name no column.
 type Settings struct {
 	Kind Kind `json:",omitempty"`
+	// Finds is set for a Lookup that is written with FOR SYSTEM_TIME. Mentions then has the offset of that clause.
+	Finds Found `json:",omitempty"`
 	// NullsMatch makes the null keys of a Join equal.
 	NullsMatch bool `json:",omitempty"`
 	// Between makes a Join an interval join. It is the closed interval of the right event time minus the left one.
 	Between *[2]time.Duration `json:",omitempty"`
+	// DropsLate has the sides of an interval join whose late rows it discards, because another join rejects them.
+	DropsLate [2]bool `json:",omitzero"`
 	// Seeks is the number of leading conditions by which a Join orders its rows, so that it reads only the pairs that
 	// satisfy them. Each compares a column of each side by < or <=, and may continue with OR and one boolean column of
 	// either side, or of both. If there are two, they have opposite directions.
@@ -177,8 +191,11 @@ type Settings struct {
 	Limit    int64         `json:",omitempty"`
 	Rows     int64         `json:",omitempty"`
 	Range    time.Duration `json:",omitempty"`
-	// Closes makes a Rank emit the rows of a key once, when the watermark is that far past the time Keys[0].
+	// Closes makes a Rank, an Aggregate or an Over emit each result once, when the watermark is that far past its
+	// ClosingTime.
 	Closes *time.Duration `json:",omitempty"`
+	// Reach is plan.State.Reach for an Aggregate that has Closes.
+	Reach time.Duration `json:",omitempty"`
 	// ByTimer says that a Track cannot order its rows by compared values.
 	ByTimer bool `json:",omitempty"`
 	// Required is the number of leading conditions of a Track without which a filter above it drops the row.
@@ -197,6 +214,8 @@ type Windows struct {
 	Gap         time.Duration `json:",omitempty"`
 	// Zone, if set, aligns the windows to a local time. Their lengths then vary when the clocks change.
 	Zone string `json:",omitempty"`
+	// Offset moves the windows. It is from 0 to less than Slide.
+	Offset time.Duration `json:",omitempty"`
 }
 
 // ShareEnds reports whether two windows can have the same end, as hopping ones do where the clocks skip an hour.
@@ -209,12 +228,14 @@ type Call struct {
 	Fn    string
 	Param string         `json:",omitempty"`
 	Args  []*scalar.Expr `json:",omitempty"`
-	At    int            `json:"-"` // the offset in the file, or 0; it affects only messages
+	// Owner numbers the aggregate function that has the call to itself, from 1. It is 0 if functions may share it.
+	Owner int `json:",omitempty"`
+	At    int `json:"-"` // the offset in the file, or 0; it affects only messages
 }
 
 // Equal reports whether two calls compute the same.
 func (c Call) Equal(o Call) bool {
-	return c.Fn == o.Fn && c.Param == o.Param && slices.EqualFunc(c.Args, o.Args, (*scalar.Expr).Equal)
+	return c.Fn == o.Fn && c.Param == o.Param && c.Owner == o.Owner && slices.EqualFunc(c.Args, o.Args, (*scalar.Expr).Equal)
 }
 
 // Sort is one column of an order. Null is the least value.
@@ -253,6 +274,14 @@ func (n *Node) On(in ...*Node) *Node {
 	return c
 }
 
+// ClosingTime returns the column from which Closes counts.
+func (n *Node) ClosingTime() ID {
+	if n.Op == Over {
+		return n.Order[0].Column
+	}
+	return n.Keys[0]
+}
+
 // IsStep reports whether the node works on one row at a time.
 func (n *Node) IsStep() bool {
 	return n.Op == Filter || n.Op == Project || n.Op == Unnest || n.Op == Window
@@ -276,7 +305,7 @@ func (n *Node) Expressions() []*scalar.Expr {
 func (n *Node) WithExpressions(f func(*scalar.Expr) *scalar.Expr) *Node {
 	c := n.Copy()
 	c.Exprs = each(n.Exprs, f)
-	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, each(x.Args, f), x.At} })
+	c.Calls = each(n.Calls, func(x Call) Call { return Call{x.Fn, x.Param, each(x.Args, f), x.Owner, x.At} })
 	return c
 }
 

@@ -125,7 +125,7 @@ func (p *printer) text(n *Node) string {
 		} else if n.Range > 0 {
 			text += " in the last " + n.Range.String()
 		}
-		return text
+		return text + p.closing(n)
 	case Track:
 		text := "track " + p.definitions(n.Into, each(n.Exprs, p.expr))
 		if n.ByTimer {
@@ -139,7 +139,9 @@ func (p *printer) text(n *Node) string {
 
 func (p *printer) join(n *Node) string {
 	text := string(n.Kind) + " join"
-	if n.Op == Lookup {
+	if n.FindsCurrentRow() {
+		text = string(n.Kind) + " lookup"
+	} else if n.Op == Lookup {
 		text = string(n.Kind) + " as-of lookup"
 	}
 	if n.Between != nil {
@@ -159,6 +161,8 @@ func (p *printer) aggregate(n *Node) string {
 	switch {
 	case n.Total:
 		return "total " + p.calls(n)
+	case n.Closes != nil:
+		return strings.TrimSpace("aggregate "+p.calls(n)) + clause("by", p.columns(n.Keys)) + p.closing(n)
 	case n.Time != 0:
 		return strings.TrimSpace("aggregate "+p.calls(n)) + clause("by", p.columns(n.Keys)) + " when the window closes"
 	case n.Windows != Windows{}:
@@ -170,14 +174,25 @@ func (p *printer) aggregate(n *Node) string {
 	return "aggregate " + p.calls(n) + clause("by", p.columns(n.Keys))
 }
 
-func (w Windows) String() string {
-	switch {
-	case w.Gap > 0:
-		return "sessions with gap " + w.Gap.String()
-	case w.Slide == w.Size:
-		return "windows " + w.Size.String() + clause("zone", w.Zone)
+func (p *printer) closing(n *Node) string {
+	if n.Closes == nil {
+		return ""
 	}
-	return "windows " + w.Size.String() + " every " + w.Slide.String() + clause("zone", w.Zone)
+	return fmt.Sprintf(", final %s after %s", *n.Closes, p.column(n.ClosingTime()))
+}
+
+func (w Windows) String() string {
+	if w.Gap > 0 {
+		return "sessions with gap " + w.Gap.String()
+	}
+	text := "windows " + w.Size.String()
+	if w.Slide != w.Size {
+		text += " every " + w.Slide.String()
+	}
+	if w.Offset != 0 {
+		text += " offset " + w.Offset.String()
+	}
+	return text + clause("zone", w.Zone)
 }
 
 func (p *printer) order(n *Node) string {

@@ -128,13 +128,13 @@ func (n *Node) Size() int { return n.properties().size }
 // that declare one.
 func (n *Node) EventTime() ID { return n.eventTime(true) }
 
-// eventTime implements EventTime. Rows keep their event time through at most one Lookup, and lookups is false once the
-// search has passed one.
+// eventTime implements EventTime. Rows keep their event time through at most one Lookup without Finds, and lookups is
+// false once the search has passed one.
 func (n *Node) eventTime(lookups bool) ID {
 	switch {
 	case n.Op == Table && len(n.Keys) == 0:
 		return n.Time
-	case n.IsStep() && !n.ReadsClock(), n.Op == View:
+	case n.IsStep() && !n.ReadsClock(), n.Op == View, n.Finds != "":
 		return n.In[0].eventTime(lookups)
 	case n.Op == Reference:
 		return n.fromLayer(n.Layer.eventTime(lookups))
@@ -159,11 +159,12 @@ func (n *Node) AppendOnly() bool {
 		return n.Appends
 	case n.Op == Reference:
 		return n.Layer.appendOnly()
-	case n.Op == View:
+	case n.Op == View, n.Finds != "":
 		return n.In[0].AppendOnly()
 	case n.Op == Track, n.ReadsClock():
 		return false
-	case n.Op == Single, n.Op == Rank && n.Closes == nil, n.Op == Over, n.Op == Session, n.Op == Join && n.Between == nil && n.Kind != Inner && n.Kind != Semi,
+	case n.Op == Single, (n.Op == Rank || n.Op == Over) && n.Closes == nil, n.Op == Session,
+		n.Op == Join && n.Between == nil && n.Kind != Inner && n.Kind != Semi,
 		n.Op == Aggregate && n.Windows == Windows{} && (len(n.Calls) > 0 || len(n.Keys) == 0):
 		return false
 	}

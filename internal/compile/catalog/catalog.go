@@ -40,6 +40,8 @@ type Table struct {
 // Sink is a sink, and how rows become its records.
 type Sink struct {
 	Connector plan.Sink
+	// Keyed says that the destination has keys, so that the order of rows matters even after a shuffle.
+	Keyed bool
 	// Folder names the directory of a row by its time; nil if the sink has no directories. All times of one hour share
 	// a directory. A null is passed as the zero time.
 	Folder func(time.Time) string
@@ -47,6 +49,8 @@ type Sink struct {
 	Convert func(field rel.Column) *scalar.Expr
 	// NewWriter returns one task's encoder of the given columns. If it is nil, rows are written as JSON objects.
 	NewWriter func(fields []types.Field, columns []*vec.Column) RowWriter
+	// NewKeyWriter is the same for rel.Write.KeyFields. It is nil if keys are text.
+	NewKeyWriter func(fields []types.Field, columns []*vec.Column) RowWriter
 	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. An error rejects the row.
 	NewValidator func() func(row []byte) error
 }

@@ -129,6 +129,8 @@ type class struct {
 	defs   map[label]definition // the columns that do not simply pass through from the input
 	needed map[label]bool
 
+	keepsTime bool // it is an as-of lookup whose results have an event time
+
 	physical digest // see Lowerer.physical
 	paths    []path // nil until it has been lowered
 }
@@ -138,6 +140,8 @@ type definition struct {
 	expr *scalar.Expr  // over the class's other columns
 	call *algebra.Call // over the columns of its input
 	from []label       // the column of each input that it copies; 0 for none
+	// converts says that expr gives a decoded column of a table its declared type.
+	converts bool
 }
 
 // need notes that the rows of the class must have the columns.
@@ -171,7 +175,9 @@ type classifier struct {
 	subtrees map[string]*class // the shared ones
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
 	depth    int               // the number of correlated subqueries around the current node
-	kept     []digest          // one for each call of keep
+	kept     []digest          // one for each call of keep, each operator with a History, and each final query
+
+	ignoresOwners bool // see algebra.Call.Owner, which does not change what a query computes
 
 	visit func(*algebra.Node) // if set, called for each node while labelled holds that node's labels
 }
@@ -187,6 +193,7 @@ func newClassifier(ls *labels) *classifier {
 // or on the columns of tables that the query does not read. root may be a tree before or after planning.
 func Fingerprint(root *algebra.Node) string {
 	k := newClassifier(new(labels))
+	k.ignoresOwners = true
 	return k.fingerprint(k.classify(root), root)
 }
 
@@ -214,6 +221,9 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		}
 		c = k.classify(n.In[0])
 		c.need(k.labelled.All(n.Uses())...)
+		if n.Final {
+			k.kept = append(k.kept, digestOf("final", c.digest))
+		}
 	case algebra.Shared:
 		c = k.reference(n)
 	case algebra.Reference:
@@ -228,6 +238,9 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		c = k.other(n)
 	}
 	k.ofNode[n] = c
+	if history := n.Inherits.OrPlain().History; history != "" {
+		k.kept = append(k.kept, digestOf(history))
+	}
 	if k.visit != nil {
 		k.visit(n)
 	}
@@ -245,7 +258,7 @@ func (k *classifier) class(n *algebra.Node, in []*class, identity ...any) *class
 // classWith returns the class with digest d and the given inputs, and creates it if necessary.
 func (k *classifier) classWith(d digest, n *algebra.Node, in []*class) *class {
 	for _, c := range k.classes[d] {
-		if isSameLayer(c.node.Layer, n.Layer) && slices.Equal(c.in, in) {
+		if isSameLayer(c.node.Layer, n.Layer) && slices.Equal(c.in, in) && c.node.Inherits.SameState(n.Inherits) {
 			return c
 		}
 	}
@@ -273,7 +286,7 @@ func (k *classifier) compute(c *class, n *algebra.Node) {
 		}
 		k.labelled[n.Into[i].ID] = e.Column
 		if e.Op != scalar.Column {
-			k.define(c, n.Into[i], name, definition{expr: e}, k.text(e))
+			k.define(c, n.Into[i], name, definition{expr: e, converts: n.Op == algebra.Table}, k.text(e))
 		}
 	}
 }
@@ -326,7 +339,8 @@ func (k *classifier) join(n *algebra.Node) *class {
 	k.depth = depth
 	own := k.labelled.Node(n)
 	own.Columns = keys
-	c := k.class(own, in, k.digests(slices.Concat(keys...)), k.text(own.Exprs...))
+	compared := append(slices.Concat(keys...), algebra.Sorted(own.Order)...)
+	c := k.class(own, in, k.digests(compared), k.text(own.Exprs...))
 	if len(c.defs) == 0 {
 		c.defs = defs
 	} else {
@@ -338,8 +352,9 @@ func (k *classifier) join(n *algebra.Node) *class {
 		in[side].need(columns...)
 	}
 	k.keep(c, own.Keys)
-	if n.Op == algebra.Lookup {
-		c.node.Time = defs[k.labelled[n.In[0].EventTime()]].from[0]
+	if n.Op == algebra.Lookup && !n.FindsCurrentRow() {
+		c.node.Time = defs[k.labelled[n.AsOf()]].from[0]
+		c.keepsTime = n.EventTime() != 0
 		in[0].need(c.node.Time)
 	}
 	for side, key := range keys {
@@ -404,7 +419,11 @@ func (k *classifier) other(n *algebra.Node) *class {
 	own.Distinct = n.Distinct || n.Op == algebra.Aggregate && n.Windows == algebra.Windows{} && n.AppendOnly() // see dedup
 	c := k.class(own, in, k.digests(own.Keys), k.digests(sorted), descending, k.digests(own.Ties), k.text(own.Exprs...))
 	for i, call := range own.Calls {
-		k.define(c, n.Into[i], call.Fn, definition{call: &call}, call.Fn, call.Param, k.text(call.Args...))
+		parts := []any{call.Fn, call.Param, k.text(call.Args...)}
+		if call.Owner != 0 && !k.ignoresOwners {
+			parts = append(parts, call.Owner)
+		}
+		k.define(c, n.Into[i], call.Fn, definition{call: &call}, parts...)
 	}
 	c.node.Calls, c.node.Into = nil, nil
 	for i, column := range n.Into[len(n.Calls):] {

@@ -13,11 +13,15 @@ type layerDigests struct {
 }
 
 // digestsOf returns the digests of a layer that is read within depth correlated subqueries.
-func digestsOf(layer *algebra.Layer, depth int) layerDigests {
-	type key int
-	return algebra.Derive(layer, key(depth), func() layerDigests {
+func digestsOf(layer *algebra.Layer, depth int, ignoresOwners bool) layerDigests {
+	type key struct {
+		depth         int
+		ignoresOwners bool
+	}
+	return algebra.Derive(layer, key{depth, ignoresOwners}, func() layerDigests {
 		k := newClassifier(new(labels))
 		k.depth = depth
+		k.ignoresOwners = ignoresOwners
 		d := layerDigests{rows: k.classify(layer.Root).digest, columns: map[algebra.ID]labelled{}}
 		for _, id := range layer.Columns {
 			d.columns[id] = k.of(k.labelled[id])
@@ -31,7 +35,7 @@ func digestsOf(layer *algebra.Layer, depth int) layerDigests {
 
 // layer classifies an algebra.Reference. Its class has no inputs, so a query cannot widen the operators of a layer.
 func (k *classifier) layer(n *algebra.Node) *class {
-	d := digestsOf(n.Layer, k.depth)
+	d := digestsOf(n.Layer, k.depth, k.ignoresOwners)
 	for i, column := range n.Into {
 		from := d.columns[n.From[i]]
 		k.labelled[column.ID] = k.intern(from.digest, from.name, from.typ)

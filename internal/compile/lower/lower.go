@@ -6,13 +6,14 @@
 //
 // The state of an operator is named after a digest of all that decides its rows. The name is therefore the same in
 // whichever query and order the operator is found, and a change upstream gives a new, empty state instead of
-// continuing a stale one.
+// continuing a stale one. Over a stream, a migration can give it the old rows: see package succession.
 package lower
 
 import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -38,6 +39,8 @@ type Table struct {
 type Lowerer struct {
 	// Operators are those that the queries have added, each after its inputs.
 	Operators []rel.Operator
+	// WindowRetention is how long aggregates keep their closed windows. 0 means plan.DefaultRetention.
+	WindowRetention time.Duration
 
 	b       Builder
 	tables  map[string]Table
@@ -48,12 +51,15 @@ type Lowerer struct {
 	query  string            // the name of the current query
 	step   string            // the label of the current query's steps
 
+	origins    *origins
 	tableSides []*tableSide // see ShareInputs
 }
 
 // New returns a Lowerer for queries over the given tables.
 func New(b Builder, tables map[string]Table) *Lowerer {
-	return &Lowerer{b: b, tables: tables, shared: map[digest]path{}, layers: map[string]*class{}}
+	l := &Lowerer{b: b, tables: tables, shared: map[digest]path{}, layers: map[string]*class{}}
+	l.origins = newOrigins(&l.labels, l.lowered)
+	return l
 }
 
 // Result is a query in the plan.
@@ -75,6 +81,9 @@ type Rows struct {
 
 // Query adds a planned query. names holds its column names, and step labels its steps in errors.
 func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result {
+	if root.Inherited != nil {
+		root = inherited(root)
+	}
 	k := newClassifier(&l.labels)
 	c := k.classify(root)
 	l.query, l.step = root.Name, step
@@ -92,6 +101,9 @@ func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result
 		op, ok := c.paths[0].node.(rel.Operator)
 		if !ok || n.IsStep() || n.Op == algebra.View || n.Op == algebra.Union || n.Op == algebra.Shared || n.Op == algebra.Reference {
 			return "", false
+		}
+		if n.FindsCurrentRow() {
+			return "reads state " + op.(*rel.StateLookup).In.Base().State.Name, false
 		}
 		if shown[c] && n.Op != algebra.Table {
 			return "state " + op.Base().State.Name + ", as above", true
@@ -156,7 +168,11 @@ func (l *Lowerer) rows(c *class) []path {
 	case algebra.Union:
 		c.paths = l.union(c)
 	default:
-		c.paths = []path{l.operator(c)}
+		if c.node.FindsCurrentRow() {
+			c.paths = l.currentLookups(c)
+		} else {
+			c.paths = []path{l.operator(c)}
+		}
 	}
 	for i, p := range c.paths {
 		c.paths[i].lazy = map[label]*lazyColumn{}
@@ -201,7 +217,7 @@ func (l *Lowerer) union(c *class) (all []path) {
 // whether the class has a definition of the column.
 func (l *Lowerer) needed(c *class, f func(d definition, own bool) bool) []label {
 	all := sorting.Sorted(maps.Keys(c.needed), func(a, b label) int { return cmp.Compare(l.of(a).digest, l.of(b).digest) })
-	return slices.DeleteFunc(all, func(column label) bool {
+	return slices.DeleteFunc(l.origins.inheritedOrder(c, all), func(column label) bool {
 		d, own := c.defs[column]
 		return !f(d, own)
 	})
@@ -230,6 +246,9 @@ func (l *Lowerer) physical(c *class) digest {
 		}
 		for _, in := range c.in {
 			parts = append(parts, l.physical(in))
+		}
+		if history := c.node.Inherits.OrPlain().History; history != "" {
+			parts = append(parts, history)
 		}
 		c.physical = digestOf(parts...)
 	}

@@ -1,11 +1,11 @@
 package lower
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -20,6 +20,30 @@ import (
 // nameDigits is how many hexadecimal digits of its digest the name of a state has.
 const nameDigits = 16
 
+// stateKinds has the first part of the name of each operator's state.
+var stateKinds = map[algebra.Op]string{
+	algebra.Single: "groups", algebra.Aggregate: "groups", algebra.Join: "join", algebra.Lookup: "lookup",
+	algebra.Rank: "top", algebra.Over: "over", algebra.Track: "track",
+}
+
+// These are the same for the tables that lookups add.
+const (
+	versionsKind = "versions"
+	keyedKind    = "keyed"
+)
+
+// stateOf returns the name of the state of a class's operator.
+func (l *Lowerer) stateOf(c *class) string {
+	if c.node.Op == algebra.Aggregate && c.node.Distinct {
+		return l.stateName("distinct", c)
+	}
+	return l.stateName(stateKinds[c.node.Op], c)
+}
+
+func (l *Lowerer) stateName(kind string, c *class) string {
+	return kind + "." + string(l.physical(c)[:nameDigits])
+}
+
 // operator returns the results of the operator of a class, and adds it unless an earlier query has.
 func (l *Lowerer) operator(c *class) path {
 	for _, in := range c.in {
@@ -29,7 +53,7 @@ func (l *Lowerer) operator(c *class) path {
 	if ok {
 		return p
 	}
-	o := &building{Lowerer: l, c: c, n: c.node, results: map[label]rel.Column{}, names: map[string]int{}}
+	o := l.build(c)
 	var op rel.Operator
 	switch c.node.Op {
 	case algebra.Single, algebra.Aggregate:
@@ -37,7 +61,7 @@ func (l *Lowerer) operator(c *class) path {
 	case algebra.Join:
 		op = o.join()
 	case algebra.Lookup:
-		op = o.lookup()
+		op = o.asOfLookup()
 	case algebra.Rank:
 		op = o.topN()
 	case algebra.Over:
@@ -47,9 +71,8 @@ func (l *Lowerer) operator(c *class) path {
 	default:
 		panic("lower: the planner has left a " + string(c.node.Op))
 	}
-	p = path{node: op, columns: o.results}
+	p = o.finish(op)
 	l.shared[l.physical(c)] = p
-	l.Operators = append(l.Operators, op)
 	return p
 }
 
@@ -59,11 +82,26 @@ type building struct {
 	c       *class
 	n       *algebra.Node
 	results map[label]rel.Column
-	names   map[string]int // how many of its fields have each name
+	names   map[string]int        // how many of its fields have each name
+	lazy    map[label]*lazyColumn // the results that later steps compute
 }
 
-func (o *building) exchange(kind string, key []label) rel.Exchange {
-	name := kind + "." + string(o.physical(o.c)[:nameDigits])
+func (l *Lowerer) build(c *class) *building {
+	return &building{
+		Lowerer: l, c: c, n: c.node,
+		results: map[label]rel.Column{}, names: map[string]int{}, lazy: map[label]*lazyColumn{},
+	}
+}
+
+// finish adds the operator to the plan, and returns its results.
+func (o *building) finish(op rel.Operator) path {
+	o.Operators = append(o.Operators, op)
+	return path{node: op, columns: o.results, lazy: o.lazy}
+}
+
+func (o *building) exchange(key []label) rel.Exchange { return o.exchangeNamed(o.stateOf(o.c), key) }
+
+func (o *building) exchangeNamed(name string, key []label) rel.Exchange {
 	x := rel.Exchange{Name: name, Stream: o.query, State: &rel.State{Name: name}}
 	for _, column := range key {
 		x.Key = append(x.Key, o.ownField(column))
@@ -131,7 +169,9 @@ func (o *building) sent(p *path, side int, carried []label) []rel.ColumnID {
 func (o *building) values(columns []label) (all []rel.Value) {
 	for _, column := range columns {
 		call := o.c.defs[column].call
-		all = append(all, rel.NewValue(o.ownField(column), aggfunc.Named(call.Fn), call.Param, call.Fn+"()", call.Args))
+		v := rel.NewValue(o.ownField(column), aggfunc.Named(call.Fn), call.Param, call.Fn+"()", call.Args)
+		v.Owner = call.Owner
+		all = append(all, v)
 	}
 	return all
 }
@@ -152,13 +192,14 @@ func (o *building) aggregate() rel.Operator {
 		return o.dedup()
 	}
 	called, w := o.called(o.c), o.n.Windows
-	a := &rel.Aggregate{Exchange: o.exchange("groups", o.n.Keys), Emit: plan.EmitUpdates, Total: o.n.Total || len(o.c.in) == 0}
+	a := &rel.Aggregate{Exchange: o.exchange(o.n.Keys), Emit: plan.EmitUpdates, Total: o.n.Total || len(o.c.in) == 0}
 	a.Values = o.values(called)
 	if len(called) == 0 { // a group lasts as long as it counts a row
 		a.Values = []rel.Value{rel.NewValue(types.Field{Name: "#rows", Type: types.Int}, aggfunc.Count, "", "count()", nil)}
 	}
 	if w != (algebra.Windows{}) {
-		a.Windows = &plan.Windows{Shape: shape(w), Retention: plan.DefaultRetention}
+		a.Windows = &plan.Windows{Shape: shape(w), Retention: cmp.Or(o.WindowRetention, plan.DefaultRetention)}
+		a.Closes, a.Reach = o.n.Closes, o.n.Reach
 		a.Emit, a.WindowLabel = plan.EmitCloses, o.step
 	}
 	columns := slices.Concat(algebra.IDs(o.n.Into), o.n.Keys, called, []label{0})
@@ -179,14 +220,14 @@ func shape(w algebra.Windows) window.Windows {
 	case w.Gap > 0:
 		return window.Session(w.Gap)
 	case w.Slide < w.Size:
-		return window.Sliding(w.Size, w.Slide).Zone(w.Zone)
+		return window.Sliding(w.Size, w.Slide).Offset(w.Offset).Zone(w.Zone)
 	}
-	return window.Tumbling(w.Size).Zone(w.Zone)
+	return window.Tumbling(w.Size).Offset(w.Offset).Zone(w.Zone)
 }
 
 // dedup is the DISTINCT of append-only rows, which stay append-only.
 func (o *building) dedup() rel.Operator {
-	d, carried := &rel.Dedup{Shuffle: rel.Shuffle{Exchange: o.exchange("distinct", o.n.Keys)}}, o.carried(o.c)
+	d, carried := &rel.Dedup{Shuffle: rel.Shuffle{Exchange: o.exchange(o.n.Keys)}}, o.carried(o.c)
 	o.carry(&d.Shuffle, carried)
 	o.send(&d.Exchange, 0, func(p *path, in *rel.Input) { in.Key, in.Fields = o.ids(p, o.n.Keys), o.sent(p, 0, carried) })
 	return d
@@ -195,9 +236,9 @@ func (o *building) dedup() rel.Operator {
 func (o *building) join() rel.Operator {
 	n, carried := o.n, o.carried(o.c)
 	j := &rel.Join{
-		Shuffle: rel.Shuffle{Exchange: o.exchange("join", n.Columns[0])},
+		Shuffle: rel.Shuffle{Exchange: o.exchange(n.Columns[0])},
 		Pairs:   n.Kind.Pairs(), Semi: n.Kind == algebra.Semi, Between: n.Between, Unbounded: n.Between == nil,
-		NullsDistinct: !n.NullsMatch,
+		NullsDistinct: !n.NullsMatch, DropsLate: n.DropsLate,
 	}
 	j.Outer = [2]bool{n.Kind != algebra.Inner && n.Kind != algebra.Semi, n.Kind == algebra.Full}
 	o.carry(&j.Shuffle, carried)
@@ -219,48 +260,11 @@ func (o *building) join() rel.Operator {
 	return j
 }
 
-// allVersions is a history so long that in practice a table keeps every version of its rows.
-const allVersions = 200 * 365 * 24 * time.Hour
-
-// lookup adds a table of the versions of the second input, and returns the lookup in it.
-func (o *building) lookup() rel.Operator {
-	carried := o.carried(o.c)
-	versions := &rel.Latest{Exchange: o.exchange("versions", o.n.Columns[1]), History: allVersions}
-	l := &rel.StateLookup{Shuffle: rel.Shuffle{Exchange: o.exchange("lookup", nil)}, In: versions}
-	l.Key, l.Outer[0] = versions.Key, o.n.Kind == algebra.Left
-	o.carry(&l.Shuffle, carried)
-	var stored []label
-	for _, i := range l.Carried(1) {
-		l.Fields[i].OnSide = "#" + l.Fields[i].Name // the names of the key are taken
-		versions.Values = append(versions.Values, types.Field{Name: l.Fields[i].OnSide, Type: l.Fields[i].Type})
-		stored = append(stored, carried[i])
-	}
-	for _, f := range slices.Concat(versions.Key, versions.Values) {
-		versions.Results = append(versions.Results, o.b.NewColumn(f))
-	}
-	for _, f := range versions.Key {
-		versions.KeyTexts = append(versions.KeyTexts, f.Name)
-	}
-	o.send(&versions.Exchange, 1, func(p *path, in *rel.Input) {
-		in.Side, in.Fields = 0, o.sent(p, 1, stored)
-		for _, c := range o.ensure(p, o.n.Columns[1]...) {
-			in.KeyExprs = append(in.KeyExprs, scalar.NewColumn(scalar.Source{Text: c.Name}, c.ID, c.Type))
-		}
-	})
-	o.Operators = append(o.Operators, versions)
-	o.send(&l.Exchange, 0, func(p *path, in *rel.Input) {
-		in.Key = o.ids(p, o.n.Columns[0])
-		in.Order = o.ids(p, []label{o.n.Time})
-		in.Fields = o.sent(p, 0, carried)
-	})
-	return l
-}
-
 var rankings = map[algebra.Ranking]rel.Ranking{algebra.WithGaps: rel.Rank, algebra.Dense: rel.DenseRank}
 
 func (o *building) topN() rel.Operator {
 	t := &rel.TopN{
-		Shuffle: rel.Shuffle{Exchange: o.exchange("top", o.n.Keys)},
+		Shuffle: rel.Shuffle{Exchange: o.exchange(o.n.Keys)},
 		Order:   o.ordering(o.n.Order), Rows: int(o.n.Limit), Ranking: rankings[o.n.Ranking], Closes: o.n.Closes,
 	}
 	carried := algebra.Distinct(slices.Concat(o.n.Ties, o.carried(o.c))...) // the operator breaks ties by its fields
@@ -282,9 +286,10 @@ func (o *building) over() rel.Operator {
 		order = append(order, algebra.Sort{Column: column})
 	}
 	w := &rel.Over{
-		Shuffle: rel.Shuffle{Exchange: o.exchange("over", o.n.Keys)},
-		Order:   o.ordering(order), Rows: o.n.Rows, Range: o.n.Range,
+		Shuffle: rel.Shuffle{Exchange: o.exchange(o.n.Keys)},
+		Order:   o.ordering(order), Rows: o.n.Rows, Range: o.n.Range, Closes: o.n.Closes,
 	}
+	w.ClosesKeys = w.Closes != nil && w.Range == 0 && slices.Contains(o.n.Keys, o.n.ClosingTime())
 	o.carry(&w.Shuffle, carried)
 	w.Values = o.values(called)
 	for i, v := range w.Values {

@@ -47,7 +47,7 @@ func (k *classifier) track(n *algebra.Node) *class {
 }
 
 func (o *building) track() rel.Operator {
-	t := &rel.Track{Shuffle: rel.Shuffle{Exchange: o.exchange("track", nil)}, ByTimer: o.n.ByTimer, Required: o.n.Required}
+	t := &rel.Track{Shuffle: rel.Shuffle{Exchange: o.exchange(nil)}, ByTimer: o.n.ByTimer, Required: o.n.Required}
 	t.KeepsCodes = o.n.KeepsCodes
 	carried := o.carried(o.c)
 	t.Key = []types.Field{{Name: "#part", Type: types.Bytes}}

@@ -138,7 +138,7 @@ func (v *survey) addRows(c *class) {
 	v.work[c.digest] = Item{
 		CanFail:  n.Op != algebra.Table && canFail(n.Exprs...),
 		OfStream: ofStream,
-		HasState: !slices.Contains([]algebra.Op{algebra.Table, algebra.Filter, algebra.Unnest, algebra.Union}, n.Op),
+		HasState: isOperator(n),
 	}
 	for side, in := range c.in {
 		v.addColumns(in, operands(c, side))

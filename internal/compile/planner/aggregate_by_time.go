@@ -17,7 +17,7 @@ func aggregateByTime(root *node, columns *algebra.Columns) *node {
 		}
 		var steps []*node // from the top
 		w := n.In[0]
-		for ; w.Op == algebra.Filter || w.Op == algebra.Project; w = w.In[0] {
+		for ; w.Op == algebra.Filter || w.Op == algebra.Project || isSystemTime(w); w = w.In[0] {
 			steps = append(steps, w)
 		}
 		if w.Op != algebra.Window && w.Op != algebra.Session || w.Exprs[0].Column == 0 || w.Exprs[0].Column != w.In[0].EventTime() {
@@ -34,10 +34,14 @@ func aggregateByTime(root *node, columns *algebra.Columns) *node {
 					continue
 				}
 			}
-			if slices.ContainsFunc(s.Uses(), isBound) || w.Op == algebra.Session && s.Op == algebra.Filter {
+			if slices.ContainsFunc(s.Uses(), isBound) || w.Op == algebra.Session && (s.Op == algebra.Filter || s.Kind == algebra.Inner) {
 				return n
 			}
-			in = s.On(in)
+			if isSystemTime(s) {
+				in = s.On(in, s.In[1])
+			} else {
+				in = s.On(in)
+			}
 		}
 		bounds, keys := split(n.Keys, isBound)
 		if len(bounds) == 0 || slices.ContainsFunc(algebra.ColumnsOf(n.Expressions()...), isBound) {

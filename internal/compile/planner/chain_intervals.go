@@ -32,7 +32,12 @@ func chained(join *node, conditions []*expr) *node {
 	if join.Between != nil || left.EventTime() != 0 && right.EventTime() != 0 { // chooseJoinKeys has decided
 		return join
 	}
-	between := intervalOfLagging(conditions, left, right)
+	return withInterval(join, intervalOfLagging(conditions, left, right, lagOfTime))
+}
+
+// withInterval returns a join with the given bounds, unless they are nil. It keeps its conditions.
+func withInterval(join *node, between *[2]time.Duration) *node {
+	left, right := join.In[0], join.In[1]
 	if between == nil {
 		return join
 	}
@@ -48,7 +53,7 @@ func chained(join *node, conditions []*expr) *node {
 
 // intervalOfLagging returns the bounds that conditions put on the event time of right minus that of left, or nil. The
 // two bounds may come from different columns.
-func intervalOfLagging(conditions []*expr, left, right *node) *[2]time.Duration {
+func intervalOfLagging(conditions []*expr, left, right *node, lagIn func(*node, id) (lag, bool)) *[2]time.Duration {
 	var lower, upper []time.Duration
 	for _, c := range conditions {
 		ofLeft, ofRight := split(c.Columns(), left.Has)
@@ -56,8 +61,8 @@ func intervalOfLagging(conditions []*expr, left, right *node) *[2]time.Duration 
 			continue
 		}
 		op, d := difference(c, ofLeft[0], ofRight[0])
-		l, okLeft := lagOfTime(left, ofLeft[0])
-		r, okRight := lagOfTime(right, ofRight[0])
+		l, okLeft := lagIn(left, ofLeft[0])
+		r, okRight := lagIn(right, ofRight[0])
 		switch {
 		case !okLeft || !okRight:
 		case op == "<" || op == "<=":
@@ -80,6 +85,8 @@ func lagOfTime(n *node, c id) (l lag, ok bool) {
 	case c == n.EventTime():
 		return lag{}, true
 	case n.ReadsClock():
+	case n.OthersFail && defined >= 0:
+		return lagOfTime(n.In[0], n.Columns[0][defined])
 	case n.Op == algebra.Reference && defined >= 0:
 		return lagOfTime(n.Layer.Root, n.From[defined])
 	case n.Op == algebra.Project && defined >= 0 && n.Exprs[defined].Column != 0:

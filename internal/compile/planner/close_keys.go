@@ -61,11 +61,16 @@ func letNullsMatch(n *node, notNull []*expr) {
 func closeAggregate(n *node, columns *algebra.Columns) {
 	for _, key := range n.Keys {
 		if l, ok := lagOf(n.In[0], key); ok && l.least == l.most && (l.most+1)%time.Microsecond == 0 {
-			n.Time, n.Windows = key, algebra.Windows{Size: time.Microsecond, Slide: time.Microsecond}
-			n.Into = append(slices.Clip(n.Into), columns.New("window_start", types.Time.Type), columns.New("window_end", types.Time.Type))
+			addInstantWindows(n, key, columns)
 			return
 		}
 	}
+}
+
+// addInstantWindows gives an aggregate windows of one microsecond, which a key determines.
+func addInstantWindows(n *node, key id, columns *algebra.Columns) {
+	n.Time, n.Windows = key, algebra.Windows{Size: time.Microsecond, Slide: time.Microsecond}
+	n.Into = append(slices.Clip(n.Into), columns.New("window_start", types.Time.Type), columns.New("window_end", types.Time.Type))
 }
 
 func closeRank(n *node) {
@@ -86,6 +91,9 @@ type lag struct{ least, most time.Duration }
 func lagOf(n *node, c id) (l lag, ok bool) {
 	defined := slices.Index(algebra.IDs(n.Into), c)
 	switch {
+	case n.Op == algebra.Aggregate && n.Closes != nil: // only emitFinal follows its times
+	case n.OthersFail && defined >= 0:
+		l, ok = lagOf(n.In[0], n.Columns[0][defined])
 	case n.Op == algebra.Reference && defined >= 0:
 		l, ok = lagOf(n.Layer.Root, n.From[defined])
 	case n.IsStep() && defined >= 0 && n.Windows.Size > 0:
@@ -104,9 +112,11 @@ func lagOf(n *node, c id) (l lag, ok bool) {
 	case n.Op == algebra.Rank && n.Closes != nil && c == n.Keys[0]:
 		l, ok = lag{*n.Closes - 1, *n.Closes - 1}, true
 	case n.Op == algebra.Rank && n.Closes != nil && defined < 0:
-		if key, _ := lagOf(n.In[0], n.Keys[0]); key.least == key.most { // the rows keep their event time
+		if key, known := lagOf(n.In[0], n.Keys[0]); known && key.least == key.most { // the rows keep their event time
 			l, ok = lagOf(n.In[0], c)
 		}
+	case isSystemTime(n) && n.In[0].Has(c):
+		l, ok = lagOf(n.In[0], c)
 	case n.Op == algebra.Join && n.Between != nil:
 		l, ok = lagAfterJoin(n, c)
 	}

@@ -145,7 +145,7 @@ func (w *costWalk) call(n *node, c algebra.Call, root *node) {
 	switch in := n.In[0]; {
 	case n.Rows > 0, n.Range > 0, n.Windows != algebra.Windows{}:
 		return
-	case n.Op == algebra.Over && !stopsEarly(c):
+	case n.Op == algebra.Over && n.Closes == nil && !stopsEarly(c):
 		kind = RunningValue
 	case isList(c):
 		kind = WholeList

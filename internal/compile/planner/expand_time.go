@@ -28,12 +28,19 @@ func expandTime(root *node, columns *algebra.Columns) *node {
 	})
 }
 
+// gridOf returns the starts of windows in UTC.
+func gridOf(w algebra.Windows) sqlfunc.Grid { return sqlfunc.Grid{Stride: w.Slide, Offset: w.Offset} }
+
+func localWindows(w algebra.Windows) sqlfunc.LocalWindows {
+	return sqlfunc.LocalWindows{Zone: w.Zone, Size: w.Size, Slide: w.Slide, Offset: w.Offset}
+}
+
 func expandWindow(n *node) *node {
 	at := n.Exprs[0]
 	w := n.Windows
 	start := n.Into[0]
 	end := n.Into[1]
-	in, last := algebra.Where(n.In[0], sqlfunc.NotNull(at)), sqlfunc.Bin(at, w.Slide)
+	in, last := algebra.Where(n.In[0], sqlfunc.NotNull(at)), gridOf(w).Floor(at)
 	starts := &node{Op: algebra.Project, In: []*node{in}, Exprs: []*expr{last}, Into: []algebra.Column{start}}
 	if at.Column != 0 && at.Column == in.EventTime() {
 		starts.Windows = w
@@ -59,7 +66,7 @@ func expandLocalWindow(n *node) *node {
 	at := n.Exprs[0]
 	start := n.Into[0]
 	end := n.Into[1]
-	w := sqlfunc.LocalWindows{Zone: n.Windows.Zone, Size: n.Windows.Size, Slide: n.Windows.Slide}
+	w := localWindows(n.Windows)
 	in := algebra.Where(n.In[0], sqlfunc.NotNull(at))
 	starts := &node{Op: algebra.Project, In: []*node{in}, Exprs: []*expr{w.Start(at)}, Into: []algebra.Column{start}}
 	if w.Slide < w.Size {

@@ -47,7 +47,7 @@ func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
 		return n
 	}
 	l := &lister{columns: f.columns}
-	folded := l.join(n, read)
+	folded := l.join(n.On(belowList(n.In[0], false), n.In[1]), read)
 	if !l.refused {
 		return folded
 	}

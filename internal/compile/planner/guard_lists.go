@@ -22,11 +22,13 @@ func movedEarly(steps *node) *node {
 	})
 }
 
-func isEarly(n *node) bool { return n.Early }
+func mayBeGuarded(n *node) bool { return n.Early || n.OthersFail }
+func mayNeedGuard(n *node) bool { return n.Early || n.BelowList }
 
 // listGuard has what the nodes above a tree do with its rows.
 type listGuard struct {
 	columns    *algebra.Columns
+	age        algebra.Age
 	read       []id
 	joins      []joinSide // the inner joins in which a row needs a match
 	conditions []*expr    // the filters that it must pass
@@ -38,8 +40,10 @@ type joinSide struct {
 	side int
 }
 
+func (j joinSide) other() *node { return j.join.In[1-j.side] }
+
 func (g listGuard) rewrite(n *node) *node {
-	if !n.Contains(isEarly) {
+	if !n.Contains(mayNeedGuard) {
 		return n
 	}
 	if guarded := g.guard(n); guarded != nil {
@@ -49,7 +53,7 @@ func (g listGuard) rewrite(n *node) *node {
 	for i, in := range n.In {
 		rewritten.In[i] = g.below(n, i).rewrite(in)
 	}
-	if n.Op == algebra.View && !g.columns.Once {
+	if n.Op == algebra.View && !g.columns.Once && rewritten.Contains(mayBeGuarded) {
 		rewritten.In[0] = withKeys(rewritten.In[0], keysAmong(n.In[0], n.Columns[0]))
 	}
 	return rewritten
@@ -61,7 +65,12 @@ func (g listGuard) below(n *node, side int) listGuard {
 		g.read = nil
 	}
 	g.read = slices.Concat(g.read, n.Uses())
-	canWait := n.Op == algebra.Join && n.Between == nil // the rows of an interval join must keep their event time
+	g.age = max(g.age, ageOf(n, g.columns))
+	isInterval := n.Between != nil
+	if n.Op == algebra.Join && isInterval != g.isBelowInterval() { // the rows of an interval join must keep their event time
+		g.joins = nil
+	}
+	canWait := n.Op == algebra.Join && (!isInterval || n.Kind == algebra.Inner && g.age < algebra.BeforeIntervalGuards)
 	switch {
 	case n.Op == algebra.Filter:
 		g.conditions = slices.Concat(n.Exprs, g.conditions)
@@ -76,14 +85,12 @@ func (g listGuard) below(n *node, side int) listGuard {
 
 // guard guards the steps at the top of n. It returns nil if they need no guard, or cannot have one.
 func (g listGuard) guard(n *node) *node {
-	source := beforeEarlyLists(n)
+	source := g.beforeEarlyLists(n)
 	if source == nil || !canRepeat(n) {
 		return nil
 	}
 	steps := stepsAbove(n, source)
-	joins, _ := split(g.joins, func(j joinSide) bool {
-		return slices.ContainsFunc(j.join.Columns[j.side], steps.Has) && canRepeat(j.join.In[1-j.side])
-	})
+	joins := g.joinsToAwait(steps)
 	if len(joins) == 0 || !steps.Contains(failsOnValues) {
 		return nil
 	}
@@ -97,18 +104,27 @@ func (g listGuard) guard(n *node) *node {
 	if risky, _ := split(rows.of(results), sqlfunc.CanFail); len(risky) > 0 {
 		trial = sqlfunc.IsNull(sqlfunc.Tuple(risky...))
 	}
-	failed := fails(l.each(rows, trial))
+	trials := l.each(rows, trial)
+	failed := fails(trials)
+	var filters []*expr
+	if g.isBelowInterval() { // they keep null keys from matching
+		filters = filtersAmong(steps, rows.values, l)
+	}
 	if l.refused {
 		return nil
 	}
 
 	g.read = slices.Concat(g.read, steps.Free(), slices.Concat(source.KnownKeys().All...))
 	source = g.rewrite(source)
+	g.conditions = slices.Concat(g.conditions, filters)
 	waiting := algebra.Where(source, failed)
 	for _, j := range joins {
 		waiting = g.withPossibleMatch(waiting, j, rows.values)
 	}
-	union := &node{Op: algebra.Union}
+	if g.isBelowInterval() { // a row is repeated for each match, so it must fail even if no reader needs the bad value
+		waiting = algebra.Where(waiting, sqlfunc.IsNull(trials))
+	}
+	union := &node{Op: algebra.Union, OthersFail: g.isBelowInterval()}
 	union.Into, _ = split(source.Output(), func(c algebra.Column) bool { return slices.Contains(g.read, c.ID) })
 	for _, part := range []*node{algebra.Where(source, sqlfunc.Not(failed)), waiting} {
 		in, renamed := g.columns.Clone(part)
@@ -121,7 +137,7 @@ func (g listGuard) guard(n *node) *node {
 // withPossibleMatch returns the rows that have a match in a join, by the keys and conditions that read no element.
 // values defines the columns that are computed between those rows and the join.
 func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues) *node {
-	other := j.join.In[1-j.side]
+	other := j.other()
 	var keys []*expr
 	var otherKeys []id
 	for i, c := range j.join.Columns[j.side] {
@@ -129,7 +145,7 @@ func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues
 		if rows.Has(c) {
 			key = rows.Ref(c)
 		}
-		if key != nil && rows.Computes(key) {
+		if key != nil && rows.Computes(key) && !(g.isBelowInterval() && hasFailingList(key)) {
 			keys = append(keys, key)
 			otherKeys = append(otherKeys, j.join.Columns[1-j.side][i])
 		}
@@ -140,13 +156,17 @@ func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues
 	semi := algebra.NewJoin(algebra.Semi, rows, other, on...)
 	semi.Columns = [][]id{ownKeys, otherKeys}
 	semi.NullsMatch = j.join.NullsMatch
+	if g.isBelowInterval() {
+		return asIntervalJoin(semi, j)
+	}
 	return semi
 }
 
 // beforeEarlyLists returns the rows from which the steps at the top of n compute their first early list, or nil.
-func beforeEarlyLists(n *node) (source *node) {
+func (g listGuard) beforeEarlyLists(n *node) (source *node) {
 	for ; n.IsStep(); n = n.In[0] {
-		if n.Early || n == source && n.Op == algebra.Project {
+		isEarly := n.Early || g.isBelowInterval() && hasMovedSubquery(n)
+		if isEarly || n == source && n.Op == algebra.Project {
 			source = n.In[0]
 		}
 	}

@@ -23,7 +23,7 @@ func (d *documents) branchRepeats(n *node, e *expr) bool {
 // rewriteUnion makes each input of a Union compute the wanted columns, and drops the documents that nothing reads then.
 func (w *narrower) rewriteUnion(n *node, wanted computed) *node {
 	kept, _ := split(n.Into, func(c algebra.Column) bool { return w.used[c.ID] || !w.has(c.ID) })
-	union := &node{Op: algebra.Union, Into: append(kept, wanted.into...)}
+	union := &node{Op: algebra.Union, Into: append(kept, wanted.into...), OthersFail: n.OthersFail}
 	for i, in := range n.In {
 		columns := algebra.Rename(algebra.IDs(n.Into), n.Columns[i]).All(algebra.IDs(kept))
 		var parts computed

@@ -51,6 +51,7 @@ var Rules = []Rule{
 	{"choose_join_keys", chooseJoinKeys},
 	{"chain_intervals", chainIntervals},
 	{"close_keys", closeKeys},
+	{"emit_final", emitFinal},
 	{"order_conditions", orderConditions},
 	{"seek_nearest", seekNearest},
 	{"complete_bounds", completeBounds},
@@ -83,6 +84,7 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 	if !columns.Once && root.Contains(isRecursive) {
 		return nil, ErrRecursive
 	}
+	root = copySharedIntoFinal(root, columns)
 	for _, r := range Rules {
 		if columns.Limit.Reached() {
 			return nil, scalar.ErrLimit
@@ -99,6 +101,9 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 		return nil, ErrImpureJoin
 	}
 	if err := checkClock(root); err != nil {
+		return nil, err
+	}
+	if err := checkFinal(root); err != nil {
 		return nil, err
 	}
 	return layers.finish(withFrozenTries(root, columns, 0))

@@ -45,6 +45,7 @@ func TestRules(t *testing.T) {
 		t.Run(rule.Name, func(t *testing.T) {
 			datadriven.RunTest(t, "testdata/"+rule.Name, func(t *testing.T, d *datadriven.TestData) string {
 				q := bind(t, d.Input)
+				q.Root.Final = d.Cmd == "final"
 				for _, earlier := range planner.Rules[:i] {
 					q.Root = earlier.Apply(q.Root, q.IDs)
 				}

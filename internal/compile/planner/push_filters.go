@@ -63,6 +63,9 @@ func (p pusher) push(n *node, conditions, later []*expr) *node {
 		pass(n.In[0].Computes)
 	case algebra.Lookup: // it takes only rows that never change
 		pass(func(c *expr) bool { return n.In[0].Computes(c) && !sqlfunc.ReadsClock(c) })
+		if n.Finds == algebra.ViewRow {
+			n = n.On(n.In[0], p.push(n.In[1], nil, nil))
+		}
 	case algebra.Track:
 		pass(func(c *expr) bool { return n.In[0].Computes(c) && harmless(c) })
 	case algebra.Aggregate, algebra.Rank, algebra.Over, algebra.Session:

@@ -63,6 +63,9 @@ func link(trees []*node, size int) (*node, error) {
 		if size > MaxNodes {
 			return nil, ErrTooLarge
 		}
+		if err := checkLookups(trees[i]); err != nil {
+			return nil, err
+		}
 		appends[t.Name], branches[t.Name] = trees[i].AppendOnly(), countBranches(t, branches)
 	}
 	root := trees[len(trees)-1]
@@ -84,4 +87,12 @@ func countBranches(n *node, shared map[string]int) (all int) {
 		all += countBranches(in, shared)
 	}
 	return all
+}
+
+// expandShared returns a copy of the subtree that a Shared refers to, with the columns of that reference.
+func expandShared(ref *node, columns *algebra.Columns) *node {
+	all := columns.Shared()
+	subtree := all[slices.IndexFunc(all, func(v *node) bool { return v.Name == ref.Name })]
+	rows, renamed := columns.Clone(subtree.In[0].Rewrite(algebra.Rename(subtree.Keys, ref.Keys).Node))
+	return rows.Rewrite(algebra.Rename(renamed.All(ref.From), algebra.IDs(ref.Into)).Node)
 }

@@ -86,7 +86,7 @@ func (s shortener) replaceCalls(n *node) {
 				continue
 			}
 			// The entry is null where the second argument is.
-			short := algebra.Call{Fn: use.Fn.Name, Args: call.Args[:1], At: call.At}
+			short := algebra.Call{Fn: use.Fn.Name, Args: call.Args[:1], Owner: call.Owner, At: call.At}
 			if use.Fn == aggfunc.Percentiles {
 				short.Param = aggfunc.EncodePercentiles(s.percentiles(list.ID))
 			}

@@ -48,7 +48,7 @@ func Split(root *algebra.Node, columns *algebra.Columns, storage Storage) (*alge
 	case rest.Contains(isImpure):
 		return nil, ErrImpureRead
 	}
-	return rest, nil
+	return rest, refuseLookupsOnRead(rest)
 }
 
 func isImpure(n *node) bool {
@@ -123,7 +123,7 @@ func (s *splitter) split(n *node) *node {
 	case n.Op == algebra.View:
 		return s.split(s.simplified(n.In[0]))
 	case n.Op == algebra.Shared:
-		return s.split(s.simplified(s.expanded(n)))
+		return s.split(s.simplified(expandShared(n, s.columns)))
 	case n.Op == algebra.Project:
 		n = dividedProject(n)
 	case n.Op == algebra.Filter:
@@ -187,14 +187,6 @@ func (s *splitter) isMaintainable(n *node) bool {
 	}
 	planned, err := Plan(s.asQuery(n), s.columns.Fork())
 	return err == nil && tables.Finds(planned)
-}
-
-// expanded returns a copy of the subtree that a Shared refers to, with the columns of that reference.
-func (s *splitter) expanded(ref *node) *node {
-	all := s.columns.Shared()
-	subtree := all[slices.IndexFunc(all, func(v *node) bool { return v.Name == ref.Name })]
-	rows, renamed := s.columns.Clone(subtree.In[0].Rewrite(algebra.Rename(subtree.Keys, ref.Keys).Node))
-	return rows.Rewrite(algebra.Rename(renamed.All(ref.From), algebra.IDs(ref.Into)).Node)
 }
 
 // dividedProject moves the columns that depend only on the input's rows into a Project below.

@@ -2,6 +2,7 @@ package rel
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -34,6 +35,10 @@ type Aggregate struct {
 	Windows     *plan.Windows `json:",omitempty"` // nil for none
 	WindowLabel string        `json:",omitempty"` // the step label of late rows
 	Late        *LateRows     `json:"-"`          // nil unless sessions forward their late rows
+	// Closes, if set, replaces the event time of each row with the last instant before its first key plus Closes. That
+	// must not be earlier. It is for tumbling windows in UTC. Reach is then plan.State.Reach.
+	Closes *time.Duration `json:",omitempty"`
+	Reach  time.Duration  `json:",omitempty"`
 	// OnlyFull leaves count windows of changing rows out of the results while they lack rows.
 	OnlyFull bool `json:",omitempty"`
 
@@ -55,6 +60,8 @@ type Value struct {
 	Text  string // the call as the user wrote it, for the causes of rejected rows
 	// Arg and By are the kinds of the first and second argument: Null if there is none, Any if it varies by row.
 	Arg, By vec.Kind `json:",omitempty"`
+	// Owner is algebra.Call.Owner.
+	Owner int `json:",omitempty"`
 }
 
 // NewValue returns the Value of a call whose arguments, on the first path, are args.

@@ -36,6 +36,8 @@ func (r *Repartition) text(*printer) string         { return fmt.Sprintf("into %
 type Dedup struct {
 	Shuffle
 	Last bool `json:",omitempty"`
+	// OfSource says that it belongs to a stream in SQL, whose queries take its results for the records.
+	OfSource bool `json:",omitempty"`
 }
 
 func (u *Dedup) derive(d *Deriver) Properties {

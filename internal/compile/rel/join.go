@@ -23,6 +23,9 @@ type Join struct {
 	Pairs     bool `json:",omitempty"` // emit the matches; false for a semi or anti join
 	Semi      bool `json:",omitempty"` // emit the rows of side 0 that have a match; only if Unbounded
 
+	// DropsLate has the sides of an interval join whose late rows it discards, because another join rejects them.
+	DropsLate [2]bool `json:",omitzero"`
+
 	// Retention bounds the state of an Unbounded join whose times must match: see opstate.Horizon. 0 means no bound.
 	Retention time.Duration `json:",omitempty"`
 
@@ -152,6 +155,8 @@ type StateLookup struct {
 	In Operator `json:"-"`
 	// Retention bounds the state of a lookup as of a time whose rows can be retracted: see opstate.Horizon. 0 means no bound.
 	Retention time.Duration `json:",omitempty"`
+	// KeepsTime says that Input.Order is the event time, although the rows come from another operator.
+	KeepsTime bool `json:",omitempty"`
 }
 
 // AsOf reports whether each row looks up the version that held at the time in its Input.Order. In is then a Latest with
@@ -200,9 +205,7 @@ func (l *StateLookup) derive(d *Deriver) Properties {
 		p.Sources = union(p.Sources, d.results(l.In.Base()).Sources)
 		p.CanBeLate = false
 		p.Bounded = true
-		p.Timed = !slices.ContainsFunc(l.Inputs, func(in *Input) bool {
-			return len(in.Order) > 0 && in.Order[0] != d.Of(in.From).TimeColumn
-		})
+		p.Timed = l.KeepsTime || d.IsAsOfSourceTime(l)
 		if d.Retracted(l) { // the rows can change long after the watermark has passed them
 			p.Producers = []Operator{l}
 			p.Timed = false

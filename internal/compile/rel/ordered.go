@@ -76,7 +76,7 @@ func (t *TopN) Selection() string {
 
 // Over adds to each row the values of functions over the rows of its key that precede it. Its Results are the values.
 // Without columns to order by, the order is that of event time, and the results are append-only. Otherwise they are
-// updating.
+// updating, unless it has Closes.
 type Over struct {
 	Shuffle
 	Order  Ordering
@@ -86,15 +86,19 @@ type Over struct {
 	Range time.Duration `json:",omitempty"`
 	// Retention bounds the state if the first column of the order is the event time: see opstate.Horizon. 0 means no bound.
 	Retention time.Duration `json:",omitempty"`
+	// Closes, if set, is for append-only rows whose order begins with an ascending time. Each is emitted once, when the
+	// watermark is that far past its time. ClosesKeys says that the time is also part of the key, which is then forgotten.
+	Closes     *time.Duration `json:",omitempty"`
+	ClosesKeys bool           `json:",omitempty"`
 }
 
 // ByEventTime reports whether rows wait for the watermark and are emitted once.
-func (o *Over) ByEventTime() bool { return len(o.Order.Descending) == 0 }
+func (o *Over) ByEventTime() bool { return len(o.Order.Descending) == 0 || o.Closes != nil }
 
 // Calls returns the calls of the values. They retract, unless the frame only ever grows at its end.
 func (o *Over) Calls() []aggfunc.Call {
 	all := Calls(o.Values)
-	if !o.ByEventTime() || o.Rows > 0 || o.Range > 0 {
+	if !o.ByEventTime() || o.Rows > 0 || o.Range > 0 || o.ClosesKeys {
 		for i := range all {
 			all[i] = all[i].Retracting()
 		}
@@ -105,6 +109,7 @@ func (o *Over) Calls() []aggfunc.Call {
 func (o *Over) derive(d *Deriver) Properties {
 	p := d.results(&o.Exchange)
 	p.Timed = o.ByEventTime()
+	p.Bounded = p.Bounded || o.ClosesKeys || o.Closes != nil && o.Range > 0
 	if !p.Timed {
 		p.Producers = []Operator{o}
 	}

@@ -231,6 +231,8 @@ type Write struct {
 	Sink   string
 	Fields []Column     // under the names that they are written with
 	Key    *scalar.Expr `json:",omitempty"` // the record's key; nil for none
+	// KeyFields replaces Key if the key has a schema. If its only field is null, the record has no key.
+	KeyFields []KeyField `json:",omitempty"`
 
 	// Remove selects the rows that delete a row of the sink; nil for none. Their records have no value, and their key
 	// is a JSON object of the fields RemoveKey, which are indices in Fields.
@@ -250,6 +252,12 @@ type Write struct {
 	FolderTime ColumnID `json:",omitempty"` // the time that selects a row's directory; 0 if the sink has none
 }
 
+// KeyField computes one field of a record's key.
+type KeyField struct {
+	Name  string
+	Value *scalar.Expr
+}
+
 // Header computes one header of a record. A null omits the header.
 type Header struct {
 	Name  string
@@ -262,16 +270,22 @@ func (w *Write) Uses() Uses {
 	for _, h := range w.Headers {
 		u.Exprs = append(u.Exprs, h.Value)
 	}
+	for _, f := range w.KeyFields {
+		u.Exprs = append(u.Exprs, f.Value)
+	}
 	u.Columns = append(IDs(w.Fields), w.FolderTime)
 	return u
 }
 
 func (w *Write) text(p *printer) string {
-	var headers strings.Builder
+	var keys, headers strings.Builder
+	for _, f := range w.KeyFields {
+		keys.WriteString(p.option("key "+f.Name, p.exprs(f.Value)))
+	}
 	for _, h := range w.Headers {
 		headers.WriteString(p.option("header "+h.Name, p.exprs(h.Value)))
 	}
-	return w.Sink + " " + p.columns(IDs(w.Fields)...) + p.option("key", p.exprs(w.Key)) +
+	return w.Sink + " " + p.columns(IDs(w.Fields)...) + p.option("key", p.exprs(w.Key)) + keys.String() +
 		p.option("remove if", p.exprs(w.Remove)) + p.option("topic", p.exprs(w.Topic)) +
 		p.option("timestamp", p.exprs(w.Timestamp)) + p.option("directory by", p.columns(w.FolderTime)) + headers.String()
 }

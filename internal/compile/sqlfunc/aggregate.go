@@ -18,6 +18,7 @@ type Aggregate struct {
 	Parts []Part
 	// result has the columns 1, 2 and so on for the parts.
 	result Value
+	args   []*scalar.Expr
 }
 
 // Part is a call of a function of package aggfunc. It can retract, and the Aggregate does not depend on the order of its
@@ -45,6 +46,14 @@ func (a *Aggregate) Finish(results []*scalar.Expr) Value {
 		v.Text = fill(a.result.Text)
 	}
 	return v
+}
+
+// Equal reports whether two aggregates compute the same from the same arguments.
+func (a *Aggregate) Equal(o *Aggregate) bool {
+	sameCall := a.result.X.Equal(o.result.X) && slices.EqualFunc(a.args, o.args, (*scalar.Expr).Equal)
+	return sameCall && slices.EqualFunc(a.Parts, o.Parts, func(p, q Part) bool {
+		return p.Fn == q.Fn && p.Param == q.Param && slices.EqualFunc(p.Args, q.Args, (*scalar.Expr).Equal)
+	})
 }
 
 // AggregateCall is how an aggregate was called.
@@ -151,7 +160,9 @@ func (l Locale) NewAggregate(call AggregateCall) (_ *Aggregate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Aggregate{Type: v.Type, Parts: a.parts, result: v.WithCollation(CollationOf(written...))}, nil
+	return &Aggregate{
+		Type: v.Type, Parts: a.parts, result: v.WithCollation(CollationOf(written...)), args: exprs(call.Args),
+	}, nil
 }
 
 // Any returns an aggregate that picks one of a group's values, whatever the order of its rows.

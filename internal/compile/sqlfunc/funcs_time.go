@@ -133,10 +133,9 @@ func Duration(v Value) (d time.Duration, ok bool) {
 
 // AsShift recognizes a column plus or minus constant intervals of fixed length, or a column alone.
 func AsShift(e *scalar.Expr) (column *scalar.Expr, by time.Duration, ok bool) {
-	if sign := shifts[e.Func]; sign != 0 {
-		length, fixed := Duration(Value{X: e.Args[1], Type: Interval})
-		column, by, ok = AsShift(e.Args[0])
-		return column, by + sign*length, ok && fixed && by.Abs() < math.MaxInt64/4
+	if x, last, isShift := AsShiftOf(e); isShift {
+		column, by, ok = AsShift(x)
+		return column, by + last, ok && by.Abs() < math.MaxInt64/4
 	}
 	return e, 0, e.Op == scalar.Column
 }
@@ -147,12 +146,6 @@ func Shift(x *scalar.Expr, by time.Duration) *scalar.Expr {
 		return x
 	}
 	return op("+", Value{X: x, Type: Timestamptz}, IntervalOf(interval{Micros: by.Microseconds()})).X
-}
-
-// Bin rounds a time down to a multiple of stride since 1970. stride is a positive, whole number of microseconds.
-func Bin(x *scalar.Expr, stride time.Duration) *scalar.Expr {
-	origin := Constant(Timestamptz, value.TimeOf(0))
-	return op("date_bin", IntervalOf(interval{Micros: stride.Microseconds()}), Value{X: x, Type: Timestamptz}, origin).X
 }
 
 func addDays(s stamp, days int64) (stamp, error) {

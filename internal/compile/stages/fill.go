@@ -10,15 +10,16 @@ import (
 type Fill struct {
 	Computed []*Operator
 	Stored   []*Operator
+
+	windows []*Step // the entries of Computed that take closed windows
 }
 
 // FillOf returns the Fill of the operators with the named states. It returns false unless that gives what reading
 // all input again would: each of them depends only on the current results of its producers, and these are stored.
+// Otherwise the Fill covers the inputs for which Inflow.IsOfRows is true.
 func (g *Graph) FillOf(states []string) (d Fill, ok bool) {
 	for _, x := range g.Operators {
-		constant := len(x.Inputs) == 0 // the one row that VALUES starts from
-		if (x.Retracted || constant) && x.State != nil && slices.Contains(states, x.State.Name) ||
-			x.FillsSink() && slices.Contains(states, x.Retractor.Name) {
+		if slices.Contains(states, x.Owner()) {
 			d.Computed = append(d.Computed, x)
 		}
 	}
@@ -27,23 +28,36 @@ func (g *Graph) FillOf(states []string) (d Fill, ok bool) {
 			d.Computed = append(d.Computed, x.Shared)
 		}
 	}
+	ok = len(d.Computed) > 0
 	for _, x := range d.Computed {
-		if _, view := x.Node.(*rel.View); !view && !x.IsJoinIndex() && !x.FillsSink() && !x.StoresResults() {
-			return d, false
-		}
-		if x.NeedsCopy != "" && !x.FillsSink() || slices.ContainsFunc(x.Entries, func(s *Step) bool { return !s.Rows.Updating() }) {
-			return d, false
-		}
-		for _, in := range x.Feeders {
-			if !in.After.StoresResults() {
-				return d, false
-			}
-			if !slices.Contains(d.Computed, in.After) && !slices.Contains(d.Stored, in.After) {
-				d.Stored = append(d.Stored, in.After)
+		ok = ok && x.followsFromResults()
+		for _, in := range x.Inflows() {
+			if in.IsOfRows() {
+				d.add(in)
 			}
 		}
 	}
-	return d, len(d.Computed) > 0
+	return d, ok
+}
+
+func (d *Fill) add(in Inflow) {
+	if !in.isUpdating() {
+		d.windows = append(d.windows, in.entry())
+	}
+	if from := in.From.After; !slices.Contains(d.Computed, from) && !slices.Contains(d.Stored, from) {
+		d.Stored = append(d.Stored, from)
+	}
+}
+
+// Owner names the state to which the operator's others belong. It is empty if the operator stores nothing.
+func (x *Operator) Owner() string {
+	switch {
+	case x.State != nil:
+		return x.State.Name
+	case x.Retractor != nil:
+		return x.Retractor.Name
+	}
+	return ""
 }
 
 // FillOfCopies returns the Fill of the named copies alone. Each copy must belong to an operator that can also work
@@ -104,10 +118,10 @@ func (s *Step) Reaches(n rel.Node) bool {
 	return s.Node == n || s.To == nil && slices.ContainsFunc(s.Next, func(next *Step) bool { return next.Reaches(n) })
 }
 
-// Needs reports whether a step leads updating rows to a computed operator.
+// Needs reports whether a step leads stored results to a computed operator.
 func (d *Fill) Needs(s *Step) bool {
 	if s.To != nil {
-		return slices.Contains(d.Computed, s.To) && s.Rows.Updating()
+		return slices.Contains(d.Computed, s.To) && s.Rows.Updating() || slices.Contains(d.windows, s)
 	}
 	return slices.ContainsFunc(s.Next, d.Needs)
 }

@@ -32,6 +32,8 @@ func TestEditsOfASchema(t *testing.T) {
 		{"sint32 a = 1; int32 b = 2;", "a was int32 and is sint32", shape.NeedsFunction},
 		{"repeated int32 a = 1; int32 b = 2;", "is repeated int32", shape.NeedsFunction},
 		{"oneof o { int32 a = 1; int32 b = 2; }", "shares a oneof with a", shape.NeedsFunction},
+		{"int32 a = 1; | int32 a = 1; int32 b = 2;", "b is added again", shape.NeedsAccept},
+		{"int32 a = 1; | int32 a = 1; string b = 2;", "b was int32 and is string", decisions},
 		{"int32 a = 1; | int64 a = 1; | int64 a = 1; int32 c = 2;", "removed field b", shape.NeedsFunction},
 	} {
 		edit := &shape.Edit{Kept: of("int32 a = 1; int32 b = 2;")}

@@ -74,6 +74,11 @@ func init() {
 				Doc: "The Parquet timestamp unit. `ns` covers only the years 1678 to 2261.",
 			},
 			{
+				Name: "sql_types", Kind: connector.Bool, Default: "false",
+				Doc: "Parquet in SQL: writes a `date` as a date, a `timestamp` without a zone, and all timestamps in " +
+					"microseconds.",
+			},
+			{
 				Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale),
 				Doc: "The scale of Parquet decimals (precision 38). A value with more decimal places is a bad record.",
 			},

@@ -47,6 +47,12 @@ func init() {
 				Name: "timeout", Kind: connector.Duration, Min: 1, Default: "30s",
 				Doc: "The request timeout, including the response.",
 			},
+			{
+				Name: "reject_on", Kind: connector.List, Item: &connector.Setting{Kind: connector.Int},
+				Example: "reject_on: [400]",
+				Doc: "The statuses, besides 413 and 422, with which the service refuses rows. A row that is refused " +
+					"alone is a bad record.",
+			},
 		},
 		New: newHTTPSink,
 	})
@@ -67,6 +73,9 @@ func newHTTPSink(c connector.Config) (connector.Sink, error) {
 		Pipeline: c.Pipeline, Sink: c.Name, URL: c.Get("url").Text, Method: c.Get("method").Text,
 		PerRecord: c.Get("per").Text == "record", Headers: texts("headers"), HeaderFiles: texts("header_files"),
 		TokenFile: c.Get("token_file").Text, CAFile: c.Get("ca_file").Text, Timeout: c.Get("timeout").Duration,
+	}
+	for _, status := range c.Get("reject_on").Items {
+		cfg.RejectOn = append(cfg.RejectOn, int(status.Int))
 	}
 	if c.Get("lines").Bool {
 		cfg.Body = httpsink.Lines

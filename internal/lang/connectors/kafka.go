@@ -346,6 +346,7 @@ type kafkaSink struct {
 	cfg            kafkasink.Config
 	pipeline, name string
 	subject        *schema.Subject // nil: records do not begin with a schema ID
+	keySubject     *schema.Subject // the same for their keys
 }
 
 func newKafkaSink(c connector.Config) (*kafkaSink, error) {
@@ -373,9 +374,15 @@ func newKafkaSink(c connector.Config) (*kafkaSink, error) {
 func (k *kafkaSink) SetOutput(o Output) {
 	k.cfg.Keyless = o.Keyless
 	k.cfg.Routed = o.Routed
+	k.cfg.Deletes = o.Upsert || o.Deletes
 	k.subject = o.Subject
 	if k.subject != nil {
 		k.cfg.Head = k.subject.Head
+	}
+	k.cfg.KeyFormat = o.KeyFormat
+	k.keySubject = o.KeySubject
+	if k.keySubject != nil {
+		k.cfg.KeyHead = k.keySubject.Head
 	}
 }
 
@@ -398,6 +405,9 @@ func (k *kafkaSink) Check(ctx context.Context, env doctor.Env) []doctor.Finding 
 	found := connect.CheckSink(ctx, k.cluster, k.cfg, k.pipeline, k.name)
 	if k.subject != nil {
 		found = append(found, k.subject.Check(ctx, env)...)
+	}
+	if k.keySubject != nil {
+		found = append(found, k.keySubject.Check(ctx, env)...)
 	}
 	return found
 }

@@ -50,6 +50,10 @@ type Output struct {
 	Subject   *schema.Subject    // has the schema ID that records begin with; nil for none
 	Format    *filesink.Format   // the file format; its columns are known only once the pipeline is checked
 
+	// KeyFormat identifies the schema of keys; empty for text.
+	KeyFormat string
+	// KeySubject is like Subject, for the keys of records.
+	KeySubject *schema.Subject
 	// Types has the types of a table's columns. It is filled only when the whole pipeline has been checked.
 	Types map[string]sqlsink.FieldType
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// encodeFormats returns the grammar of the setting encode for the formats that have a schema.
-func encodeFormats() []*setting.Field {
+// encodeFormats returns the grammar of the formats that have a schema. part is "key" or "value".
+func encodeFormats(part string) []*setting.Field {
 	return []*setting.Field{
 		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro binary encoding.", Fields: []*setting.Field{
 			{
 				Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.avsc",
 				Doc: "The writer schema file (JSON).",
 			},
-			encodeRegistry(), subjectField(), registerField(),
+			encodeRegistry(), subjectField(part), registerField(),
 		}},
 		{
 			Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.",
@@ -32,7 +32,7 @@ func encodeFormats() []*setting.Field {
 					Doc: "A .proto file. Imports are relative to its directory.",
 				},
 				{Name: "message", Kind: setting.String, Default: "the only message", Doc: "The message type to write."},
-				encodeRegistry(), subjectField(), registerField(),
+				encodeRegistry(), subjectField(part), registerField(),
 			},
 		},
 	}
@@ -45,9 +45,9 @@ func encodeRegistry() *setting.Field {
 	return f
 }
 
-func subjectField() *setting.Field {
+func subjectField(part string) *setting.Field {
 	return &setting.Field{
-		Name: "subject", Kind: setting.String, Default: "`TOPIC-value`", Example: "subject: orders-value",
+		Name: "subject", Kind: setting.String, Default: "`TOPIC-" + part + "`", Example: "subject: orders-" + part,
 		Doc: "The registry subject.",
 	}
 }
@@ -106,20 +106,19 @@ func (b *reader) encodeSchema(s *Sink, dir string) {
 			"sink %s: %s needs a schema", s.Name, d.Form)
 	case d.settings.Get("schema") != nil:
 		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
-		d.Subject = b.subject(s)
+		d.Subject = b.subject(s, d, "value")
 	}
 }
 
-// subject returns the registry subject of a sink's schema. It returns nil if the sink has no registry or its settings
-// are invalid.
-func (b *reader) subject(s *Sink) *schema.Subject {
-	d := s.Encode.Schema
-	n := s.Encode.settings
+// subject returns the registry subject of the schema for a part of a sink's records, "key" or "value". It returns nil
+// if the encoding has no registry or its settings are invalid.
+func (b *reader) subject(s *Sink, encoding *Encode, part string) *schema.Subject {
+	d := encoding.Schema
+	n := encoding.settings
 	if !n.Has("registry") {
 		for _, name := range []string{"subject", "register"} {
 			if c := n.Get(name); c != nil {
-				b.Advise(c.At, phrase.Of("%s, or %s", phrase.Option("registry", "shared"), exampleRegistry),
-					"sink %s: %s needs a registry, and none is set", s.Name, name)
+				b.Advise(c.At, encoding.registryHint(part), "sink %s: %s needs a registry, and none is set", s.Name, name)
 			}
 		}
 		return nil
@@ -127,7 +126,7 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 	if d.Registry == nil || d.avro == nil && d.proto == nil {
 		return nil // reported already
 	}
-	name := s.Settings.Get("topic").Str() + "-value"
+	name := s.Settings.Get("topic").Str() + "-" + part
 	if c := n.Get("subject"); c != nil {
 		name = c.Text
 	}
@@ -142,6 +141,13 @@ func (b *reader) subject(s *Sink) *schema.Subject {
 		return nil
 	}
 	return d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register)
+}
+
+func (d *Encode) registryHint(part string) phrase.Phrase {
+	if part == "key" {
+		return phrase.Option("encode_key."+d.Form+".registry", "shared")
+	}
+	return phrase.Of("%s, or %s", phrase.Option("registry", "shared"), exampleRegistry)
 }
 
 // rowWriterOf returns a writer for rows with the given fields, or an error if they do not fit the schema.
@@ -169,19 +175,7 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 			s.Encode.Names = append(s.Encode.Names, f.Name)
 		}
 	}
-	d := s.Encode.Schema
-	if d == nil || d.avro == nil && d.proto == nil || len(fields) == 0 {
-		return
-	}
-	_, err := s.Encode.rowWriterOf(fields, nil)
-	if err == nil {
-		return
-	}
-	all := []error{err}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		all = joined.Unwrap()
-	}
-	for _, err := range all {
+	for _, err := range s.Encode.misfits(fields) {
 		hint := ""
 		if len(s.Fields) == 0 && errors.Is(err, schemacodec.ErrNoSuchField) {
 			hint = phrase.ByLanguage{
@@ -191,4 +185,19 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 		}
 		r.Add(s.Encode.settings.Get("schema").At, hint, "sink %s: %v", s.Name, err)
 	}
+}
+
+// misfits returns the reasons why rows with the given fields cannot be written in the schema, if there is one.
+func (d *Encode) misfits(fields []schemacodec.Field) []error {
+	if d.Schema == nil || d.Schema.avro == nil && d.Schema.proto == nil || len(fields) == 0 {
+		return nil
+	}
+	_, err := d.rowWriterOf(fields, nil)
+	if err == nil {
+		return nil
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return joined.Unwrap()
+	}
+	return []error{err}
 }

@@ -131,6 +131,7 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 		framing = emitter.CSV
 	}
 	samples, _ := src.Expect(in.decode.content).(file.Source).Samples(dir, framing) // the run reports a bad pattern
+	samples = d.withoutOwnOutput(samples, dir)
 	var formats []string
 	files := map[string][]string{}
 	for _, s := range samples {

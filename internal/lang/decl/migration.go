@@ -33,6 +33,7 @@ func migrationField() *setting.Field {
 				Doc: "Rebuilds and backfills from what the sources still hold, if the ledger has been trimmed or " +
 					"recorded input is gone.",
 			},
+			names("start_empty", "New or changed states that count only the records that are read from now on."),
 			{
 				Name: "accept", Kind: setting.Bool, Default: "false",
 				Doc: "Keeps the rows of states although the steps that feed them have changed, and treats what looks " +
@@ -56,6 +57,7 @@ func (b *reader) migration(n *setting.Node) *plan.Migration {
 	m := &plan.Migration{
 		Name: n.Get("name").Str(), Accept: yes("accept"), FromInput: yes("from_input"),
 		Rebuild: n.Get("rebuild").Texts(), Backfill: n.Get("backfill").Texts(), Drop: n.Get("drop").Texts(),
+		StartEmpty: n.Get("start_empty").Texts(),
 	}
 	if renames := n.Get("rename"); renames != nil {
 		for _, item := range renames.List {
@@ -97,6 +99,7 @@ func MigrationSettings(m *plan.Migration, rename func(plan.Rename) string) (all 
 	add("rename", renames...)
 	add("rebuild", m.Rebuild...)
 	add("backfill", m.Backfill...)
+	add("start_empty", m.StartEmpty...)
 	add("drop", m.Drop...)
 	if m.FromInput {
 		add("from_input", "true")

@@ -31,8 +31,9 @@ func sinkField() *setting.Field {
 			Doc: "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka " +
 				"only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only " +
 				"field (null is a tombstone).",
-			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats()},
+			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats("value")},
 		},
+		encodeKeyField(),
 		changesField(),
 		deliveredByField(),
 		{
@@ -66,6 +67,7 @@ type Sink struct {
 	Table     bool   // the sink writes to a database table
 	File      *Files // nil unless the sink writes files
 	Encode    Encode
+	EncodeKey *EncodeKey // nil if the key is written as text
 	Record    Record
 	BySlots   *setting.Node // the setting delivered_by, if it is slots
 	Changes   *Changes      // nil unless the sink takes changes; from then names their stream
@@ -119,14 +121,15 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 			s.Key = &b.AppendExpr(nil, "key", k)[0]
 		}
 	}
+	b.readEncodeKey(s, n.Get("encode_key"))
 	if changes := n.Get("changes"); changes != nil {
 		b.readChanges(s, changes)
 	}
 	return s
 }
 
-// OmitSinks removes the named sinks from a file's settings. It returns those that write to a SQL database, with only
-// what is needed to connect to it.
+// OmitSinks removes the named sinks from a file's settings. It returns those that write to a SQL database or to
+// Kafka, with only what is needed to connect to it.
 func OmitSinks(root *setting.Node, names []string) (tables []*Sink) {
 	sinks := root.Get("sinks")
 	for _, name := range names {
@@ -136,7 +139,7 @@ func OmitSinks(root *setting.Node, names []string) (tables []*Sink) {
 		}
 		delete(sinks.Values, name)
 		sinks.Keys = slices.DeleteFunc(sinks.Keys, func(key string) bool { return key == name })
-		if kind, settings := n.Operator(); kind == "postgres" || kind == "sqlite" {
+		if kind, settings := n.Operator(); kind == "postgres" || kind == "sqlite" || kind == "kafka" {
 			from := n.Get("from").List
 			tables = append(tables, &Sink{Name: name, At: n.KeyAt, From: from, Connector: kind, Settings: settings})
 		}
@@ -158,6 +161,9 @@ func (s *Sink) Destination() string {
 		if s.File.micros {
 			parts = append(parts, "time_unit us")
 		}
+		if s.File.sqlTypes != nil {
+			parts = append(parts, "sql_types")
+		}
 		if s.File.By != nil {
 			parts = append(parts, fmt.Sprintf("by %s of %s", s.File.Unit, s.File.By.Text))
 		}
@@ -166,6 +172,9 @@ func (s *Sink) Destination() string {
 	}
 	if s.Key != nil {
 		parts = append(parts, "key "+s.Key.Parsed.String())
+	}
+	if s.EncodeKey != nil {
+		parts = append(parts, "key in "+s.EncodeKey.text())
 	}
 	if s.Remove != nil {
 		parts = append(parts, "removed if "+s.Remove.Parsed.String())
@@ -204,7 +213,12 @@ func connectSink[T connector.Sink](c *connecting, t *connector.Table[T], s *Sink
 func (s *Sink) Output() connectors.Output {
 	o := connectors.Output{
 		Keyless: s.Key == nil && s.From != nil, // dead letters keep their keys
-		Routed:  s.Record.Topic != nil, Deletes: s.Remove != nil, Upsert: s.Deletes != nil, Subject: s.Encode.Subject,
+		Routed:  s.Record.Topic != nil, Upsert: s.Deletes != nil, Subject: s.Encode.Subject,
+		Deletes: s.Remove != nil || s.Record.Tombstone != nil,
+	}
+	if s.EncodeKey != nil {
+		o.KeyFormat = s.EncodeKey.text()
+		o.KeySubject = s.EncodeKey.Subject
 	}
 	if s.Table {
 		columns := setting.TextsOf(s.Fields)

@@ -77,7 +77,11 @@ func (b *reader) readChanges(s *Sink, n *setting.Node) {
 	default:
 		// A delete must go where the row went, so the key and the topic are computed before the row is stored.
 		s.Deletes, c.Key = b.deleteCondition(s), &setting.Node{}
-		c.hide(hiddenKey, s.Key)
+		if s.EncodeKey != nil {
+			s.EncodeKey.hideIn(c)
+		} else {
+			c.hide(hiddenKey, s.Key)
+		}
 		if s.Record.Topic != nil {
 			c.hide(hiddenTopic, s.Record.Topic)
 		}
@@ -109,6 +113,8 @@ func (b *reader) operationField(s *Sink, n *setting.Node) string {
 // notNullKeys returns how many of the n fields that identify a row of an upsert sink must not be null.
 func (s *Sink) notNullKeys(n int) int {
 	switch {
+	case s.EncodeKey != nil && len(s.EncodeKey.Fields) > 1: // the schema decides
+		return 0
 	case !s.Table: // the record's key, and not its topic
 		return 1
 	case s.Connector == "redis" && n > 1: // the key is a JSON array
@@ -130,7 +136,11 @@ func (s *Sink) SuggestedChanges() phrase.Setting {
 
 // Hides reports whether a field exists only for the sink's own use.
 func (s *Sink) Hides(field string) bool {
-	return s.Deletes != nil && (field == HiddenOp || field == hiddenKey || field == hiddenTopic)
+	if s.Deletes == nil {
+		return false
+	}
+	isKeyField := s.EncodeKey != nil && slices.Contains(s.Changes.Key.Texts(), field)
+	return isKeyField || field == HiddenOp || field == hiddenKey || field == hiddenTopic
 }
 
 // deleteCondition returns the condition of the rows that delete their key in an upsert sink: the deletes of its stream,

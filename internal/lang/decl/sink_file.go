@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -14,12 +15,13 @@ import (
 
 // Files is the format of a sink's files.
 type Files struct {
-	format filesink.Format
-	micros bool          // timestamps in Parquet are microseconds
-	scale  int           // the scale of decimals in Parquet
-	By     *setting.Node // the field whose time names the folder; nil: no folders
-	Unit   filesink.Unit
-	first  string // names the path whose fields became the format's columns
+	format   filesink.Format
+	micros   bool          // timestamps in Parquet are microseconds
+	sqlTypes *setting.Node // the setting sql_types, if it is true
+	scale    int           // the scale of decimals in Parquet
+	By       *setting.Node // the field whose time names the folder; nil: no folders
+	Unit     filesink.Unit
+	first    string // names the path whose fields became the format's columns
 }
 
 // fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
@@ -46,6 +48,16 @@ func (b *reader) fileRows(s *Sink, entry *setting.Node) {
 		d.micros = u.Text == "us"
 		if d.format.Form != filesink.FormParquet {
 			b.Advise(u.KeyAt, phrase.Encode("parquet"), "time_unit applies only to Parquet")
+		}
+	}
+	if t := n.Get("sql_types"); t != nil && t.Bool {
+		d.sqlTypes = t
+		d.micros = true
+		if d.format.Form != filesink.FormParquet {
+			b.Advise(t.KeyAt, phrase.Encode("parquet"), "sql_types applies only to Parquet")
+		}
+		if u := n.Get("time_unit"); u.Str() == "ns" {
+			b.Add(u.At, "remove time_unit", "with sql_types, timestamps are written in microseconds")
 		}
 	}
 	if sc := n.Get("scale"); sc != nil {
@@ -88,15 +100,19 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 	if d.format.Form == filesink.FormJSON {
 		return
 	}
+	if d.sqlTypes != nil && s.SQLTypes == nil && d.format.Columns == nil {
+		r.Advise(d.sqlTypes.KeyAt, phrase.Option("time_unit", "us"), "sql_types applies only to a pipeline in SQL")
+	}
 	columns := make([]filesink.Column, len(fields))
 	for i, f := range fields {
 		columns[i] = d.column(f.Name, f.Type)
-		switch t := s.SQLTypes[f.Name]; {
-		case d.format.Form != filesink.FormParquet || !s.WritesDocumentText(t):
+		t := s.SQLTypes[f.Name]
+		switch written, ok := s.parquetType(t); {
+		case !ok:
 		case t.Array:
-			columns[i].Elem = filesink.TypeJSONText
+			columns[i].Elem = written
 		default:
-			columns[i].Type = filesink.TypeJSONText
+			columns[i].Type = written
 		}
 	}
 	if d.format.Columns == nil {
@@ -108,6 +124,21 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 			"sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.Name, from,
 			d.text(columns), d.first, d.text(d.format.Columns))
 	}
+}
+
+// parquetType returns the type in Parquet of a SQL type or of its elements, if the kind of the values does not imply it.
+func (s *Sink) parquetType(t sqlfunc.Type) (_ filesink.Type, ok bool) {
+	switch {
+	case !s.hasFiles(filesink.FormParquet):
+	case s.WritesDocumentText(t):
+		return filesink.TypeJSONText, true
+	case s.File.sqlTypes == nil:
+	case t.Kind == sqlfunc.Date.Kind:
+		return filesink.TypeDate, true
+	case t.Kind == sqlfunc.Timestamp.Kind:
+		return filesink.TypeLocalTimestamp, true
+	}
+	return 0, false
 }
 
 // text lists the columns for a message. It includes their types only for Parquet.

@@ -13,7 +13,7 @@ import (
 // Zone returns sinkport.Form.Zone.
 func (s *Sink) Zone() string {
 	for column, t := range s.SQLTypes { // order: any of them gives the same result
-		_, crosses := s.timeOfSchema(column, t)
+		_, crosses := s.Encode.timeOfSchema(column, t)
 		switch toTable := s.Connector == "postgres"; {
 		case s.Locale.Zone != "" && (crosses || toTable && (isInstant(t) || isWallTime(t))):
 			return s.Locale.Zone
@@ -31,8 +31,8 @@ func isWallTime(t sqlfunc.Type) bool {
 }
 
 // timeOfSchema returns the type that a column has in the sink's schema, if the cast to it depends on the zone.
-func (s *Sink) timeOfSchema(column string, t sqlfunc.Type) (to sqlfunc.Type, crosses bool) {
-	switch class := s.classOf(column); {
+func (d *Encode) timeOfSchema(column string, t sqlfunc.Type) (to sqlfunc.Type, crosses bool) {
+	switch class := d.classOf(column); {
 	case class == schemacodec.WallTimeField && isInstant(t):
 		to = sqlfunc.Timestamp
 	case class == schemacodec.TimeField && isWallTime(t):
@@ -48,7 +48,7 @@ func (s *Sink) timeOfSchema(column string, t sqlfunc.Type) (to sqlfunc.Type, cro
 // returns nil if no such cast is needed.
 func (s *Sink) inZone(column string, output *scalar.Expr) *scalar.Expr {
 	t := s.SQLTypes[column]
-	to, crosses := s.timeOfSchema(column, t)
+	to, crosses := s.Encode.timeOfSchema(column, t)
 	if !crosses || s.Locale.Zone == "" || s.Outdated {
 		return nil
 	}

@@ -25,7 +25,7 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 		return sqlfunc.DocumentText(output)
 	case s.WritesDocumentValue(field.Name, t):
 		return sqlfunc.DocumentValue(output)
-	case s.WritesBytes(t), s.schemaHasType(field.Name, t):
+	case s.WritesBytes(t), s.Encode.hasType(field.Name, t):
 		return sqlfunc.FromOutput(output, t)
 	}
 	return nil
@@ -52,9 +52,9 @@ func (s *Sink) WritesBytes(t sqlfunc.Type) bool {
 	return t == sqlfunc.Bytea && s.Encode.Form == "bytes"
 }
 
-// schemaHasType reports whether the sink's schema has the column's own type, where JSON has a string or a double.
-func (s *Sink) schemaHasType(column string, t sqlfunc.Type) bool {
-	class := s.classOf(column)
+// hasType reports whether the schema has the column's own type, where JSON has a string or a double.
+func (d *Encode) hasType(column string, t sqlfunc.Type) bool {
+	class := d.classOf(column)
 	return class == schemacodec.BytesField && t.Elem() == sqlfunc.Bytea ||
 		(class == schemacodec.TimeField || class == schemacodec.WallTimeField) && t.Elem() == sqlfunc.Date ||
 		class == schemacodec.Float32Field && t.Elem() == sqlfunc.Float4
@@ -62,16 +62,16 @@ func (s *Sink) schemaHasType(column string, t sqlfunc.Type) bool {
 
 // WritesDocumentValue reports whether a column of type t has documents, and the sink's schema has an object for it.
 func (s *Sink) WritesDocumentValue(column string, t sqlfunc.Type) bool {
-	return t.Elem().IsDocument() && s.classOf(column) == schemacodec.ObjectField
+	return t.Elem().IsDocument() && s.Encode.classOf(column) == schemacodec.ObjectField
 }
 
-// classOf returns the class of a column's field in the sink's schema, if it has one.
-func (s *Sink) classOf(column string) schemacodec.FieldClass {
-	switch d := s.Encode.Schema; {
-	case d != nil && d.avro != nil:
-		return d.avro.ClassOf(column)
-	case d != nil && d.proto != nil:
-		return d.proto.ClassOf(column)
+// classOf returns the class of a column's field in the schema, if there is one.
+func (d *Encode) classOf(column string) schemacodec.FieldClass {
+	switch s := d.Schema; {
+	case s != nil && s.avro != nil:
+		return s.avro.ClassOf(column)
+	case s != nil && s.proto != nil:
+		return s.proto.ClassOf(column)
 	}
 	return schemacodec.OtherField
 }

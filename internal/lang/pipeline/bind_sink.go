@@ -40,7 +40,9 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 		column, _ := e.Column(name)
 		w.Fields = append(w.Fields, column)
 	}
-	if s.Key != nil {
+	if s.EncodeKey != nil {
+		w.KeyFields = b.keyFields(s, e)
+	} else if s.Key != nil {
 		w.Key, _ = b.key(*s.Key, e)
 	}
 	if s.Remove != nil {
@@ -68,6 +70,23 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 	}
 	s.CheckFields(b.Reporter, s.EncodedFields(w.Fields), from)
 	return w
+}
+
+// keyFields binds the fields of a key that has a schema.
+func (b *Binder) keyFields(s *decl.Sink, e *bind.Env) (all []rel.KeyField) {
+	var encoded []schemacodec.Field
+	for _, f := range s.EncodeKey.Fields {
+		x, errs := f.Parsed.Bind(e.Scope)
+		if len(errs) > 0 {
+			b.ExprError(f.Node, errs)
+			return nil
+		}
+		x = s.ConvertKey(f, x)
+		all = append(all, rel.KeyField{Name: f.Name, Value: x})
+		encoded = append(encoded, schemacodec.Field{Name: f.Name, Type: x.Type.Type})
+	}
+	s.CheckKey(b.Reporter, encoded)
+	return all
 }
 
 func codecFields(fields []types.Field) (all []schemacodec.Field) {

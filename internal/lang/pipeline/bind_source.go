@@ -30,7 +30,7 @@ func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	b.checkTransactions(d)
 	s.Scan.FailsViews = b.failsViews(d)
 	n := d.TimeField
-	if n == nil {
+	if n == nil || d.TimeDigest != "" {
 		return s
 	}
 	if d.TimeExpr != nil {

@@ -89,6 +89,10 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.Lines = append(pl.Lines, p.settingLines()...)
 	pl.Coordination = p.planCoordination()
 	pl.DeadLetters = p.planDead()
+	p.Binder.reportSources()
+	for _, r := range pl.Report.BatchDependent { // the physical plan knows where no order is possible
+		p.Binder.DependsOnBatches(r.What, r.Says)
+	}
 	pl.Report = p.Binder.Report
 	if d.Journal != nil {
 		if err := pl.SetJournal(d.Journal, d.Dir); err != nil {
@@ -106,6 +110,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	}
 	p.correctSchemas(pl)
 	p.correctSinkValues(pl)
+	pl.SetOwnOutput(d.OwnOutput())
 	pl.SinkTraits = p.sinkTraits()
 	p.planTransactions(pl)
 	p.watchColumns(pl, computed.LostColumnRemedy)
@@ -118,7 +123,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 
 // compileFor implements plan.Compiler. If the choices affect the relational plan, it parses the file's text again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
-	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans) == 0 && c.Joins.IsZero() {
+	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans)+len(c.Separate) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}
@@ -139,10 +144,12 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 
 // planFills lets a migration compute states and copies from the stored states.
 func (p *Pipeline) planFills(pl *plan.Plan) (err error) {
-	pl.FillPlanner = vecop.FillPlanner{
+	planner := vecop.FillPlanner{
 		Logical: p.Binder.Optimized, Stages: p.Binder.Stages, Catalog: &p.Binder.Catalog, Functions: p.functions,
 	}
-	if slices.ContainsFunc(pl.Copies, func(c plan.Copy) bool { return c.Needed == "" }) {
+	pl.FillPlanner = planner
+	pl.RowFiller = planner
+	if pl.InSQL || slices.ContainsFunc(pl.Copies, func(c plan.Copy) bool { return c.Needed == "" }) {
 		if pl.Logical, err = p.Binder.Optimized.Marshal(); err != nil {
 			return fmt.Errorf("encoding the plan for the store: %w", err)
 		}

@@ -34,10 +34,13 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 		}
 		if t := s.Time; t != nil {
 			part.Settings = append(part.Settings,
-				plan.Setting{Name: "time", Value: s.TimeField.Text + Versions(s.TimeExpr)},
+				plan.Setting{Name: "time", Value: s.TimeText() + Versions(s.TimeExpr)},
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
 				plan.Setting{Name: "idle", Value: cmp.Or(t.Idle, plan.DefaultIdle).String(), Policy: true},
 				plan.Setting{Name: "future", Value: cmp.Or(t.Future, plan.DefaultFuture).String(), Policy: true})
+			if t.Advances {
+				part.Settings = append(part.Settings, plan.Setting{Name: "on_idle", Value: "advance", Policy: true})
+			}
 		}
 		d.Sources = append(d.Sources, part)
 	}
@@ -52,6 +55,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 	for _, s := range p.Decl.Sinks {
 		d.SinkForms[s.Name] = s.Form()
 	}
+	d.Reads = p.Binder.reads()
 	p.Computation.Define(d)
 	return d
 }

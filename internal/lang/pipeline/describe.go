@@ -25,8 +25,11 @@ func (p *Pipeline) text(computed Description) string {
 			b.WriteString(" " + s.Policy())
 		}
 		if t := s.Time; t != nil {
-			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeField.Text, t.Lateness,
+			fmt.Fprintf(&b, "; time %s lateness %s idle %s future %s", s.TimeText(), t.Lateness,
 				cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture))
+			if t.Advances {
+				b.WriteString(" on_idle advance")
+			}
 		}
 		if s.Decode.SkipTombstones {
 			b.WriteString("; tombstones skip")
@@ -81,6 +84,9 @@ func readingLines(s *decl.Source) (lines []string) {
 	if t := s.Time; t != nil {
 		lines = append(lines, fmt.Sprintf("event time %s, lateness %s, idle after %s, at most %s ahead", s.TimeField.Text, t.Lateness,
 			cmp.Or(t.Idle, plan.DefaultIdle), cmp.Or(t.Future, plan.DefaultFuture)))
+		if t.Advances {
+			lines = append(lines, "the watermark advances while the source is idle")
+		}
 	}
 	if con := s.Input; con.Mirror != nil {
 		lines = append(lines, "committed offsets are shown in consumer group "+con.Kafka.Group)

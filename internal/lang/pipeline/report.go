@@ -29,6 +29,15 @@ func (b *Binder) DependsOnBatches(label, cause string) {
 	}
 }
 
+// reportSources records the sources whose watermarks depend on more than their records.
+func (b *Binder) reportSources() {
+	for _, s := range b.Decl.Sources {
+		if s.Time != nil && s.Time.Advances {
+			b.DependsOnBatches(s.Name, "its watermark advances with batch time while it is idle (on_idle)")
+		}
+	}
+}
+
 // Causes that several steps share.
 const (
 	perBatch       = "works on each batch separately"
@@ -79,6 +88,10 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 			"among rows with the same time, "+arrivalOrder)
 	case *rel.StateLookup:
 		add(op.AsOf(), LateByBatches)
+		for _, s := range b.Decl.Sources {
+			add(op.AsOf() && s.Time == nil && slices.Contains(b.Builder.Of(op).Sources, s.Name),
+				s.Name+" has no event time, so the table neither follows it nor keeps versions for it (declare one)")
+		}
 		add(op.AsOf() && b.Builder.Retracted(op.In),
 			"a row keeps the version that it has found, even if that changes later")
 		add(!op.AsOf(), "finds the row of "+op.In.Base().State.Name+" as the current batch leaves it")

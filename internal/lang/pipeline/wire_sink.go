@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/sink/filesink"
@@ -66,9 +67,16 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 	for _, s := range p.Decl.Sinks {
 		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s), NewValidator: s.NewValidator}
 		out.Connector.KeepsEmpty = s.Encode.Plain()
+		need, _ := roworder.NeedOf(s.Target)
+		out.Keyed = need == roworder.KeyOrder || s.Key != nil || s.Table && len(s.RemovalKey()) > 0
 		if s.Encode.Schema != nil {
 			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
 				return s.Encode.Writer(codecFields(fields), columns)
+			}
+		}
+		if s.EncodeKey != nil {
+			out.NewKeyWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
+				return s.EncodeKey.Writer(codecFields(fields), columns)
 			}
 		}
 		out.Convert, out.Connector.BySlots = s.Convert, s.BySlots != nil
@@ -90,18 +98,25 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.Decl.Sinks {
 		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
-		all[s.Name] = plan.SinkTraits{
+		traits := plan.SinkTraits{
 			Destination: s.Destination(), Rows: p.upsertedRows(s), SharedRows: p.sharedRows(s), OnServer: onServer,
 		}
+		if s.Table {
+			traits.TableKey = s.RemovalKey()
+		}
+		all[s.Name] = traits
 	}
 	return all
 }
 
-// sharedRows returns the name of the state that holds the rows of s if another sink may upsert to the same table, and
-// otherwise "". Only the database knows whether two names mean one table, so the comparison ignores schemas, quotes and
-// case. See plan.SinkTraits.SharedRows.
+// sharedRows returns the name of the state that holds the rows of s if another sink may upsert to the same table or
+// topic, and otherwise "". Only the database knows whether two names mean one table, so the comparison ignores schemas,
+// quotes and case. See plan.SinkTraits.SharedRows.
 func (p *Pipeline) sharedRows(s *decl.Sink) string {
 	tableOf := func(s *decl.Sink) string {
+		if s.Connector == "kafka" && s.Deletes != nil {
+			return "topic " + s.Settings.Get("topic").Str()
+		}
 		if !s.Table || s.Deletes == nil || s.Settings.Get("table") == nil {
 			return ""
 		}

@@ -42,7 +42,7 @@ func expandEnv(s string, lookup func(string) (string, bool)) (out string, change
 		case hasDefault:
 			b.WriteString(def)
 		default:
-			return "", false, &unsetError{name: name, offline: v == mayStandIn}
+			return "", false, &unsetError{name: name, mark: v}
 		}
 	}
 }

@@ -72,12 +72,17 @@ type Reader struct {
 	// Stopped says that the file has exceeded a limit, and that no more of it is read.
 	Stopped bool
 
-	within string // the name of the object whose setting is being read
+	within  string // the name of the object whose setting is being read
+	inSinks bool   // that object is part of the section sinks
 }
 
 // Read checks v as a value of f. It returns nil if v is unusable. An object may lack the settings that are invalid.
 func (r *Reader) Read(f *Field, what string, v Raw, keyAt diag.Pos) *Node {
 	n := &Node{Field: f, At: v.At, KeyAt: keyAt}
+	if f.Kind == Map && f.Name == "sinks" {
+		r.inSinks = true
+		defer func() { r.inSinks = false }()
+	}
 	switch f.Kind {
 	case Object:
 		return r.object(n, what, v)

@@ -45,7 +45,7 @@ func (r *Reader) scalar(n *Node, what string, v Raw) *Node {
 func (r *Reader) substituted(n *Node, what string) *Node {
 	f := n.Field
 	text, changed, err := expandEnv(n.Text, r.Env)
-	if instead, ok := standIn(r.within, what, err); ok {
+	if instead, ok := standIn(r.within, what, r.inSinks, err); ok {
 		text = instead
 		changed = true
 		err = nil

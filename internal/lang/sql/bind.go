@@ -35,12 +35,17 @@ func (s *script) Bind(b *pipeline.Binder) {
 	s.checkReservedNames()
 	tables := map[string]lower.Table{}
 	for _, d := range b.Decl.Sources {
-		tables[d.Name] = s.addSource(d, s.table(d.Name))
+		t := s.table(d.Name)
+		tables[d.Name] = s.deduplicated(t, s.addSource(d, t))
 	}
 	if s.Failed() || slices.ContainsFunc(s.queries, func(q *query) bool { return q.root == nil }) {
 		return
 	}
 	l := lower.New(b.Builder, tables)
+	l.WindowRetention = s.windowRetention
+	for _, d := range s.dedups {
+		l.Operators = append(l.Operators, d.operator)
+	}
 	for _, q := range s.queries {
 		s.addQuery(l, q)
 	}
@@ -61,6 +66,10 @@ func (s *script) Bind(b *pipeline.Binder) {
 	for _, op := range s.operators {
 		s.ofQuery[op] = true
 	}
+	for _, q := range s.queries {
+		q.paths = s.pathsOf(q)
+	}
+	s.loadLookedUpFirst()
 }
 
 // addQuery adds a view or a sink to the plan.
@@ -76,9 +85,7 @@ func (s *script) addQuery(l *lower.Lowerer, q *query) {
 		q.changes = newChangesStream(q)
 		s.streams = append(s.streams, q.changes)
 	}
-	var sources []string
 	for _, p := range q.result.Paths {
-		sources = append(sources, b.Builder.Of(p.Node).Sources...)
 		switch {
 		case q.changes != nil:
 			s.addChangesInput(q, b.Builder.Rows(p.Node, p.Columns))
@@ -86,11 +93,19 @@ func (s *script) addQuery(l *lower.Lowerer, q *query) {
 			b.AddWrite(q.target, b.Builder.Rows(p.Node, p.Columns))
 		}
 	}
+}
+
+// pathsOf returns a path from each source that a query depends on.
+func (s *script) pathsOf(q *query) []plan.Path {
+	sources := s.lookedUpSources(s.operatorsOf(q))
+	for _, p := range q.result.Paths {
+		sources = append(sources, s.binder.Builder.Of(p.Node).Sources...)
+	}
 	if len(sources) == 0 {
 		s.checkConstantInput(q)
 		sources = []string{plan.ConstantRows}
 	}
-	q.paths = waysFrom(sources, plan.QueryStep(q.chosen))
+	return waysFrom(sources, plan.QueryStep(q.chosen))
 }
 
 // newChangesStream returns the stream that turns the results of a sink's query into events.
@@ -142,6 +157,9 @@ func (s *script) addSource(d *decl.Source, t *sqlfile.Table) lower.Table {
 	if s.Failed() {
 		return table
 	}
+	if t.GeneratedTime != nil {
+		generateTime(t, source, &table)
+	}
 	s.binder.Written.Sources = append(s.binder.Written.Sources, source.Scan)
 	if i := slices.IndexFunc(s.binder.Decl.Tables, func(t *decl.Table) bool { return t.Name == d.Name }); i >= 0 {
 		table.Node = s.addTable(s.binder.Decl.Tables[i], source)
@@ -162,6 +180,7 @@ func (s *script) addTable(t *decl.Table, source *bind.Source) *rel.Latest {
 	if timed := e.Rows().Timed; l.State.TTL.ByEventTime() && !timed {
 		b.NeedsSourceTime(pipeline.TTLInEventTime.Spell(b.Speller), t.Settings.KeyAt, source)
 	}
+	s.keepHistory(l, t, e.Rows().Timed)
 	e.DefineMembers(stream.label, t.Named())
 	b.AddTableInput(l, t, e, e.Exit(stream.label), nil) // the table lists all its columns
 	b.AfterTable(l)

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/compile/continuity"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -20,14 +21,20 @@ func (s *script) Define(d *plan.Definition) {
 	d.SinkOperators = map[string][]string{}
 	d.Outlived = s.outlived
 	d.Parts = s.parts
+	d.Succession = successions{s.functions}
+	d.Operators = &continuity.Comparer{Plan: s.binder.Optimized, Functions: s.functions}
+	d.Separate = slices.DeleteFunc(slices.Clone(s.binder.Kept.Separate), func(name string) bool {
+		return s.content.Definitions[name].Bound == nil
+	})
 	d.JoinIndexes = s.shared
 	d.Layers = s.storedLayers()
 	s.defineStreams(d)
 	s.defineKeys(d)
 	for _, op := range s.operators {
 		before := s.upstream(op)
+		sources := append(s.lookedUpSources(before), s.binder.Builder.Of(op).Sources...)
 		def := plan.StateDefinition{
-			Paths: waysFrom(s.binder.Builder.Of(op).Sources, op.Base().Name+sharingText(before)),
+			Paths: waysFrom(sources, op.Base().Name+sharingText(before)),
 			Joins: s.statesOf(before[:len(before)-1]),
 		}
 		id := plan.Identity{Role: plan.RoleOperator}

@@ -36,10 +36,17 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 		}
 		operators = append(operators, pipeline.DescribeEvents(x, stream.steps[len(stream.steps)-1]))
 	}
+	for _, line := range s.dedupLines() {
+		text.WriteString(line + "\n")
+		lines = append(lines, line)
+	}
 	for _, q := range s.queries {
 		text.WriteString(q.label() + ": " + q.text() + "\n")
 	}
 	text.WriteString(s.sharedText())
+	if s.windowRetention != 0 {
+		fmt.Fprintln(&text, "window retention", s.windowRetention)
+	}
 	indexes := s.addIndexes(pl)
 	pl.Outline = s.outline(pl)
 	for _, line := range indexes {
@@ -105,7 +112,8 @@ func (s *script) Customs() (all []*scalar.Custom) {
 	for _, name := range s.functions.Names() {
 		c, f := s.functions.Custom(name), s.functions.Lookup(name)
 		calls := searchFor(func(x *scalar.Expr) bool { return x.Func == f })
-		if c != nil && slices.ContainsFunc(s.queries, func(q *query) bool { return calls.Finds(q.root) }) {
+		inQuery := func(q *query) bool { return calls.Finds(q.root) }
+		if c != nil && (slices.ContainsFunc(s.queries, inQuery) || s.findsInGeneratedTime(calls)) {
 			all = append(all, c)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // apply to the column "createdAt".
 func (s *script) warnOfFoldedOptions() {
 	for _, t := range s.content.Tables {
-		for _, o := range t.Options {
-			if len(o.Path) < 2 || !slices.Contains([]string{"types", "scales", "renamed"}, o.Path[0]) {
+		for _, o := range optionsByColumn(t) {
+			if len(o.Path) < 2 || !slices.Contains(columnOptions, o.Path[0]) {
 				continue
 			}
 			name := o.Path[1]

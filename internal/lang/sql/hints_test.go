@@ -136,6 +136,18 @@ func TestPlansBeforeListsAreKept(t *testing.T) {
 	})
 }
 
+func TestPlansBeforeIntervalGuardsAreKept(t *testing.T) {
+	const (
+		within = " b.at BETWEEN a.at AND a.at + interval '1 hour'"
+		visits = "CREATE TABLE visits (id int, ids text, at timestamptz) " +
+			"WITH (connector = 'file', paths = 'v', format = 'json', event_time = 'at');"
+	)
+	requirePlansOverAreKept(t, tenantTables+visits, algebra.BeforeIntervalGuards, []string{
+		"SELECT a.id FROM visits a, unnest(a.ids::int[]) i JOIN visits b ON b.id = i WHERE" + within,
+		"SELECT id FROM visits a JOIN visits b USING (id) WHERE 1 IN (SELECT unnest(a.ids::int[])) AND" + within,
+	})
+}
+
 func TestPlansWhoseJoinsCatchMemoryLimitsAreKept(t *testing.T) {
 	requirePlansAreKept(t, algebra.BeforeLists, []string{
 		"SELECT t.id, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.sku::int",
@@ -147,8 +159,13 @@ func TestPlansWhoseJoinsCatchMemoryLimitsAreKept(t *testing.T) {
 // requirePlansAreKept checks queries whose plans have changed since an age.
 func requirePlansAreKept(t *testing.T, age algebra.Age, queries []string) {
 	t.Helper()
+	requirePlansOverAreKept(t, tenantTables, age, queries)
+}
+
+func requirePlansOverAreKept(t *testing.T, tables string, age algebra.Age, queries []string) {
+	t.Helper()
 	for _, query := range queries {
-		file := tenantTables + "CREATE MATERIALIZED VIEW v AS " + query + ";"
+		file := tables + "CREATE MATERIALIZED VIEW v AS " + query + ";"
 		bindings := slices.Collect(sqlfile.Read("p.sql", file, nil, nil).Views[0].Bound.Bindings)
 		old := bindings[len(bindings)-1]
 		s := &script{ages: map[string]algebra.Age{}}

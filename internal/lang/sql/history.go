@@ -110,6 +110,7 @@ func (s *script) retracePlan(q *query, stored *algebra.Node, oldest algebra.Age)
 func (s *script) Correct(pl *plan.Plan) {
 	for _, q := range slices.Concat(s.queries, s.stopped) {
 		h := q.history
+		h.Views = q.Bound.Views
 		if q.root != nil {
 			h.Outlives = s.outlives(q)
 			h.AfterEdit = s.afterEdit(q)
@@ -117,6 +118,7 @@ func (s *script) Correct(pl *plan.Plan) {
 		pl.QueryHistory = append(pl.QueryHistory, h)
 	}
 	s.describeValues(pl)
+	s.completeDedups(pl)
 	s.describeFollowing(pl)
 	s.planTombstones(pl)
 	pl.MaxStaleness = s.maxStaleness

@@ -46,8 +46,10 @@ func (s *script) readFollowed(d *decl.Declaration, env func(string) (string, boo
 	}
 	for i, sink := range f.Sinks {
 		f.Sinks[i].URL = os.Expand(sink.URL, func(name string) string {
-			value, _ := env(name)
-			return value
+			if value, ok := env(name); ok {
+				return value
+			}
+			return ""
 		})
 	}
 	s.followed = f

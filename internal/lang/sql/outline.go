@@ -26,9 +26,11 @@ func (s *script) outline(pl *plan.Plan) *plan.Outline {
 			}
 		}
 	}
+	bounded := s.boundedSpellings()
 	for _, op := range s.binder.Written.Operators {
 		o.Internals = append(o.Internals, &plan.Internal{
 			Name: op.Base().Name, Role: s.roleOf(op), States: s.statesOf([]rel.Operator{op}), Serves: serves[op],
+			Bounded: bounded[op],
 		})
 	}
 	for _, q := range s.queries {
@@ -88,7 +90,7 @@ func (s *script) relations() (all []*plan.Relation) {
 		return r
 	}
 	for _, t := range s.content.Tables {
-		r := add(t.Name, plan.KindTable, t.At, t.Columns, t.Key)
+		r := add(t.Name, plan.KindTable, t.At, s.shownColumns(t), t.Key)
 		r.Stored, r.Connector = t.Changes(), connectorOf(t.Options)
 	}
 	for _, t := range s.unused {
@@ -194,6 +196,9 @@ func (s *script) roleOf(op rel.Operator) string {
 		}
 		return "GROUP BY"
 	case *rel.Dedup:
+		if op.OfSource {
+			return "deduplication of " + op.Stream
+		}
 		return "DISTINCT"
 	case *rel.TopN:
 		if len(op.Key) == 0 {
@@ -202,7 +207,15 @@ func (s *script) roleOf(op rel.Operator) string {
 		return "ranking"
 	case *rel.Over:
 		return "window function"
-	case *rel.Latest, *rel.StateLookup:
+	case *rel.Latest:
+		if op.History == 0 {
+			return "copy for lookups"
+		}
+		return "lookup by time"
+	case *rel.StateLookup:
+		if !op.AsOf() {
+			return "lookup"
+		}
 		return "lookup by time"
 	case *rel.Track:
 		if op.FollowsClock() {

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -70,6 +69,11 @@ func (s *script) reportStreams() {
 	for _, d := range b.Decl.Sinks {
 		b.Report.SinkStates[d.Name] = nil
 	}
+	for _, d := range s.dedups {
+		for _, cause := range b.OperatorCauses(d.operator) {
+			b.DependsOnBatches(d.label(), cause)
+		}
+	}
 	for _, stream := range s.streams {
 		var causes []string
 		if q := stream.query; q != nil {
@@ -104,13 +108,10 @@ func (s *script) reportQueries() {
 		s.noteTextUses(q)
 		for _, op := range operators {
 			if _, shared := op.(*rel.JoinIndex); q.sink && !shared { // refilling an index changes no result
-				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], op.Base().State.Name)
+				s.binder.Report.SinkStates[q.Name] = append(s.binder.Report.SinkStates[q.Name], s.binder.StatesFor(op)...)
 			}
-			if s.binder.Builder.Of(op).Bounded {
-				s.binder.Report.BatchDependent = append(s.binder.Report.BatchDependent, plan.Remark{
-					What: q.label(),
-					Says: "rows wait for the watermark in its " + cmp.Or(s.roleOf(op), "query") + ", and " + pipeline.LateByBatches,
-				})
+			for _, cause := range s.batchCauses(op) {
+				s.binder.Report.BatchDependent = append(s.binder.Report.BatchDependent, plan.Remark{What: q.label(), Says: cause})
 			}
 		}
 	}

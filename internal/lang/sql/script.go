@@ -81,6 +81,8 @@ type script struct {
 	maxStaleness  time.Duration
 	viewTimeouts  plan.ViewTimeouts
 
+	windowRetention time.Duration // 0 unless the file sets it
+
 	// These have what store = 'used' has removed from content.
 	unused   []*sqlfile.Table
 	unstored map[string][]plan.UnstoredColumn // by table
@@ -94,6 +96,7 @@ type script struct {
 	// Bind sets these.
 	binder    *pipeline.Binder
 	streams   []*stream             // by name
+	dedups    []*dedup              // of the streams that are read
 	operators []rel.Operator        // the operators of the queries
 	ofQuery   map[rel.Operator]bool // the same, as a set
 	shared    []plan.JoinIndex      // the layouts of the join indexes, which come first in operators
@@ -145,6 +148,8 @@ type query struct {
 	partOf *sqlfile.Query         // the view for whose readers it is stored; nil if the file declares it
 	order  []sqlquery.OrderColumn // the order in which readers want its rows
 
+	notFinal *planner.NotFinalError // why a sink that can only append does not imply emit = 'final'
+
 	outdated bool // it is a sink that does without its corrections
 	widerKey bool // the correction sinkport.SinkKeys changes its key
 
@@ -168,6 +173,7 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	keepsBytes := func(connector string) bool { return connectors.TraitsOf(connector).Bytes }
 	source := sqlfile.Source{Name: r.File, Text: r.Text, Functions: functions, KeepsBytes: keepsBytes, Adopted: kept.Adopted}
 	source.Import = kept.Import
+	source.Separate = kept.Separate
 	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
 	s.input = source
 	s.formerKeys = kept.SinkKeys
@@ -212,9 +218,11 @@ func (s *script) pos(offset int) diag.Pos {
 func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	var err error
 	if q.Bound != nil {
-		err = s.planWithKey(q, chosen)
+		err = s.planOrImplyFinal(q, chosen)
 	}
 	switch {
+	case err != nil && q.Bound.Root.Final:
+		s.reportNotFinal(q, err)
 	case planner.NeedsSplit(err) && !q.sink:
 		s.computeOnRead(q, err, chosen)
 		return
@@ -348,6 +356,9 @@ func (s *script) reportUnplanned(q *query, err error) {
 		hint = "a sink cannot be computed on read; for a fixed depth, join the table to itself once for each level"
 	case errors.Is(err, planner.ErrImpureJoin), errors.Is(err, planner.ErrImpureRead):
 		hint = "call it in the SELECT list of a materialized view, and join that"
+	}
+	if lookup, ok := errors.AsType[*planner.LookupError](err); ok {
+		at, hint = lookup.At, lookup.Hint
 	}
 	s.Add(s.pos(at), hint, "%s: %v", q.Name, err)
 }

@@ -35,11 +35,12 @@ func grammar() *setting.Field {
 			Doc: "The search path with which the readers' sessions begin.",
 		},
 	}})
-	g.Fields = append(g.Fields, viewTimeoutField())
+	g.Fields = append(g.Fields, viewTimeoutField(), windowRetentionField())
 	allowAnyName(g)
 	allowPostgresOptions(g)
 	source, sink := g.Child("sources").Item, g.Child("sinks").Item
 	source.NameInSQL = "table"
+	source.Fields = append(source.Fields, dedupField())
 	source.Child("decode").NameInSQL = "format"
 	sink.Child("encode").NameInSQL = "format"
 	for _, policy := range []*setting.Field{g.Child("on_bad_record"), g.Child("sources").Item.Child("on_bad_record")} {
@@ -88,7 +89,7 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 			s.sink(root, g, q)
 		}
 	}
-	s.addOmittedSinks(root, g)
+	s.addOmittedSinks(root, g, env)
 	s.checkPurpose()
 	g.Child("states").Item.Child("latest").Child("key").Required = false // a table can have duplicates instead
 	g.Child("sources").Required = false                                  // checkPurpose has reported it
@@ -96,6 +97,9 @@ func (s *script) settings(env func(string) (string, bool)) *setting.Node {
 	n := s.reading(reader, root)(g, "the file", diag.Pos{})
 	s.readViewTimeouts(reader, n)
 	s.readIgnoreDrift(reader)
+	if retention := n.Get("window_retention"); retention != nil {
+		s.windowRetention = retention.Duration
+	}
 	if limit := n.Get("tridentd").Get("max_staleness"); limit != nil {
 		s.maxStaleness = limit.Duration
 	}

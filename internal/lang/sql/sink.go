@@ -28,7 +28,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	entry := root.below(q.At, "sinks", q.Name)
 	target := entry.below(q.At, c.Name)
 	format, hasFormat := s.single(q.Options, "format")
-	s.route(q.Options, []string{"connector", "format"}, append([]optionGroup{
+	s.route(q.Options, []string{"connector", "format", sqlfile.Emit}, append([]optionGroup{
 		group(c, entry, []string{c.Name}), group(of, entry, nil, "from", "encode"),
 	}, formatGroups(of, entry, "encode", format.Text)...)...)
 	if hasFormat && entry.find("encode") == nil {
@@ -60,19 +60,27 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 			w.setKey(columns)
 		}
 	case q.root.AppendOnly(), entry.find("changes", "op") != nil:
+		w.listKeyColumns()
 	case w.isTable || c.Name == "kafka":
 		w.upsert()
 	default:
 		s.Add(s.pos(q.At),
-			"add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view",
+			"add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view"+
+				q.finalAlternative(),
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
 	}
 }
 
 // addOmittedSinks adds the settings of the sinks that an import leaves out, so that they are checked. Their keys cannot
-// be checked without their columns.
-func (s *script) addOmittedSinks(root *option, g *setting.Field) {
+// be checked without their columns. A command that uses no sink skips those whose variables are missing.
+func (s *script) addOmittedSinks(root *option, g *setting.Field, env func(string) (string, bool)) {
+	lacksVariable := func(o sqlfile.Option) bool {
+		return slices.ContainsFunc(o.Values, func(v sqlfile.Literal) bool { return setting.LacksSinkVariable(v.Text, env) })
+	}
 	for _, omitted := range s.content.OmittedSinks {
+		if slices.ContainsFunc(omitted.Options, lacksVariable) {
+			continue
+		}
 		q := *omitted
 		q.Options = slices.DeleteFunc(slices.Clone(q.Options), func(o sqlfile.Option) bool { return o.Name() == "key" })
 		s.sink(root, g, &query{Query: &q, sink: true})
@@ -110,6 +118,16 @@ func (w sqlSink) setKey(columns []string) {
 			members = append(members, strconv.Quote(c)+": "+fieldExpression(c))
 		}
 		key.imply("{" + strings.Join(members, ", ") + "}")
+	}
+}
+
+// listKeyColumns lets a Kafka sink that appends have several columns in its option key, like one that upserts.
+func (w sqlSink) listKeyColumns() {
+	_, written, _ := w.q.keyOptions()
+	isExpression := func(name string) bool { return !slices.Contains(w.q.columnNames(), name) }
+	if w.kind == "kafka" && len(written) > 1 && !slices.ContainsFunc(written, isExpression) {
+		w.target.below(w.q.At, "key").values = nil
+		w.setKey(written)
 	}
 }
 

@@ -30,15 +30,19 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 	}, formatGroups(of, entry, "decode", format.Text)...)
 	if t.Changes() {
 		table := root.below(t.At, "states", t.Name, "latest")
-		groups = append(groups, group(decl.LatestField(), table, nil, "from", "key", "fields", "history"))
+		groups = append(groups, group(decl.LatestField(), table, nil, "from", "key", "fields"))
 		implyTable(table, t)
 	}
-	own := []string{"connector", "format", sqlfile.EventTime}
+	own := []string{"connector", "format", sqlfile.EventTime, sqlfile.ComputeGenerated}
 	if needsTombstoneKeys(t, c.Name, format.Text) {
 		own = append(own, tombstoneKeysOption)
 		s.declareTombstoneKeys(t)
 	}
-	s.route(t.Options, own, groups...)
+	if v, ok := s.single(t.Options, "history"); ok && !t.Changes() {
+		own = append(own, "history")
+		s.Add(s.pos(v.At), "declare its PRIMARY KEY", "history needs a primary key, and %s has none", t.Name)
+	}
+	s.route(optionsByColumn(t), own, groups...)
 	if t.Duplicates {
 		s.checkKeyless(t, root.find("states", t.Name, "latest"))
 	}
@@ -167,6 +171,7 @@ func (s *script) checkKeyless(t *sqlfile.Table, table *option) {
 func (s *script) declareColumns(d *decl.Declaration) {
 	for _, source := range d.Sources {
 		t := s.table(source.Name)
+		source.TimeDigest = timeDigest(t)
 		for _, c := range t.Columns {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
 				Name: c.Name, Type: c.Type, Stored: t.Changes(),
@@ -180,6 +185,7 @@ func (s *script) declareColumns(d *decl.Declaration) {
 			source.Named = append(source.Named, x.Parsed.Fields()...)
 		}
 		source.Named = append(source.Named, t.Named()...)
+		s.checkRemoveReadsInput(t)
 	}
 	for _, target := range d.Sinks {
 		target.SQLTypes = s.sinkTypes(target.Name)

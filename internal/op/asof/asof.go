@@ -1,6 +1,6 @@
 // Package asof looks up the row that a table had at a given time. That takes two operators: [History] keeps the
 // versions of the table's rows, and [Wait] holds each row that looks one up until the table's watermark has passed its
-// time.
+// time. Versions are kept back to the cutoff of their state: see plan.Cutoffs.
 //
 // # Stored layout
 //
@@ -36,6 +36,12 @@ type History struct {
 	Keep int64 // for how long of event time a replaced version is kept
 	Emit plan.Emit
 
+	table string
+	// captured makes the operator report late versions. For other tables the sender does, because only it can tell
+	// them from the results of windows and timers.
+	captured bool
+	late     LateVersions
+
 	versions opstate.Map
 	val      []byte
 }
@@ -46,15 +52,17 @@ func HistorySchemas(table state.Schema) (own, index state.Schema) {
 	return own, opstate.IndexSchema(table.Name, table.Key)
 }
 
-// InstallHistory makes the exchange of a table keep each replaced version for the given event time. It returns the
-// state of the versions; the caller sets its TimeSources.
-func InstallHistory(e *plan.Exchange, keep time.Duration) *plan.State {
+// InstallHistory makes the exchange of a table keep each replaced version for the given event time. captured says
+// that it reads change events. It returns the state of the versions; the caller sets its TimeSources and AsOf.
+func InstallHistory(e *plan.Exchange, keep time.Duration, captured bool) *plan.State {
 	rows := e.OwnState()
 	own, index := HistorySchemas(rows.Schema)
 	e.LatestOf = "" // event time orders the versions, whatever their partitions
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: own}, Index: &plan.State{Schema: index}, Output: rows,
-		NewOperator: func() plan.Operator { return &History{Keep: int64(keep), Emit: rows.Emit} },
+		NewOperator: func() plan.Operator {
+			return &History{Keep: int64(keep), Emit: rows.Emit, table: rows.Schema.Name, captured: captured}
+		},
 	}
 	return e.OwnState()
 }
@@ -87,16 +95,28 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 				at = max(at, opstate.Plus(^opstate.TimeOf(newest.Key), 1))
 			}
 		}
+		if mark := plan.Watermark(c.Now); o.captured && mark.Passed(at) {
+			c.Warn(o.late.Warning(c.Speller, o.table, at, mark))
+		}
 		o.versions.Set(versionKey(at), last)
 	}
-	// Drop old versions by the clock of the previous write, not by the current one. The rows that Wait releases in this
-	// batch may still need versions that the current clock would drop.
-	if clock > math.MinInt64+o.Keep {
-		if oldest, ok := versionAt(&o.versions, clock-o.Keep); ok {
-			o.versions.DropFrom(append(slices.Clip(oldest.Key), 0))
-		}
-	}
+	o.trim(c, clock)
 	return o.save(c.Now), true, cmp.Or(c.RetractRow(key), o.publish(c, key, last))
+}
+
+// trim drops the versions that had been replaced by the cutoff. written is the clock of the key's previous write. It
+// protects the rows that Wait releases in this batch, whose times the cutoff may have passed.
+func (o *History) trim(c *plan.KeyContext, written int64) {
+	if written <= math.MinInt64+o.Keep {
+		return
+	}
+	cutoff := written - o.Keep
+	if !c.Legacy.TablesIgnoreReaders {
+		cutoff = min(cutoff, c.Cutoff)
+	}
+	if oldest, ok := versionAt(&o.versions, cutoff); ok {
+		o.versions.DropFrom(append(slices.Clip(oldest.Key), 0))
+	}
 }
 
 func (o *History) save(clock int64) []byte {
@@ -152,7 +172,7 @@ type Wait struct {
 }
 
 // InstallWait makes e the exchange of a Wait. It returns the state of the rows; the caller sets its TimeSources to those
-// of the table.
+// of the table, and its AsOf.
 func InstallWait(e *plan.Exchange, rows state.Schema) *plan.State {
 	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return new(Wait) })
 }

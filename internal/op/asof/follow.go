@@ -38,7 +38,7 @@ func (r *Released) AppendIdentity(dst []byte) []byte {
 	return updating.AppendIdentity(dst, [2]uint64{r.Number}, [2][]byte{r.Row})
 }
 
-// follow is a Wait that keeps each row until it is retracted, or until the horizon has passed its time. Its map counts the
+// follow is a Wait that keeps each row until it is retracted, or until the cutoff has passed its time. Its map counts the
 // rows, each after its time. In its header, LastRow holds the time before which they have been released.
 type follow struct {
 	Wait
@@ -67,7 +67,7 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 			return nil, false, err
 		}
 		at, n := v.Nanos(), change.Count()
-		if at < o.horizon.Start(c.Now) {
+		if at < c.Cutoff {
 			o.horizon.Reject(c, key, change, at)
 			continue
 		}
@@ -102,11 +102,15 @@ func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte,
 	return o.save(h), !o.rows.Empty(), err
 }
 
-// forget removes the rows that the horizon has passed. It returns the clock at which it passes the next.
+// forget removes the rows that later batches cannot change. It returns the clock at which to check the next.
 func (o *follow) forget(c *plan.KeyContext) (next int64, _ error) {
 	for e, ok := o.rows.Front(); ok && o.horizon.Retention > 0; e, ok = o.rows.Front() {
-		if next := o.horizon.Passes(opstate.TimeOf(e.Key)); next > c.Now || next == math.MaxInt64 {
+		at := opstate.TimeOf(e.Key)
+		if next := o.horizon.Passes(at); next > c.Now || next == math.MaxInt64 {
 			return next, nil
+		}
+		if at >= c.NextCutoff {
+			return o.recheck(c), nil
 		}
 		if err := o.emit(c, Released{Final: true, Row: e.Key[opstate.TimeSize:]}, 0, e.Count); err != nil {
 			return 0, err
@@ -114,6 +118,14 @@ func (o *follow) forget(c *plan.KeyContext) (next int64, _ error) {
 		o.rows.Add(e.Key, -e.Count)
 	}
 	return math.MaxInt64, nil
+}
+
+// recheck returns the timer for a row that is kept only because the stream lags the table. Timers go by the table's
+// watermark, so it waits until that has advanced by the lag, but at most by the retention.
+func (o *follow) recheck(c *plan.KeyContext) int64 {
+	start := o.horizon.Start(c.Now)
+	lag := start - max(c.NextCutoff, o.horizon.Start(start))
+	return opstate.Plus(c.Now, lag)
 }
 
 // emit emits r for the copies of its row whose numbers are above from, and at most to.

@@ -30,7 +30,7 @@ type keyState struct {
 	overlaps bool              // the transaction of that event has an overlap for the key
 	proven   bool              // see overlap; the key remembers it after the versions have expired
 	replay   bool              // the last event was a delete that has not removed the key, so a tombstone after it does not either
-	hidden   bool              // see Event.Hidden
+	hidden   bool              // see Event.Hidden; for a deleted key: a user has deleted it, not the database
 	versions []version         // the rows of the overlap
 	waiting  []byte            // events, each with its length
 }

@@ -113,6 +113,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	all := []*plan.Exchange{log, fetch, moves, e}
 	if o.Mirrored {
 		e = plan.Table(plan.RoleMirror.Of(e.Name), mirror)
+		e.Deletable = &plan.Deletable{State: schema.Name}
 		e.Helper, e.Next = true, func() plan.StageTask { return &relay{router{slot: slot}} }
 		all = slices.Insert(all, plan.CaptureExchanges-1, e)
 	}

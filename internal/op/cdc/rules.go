@@ -45,7 +45,7 @@ func (o *rules) take(x *entry, e *Event) error {
 	o.warnIfOvertaken(x, e)
 	o.warnOfSharedKey(x, e)
 	switch {
-	case o.obsolete(x, e):
+	case o.obsolete(x, e) || x.restoresDeleted(e):
 		o.warnOfLateSnapshot(e)
 		return o.ignore(x, e)
 	case e.Op == debezium.OpDelete:

@@ -24,7 +24,7 @@ func on(server int32, e Event) Event {
 func (x *store) takeWarning(text string) {
 	x.t.Helper()
 	if !slices.ContainsFunc(x.warnings, func(w plan.Warning) bool { return strings.Contains(w.Text, text) }) {
-		x.t.Errorf("the warnings are %q, want %q", x.warnings, text)
+		x.t.Errorf("the warnings are %+v, want %q", x.warnings, text)
 	}
 	x.warnings = nil
 }

@@ -10,57 +10,99 @@ func (a *Aggregate) NewApplier() plan.Applier { return &applier{Aggregate: a} }
 
 type applier struct {
 	*Aggregate
+	deltas               []Delta
+	cells                [][]byte // of each of deltas
 	merged, value, spare []byte
 }
 
 // Apply implements plan.Applier. The digest covers the merged cells, as for any other aggregate. After a failure it
 // covers the new value.
 func (a *applier) Apply(c *plan.KeyContext, old, deltas []byte) (value, digested []byte, _ error) {
-	cells, err := a.merge(deltas)
+	if err := a.read(deltas); err != nil {
+		return nil, nil, err
+	}
+	cells, err := a.merge(c.Legacy.RejectsCombinedValues)
 	if err == nil {
 		a.value, err = a.Update(a.value[:0], old, cells)
 	}
 	if !Failed(err) || transient.Is(err) {
 		return a.value, cells, a.Stop(c.Key, err)
 	}
-	value, err = a.applyEach(c, old, deltas)
+	from := 0
+	for ; old == nil; from++ {
+		rejected, err := a.RejectBadStart(c, a.deltas[from:])
+		if err != nil {
+			return nil, nil, err
+		}
+		if !rejected {
+			break
+		}
+	}
+	value, err = a.applyRange(c, old, from, len(a.deltas))
 	return value, value, err
 }
 
-// merge returns the merged cells of concatenated deltas.
-func (a *applier) merge(deltas []byte) ([]byte, error) {
-	d, deltas, err := ReadDelta(deltas)
-	cells := d.Cells
-	for len(deltas) > 0 && err == nil {
-		if d, deltas, err = ReadDelta(deltas); err != nil {
-			break
+// read divides concatenated deltas.
+func (a *applier) read(deltas []byte) error {
+	a.deltas = a.deltas[:0]
+	a.cells = a.cells[:0]
+	for {
+		d, rest, err := ReadDelta(deltas)
+		a.deltas = append(a.deltas, d)
+		a.cells = append(a.cells, d.Cells)
+		if err != nil || len(rest) == 0 {
+			return err
 		}
-		cells, err = a.Merge(a.spare[:0], cells, d.Cells)
+		deltas = rest
+	}
+}
+
+// merge returns the merged cells of the deltas. Old batches merge in pairs, and so encode each intermediate result.
+func (a *applier) merge(inPairs bool) (cells []byte, err error) {
+	if len(a.cells) > 1 && !inPairs {
+		a.merged, err = a.MergeAll(a.merged[:0], a.cells)
+		return a.merged, err
+	}
+	cells = a.cells[0]
+	for i := 1; i < len(a.cells) && err == nil; i++ {
+		cells, err = a.Merge(a.spare[:0], cells, a.cells[i])
 		a.merged, a.spare = cells, a.merged
 	}
 	return cells, err
 }
 
-// applyEach applies the deltas one after the other, without their bad values. It returns nil if all values are bad.
-func (a *applier) applyEach(c *plan.KeyContext, old, deltas []byte) (value []byte, _ error) {
-	apply := func(d Delta) error {
-		updated, err := a.Update(nil, old, d.Cells)
-		if err == nil {
-			old, value = updated, updated
-		}
-		return err
+// applyRange applies a range of the deltas to old, without their bad values. It returns nil if all values are bad.
+func (a *applier) applyRange(c *plan.KeyContext, old []byte, from, to int) (value []byte, err error) {
+	if to-from == 1 {
+		_, err = a.Sift(c, a.deltas[from], func(d Delta) error {
+			updated, err := a.Update(nil, old, d.Cells)
+			if err == nil {
+				old, value = updated, updated
+			}
+			return err
+		})
+		return value, err
 	}
-	for len(deltas) > 0 {
-		d, rest, err := ReadDelta(deltas)
-		if err != nil {
-			return nil, err
+	if !c.Legacy.RejectsCombinedValues {
+		c.Meter.Examine(to - from)
+		value, err = a.UpdateAll(nil, old, a.cells[from:to])
+		if !Failed(err) || transient.Is(err) {
+			return value, a.Stop(c.Key, err)
 		}
-		if _, err := a.Sift(c, d, apply); err != nil {
-			return nil, err
-		}
-		deltas = rest
 	}
-	return value, nil
+	middle := (from + to) / 2
+	first, err := a.applyRange(c, old, from, middle)
+	if err != nil {
+		return nil, err
+	}
+	if first != nil {
+		old = first
+	}
+	value, err = a.applyRange(c, old, middle, to)
+	if value == nil {
+		value = first
+	}
+	return value, err
 }
 
 // Concatenate is the plan.MergeFunc of encoded Delta values.

@@ -5,22 +5,31 @@
 // origins of its values. That list is neither stored nor digested, and it is decoded only after a function has failed.
 // The delta is then applied in halves until the failing value is alone. Each attempt starts from an encoded
 // accumulator, so a failed call leaves nothing behind.
+//
+// The delta of an agg.Combine cannot be halved. If it has several values and fails, so does the batch. The executor then
+// runs the batch again with a delta for each value: see plan.TaskContext.Uncombined.
 package custom
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/transient"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // Functions is what the custom aggregations of package agg implement. Merge and Update are those of agg.Aggregation.
 type Functions interface {
 	Merge(dst, a, b []byte) ([]byte, error)
 	Update(dst, old, delta []byte) ([]byte, error)
+	// MergeAll merges one or more deltas from left to right, and UpdateAll applies them to old in that order. Both encode
+	// only the final result.
+	MergeAll(dst []byte, deltas [][]byte) ([]byte, error)
+	UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, error)
 	// HalveDelta divides a delta after its first n values. n is 0 if the delta has one value, or has combined several.
 	HalveDelta(delta []byte) (first, second []byte, n int)
 	// DeltaJSON returns the value of a delta that cannot be halved.
@@ -32,7 +41,12 @@ type Aggregate struct {
 	Functions
 	// Step is the label of the values that it rejects.
 	Step string
+	// Combines says that it is an agg.Combine, and that a batch can run again with its values uncombined.
+	Combines bool
 }
+
+// CombinesIn implements plan.CustomAggregate.
+func (a *Aggregate) CombinesIn(step string) bool { return a.Combines && a.Step == step }
 
 // Failed reports whether an error of Merge or Update is the fault of a user's function: it has panicked, or its result
 // cannot be stored.
@@ -66,6 +80,9 @@ func (a *Aggregate) Sift(c *plan.KeyContext, d Delta, apply func(Delta) error) (
 }
 
 func (a *Aggregate) reject(c *plan.KeyContext, d Delta, failure error) error {
+	if d.values > 1 && a.Combines && !c.Legacy.RejectsCombinedValues {
+		return a.Stop(c.Key, failure) // the batch runs again with single values
+	}
 	cause := causeOf(failure)
 	row := plan.Rejected{Step: a.Step, Value: a.DeltaJSON(d.Cells)}
 	from := d.firstOrigin(c.Batch)
@@ -99,11 +116,12 @@ func (a *Aggregate) Stop(key []byte, err error) error {
 // Reject applies the policy of row.Step to a row of the current key, on which a user's function has failed. It returns
 // nil if the batch continues without the row.
 func Reject(c *plan.KeyContext, row plan.Rejected, cause error) error {
+	isSkipped := row.From != nil && slices.Contains(c.Skipped, txstate.Location(*row.From))
 	var stop *batch.Error
 	switch {
 	case transient.Is(cause):
 		stop = batch.NewError(batch.Transient, batch.CodeUserError, row.Step, withKey(c.Key, cause), "")
-	case c.StepPolicies.Of(plan.RejectBad, row.Step, c.OnBad) == plan.Stop:
+	case c.StepPolicies.Of(plan.RejectBad, row.Step, c.OnBad) == plan.Stop && !isSkipped:
 		stop = batch.NewError(batch.Permanent, batch.CodeBadRecord, row.Step, withKey(c.Key, cause),
 			"fix the record or the function, or set OnBadRecord to Skip or DeadLetter")
 	default:

@@ -23,6 +23,7 @@ type Encoder struct {
 	writer   catalog.RowWriter  // nil for JSON
 	validate func([]byte) error // may be nil
 	keys     *vec.Column        // nil for none
+	key      *schemaKey         // replaces keys if they have a schema
 	envelope *envelope          // nil for none
 
 	nameFolder  func(time.Time) string
@@ -66,6 +67,9 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 	if to.NewWriter != nil {
 		e.writer = to.NewWriter(fields, e.columns)
 	}
+	if to.NewKeyWriter != nil {
+		e.key = newSchemaKey(w, to, computed)
+	}
 	if to.NewValidator != nil {
 		e.validate = to.NewValidator()
 	}
@@ -92,6 +96,11 @@ func (e *Encoder) Encode(r *sink.Record, out *Arena, i int, remove bool) (size i
 func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err error) {
 	if e.envelope != nil {
 		if err := e.envelope.fill(r, i, out); err != nil {
+			return err
+		}
+	}
+	if e.key != nil {
+		if err := e.key.fill(r, i, out); err != nil {
 			return err
 		}
 	}

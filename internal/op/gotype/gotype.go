@@ -3,7 +3,6 @@ package gotype
 
 import (
 	"encoding"
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,7 +32,8 @@ type Type struct {
 
 	encode func(dst []byte, from any) ([]byte, error)
 	decode func(b []byte, into any) error
-	fields map[*shape.Field]reflect.Type // the Go type of each field of a shape.Struct
+	fields map[*shape.Field]reflect.Type    // the Go type of each field of a shape.Struct
+	forms  map[*shape.Shape]*value.JSONForm // by the Elem of each shape.JSON
 }
 
 // Of describes a type. It fails if the encoding does not support the type.
@@ -81,25 +81,28 @@ func (t *Type) describeRow() error {
 	}
 	t.encode = codec.Append
 	t.decode = codec.DecodeInto
+	t.forms = map[*shape.Shape]*value.JSONForm{}
 	columns := codec.Fields()
 	if t.Encoding == Cell {
-		t.Shape = columnShape(columns[0])
+		t.Shape = t.columnShape(columns[0])
 		return nil
 	}
 	t.Shape = &shape.Shape{Kind: shape.Struct, Fields: make([]shape.Field, len(columns))}
 	for i, c := range columns {
-		t.Shape.Fields[i] = shape.Field{Name: c.Name, Shape: *columnShape(c)}
+		t.Shape.Fields[i] = shape.Field{Name: c.Name, Shape: *t.columnShape(c)}
 		t.fields[&t.Shape.Fields[i]] = c.Type
 	}
 	return nil
 }
 
-func columnShape(c value.RowField) *shape.Shape {
+func (t *Type) columnShape(c value.RowField) *shape.Shape {
 	switch scalar := scalarShape(c.Type); {
 	case c.Message:
 		return protostore.ShapeOf(c.Type)
 	case scalar == nil:
-		return &shape.Shape{Kind: shape.JSON, Elem: jsonShape(c.Type, nil)}
+		content := jsonShape(c.Form, nil)
+		t.forms[content] = c.Form
+		return &shape.Shape{Kind: shape.JSON, Elem: content}
 	case c.Nullable:
 		return &shape.Shape{Kind: shape.Nullable, Elem: scalar}
 	default:
@@ -194,7 +197,7 @@ func wireLeaf(t reflect.Type) *shape.Shape {
 	return opaqueJSON()
 }
 
-func opaqueJSON() *shape.Shape { return &shape.Shape{Kind: shape.Opaque, Format: "json.Marshaler"} }
+func opaqueJSON() *shape.Shape { return &shape.Shape{Kind: shape.Opaque, Format: shape.JSONMarshaler} }
 
 // has reports whether a pointer to t has the methods of I.
 func has[I any](t reflect.Type) bool { return reflect.PointerTo(t).Implements(reflect.TypeFor[I]()) }
@@ -219,49 +222,56 @@ func (t *Type) wireStruct(of reflect.Type, outer enclosing) *shape.Shape {
 	return s
 }
 
-func jsonShape(t reflect.Type, outer enclosing) *shape.Shape {
-	if s := jsonLeaf(t); s != nil {
+func jsonShape(f *value.JSONForm, outer enclosing) *shape.Shape {
+	s := jsonLeaf(f)
+	if s == nil {
+		s = jsonParts(f, outer)
+	}
+	if f.HasUnusedMethods() {
+		s.Methods = shape.UnusedMethods
+	}
+	return s
+}
+
+func jsonParts(f *value.JSONForm, outer enclosing) *shape.Shape {
+	if s := outer.recursion(f.Type); s != nil {
 		return s
 	}
-	if s := outer.recursion(t); s != nil {
-		return s
+	outer = append(outer, f.Type)
+	if f.Type.Kind() == reflect.Struct {
+		return jsonObject(f, outer)
 	}
-	outer = append(outer, t)
-	if t.Kind() == reflect.Struct {
-		return jsonObject(t, outer)
-	}
-	s := containerShape(t, jsonShape(t.Elem(), outer))
+	s := containerShape(f.Type, jsonShape(f.Elem, outer))
 	if s.Kind == shape.Map {
-		s.Key = jsonShape(t.Key(), outer)
+		s.Key = jsonShape(f.Key, outer)
 	}
 	return s
 }
 
 // jsonLeaf returns nil for a type that a JSON column encodes part by part.
-func jsonLeaf(t reflect.Type) *shape.Shape {
-	switch k := mem.KindOf(t); {
-	case k == mem.Time || k == mem.Decimal:
-	case protobytes.IsMessage(t):
-		return protostore.ShapeOf(t)
-	case hasOwnJSON(t) || t.Kind() == reflect.Interface:
+func jsonLeaf(f *value.JSONForm) *shape.Shape {
+	switch {
+	case protobytes.IsMessage(f.Type):
+		return protostore.ShapeOf(f.Type)
+	case f.Opaque:
+		s := opaqueJSON()
+		s.Methods = string(f.Marshaler)
+		if f.Inherits() {
+			s.Methods = "embedded " + s.Methods
+		}
+		return s
+	case f.Type.Kind() == reflect.Interface:
 		return opaqueJSON()
-	case k == mem.ByteArray: // it is a list of numbers
+	case mem.KindOf(f.Type) == mem.ByteArray: // it is a list of numbers
 		return nil
 	}
-	return scalarShape(t)
+	return scalarShape(f.Type)
 }
 
-// hasOwnJSON reports whether t both writes and reads its JSON. Without an unmarshaler, its fields decide what is read.
-func hasOwnJSON(t reflect.Type) bool {
-	writes := has[json.Marshaler](t) || has[encoding.TextMarshaler](t)
-	reads := has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t)
-	return writes && reads
-}
-
-func jsonObject(t reflect.Type, outer enclosing) *shape.Shape {
+func jsonObject(form *value.JSONForm, outer enclosing) *shape.Shape {
 	s := &shape.Shape{Kind: shape.Object}
-	for _, f := range value.JSONFields(t) {
-		of := jsonShape(f.Struct.Type, outer)
+	for _, f := range form.Members {
+		of := jsonShape(f.Form, outer)
 		if f.Quoted {
 			of = &shape.Shape{Kind: shape.Quoted, Elem: of}
 		}

@@ -152,18 +152,6 @@ func TestEdits(t *testing.T) {
 	}
 }
 
-func TestRemovedFieldIsNotRevived(t *testing.T) {
-	first, stored := describe(t, map[string][]*ab{"B": {{1, 2}, nil}}, Row)
-	second, _ := describe(t, map[string][]*a{}, Row)
-	third, want := describe(t, map[string][]*ab{"B": {{1, 0}, nil}}, Row)
-	kept := shape.Compare(shape.Compare(first.Shape, second.Shape).Kept, second.Shape).Kept
-	if edit := shape.Compare(kept, third.Shape); !edit.Has(shape.NeedsRewrite) {
-		t.Errorf("%s needs no rewrite", edit)
-	}
-	v, err := third.Decode(kept, stored)
-	expectEncoding(t, third, v, err, want)
-}
-
 func TestStoredFormOfShape(t *testing.T) {
 	type list struct {
 		N    uint8 `json:"n,omitempty"`

@@ -17,3 +17,15 @@ func Omissions(t reflect.Type, e Encoding) []value.Omission {
 	}
 	return codec.Omissions()
 }
+
+// TraitsOf returns the traits of a type in an encoding. It has none if the encoding refuses the type.
+func TraitsOf(t reflect.Type, e Encoding) value.Traits {
+	if e == Wire {
+		if codec, err := value.AnyWireOf(t); err == nil {
+			return codec.Traits()
+		}
+	} else if codec, err := rowCodec(t, e); err == nil {
+		return codec.Traits()
+	}
+	return 0
+}

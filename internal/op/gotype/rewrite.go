@@ -1,12 +1,9 @@
 package gotype
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/shape"
@@ -97,8 +94,11 @@ func (r *transcoder) fields(dst []byte, was, is *shape.Node) []byte {
 	origins := shape.Origins(was.Shape, is.Shape)
 	converted := make([][]byte, len(is.Fields))
 	for origin := range was.Fields {
-		i := slices.Index(origins, origin)
-		converted[i] = r.value(nil, was.Field(origin), is.Field(i))
+		if i := slices.Index(origins, origin); i >= 0 {
+			converted[i] = r.value(nil, was.Field(origin), is.Field(i))
+		} else {
+			r.value(nil, was.Field(origin), was.Field(origin)) // skips a dropped field
+		}
 	}
 	for i, origin := range origins {
 		if origin < 0 {
@@ -133,6 +133,7 @@ func (r *transcoder) zero(dst []byte, f *shape.Field) []byte {
 func (r *transcoder) scalar(dst []byte, was, is *shape.Node) []byte {
 	v, rest, err := value.ViewBinary(r.rest)
 	r.rest = rest
+	r.fail(r.to.checkMarshalers(v, was, is))
 	switch {
 	case err != nil:
 	case is.Kind == shape.Float && v.Kind() == value.Int:
@@ -141,72 +142,9 @@ func (r *transcoder) scalar(dst []byte, was, is *shape.Node) []byte {
 		v = value.DecimalOf(decimal.FromInt(v.Int()))
 	case is.Kind == shape.Decimal && v.IsInteger():
 		v = value.DecimalOf(v.Decimal())
-	case was.Kind == shape.JSON && !v.IsNull() && hasRemoved(was.Shape):
-		var text []byte
-		text, err = withoutRemoved(value.AppendJSON(nil, v), was.Element())
-		v = value.JSONOf(string(text))
+	case was.Kind == shape.JSON && contains(was.Shape, hasDropped):
+		v, err = objectEdit(deleteDropped).column(v, value.NullValue(), was)
 	}
 	r.fail(err)
 	return value.AppendBinary(dst, v)
-}
-
-func hasRemoved(s *shape.Shape) bool {
-	inField := func(f shape.Field) bool { return hasRemoved(&f.Shape) }
-	return s != nil && (len(s.Removed) > 0 || hasRemoved(s.Elem) || slices.ContainsFunc(s.Fields, inField))
-}
-
-// withoutRemoved deletes the values of removed fields from a JSON text.
-func withoutRemoved(text []byte, n *shape.Node) (_ []byte, err error) {
-	var parts any
-	switch n.Kind {
-	case shape.Nullable:
-		return withoutRemoved(text, n.Element())
-	case shape.Slice, shape.Array:
-		parts, err = keptElements(text, n)
-	case shape.Map, shape.Object:
-		parts, err = keptMembers(text, n)
-	default:
-		return text, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false) // an opaque value keeps its text
-	err = e.Encode(parts)
-	return []byte(b.String()), err
-}
-
-func keptElements(text []byte, n *shape.Node) (elements []json.RawMessage, err error) {
-	err = json.Unmarshal(text, &elements)
-	for i := 0; i < len(elements) && err == nil; i++ {
-		elements[i], err = withoutRemoved(elements[i], n.Element())
-	}
-	return elements, err
-}
-
-func keptMembers(text []byte, n *shape.Node) (members map[string]json.RawMessage, err error) {
-	if err := json.Unmarshal(text, &members); err != nil {
-		return nil, err
-	}
-	for name, member := range members { // order: the result is a map
-		matches := func(other string) bool { return strings.EqualFold(other, name) }
-		field := slices.IndexFunc(n.Fields, func(f shape.Field) bool { return f.Name == name })
-		if field < 0 && !slices.ContainsFunc(n.Removed, matches) {
-			field = slices.IndexFunc(n.Fields, func(f shape.Field) bool { return matches(f.Name) })
-		}
-		switch {
-		case n.Kind == shape.Map:
-			members[name], err = withoutRemoved(member, n.Element())
-		case field >= 0:
-			members[name], err = withoutRemoved(member, n.Field(field))
-		case slices.ContainsFunc(n.Removed, matches):
-			delete(members, name)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("field %s: %w", name, err)
-		}
-	}
-	return members, nil
 }

@@ -11,7 +11,9 @@
 //   - Session: a list of open sessions (varint start, varint end, content), then a list of retained closed ones,
 //     ordered by end (varint start, varint end). From semantics version 2, a key with over 256 closed sessions lists
 //     only the first, and ends with an opstate.Map, with its length. The keys of the map are end and start, and its
-//     index is in the operator's own state.
+//     index is in the operator's own state. From semantics version 8, a key that gets over 256 open sessions lists
+//     none until all have closed. The lists are then directly followed by a zero byte and the fields of
+//     indexedSessions. Their map has the end of each session as a key, and its start and content as the value.
 //   - Count: varint number of rows so far, a list of open windows (varint start, content), and a list of runs of closed
 //     ones (varint first start, varint start after the last, varint batch time at which they expire). While a window
 //     has chunks, the varint window size follows.

@@ -30,7 +30,9 @@ type Session struct {
 	SendLate  bool // late values are emitted instead of rejected
 	DropLate  bool // late values are discarded, because another operator over the same values emits them
 
-	open    []session
+	open    []session // of indexed sessions, only those that the batch needs
+	indexed indexedSessions
+	byEnd   opstate.Map // the indexed sessions
 	closed  []span
 	root    []byte // the saved map of further closed sessions; nil if there is none
 	further opstate.Map
@@ -59,6 +61,9 @@ type span struct{ start, end int64 }
 // alone returns the end of a session whose only value is at t.
 func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
 
+// reach returns the session that a delta would form alone.
+func (o *Session) reach(d *Delta) span { return span{d.Time, o.alone(d.Time + d.Length)} }
+
 // Key implements plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
@@ -79,7 +84,7 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	if err := o.write(c, key); err != nil {
 		return nil, false, err
 	}
-	if len(o.open) == 0 && len(o.closed) == 0 {
+	if len(o.open) == 0 && o.indexed.count == 0 && len(o.closed) == 0 {
 		return nil, false, nil
 	}
 	o.val = o.store(o.val[:0])
@@ -91,6 +96,12 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	if err := o.load(old); err != nil {
 		return opstate.Corrupt(err)
 	}
+	if o.indexed.count > 0 {
+		if err := o.loadTouched(c, deltas); err != nil {
+			return err
+		}
+	}
+	var blocks sessionBlocks
 	o.was = append(o.was[:0], o.open...)
 	o.late = o.late[:0]
 	for _, b := range deltas {
@@ -101,6 +112,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 		if o.ByBatch {
 			d.Time = c.Now
 		}
+		o.open = blocks.seek(o.open, o.reach(&d))
 		if d.Origin != nil && o.alone(d.Time) <= c.Now {
 			o.late = append(o.late, d)
 		} else if err := take(d); err != nil {
@@ -109,6 +121,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	}
 	late := o.late[:0]
 	for _, d := range o.late {
+		o.open = blocks.seek(o.open, o.reach(&d))
 		if from, to := o.touched(d.Time, d.Time); from == to {
 			late = append(late, d)
 		} else if err := take(d); err != nil {
@@ -116,6 +129,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 		}
 	}
 	o.late = late
+	o.open = blocks.join(o.open)
 	return nil
 }
 
@@ -182,6 +196,18 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 			}
 		}
 	}
+	if err := o.publish(c, key); err != nil {
+		return err
+	}
+	if o.needsIndex(c) {
+		o.indexOpen(c)
+		return o.closeIndexed(c, key)
+	}
+	return o.close(c, key)
+}
+
+// publish writes the rows of the sessions in o.open that need it, and emits their updates.
+func (o *Session) publish(c *plan.KeyContext, key []byte) error {
 	for i := range o.open {
 		s := &o.open[i]
 		if s.changed || s.end <= c.Now && len(s.chunks) > 0 { // the row of a closed session is whole
@@ -195,6 +221,11 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 			}
 		}
 	}
+	return nil
+}
+
+// close closes the sessions in o.open that have ended, and expires closed ones.
+func (o *Session) close(c *plan.KeyContext, key []byte) error {
 	open := o.open[:0]
 	for i := range o.open {
 		s := &o.open[i]
@@ -256,9 +287,12 @@ func (o *Session) Wake(val []byte) int64 {
 		first = min(first, r.Varint())
 		r.Bytes()
 	}
-	if r.Count(1) > 0 { // the first to be forgotten comes first
+	for range r.Count(1) {
 		r.Varint()
 		first = min(first, opstate.Plus(r.Varint(), o.Retention))
+	}
+	if indexed := readIndexed(r); indexed.count > 0 {
+		first = min(first, indexed.firstEnd)
 	}
 	return opstate.WakeAt(first)
 }
@@ -274,6 +308,9 @@ func (o *Session) store(dst []byte) []byte {
 	for _, s := range o.closed {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, s.start), s.end)
 	}
+	if o.indexed.count > 0 {
+		dst = o.indexed.appendTo(dst)
+	}
 	if o.root != nil {
 		dst = enc.AppendBytes(dst, o.root)
 	}
@@ -284,6 +321,7 @@ func (o *Session) load(b []byte) error {
 	o.open = o.open[:0]
 	o.closed = o.closed[:0]
 	o.root = nil
+	o.indexed = indexedSessions{}
 	if b == nil {
 		return nil
 	}
@@ -299,9 +337,11 @@ func (o *Session) load(b []byte) error {
 	for range r.Count(1) {
 		o.closed = append(o.closed, span{r.Varint(), r.Varint()})
 	}
+	o.indexed = readIndexed(r)
 	if len(r.Rest()) > 0 && len(o.closed) == 1 {
 		o.root = r.Bytes()
 	}
+	o.chunks.lastID = max(o.chunks.lastID, o.indexed.lastChunk)
 	return r.Done()
 }
 
@@ -330,6 +370,9 @@ func (o *Session) Waits(val []byte) (count, until int64, err error) {
 		return 0, until, nil
 	}
 	err = o.load(val)
+	if o.indexed.count > 0 {
+		return o.indexed.count, o.indexed.lastEnd, err
+	}
 	for _, s := range o.open {
 		count, until = count+1, max(until, s.end)
 	}

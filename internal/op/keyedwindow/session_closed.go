@@ -45,7 +45,7 @@ func (o *Session) expireInMap(c *plan.KeyContext, key []byte) error {
 		return nil
 	}
 	further := &o.further
-	further.Open(c.Index, 0, o.root)
+	further.Open(c.Index, closedMap, o.root)
 	for _, s := range o.closed {
 		further.Set(opstate.AppendTime(opstate.AppendTime(make([]byte, 0, 16), s.end), s.start), nil)
 	}
@@ -73,7 +73,7 @@ func (o *Session) expireInMap(c *plan.KeyContext, key []byte) error {
 // Restore returns the value of a key that has the given lists of sessions and the further closed ones. It writes its other
 // rows to the index, and serves the conversion of a store.
 func (o *Session) Restore(x *index.Index, lists []byte, further opstate.Entries) []byte {
-	o.further.Restore(x, 0, further)
+	o.further.Restore(x, closedMap, further)
 	o.val = append(o.val[:0], lists...)
 	if !o.further.Empty() {
 		o.val = o.further.AppendSaved(o.val)

@@ -26,6 +26,8 @@ type Map struct {
 	Keep int
 	// Truncated drops the entries after the first Keep.
 	Truncated bool
+	// ExtraBytes lets Save leave so many more bytes in the head than usual.
+	ExtraBytes int
 
 	tail  *index.Rows
 	id    []byte // precedes each row of the tail
@@ -88,7 +90,7 @@ func (m *Map) Save(dst []byte) []byte {
 	}
 	for n, size := keep, 0; n < len(m.head); n++ {
 		size += len(m.head[n].Key) + len(m.head[n].Value)
-		if size > spareBytes || n == keep+spareEntries {
+		if size > spareBytes+m.ExtraBytes || n == keep+spareEntries {
 			m.demote(n)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// These functions help an operator to rewrite its stored rows when their Go type changes.
+// These functions help an operator to rewrite its stored rows when their Go type or their columns change.
 
 // RewriteMap rewrites the values in a saved Map that has no counts. Those of its tail are the values of index rows.
 func RewriteMap(saved []byte, rewrite plan.RewriteValue) ([]byte, error) {
@@ -64,4 +64,39 @@ func RewriteTail(stored plan.StoredRow, keyColumns int, id uint64, rewrite plan.
 		return stored.Value, err
 	}
 	return rewrite(stored.Value)
+}
+
+// RewriteCountedKeys rewrites the keys in a saved Map that has counts. That must keep their order.
+func RewriteCountedKeys(saved []byte, rewrite plan.RewriteValue) (_ []byte, err error) {
+	if len(saved) == 0 {
+		return saved, nil
+	}
+	m := Map{Counted: true}
+	var x index.Index
+	m.Open(&x, 0, saved)
+	if m.bound != nil {
+		m.bound, err = rewrite(m.bound)
+	}
+	out := enc.AppendNullable([]byte{savedMark}, m.bound)
+	for i := 0; i < len(m.head) && err == nil; i++ {
+		var key []byte
+		key, err = rewrite(m.head[i].Key)
+		out = enc.AppendVarint(enc.AppendBytes(out, key), m.head[i].Count)
+	}
+	return out, cmp.Or(err, x.Err())
+}
+
+// RewriteTailKey is RewriteCountedKeys for the key of an index row, if the operator has only one map.
+func RewriteTailKey(key []byte, keyColumns int, order Order, rewrite plan.RewriteValue) ([]byte, error) {
+	_, row, err := SplitIndexKey(key, keyColumns)
+	if err != nil {
+		return nil, err
+	}
+	m := Map{Order: order}
+	m.Open(new(index.Index), 0, nil)
+	entry, err := rewrite(m.entryOf(row, nil).Key)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(key[:len(key)-len(row)], m.rowOf(entry)), nil
 }

@@ -11,8 +11,10 @@
 package over
 
 import (
+	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
@@ -53,6 +55,25 @@ func (f Frame) sums() bool {
 // InstallTimed makes e the exchange of a Timed. It returns the state of the rows; the caller sets its TimeSources.
 func InstallTimed(e *plan.Exchange, rows state.Schema, f Frame) *plan.State {
 	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f)} })
+}
+
+// Sorting makes a Timed independent of the order in which its rows arrive.
+type Sorting struct {
+	// Descending has the direction of each sort value. They take the place of a row's time, which is the first of them.
+	Descending []bool
+	// Closes is how far the watermark must be past the time of a row to release it.
+	Closes time.Duration
+	// ClosesKeys says that all rows of a key have the same time, so that it is forgotten once they are released. All
+	// aggregates must then retract.
+	ClosesKeys bool
+}
+
+// InstallSorted is InstallTimed with a Sorting.
+func InstallSorted(e *plan.Exchange, rows state.Schema, f Frame, s Sorting) *plan.State {
+	if s.ClosesKeys && f.Cumulative() {
+		f.Rows = math.MaxInt64 // the rows are kept, so that they can leave the accumulators
+	}
+	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f), sorting: s} })
 }
 
 // InstallOrdered makes e the exchange of an Ordered. descending has the direction of each sort value. It returns the

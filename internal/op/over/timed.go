@@ -14,16 +14,18 @@ import (
 )
 
 // Timed computes an OVER window of an append-only stream in the order of event time. A row waits until the watermark
-// has passed its time, and is then emitted once, as a Framed. Rows with the same time keep the order of their arrival.
-// Only what later frames need is kept, and the cost of a row does not depend on the size of its frame.
+// has passed its time, and is then emitted once, as a Framed. Rows with the same time keep the order of their arrival,
+// unless there is a Sorting. Only what later frames need is kept, and the cost of a row does not depend on the size of
+// its frame.
 //
 // A row is its time, the arguments of all functions and its fields, in the row encoding. The sender rejects late rows.
 // Unless the frame is cumulative, all aggregates must retract.
 type Timed struct {
-	values frameValues
+	values  frameValues
+	sorting Sorting // may be zero
 
 	head    timeOverHeader
-	waiting opstate.Map // rows by time and arrival
+	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival
 	past    opstate.Map // the time and the arguments of emitted rows, by number
 
 	val, out, cells []byte
@@ -60,6 +62,9 @@ func (o *Timed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, 
 		err = o.release(c)
 	}
 	h := &o.head
+	if err == nil && o.waiting.Empty() && o.sorting.ClosesKeys {
+		return nil, false, accum.Failure(key, "over", o.dropPast())
+	}
 	if err == nil && o.waiting.Empty() && o.forgets() {
 		// After this time, only a late row could have the key's last row in its frame.
 		h.wake = opstate.Plus(opstate.Plus(h.latest, o.values.Range), 1)
@@ -97,12 +102,21 @@ func (o *Timed) load(c *plan.KeyContext, old []byte) error {
 
 func (o *Timed) receive(c *plan.KeyContext) error {
 	for change := range c.Changes.All() {
-		at, _, err := value.ViewBinary(change.Row)
+		first, _, err := value.ViewBinary(change.Row)
 		if err != nil {
 			return err
 		}
-		o.waiting.Set(enc.AppendUint64(opstate.AppendTime(nil, at.Nanos()), o.head.arrived), change.Row)
-		o.head.arrived, o.head.latest = o.head.arrived+1, max(o.head.latest, at.Nanos())
+		at, sorts := first.Nanos(), o.sorting.Descending != nil
+		if sorts {
+			at = opstate.LastInstant(at, o.sorting.Closes)
+		}
+		key := opstate.AppendTime(nil, at)
+		if sorts {
+			key = opstate.ByValues(o.sorting.Descending).AppendSortKey(key, change.Row)
+		}
+		o.waiting.Set(enc.AppendUint64(key, o.head.arrived), change.Row)
+		o.head.arrived++
+		o.head.latest = max(o.head.latest, at)
 	}
 	return nil
 }
@@ -143,7 +157,7 @@ func numberKey(n uint64) []byte { return enc.AppendUint64(nil, n) }
 
 // enter adds a row to the frame.
 func (o *Timed) enter(at int64, row []byte, number uint64) error {
-	args, err := skipValues(row, 1)
+	args, err := skipValues(row, max(len(o.sorting.Descending), 1))
 	if err != nil {
 		return err
 	}
@@ -200,6 +214,23 @@ func (o *Timed) evict(at int64) error {
 	return nil
 }
 
+// dropPast removes all emitted rows from the accumulators and from the index.
+func (o *Timed) dropPast() error {
+	for n := o.head.oldest; n < o.head.emitted; n++ {
+		b, ok := o.past.Get(numberKey(n))
+		if !ok {
+			return index.ErrNotInserted
+		}
+		if n >= o.head.first {
+			if err := o.values.add(b[opstate.TimeSize:], value.IntOf(int64(n)), true); err != nil {
+				return err
+			}
+		}
+		o.past.Delete(numberKey(n))
+	}
+	return nil
+}
+
 // Wake implements plan.Operator.
 func (*Timed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
 
@@ -218,6 +249,9 @@ func (*Timed) Waits(val []byte) (count, until int64, err error) {
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Timed) DescribeRetention() (waiting, output string) {
+	if o.sorting.ClosesKeys {
+		return "until its window closes", ""
+	}
 	if o.forgets() {
 		return "each row until the watermark is " + plan.Duration(time.Duration(o.values.Range)) + " past it", ""
 	}
@@ -229,5 +263,5 @@ func (o *Timed) Grows(keyed bool) string {
 	if o.values.Cumulative() {
 		return accum.Growth(o.values.Functions, keyed)
 	}
-	return plan.GrowsWithKeys(keyed && !o.forgets())
+	return plan.GrowsWithKeys(keyed && !o.forgets() && !o.sorting.ClosesKeys)
 }

@@ -62,6 +62,11 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 	if !o.periods.Several() {
 		o.periods.DropLogged()
 	}
+	if o.periods.Empty() {
+		if deltas, err = o.rows.withoutBadStart(c, deltas); err != nil {
+			return nil, false, err
+		}
+	}
 	rejectedAll := len(deltas) > 0
 	for _, d := range deltas {
 		added, err := o.add(d)

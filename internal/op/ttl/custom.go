@@ -30,6 +30,43 @@ func (o *Operator) sift(c *plan.KeyContext, delta []byte, add func(at int64, cel
 	})
 }
 
+// withoutBadStart applies custom.Aggregate.RejectBadStart to the deltas of a key that has no row.
+func (o *Operator) withoutBadStart(c *plan.KeyContext, deltas [][]byte) ([][]byte, error) {
+	for o.Custom != nil && o.Custom.ChecksStart(c, len(deltas)) {
+		start, err := o.firstRowDeltas(c, deltas[:min(len(deltas), custom.StartLength)])
+		if err != nil {
+			return nil, err
+		}
+		if rejected, err := o.Custom.RejectBadStart(c, start); !rejected || err != nil {
+			return deltas, err
+		}
+		deltas = deltas[1:]
+	}
+	return deltas, nil
+}
+
+// firstRowDeltas decodes the first delta, and those that are less than the TTL away from it.
+func (o *Operator) firstRowDeltas(c *plan.KeyContext, deltas [][]byte) (near []custom.Delta, _ error) {
+	var first int64
+	for i, delta := range deltas {
+		at, cells, err := o.split(c, delta)
+		if err != nil {
+			return nil, err
+		}
+		d, _, err := custom.ReadDelta(cells)
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 {
+			first = at
+		}
+		if max(at, first) < opstate.Plus(min(at, first), o.TTL) {
+			near = append(near, d)
+		}
+	}
+	return near, nil
+}
+
 // addCustom is add for the cells of a user's aggregate.
 func (o *periodAggregate) addCustom(span Span, cells []byte) (added bool, _ error) {
 	d, _, err := custom.ReadDelta(cells)

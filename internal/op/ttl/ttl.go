@@ -60,7 +60,7 @@ func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State 
 			Custom: aggregate,
 		}
 	}
-	e.Kind = &plan.Process{State: kept, Output: rows, NewOperator: newOperator}
+	e.Kind = &plan.Process{State: kept, Output: rows, NewOperator: newOperator, NewRecombiner: recombinerOf(e, int64(ttl), clock)}
 	return kept
 }
 
@@ -97,6 +97,11 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		return nil, false, err
 	}
 	has := there && until > c.Now
+	if !has {
+		if deltas, err = o.withoutBadStart(c, deltas); err != nil {
+			return nil, false, err
+		}
+	}
 	if old == nil {
 		until = math.MinInt64
 	}

@@ -1,7 +1,6 @@
 package updater
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -9,11 +8,12 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Call collects the effects of one call of a user's function. Its methods copy their arguments. None of them uses the
-// batch's meter, which cancels with a panic that would be blamed on the function.
+// Call collects the effects of one call of a user's function. Its methods copy their arguments.
 type Call struct {
 	// Context has the key, the batch and the clock.
 	Context *plan.KeyContext
+	// Time is the time of the call; txstate.NoTime for a record without an event time.
+	Time int64
 
 	firing  int64  // the time of the timer that is being handled; txstate.NoTime for a record
 	value   []byte // empty if the key has none
@@ -22,8 +22,9 @@ type Call struct {
 	failure error  // follows the bad-record policy
 	fatal   error  // fails the batch
 
-	buf      []byte // holds a value that has been set
-	measured int    // the size of the effects that is known to fit in memory
+	maps     *mapSet // nil until a function uses a map
+	buf      []byte  // holds a value that has been set
+	measured int     // the size of the effects that is known to fit in memory
 }
 
 type timerEdit struct {
@@ -31,10 +32,31 @@ type timerEdit struct {
 	cancels bool
 }
 
-func (c *Call) begin(context *plan.KeyContext, value []byte) {
-	*c = Call{
-		Context: context, firing: txstate.NoTime, value: value, edits: c.edits[:0], results: c.results[:0], buf: c.buf,
+func (c *Call) begin(context *plan.KeyContext, value []byte, at int64) {
+	c.Context = context
+	c.Time = at
+	c.firing = txstate.NoTime
+	c.value = value
+	c.edits = c.edits[:0]
+	c.results = c.results[:0]
+	c.failure, c.fatal = nil, nil
+	c.measured = 0
+}
+
+// end takes the function's error, and reverts what a failed call has done to its maps.
+func (c *Call) end(err error) {
+	c.Fail(err)
+	if c.maps != nil {
+		c.maps.endCall(c.Context.Index, c.failure != nil)
 	}
+}
+
+// Map returns the key's map with the given name.
+func (c *Call) Map(name string) *Map {
+	if c.maps == nil {
+		c.maps = new(mapSet)
+	}
+	return c.maps.get(c.Context.Index, name)
 }
 
 // Value returns the key's row, which is empty if it has none.
@@ -82,7 +104,11 @@ func (c *Call) Fail(err error) {
 }
 
 // Abort fails the batch under every policy, unless err is nil.
-func (c *Call) Abort(err error) { c.fatal = cmp.Or(c.fatal, err) }
+func (c *Call) Abort(err error) {
+	if c.fatal == nil {
+		c.fatal = err
+	}
+}
 
 // measure refuses the batch if the effects, which cannot spill, have outgrown the memory.
 func (c *Call) measure() {

@@ -20,6 +20,8 @@ func readSummary(r *enc.Reader) summary {
 type timers struct {
 	summary
 	byTime opstate.Map
+	// queue is what open has found in pending.queue.
+	queue []byte
 	// lostLast is set if summary.last may be the time of a timer that has been cancelled.
 	lostLast bool
 	// postponedBefore is the time before which timers were due in an earlier batch already. See maxCatchUp.
@@ -29,21 +31,39 @@ type timers struct {
 
 // open loads what save has stored, or no timers if that is nil.
 func (t *timers) open(x *index.Index, stored []byte) error {
-	t.summary = summary{last: txstate.NoTime}
+	p, err := readPending(stored)
+	if err != nil {
+		return err
+	}
+	t.summary = p.summary
+	t.queue = p.queue
 	t.lostLast = false
+	t.byTime.Open(x, 0, p.timers)
 	t.postponedBefore = txstate.NoTime
-	r := enc.NewReader(stored)
-	if stored != nil {
-		t.summary = readSummary(r)
-	}
-	if r.Err() != nil {
-		return opstate.Corrupt(r.Err())
-	}
-	t.byTime.Open(x, 0, r.Rest())
-	if first, ok := t.byTime.Front(); ok && opstate.TimeOf(first.Key) < t.wake {
+	if t.isStalled() {
 		t.postponedBefore = t.wake
 	}
 	return nil
+}
+
+// isStalled reports whether the batch that stored the timers has left some that were due.
+func (t *timers) isStalled() bool {
+	if t.queue == nil {
+		return t.first() < t.wake
+	}
+	header := readQueueHeader(enc.NewReader(t.queue))
+	return header.isStalled()
+}
+
+// never is later than any watermark can pass.
+const never = math.MaxInt64
+
+// first returns the time of the first timer, or never.
+func (t *timers) first() int64 {
+	if first, ok := t.byTime.Front(); ok {
+		return opstate.TimeOf(first.Key)
+	}
+	return never
 }
 
 func (t *timers) keyOf(at int64) []byte {
@@ -91,18 +111,23 @@ func (t *timers) pop(now int64) (_ Stamp, ok bool) {
 
 // save appends the timers, and nothing if there are none. Those that are still due wait until the clock advances.
 func (t *timers) save(dst []byte, now int64) []byte {
-	first, ok := t.byTime.Front()
-	if !ok {
+	if t.count == 0 {
 		return dst
 	}
-	if t.lostLast {
+	return t.saveWith(dst, max(t.first(), now+1), nil)
+}
+
+// saveWith appends the timers together with a saved queue, which may be nil.
+func (t *timers) saveWith(dst []byte, wake int64, queue []byte) []byte {
+	switch {
+	case t.count == 0:
+		t.last = txstate.NoTime
+	case t.lostLast:
 		for last := range t.byTime.Before(t.keyOf(math.MaxInt64)) {
 			t.last = opstate.TimeOf(last.Key)
 			break
 		}
 	}
-	dst = enc.AppendVarint(dst, max(opstate.TimeOf(first.Key), now+1))
-	dst = enc.AppendUvarint(dst, uint64(t.count))
-	dst = enc.AppendVarint(dst, t.last)
-	return t.byTime.Save(dst)
+	t.wake = wake
+	return t.byTime.Save(pending{summary: t.summary, queue: queue}.append(dst))
 }

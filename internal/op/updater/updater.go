@@ -1,7 +1,7 @@
 // Package updater runs a user's functions for the records and the timers of each key: see engine.UpdateByKey.
 //
 // A function works on a [Call], which collects its effects in encoded form. The operator applies them only if the
-// function succeeds, so there is nothing to undo.
+// function succeeds. Only a [Map] changes at once, and has an undo log.
 //
 // # Stored layout
 //
@@ -10,13 +10,30 @@
 // opstate.Map. Its keys are the times (opstate.AppendTime), and each value is one byte: 1 if the timer's results can be
 // late, and otherwise 0. The rows of the map's tail are in the same state. So are the runs of package packing, which
 // hold the values of keys whose first timer is expected to fire within a few batches.
+//
+// An updater in time order also keeps its waiting records in that value. Between the time of the last timer and the
+// map, it stores byte 1 and a queue with its length:
+//
+//	queue     bool stalled, varint time of the last call (if stalled), uvarint number of records, and unless it is 0:
+//	          time of the last one, uvarint number of arrivals, opstate.Map number 1 with an entry for each chunk
+//	chunk     key: the sort key of its first record; value: that record, then the sort key and the record of each
+//	          further one, all with their lengths
+//	sort key  time, origin (see package roworder), number of its arrival
+//
+// The maps of a key are rows of part 1 of the index, in the state of the timers. A name is encoded as a key.
+//
+//	entry   row: name, byte 0, the entry's key; value: a row as in a table
+//	length  row: name, byte 1; value: the number of entries, as a weight. An empty map has no such row
 package updater
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -40,6 +57,7 @@ func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions 
 		Schema: state.Schema{Name: plan.RoleTimers.Of(values.Name), Kind: "opaque", Key: values.Key}, Clock: clock,
 		UserTimers: true,
 	}
+	e.Deletable = &plan.Deletable{State: values.Name}
 	e.Kind = &plan.Process{
 		State: own, Output: table, Changes: plan.AsArrived,
 		NewOperator: func() plan.Operator { return &operator{table: table, functions: functions()} },
@@ -51,13 +69,23 @@ func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions 
 // that sets itself again in tiny steps would otherwise hold the batch up indefinitely. Results depend on this number.
 const maxCatchUp = 100_000
 
+// errRecordsWait prevents the loss of records. A migration refuses such an edit before any batch runs.
+func errRecordsWait(table string) error {
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, table,
+		errors.New("records wait for the watermark, but the updater is no longer in time order"),
+		"use engine.UpdateInTimeOrder again, or rebuild the state")
+}
+
 type operator struct {
-	table     *plan.State
-	functions Functions
+	table       *plan.State
+	functions   Functions
+	inTimeOrder bool // the operator is part of a timeOrdered
+	warned      bool // of a large value
 
 	call   Call
 	timers timers
 	value  []byte // the key's value after its last successful call; empty if it has none
+	order  []byte // the Output.Order of the current call
 	buf    []byte
 }
 
@@ -68,8 +96,12 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		return nil, false, err
 	}
 	o.value = append(o.value[:0], stored...)
+	o.call.maps.reset()
 	if err := o.timers.open(c.Index, old); err != nil {
 		return nil, false, err
+	}
+	if o.timers.queue != nil && readQueueHeader(enc.NewReader(o.timers.queue)).count > 0 {
+		return nil, false, errRecordsWait(o.table.Schema.Name)
 	}
 	for change := range c.Changes.All() {
 		if err := o.process(c, change.Row); err != nil {
@@ -79,6 +111,7 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	if err := o.fireDue(c); err != nil {
 		return nil, false, err
 	}
+	o.call.maps.save()
 	if !bytes.Equal(o.value, stored) {
 		if err := o.write(c); err != nil {
 			return nil, false, err
@@ -90,12 +123,13 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 
 // process calls the function for a record.
 func (o *operator) process(c *plan.KeyContext, row []byte) error {
-	r, err := readRecord(row)
-	if err != nil {
+	var r record
+	if err := r.read(row); err != nil {
 		return err
 	}
-	o.call.begin(c, o.value)
-	o.call.Fail(o.functions.Record(&o.call, r.value))
+	o.order = append(o.order[:0], r.order...)
+	o.call.begin(c, o.value, r.Time)
+	o.call.end(o.functions.Record(&o.call, r.value))
 	switch {
 	case o.call.fatal != nil:
 		return o.call.fatal
@@ -107,12 +141,13 @@ func (o *operator) process(c *plan.KeyContext, row []byte) error {
 
 // fireDue fires the key's due timers in order of time.
 func (o *operator) fireDue(c *plan.KeyContext) error {
+	o.order = o.order[:0]
 	for range o.timers.count + maxCatchUp {
 		due, ok := o.timers.pop(c.Now)
 		if !ok {
 			break
 		}
-		if err := o.fire(c, due); err != nil {
+		if err := o.fire(c, due.Time, due); err != nil {
 			return err
 		}
 	}
@@ -120,20 +155,20 @@ func (o *operator) fireDue(c *plan.KeyContext) error {
 }
 
 // fire calls the function for a timer. The timer has been removed already, so one that fails is rejected only once.
-func (o *operator) fire(c *plan.KeyContext, timer Stamp) error {
+func (o *operator) fire(c *plan.KeyContext, timer int64, stamp Stamp) error {
 	c.Meter.Examine(1)
-	o.call.begin(c, o.value)
-	o.call.firing = timer.Time
-	o.call.Fail(o.functions.Timer(&o.call, timer.Time))
+	o.call.begin(c, o.value, stamp.Time)
+	o.call.firing = timer
+	o.call.end(o.functions.Timer(&o.call, timer))
 	switch {
 	case o.call.fatal != nil:
 		return o.call.fatal
 	case o.call.failure != nil:
-		at := plan.TimeText(timer.Time)
+		at := plan.TimeText(timer)
 		row := plan.Rejected{Step: o.table.Schema.Name, Value: fmt.Appendf(nil, `{"timer":%q}`, at)}
 		return custom.Reject(c, row, fmt.Errorf("timer at %s: %w", at, o.call.failure))
 	}
-	return o.apply(c, timer)
+	return o.apply(c, stamp)
 }
 
 // apply carries out the effects of a successful call for the record or the timer with the given stamp.
@@ -146,11 +181,12 @@ func (o *operator) apply(c *plan.KeyContext, cause Stamp) error {
 			continue
 		}
 		// The windows downstream are still open for a timer in the future, and for one that follows a punctual cause.
-		punctual := edit.at > c.Now || !cause.MayBeLate && edit.at >= cause.Time
+		// In time order, the results of a timer are never earlier than its cause.
+		punctual := o.inTimeOrder || edit.at > c.Now || !cause.MayBeLate && edit.at >= cause.Time
 		o.timers.set(Stamp{Time: edit.at, MayBeLate: !punctual})
 	}
 	for results := enc.NewReader(o.call.results); len(results.Rest()) > 0; {
-		o.buf = Output{IsResult: true, Stamp: cause, Value: results.Bytes()}.append(o.buf[:0])
+		o.buf = Output{IsResult: true, Stamp: cause, Order: o.order, Value: results.Bytes()}.append(o.buf[:0])
 		if err := c.Emit(o.buf); err != nil {
 			return err
 		}
@@ -167,12 +203,29 @@ func (o *operator) write(c *plan.KeyContext) error {
 		c.Output.Delete(c.Key)
 	} else {
 		c.Output.Put(c.Key, o.value)
+		o.warnIfLarge(c)
 	}
 	if o.table.Emit == 0 {
 		return nil
 	}
 	o.buf = Output{Value: o.value}.append(o.buf[:0])
 	return c.Emit(o.buf)
+}
+
+// largeValue is the size from which encoding a value costs far more than the rest of a call.
+const largeValue = 8 << 10
+
+func (o *operator) warnIfLarge(c *plan.KeyContext) {
+	if len(o.value) < largeValue || o.warned {
+		return
+	}
+	o.warned = true
+	c.Warn(plan.Warning{
+		Subject: "updater " + o.table.Schema.Name + ", size of values",
+		Text: fmt.Sprintf("the value of the key %.100s has %d KiB, all of which each Value decodes and each Set encodes",
+			value.KeyText(c.Key), len(o.value)>>10),
+		Remedy: "keep lists, sets and maps in an engine.KeyedMap, which reads and writes single entries",
+	})
 }
 
 // Wake implements plan.Operator.

@@ -57,19 +57,9 @@ func Resend(was, is []byte) []byte {
 // columns.
 func ResendConverted(was, is []byte, convert func(row []byte) ([]byte, error)) ([]byte, error) {
 	received, _, _ := splitResend(was)
-	_, encoded := splitFinal(received)
-	rows, err := readKeyed(nil, encoded)
+	converted, err := RewriteRows(received, convert)
 	if err != nil {
 		return nil, err
-	}
-	converted := slices.Clone(received[:len(received)-len(encoded)])
-	for _, r := range rows {
-		if r.passes() {
-			if r.row, err = convert(r.row); err != nil {
-				return nil, err
-			}
-		}
-		converted = AppendKeyed(converted, r.key, r.row)
 	}
 	return Resend(converted, is), nil
 }

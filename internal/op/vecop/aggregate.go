@@ -21,6 +21,8 @@ type combineStep struct {
 	to *rel.Aggregate
 	c  *combiner
 
+	orderKeys *orderKeys
+
 	key     []byte
 	keyEnds []int
 	direct  []vec.Kind // by key column: see chooseEncodings
@@ -36,6 +38,8 @@ type combineStep struct {
 	kept   []int32
 	late   lateRows
 
+	closing closingTimes
+
 	lateColumns []*vec.Column // what a row that may be late carries to a session operator
 	wire        []byte
 }
@@ -48,9 +52,11 @@ func newCombine(at site, d *stages.Step, a *rel.Aggregate) *combineStep {
 	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
 	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, d.To, a) })
 	s.c.paths = append(s.c.paths, s)
+	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	if a.Windows.ByEventTime() || s.c.expires {
 		s.times = t.times
 	}
+	s.closing = newClosingTimes(at.f, d.Input.Key, a.Closes)
 	if s.fixed != nil {
 		s.layout = s.fixed.Layout()
 		if slide := s.fixed.Slide; slide > 0 {
@@ -111,7 +117,7 @@ func (s *combineStep) assign(sel []int32) []int32 {
 	s.starts = s.starts[:0]
 	kept := s.kept[:0]
 	for _, i := range sel {
-		start := window.Start(s.times.Int[s.f.records[i]], w.Size, w.Offset)
+		start := window.Start(s.closing.or(s.times.Int[s.f.records[i]], i), w.Size, w.Offset)
 		end := start + w.Size
 		if end < start {
 			end = math.MaxInt64
@@ -144,6 +150,9 @@ func (s *combineStep) withoutLate(sel []int32) []int32 {
 func (s *combineStep) tooLate(row int32, start int64) {
 	if !s.late.take(row) {
 		record := s.f.records[row]
+		if s.closing.from != nil { // the message names the bound that the query has
+			start = s.closing.from.Int[row]
+		}
 		s.t.reject(record, plan.RejectLate, s.to.WindowLabel, s.c.mark.ClosedCause(start, s.times.Int[record]))
 	}
 }
@@ -247,5 +256,6 @@ func (s *combineStep) list(sel []int32) {
 		}
 		s.groups = append(s.groups, int32(len(l.rows)))
 		l.add(s.f.offsets[i], path)
+		s.orderKeys.note(&l.orderKeys, i)
 	}
 }

@@ -2,31 +2,101 @@ package vecop
 
 import (
 	"fmt"
-	"math"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
+// linkAsOf sets plan.State.AsOf for each table with a history, and for each lookup in one.
+func linkAsOf(g *stages.Graph, p *plan.Plan) {
+	histories := map[*stages.Operator]*plan.AsOf{}
+	for _, x := range g.Operators {
+		if table, ok := x.Node.(*rel.Latest); ok && table.History > 0 {
+			histories[x] = &plan.AsOf{Table: x.TimeSources, Keep: table.History}
+			p.Exchanges[x.ChangeSlot()].OwnState().AsOf = histories[x]
+		}
+		lookup, ok := x.Node.(*rel.StateLookup)
+		if !ok || !lookup.AsOf() {
+			continue
+		}
+		own := &plan.AsOf{Table: x.TimeSources, Keep: lookup.Retention}
+		p.Exchanges[x.Slot].OwnState().AsOf = own
+		for i, s := range g.Sources {
+			readsSource := func(in *stages.Step) bool { return slices.Contains(in.Rows.Sources, s.Scan.Source) }
+			if slices.ContainsFunc(x.Entries, readsSource) {
+				own.AddReader(i, p.Sources[i])
+				histories[x.In].AddReader(i, p.Sources[i])
+			}
+		}
+	}
+}
+
+// markLookedUp sets plan.State.LookedUp. lasts holds the index of each operator's last exchange.
+func markLookedUp(g *stages.Graph, all []*plan.Exchange, lasts []int) {
+	var tables []int                         // the sources of the tables that have been looked up so far
+	feeds := make([][]int, len(g.Operators)) // by operator: the sources whose rows reach it
+	first := 0
+	for i, x := range g.Operators {
+		feeds[i] = feedingSources(g, x, feeds)
+		direct := feeds[i]
+		if lookup, ok := x.Node.(*rel.StateLookup); ok && lookup.AsOf() {
+			tables = append(tables, x.TimeSources...)
+			direct = feeds[x.In.Index] // it has the clock of its table
+		}
+		isPeer := func(source int) bool { return slices.Contains(direct, source) || !slices.Contains(tables, source) }
+		for _, e := range all[first : lasts[i]+1] {
+			if st := e.OwnState(); st != nil && len(tables) > 0 {
+				st.LookedUp = slices.DeleteFunc(slices.Clone(st.TimeSources), isPeer)
+			}
+		}
+		first = lasts[i] + 1
+	}
+}
+
+// feedingSources returns the indices of the sources whose rows reach an operator, given those of the earlier operators.
+func feedingSources(g *stages.Graph, x *stages.Operator, earlier [][]int) (sources []int) {
+	for _, s := range x.Feeders {
+		if s.After == nil {
+			sources = append(sources, slices.Index(g.Sources, s))
+		} else {
+			sources = append(sources, earlier[s.After.Index]...)
+		}
+	}
+	if x.Shared != nil {
+		sources = append(sources, earlier[x.Shared.Index]...)
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
+
 // asOfStep rejects the rows whose version cannot be determined, and sends the others.
 type asOfStep struct {
 	*changeStep
-	keep   int64          // the length of the table's history
-	oldest int64          // the earliest time whose versions are still kept
-	mark   plan.Watermark // rows before it are late for the windows downstream
-	kept   []int32
+	versions string         // the state of the table's versions
+	history  plan.AsOf      // without its readers
+	oldest   int64          // the earliest time whose versions are still kept
+	mark     plan.Watermark // rows before it are late for the windows downstream
+	kept     []int32
+}
+
+func newAsOfStep(s *changeStep, table *stages.Operator) *asOfStep {
+	return &asOfStep{
+		changeStep: s, versions: stored.Of(table).Auxiliary.Name,
+		history: plan.AsOf{Table: table.TimeSources, Keep: table.Node.(*rel.Latest).History},
+	}
 }
 
 func (s *asOfStep) begin(tc *plan.TaskContext) {
-	l, keep := s.out.to, s.keep
-	s.oldest, s.mark = math.MaxInt64, plan.NoWatermark
-	for _, i := range l.TimeSources {
-		s.oldest = min(s.oldest, max(tc.Watermarks[i], math.MinInt64+keep)-keep)
-	}
-	if l.Next.Timed {
+	s.oldest = tc.Cutoffs.Of(s.versions, &s.history, tc.Watermarks)
+	s.mark = plan.NoWatermark
+	canBeLate := s.t.stage.CanBeLate || tc.Legacy.TablesIgnoreReaders
+	if l := s.out.to; l.Next.Timed && canBeLate {
 		s.mark = tc.Watermark(l.AllTimeSources)
 	}
 }
@@ -84,6 +154,9 @@ func (s *asOfStage) Row(key, b []byte) error {
 	at, b, err := value.DecodeBinary(b)
 	if err == nil {
 		err = s.readFields(0, b)
+	}
+	if err == nil && s.inherits() {
+		err = s.inheritOrigin(key, b, at.Nanos())
 	}
 	if err != nil {
 		return s.malformed(key, err)

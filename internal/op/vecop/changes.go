@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // A row of an updating stream has an identity: the Index of its producer as a uvarint, followed by the producer's key of
@@ -137,10 +138,10 @@ func (s *changeSender) send() (err error) {
 		r := enc.NewReader(data)
 		if s.to.Retractor == nil {
 			s.delta = plan.Change{Weight: r.Varint(), Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
-			err = s.insert(out[s.to.ChangeSlot()], key)
+			err = s.insert(out[s.to.ChangeSlot()], n, key)
 		} else if identity := r.Bytes(); len(identity) == 0 {
 			s.delta = plan.Change{Row: s.operatorRow(nil, r.Rest())}.Append(s.delta[:0])
-			err = s.insert(out[s.to.ChangeSlot()], key)
+			err = s.insert(out[s.to.ChangeSlot()], n, key)
 		} else {
 			s.tracked = appendTracked(s.tracked[:0], s.to.Retractor, identity)
 			s.delta = updating.AppendKeyed(s.delta[:0], key, s.operatorRow(s.tracked, r.Rest()))
@@ -162,12 +163,13 @@ func (s *changeSender) operatorRow(tracked, row []byte) []byte {
 	return s.row
 }
 
-// insert adds s.delta. If the operator wants retractions first, it goes where updating.NewRetractor puts inserts.
-func (s *changeSender) insert(out *plan.Deltas, key []byte) error {
+// insert adds s.delta for row n. If the operator wants retractions first, it goes where updating.NewRetractor puts
+// inserts.
+func (s *changeSender) insert(out *plan.Deltas, n int, key []byte) error {
 	if retractionsFirst(s.to) {
 		return out.AddAt(out.Shards()-1, value.AppendKeyBool(nil, true), s.delta)
 	}
-	return out.Add(key, s.delta)
+	return s.rows.send(out, n, key, s.delta)
 }
 
 // retractionsFirst reports whether an operator turns changes into events without consolidating them by a key.
@@ -185,6 +187,7 @@ type changeStep struct {
 	updating      bool
 	out           *changeSender
 	path          int
+	orderKeys     *orderKeys
 	keys, columns []*vec.Column
 	needed        []*vec.Column // the keys that must not be null
 	// head appends what precedes the columns of a row, given its record; nil for nothing.
@@ -206,10 +209,11 @@ func takesChanges(op rel.Operator) bool {
 func newChange(at site, d *stages.Step) step {
 	s, in := &changeStep{site: at, updating: d.Rows.Updating()}, d.Input
 	s.out, s.path = at.t.newPath(d.To)
+	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	s.keys = at.f.columns(in.Key)
 	s.columns = append(at.f.columns(in.Order), at.f.carried(d.To, in)...)
-	if l, ok := d.Node.(*rel.StateLookup); ok { // its horizon goes by as_of, and the operator applies it
-		return &asOfStep{changeStep: s, keep: int64(l.In.(*rel.Latest).History)}
+	if _, ok := d.Node.(*rel.StateLookup); ok { // its horizon goes by as_of, and the operator applies it
+		return newAsOfStep(s, d.To.In)
 	}
 	if rel.Retention(d.To.Node) > 0 && !s.updating {
 		s.horizon, s.late.branches = stored.Horizon(d.To), at.t.newBranches(d.Next, at.f)
@@ -285,7 +289,11 @@ func (s *changeStep) run(sel []int32) []int32 {
 			l.data = s.head(l.data, s.f.records[i])
 		}
 		l.data = vec.AppendRow(l.data, s.columns, int(i))
+		if s.orderKeys.carries() {
+			l.data = roworder.AppendOrigin(l.data, s.t.tc.Batch, s.orderKeys.of(i))
+		}
 		l.add(s.f.offsets[i], s.path)
+		s.orderKeys.note(&l.orderKeys, i)
 	}
 	return nil
 }

@@ -37,6 +37,7 @@ type combiner struct {
 	latest   ttl.Times // by group, if expires is set
 	runs     ttl.Runs  // if expires is set; the key of a group then ends in the number of its run
 	rows     []int64   // by group, if the aggregate retracts
+	singles  []int32   // a group for each row: see sendUncombined
 
 	mark         plan.Watermark
 	failed       *batch.Error
@@ -101,6 +102,10 @@ func (c *combiner) clear() {
 }
 
 func (c *combiner) endBlock() {
+	if c.list == nil && c.paths[0].orderKeys.sorts() {
+		c.t.fail(c.sendUncombined())
+		return
+	}
 	n := c.len()
 	if c.memory.deferred != nil {
 		n = c.memory.kept
@@ -267,7 +272,7 @@ func (c *combiner) endList(deltas *plan.Deltas) error {
 			cells = a.Append(cells, n)
 		}
 		c.cells = cells
-		if err := deltas.Add(key, cells); err != nil {
+		if err := c.list.send(deltas, n, key, cells); err != nil {
 			return tooLarge(phrase.Stream(c.to.Stream), err)
 		}
 	}

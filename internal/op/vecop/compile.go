@@ -28,6 +28,7 @@ import (
 func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	g, c := stages.Cut(logical), newCompiler(names, logical)
 	c.noteFailurePolicy(g)
+	c.ordering = newOrdering(g, names.Sinks)
 	p := &plan.Plan{Computation: plan.Computation{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}}
 	for _, s := range g.Sources {
 		src := names.Sources[s.Scan.Source].Connector
@@ -38,9 +39,11 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		}
 		p.Sources = append(p.Sources, &src)
 	}
+	linkAsOf(g, p)
 	for _, s := range names.Sinks {
 		p.Sinks = append(p.Sinks, new(s.Connector))
 	}
+	c.ordering.apply(g, p)
 	for _, t := range logical.Tables {
 		table, format := names.Tables[t.Name].Connector, names.Tables[t.Name].Format
 		table.Fields = decode.FieldsOf(format, t.Columns)
@@ -66,6 +69,7 @@ type compiler struct {
 	catalog   *catalog.Catalog
 	tables    []*rel.Table
 	costs     *stageCosts
+	ordering  ordering
 	arguments *catalog.Format         // of a query; nil in a pipeline
 	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 	retracts  bool                    // the tasks take the old rows of an operator, and send retractions
@@ -115,6 +119,8 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		all[lasts[i]].SharesTasks = sharesTasks(x, all[lasts[i]], all)
 	}
 	linkExchanges(g, all, lasts)
+	markLookedUp(g, all, lasts)
+	markDeletable(g, all, lasts)
 	return append(all, failureExchanges(g, lasts)...)
 }
 
@@ -136,7 +142,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		e = c.aggregateExchange(x, op)
 		switch {
 		case x.FiltersDistinct:
-			return []*plan.Exchange{distinctExchange(x, op, states), e}
+			return []*plan.Exchange{c.distinctExchange(x, op, states), e}
 		case x.Relayed:
 			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel), e}
 		}
@@ -222,7 +228,7 @@ func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.S
 		expire(e, x)
 	}
 	if l.History > 0 && !x.Relayed {
-		asof.InstallHistory(e, l.History).TimeSources = x.TimeSources
+		asof.InstallHistory(e, l.History, l.Captured).TimeSources = x.TimeSources
 	}
 	return e
 }
@@ -270,6 +276,7 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 			d.Late = func() aggregate.LateRows { return aggregate.ForwardLate }
 		}
 		e = d.Exchange(a.Name)
+		e.Rows().Reach = int64(a.Reach)
 		switch {
 		case x.Relayed:
 		case x.Retracts && a.Windows != nil:

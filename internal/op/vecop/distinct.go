@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // This file holds count_distinct of append-only rows: see stages.Operator.FiltersDistinct.
@@ -132,7 +133,7 @@ func (c *combiner) sendDistinct() error {
 }
 
 // distinctExchange builds the exchange that lets each value pass once.
-func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States) *plan.Exchange {
+func (c compiler) distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States) *plan.Exchange {
 	e := plan.NewExchange(plan.RoleSeen.Of(a.Name), aggregate.MergeFunctionSets)
 	e.Helper = true
 	keyColumns, positions := len(a.Key), distinctPositions(a)
@@ -146,7 +147,10 @@ func distinctExchange(x *stages.Operator, a *rel.Aggregate, states stored.States
 		zeros[i] = stored.ZeroCells(a.Values[i : i+1])
 	}
 	e.Next = func() plan.StageTask {
-		return &distinctStage{to: x, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros))}
+		return &distinctStage{
+			to: x, keyColumns: keyColumns, positions: positions, zeros: zeros, counts: make([]int64, len(zeros)),
+			ordered: c.ordering.operators[x].TakesKeys(),
+		}
 	}
 	return e
 }
@@ -157,7 +161,8 @@ type distinctStage struct {
 	keyColumns int      // of a group, with those of its window
 	positions  []int    // see distinctPositions
 	zeros      [][]byte // by function: the cell that adds nothing
-	out        *plan.Deltas
+	ordered    bool     // see plan.Exchange.Ordered
+	send       func(key, delta []byte) error
 
 	// Keys arrive in order, so the values of a group are adjacent.
 	open   bool
@@ -168,7 +173,13 @@ type distinctStage struct {
 
 // Begin implements plan.StageTask.
 func (s *distinctStage) Begin(tc *plan.TaskContext) error {
-	s.out, s.open = tc.Out[s.to.Slot], false
+	out := tc.Out[s.to.Slot]
+	s.open = false
+	s.send = out.Add
+	if s.ordered && !tc.Legacy.OrdersByTask {
+		afterRows := roworder.AppendTask(nil, tc.Stage, tc.Shard)
+		s.send = func(key, delta []byte) error { return out.AddOrdered(key, afterRows, delta) }
+	}
 	return nil
 }
 
@@ -217,7 +228,7 @@ func (s *distinctStage) End() error {
 			s.cells = append(s.cells, s.zeros[i]...)
 		}
 	}
-	if err := s.out.Add(s.group, s.cells); err != nil {
+	if err := s.send(s.group, s.cells); err != nil {
 		return tooLarge(phrase.Stream(s.to.Stream), err)
 	}
 	return nil

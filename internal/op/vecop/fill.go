@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// FillPlanner implements plan.FillPlanner for the arguments of Compile.
+// FillPlanner implements plan.FillPlanner and plan.RowFiller for the arguments of Compile.
 type FillPlanner struct {
 	Logical   *rel.Plan     // without optional copies
 	Stages    *stages.Graph // those of Logical; it is only read
@@ -32,7 +32,7 @@ func (v FillPlanner) States(states []string) *plan.Plan {
 	if !ok {
 		return nil
 	}
-	return c.computing(g, &d)
+	return c.computing(g, &d, nil)
 }
 
 // Needs implements plan.FillPlanner.
@@ -44,12 +44,12 @@ func (v FillPlanner) Needs(states []string) (inputs []string, ok bool) {
 	return inputs, ok
 }
 
-// Tolerant implements plan.FillPlanner.
-func (v FillPlanner) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.Tolerated) {
+// Step implements plan.RowFiller.
+func (v FillPlanner) Step(step plan.FillStep) (_ *plan.Plan, tolerated []plan.Tolerated) {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
-	d, ok := fillOf(g, states)
-	if !ok {
-		return nil, nil
+	d, _ := g.FillOf(step.States)
+	if !step.Tolerant {
+		return c.computing(g, &d, step.Views), nil
 	}
 	c.noteFailurePolicy(g)
 	for _, x := range g.TolerateFailures(&d) {
@@ -60,7 +60,7 @@ func (v FillPlanner) Tolerant(states []string) (_ *plan.Plan, tolerated []plan.T
 		}
 		tolerated = append(tolerated, plan.Tolerated{State: stored.Of(x).Failures.Name, Stop: stop})
 	}
-	return c.computing(g, &d), tolerated
+	return c.computing(g, &d, step.Views), tolerated
 }
 
 // Repeatable implements plan.FillPlanner. The floats of an aggregate or a window depend on the order of its input.
@@ -82,7 +82,7 @@ func (v FillPlanner) Repeatable(state string) (states []string) {
 func (v FillPlanner) Tables(sources []string) *plan.Plan {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
 	all := c.exchanges(g)
-	p := idlePlan(all)
+	p := plan.IdlePlan(all)
 	for _, s := range g.Sources {
 		if !slices.Contains(sources, s.Scan.Source) {
 			continue
@@ -103,20 +103,17 @@ func (v FillPlanner) Tables(sources []string) *plan.Plan {
 	return p
 }
 
-// idlePlan returns a plan with an exchange that does nothing in the place of each given one.
-func idlePlan(exchanges []*plan.Exchange) *plan.Plan {
-	p := new(plan.Plan)
-	for _, e := range exchanges {
-		p.Exchanges = append(p.Exchanges, plan.NewExchange(e.Name, nil))
-	}
-	return p
-}
-
-// computing returns the plan that computes all states of a fill.
-func (c compiler) computing(g *stages.Graph, d *stages.Fill) *plan.Plan {
-	p, all := c.fillPlan(g, d)
+// computing returns the plan that computes all states of a fill. views is plan.FillStep.Views.
+func (c compiler) computing(g *stages.Graph, d *stages.Fill, views map[string]string) *plan.Plan {
+	p, all := c.fillPlan(g, d, views)
 	for _, x := range d.Computed {
 		p.Exchanges[x.ChangeSlot()], p.Exchanges[x.Slot] = all[x.ChangeSlot()], all[x.Slot]
+		if x.FiltersDistinct {
+			p.Exchanges[x.Slot-1] = all[x.Slot-1]
+		}
+		if table, ok := x.Node.(*rel.Latest); ok && table.History > 0 { // its cutoff records that nothing is trimmed
+			all[x.ChangeSlot()].OwnState().AsOf = &plan.AsOf{Keep: table.History}
+		}
 		if f := x.Failures; f != nil {
 			p.Exchanges[f.Slot] = all[f.Slot]
 		}
@@ -160,14 +157,7 @@ func (v FillPlanner) Copies(encoded json.RawMessage, copies []string) (*plan.Pla
 	if len(d.Computed) != len(copies) {
 		return nil, fmt.Errorf("it has %d of the operators of %s", len(d.Computed), strings.Join(copies, ", "))
 	}
-	// The plan's sources are the stored operators, not those that TimeSources refer to. None of them has a watermark, and
-	// what a copy holds does not depend on one.
-	for _, x := range g.Operators {
-		if len(x.TimeSources) > 0 {
-			x.TimeSources = []int{0}
-		}
-	}
-	p, _ := newCompiler(v.Catalog, logical).fillPlan(g, &d)
+	p, _ := newCompiler(v.Catalog, logical).fillPlan(g, &d, nil)
 	for _, x := range d.Computed { // the operator's own exchange may be busy with its stored results
 		p.Exchanges[x.Retractor.Slot].Next = func() plan.StageTask { return discard{} }
 	}
@@ -183,21 +173,35 @@ func (discard) End() error                    { return nil }
 
 // fillPlan returns a plan in which the results of the stored operators reach the copies of the computed ones, and all
 // exchanges of the pipeline. The plan's exchanges keep their slots, and those that are not needed do nothing.
-func (c compiler) fillPlan(g *stages.Graph, d *stages.Fill) (p *plan.Plan, all []*plan.Exchange) {
+func (c compiler) fillPlan(g *stages.Graph, d *stages.Fill, views map[string]string) (p *plan.Plan, all []*plan.Exchange) {
+	// The plan's sources are the stored operators, not those that TimeSources refer to. None of them has a watermark, so
+	// the fill itself closes any windows.
+	for _, x := range g.Operators {
+		if len(x.TimeSources) > 0 {
+			x.TimeSources = []int{0}
+		}
+	}
 	c.needs = d.Needs
 	c.noteFailurePolicy(g)
 	all = c.exchanges(g)
-	p = idlePlan(all)
+	p = plan.IdlePlan(all)
 	for _, x := range d.Computed {
 		if x.Retractor != nil {
 			p.Exchanges[x.Retractor.Slot] = all[x.Retractor.Slot]
 		}
 	}
 	for _, x := range d.Stored {
-		p.Exchanges[x.Slot].Kind = new(plan.Lookup)
-		p.Exchanges[x.Slot].Next = c.afterChanges(x)
-		p.Sources = append(p.Sources, &plan.Source{
-			ID: x.State.Name, Results: all[x.Slot], NewTask: func() plan.Task { return &storedResults{of: x} },
+		name, hasView := views[x.Owner()]
+		if !hasView {
+			plan.AddResultsSource(p, all[x.Slot], x.Slot, c.afterChanges(x))
+			continue
+		}
+		view := g.Operators[slices.IndexFunc(g.Operators, func(o *stages.Operator) bool { return o.Owner() == name })]
+		columns := d.ReadView(view, x)
+		results := *all[view.Slot]
+		results.Name = all[x.Slot].Name
+		plan.AddResultsSource(p, &results, x.Slot, func() plan.StageTask {
+			return &changedResults{inserts: c.newViewStage(x, view, columns), retractions: discard{}} // it only appends
 		})
 	}
 	slices.SortFunc(p.Sources, func(a, b *plan.Source) int { return strings.Compare(a.ID, b.ID) })
@@ -252,28 +256,3 @@ func (s *changedResults) Row(key, row []byte) error {
 
 // End implements plan.StageTask.
 func (s *changedResults) End() error { return cmp.Or(s.retractions.End(), s.inserts.End()) }
-
-// storedResults is the task of a source whose records are the changes of an operator's results.
-type storedResults struct {
-	of  *stages.Operator
-	out *plan.Deltas
-}
-
-// Begin implements plan.Task.
-func (t *storedResults) Begin(tc *plan.TaskContext) error {
-	t.out = tc.Out[t.of.Slot]
-	return nil
-}
-
-// Process implements plan.Task.
-func (t *storedResults) Process(c *batch.Chunk) error {
-	for i := range c.Records {
-		if err := t.out.Add(c.Records[i].Key, c.Records[i].Value); err != nil {
-			return tooLarge(phrase.State(t.of.State.Name), err)
-		}
-	}
-	return nil
-}
-
-// End implements plan.Task.
-func (*storedResults) End() error { return nil }

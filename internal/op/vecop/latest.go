@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -31,7 +32,7 @@ type latestRows struct {
 	rows   []lastRow // by slot
 	latest ttl.Times // by slot, if expires is set
 	delta  []byte
-	// versions holds all rows instead, if the table has a history.
+	// versions holds all rows instead, if the table has a history or its exchange sorts them.
 	versions rowList
 
 	spilled ttl.SpilledRows
@@ -91,7 +92,8 @@ func (l *latestRows) end() error {
 func (l *latestRows) sendVersions() error {
 	defer l.versions.reset()
 	for _, n := range l.versions.sorted(l.paths) {
-		if err := l.deltas.Add(l.versions.row(n)); err != nil {
+		key, delta := l.versions.row(n)
+		if err := l.versions.send(l.deltas, n, key, delta); err != nil {
 			return tooLarge(phrase.Plain("table "+l.to.Name), err)
 		}
 	}
@@ -136,6 +138,7 @@ type upsertStep struct {
 	out   *latestRows
 	path  int
 
+	orderKeys   *orderKeys
 	keyPrograms []*scalar.Program
 	keyColumns  []*vec.Column // that keyPrograms read
 	keys        []vec.Column
@@ -148,6 +151,8 @@ type upsertStep struct {
 	updates bool
 	order   rowOrder
 
+	canBeLate  bool
+	late       asof.LateVersions
 	removed    []int32
 	key, delta []byte
 	stored     []*vec.Column // the keys and the values
@@ -157,7 +162,9 @@ func newUpsert(at site, d *stages.Step, to *rel.Latest) *upsertStep {
 	t := at.t
 	out := collectorOf(t, to, func() *latestRows { return &latestRows{t: t, to: d.To, expires: to.State.TTL.ByEventTime()} })
 	s := &upsertStep{site: at, table: to, out: out, path: out.paths, keys: make([]vec.Column, len(to.Key))}
+	s.canBeLate = d.Rows.CanBeLate
 	out.paths++
+	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	if d.To.Relayed {
 		s.changes, s.path = t.newPath(d.To)
 		s.updates, s.order = d.Rows.Updating(), newRowOrder(at, d)
@@ -231,6 +238,13 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 	return sel
 }
 
+// reportIfLate reports a version with the given event time if it is behind the table's watermark.
+func (s *upsertStep) reportIfLate(at int64) {
+	if mark := s.t.tc.Watermark(s.out.to.TimeSources); s.canBeLate && mark.Passed(at) {
+		s.t.tc.Warn(s.late.Warning(s.t.tc.Speller, s.table.State.Name, at, mark))
+	}
+}
+
 // put makes row i, whose event time is at, the last row of its key, unless a later one has been seen.
 func (s *upsertStep) put(i int32, remove bool, at int64) {
 	s.key = s.key[:0]
@@ -244,6 +258,9 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	}
 	out, offset := s.out, s.f.offsets[i]
 	if s.changes != nil {
+		if s.table.History > 0 && at != txstate.NoTime {
+			s.reportIfLate(at)
+		}
 		l := &s.changes.rows
 		s.changes.start(s.updates, s.f.records[i])
 		l.keys = append(l.keys, s.key...)
@@ -251,13 +268,18 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		l.add(offset, s.path)
 		return
 	}
-	if s.table.History > 0 {
+	if s.table.History > 0 || s.orderKeys.sorts() {
 		l := &out.versions
-		if at == txstate.NoTime { // a tombstone
+		if s.table.History > 0 && at == txstate.NoTime { // a tombstone
 			rec := &s.t.records[s.f.records[i]]
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}
-		l.data = append(ttl.AppendTimed(l.data, at), s.delta...)
+		s.reportIfLate(at)
+		if s.table.History > 0 || out.expires {
+			l.data = ttl.AppendTimed(l.data, at)
+		}
+		l.data = append(l.data, s.delta...)
+		s.orderKeys.note(&l.orderKeys, i)
 		l.keys = append(l.keys, s.key...)
 		l.add(offset, s.path)
 		return

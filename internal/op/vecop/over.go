@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -17,9 +18,13 @@ import (
 // over builds the exchange of an OVER window.
 func (c compiler) over(e *plan.Exchange, x *stages.Operator, o *rel.Over, rows state.Schema) {
 	frame := over.Frame{Functions: o.Calls(), Rows: o.Rows, Range: int64(o.Range)}
-	if o.ByEventTime() {
+	switch {
+	case o.Closes != nil:
+		sorting := over.Sorting{Descending: o.Order.Descending, Closes: *o.Closes, ClosesKeys: o.ClosesKeys}
+		over.InstallSorted(e, rows, frame, sorting).TimeSources = x.TimeSources
+	case o.ByEventTime():
 		over.InstallTimed(e, rows, frame).TimeSources = x.TimeSources
-	} else {
+	default:
 		over.InstallOrdered(e, rows, frame, o.Order.Descending, stored.Horizon(x)).TimeSources = x.TimeSources
 	}
 	leading := max(len(o.Order.Descending), 1)
@@ -33,10 +38,11 @@ func (c compiler) over(e *plan.Exchange, x *stages.Operator, o *rel.Over, rows s
 type overStep struct {
 	sender *changeStep
 	arguments
-	times *vec.Column // nil unless the order is that of event time
-	mark  plan.Watermark
-	late  lateRows
-	kept  []int32
+	times   *vec.Column // nil unless the order is that of event time
+	closing closingTimes
+	mark    plan.Watermark
+	late    lateRows
+	kept    []int32
 }
 
 func newOver(sender *changeStep, d *stages.Step, to *rel.Over) *overStep {
@@ -44,6 +50,10 @@ func newOver(sender *changeStep, d *stages.Step, to *rel.Over) *overStep {
 	sender.columns = slices.Insert(sender.columns, len(d.Input.Order), s.all...)
 	if to.ByEventTime() {
 		s.times, s.late.branches = s.t.times, s.t.newBranches(d.Next, s.f)
+	}
+	if to.Closes != nil {
+		s.closing = newClosingTimes(s.f, d.Input.Order, to.Closes)
+	} else if to.ByEventTime() {
 		sender.head = func(dst []byte, record int32) []byte {
 			return value.AppendBinary(dst, value.TimeOf(s.times.Int[record]))
 		}
@@ -62,7 +72,7 @@ func (s *overStep) run(sel []int32) []int32 {
 		s.kept = s.kept[:0]
 		for _, i := range sel {
 			record := s.f.records[i]
-			if at := s.times.Int[record]; !s.mark.Passed(at) {
+			if at := s.closing.or(s.times.Int[record], i); !s.mark.Passed(at) {
 				s.kept = append(s.kept, i)
 			} else if !s.late.take(i) {
 				s.t.reject(record, plan.RejectLate, s.label, s.mark.PassedCause(at))
@@ -121,6 +131,9 @@ func (s *overStage) decode(f *over.Framed) (at int64, err error) {
 		if i == 0 && s.timed {
 			at = v.Nanos()
 		}
+	}
+	if s.of.Closes != nil {
+		at = opstate.LastInstant(at, *s.of.Closes)
 	}
 	if err := s.readFields(0, fields); err != nil {
 		return 0, err

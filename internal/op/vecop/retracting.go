@@ -17,6 +17,7 @@ type retractingStep struct {
 	arguments
 	out              *changeSender
 	path             int
+	orderKeys        *orderKeys
 	updates, stamped bool
 	expires          bool // a TTL goes by event time
 
@@ -31,6 +32,7 @@ type retractingStep struct {
 	starts   []int64
 	lateness aggregate.Lateness
 	late     lateRows
+	closing  closingTimes
 	mark     plan.Watermark
 	// identity names the upstream row, and lateFields are what a session operator emits of a late one.
 	identity, lateFields []*vec.Column
@@ -44,6 +46,7 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 		expires: a.State.TTL.ByEventTime(), order: newRowOrder(at, d),
 	}
 	s.windows, s.window = a.Windows, a.Windows.Fixed()
+	s.closing = newClosingTimes(at.f, d.Input.Key, a.Closes)
 	if s.windows != nil {
 		s.lateness, s.identity = stored.Lateness(d, a), at.f.columns(d.Input.Identity)
 		s.late.branches = at.t.newBranches(d.Next, at.f)
@@ -55,6 +58,7 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 		s.lateFields = at.f.carried(d.To.Late, d.LateInput)
 	}
 	s.out, s.path = at.t.newPath(d.To)
+	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	start, end := 0, 0
 	for i, f := range op.Functions {
 		end += len(d.Input.Args[i])
@@ -92,6 +96,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 		}
 		l.data = s.appendRow(l.data, i)
 		l.add(s.f.offsets[i], s.path)
+		s.orderKeys.note(&l.orderKeys, i)
 	}
 	s.late.flush()
 	return nil
@@ -102,7 +107,7 @@ func (s *retractingStep) timeOf(i int32) int64 {
 	if s.windows.Shape.BatchTime() {
 		return s.t.tc.Batch.Time.UnixNano()
 	}
-	return s.t.times.Int[s.f.records[i]]
+	return s.closing.or(s.t.times.Int[s.f.records[i]], i)
 }
 
 func (s *retractingStep) appendHead(dst []byte, l aggregate.Lateness, i int32) []byte {
@@ -124,6 +129,9 @@ func (s *retractingStep) sendToWindows(i int32) {
 		taken := s.late.take(i)
 		if !s.updates {
 			if !taken {
+				if s.closing.from != nil {
+					last, at = s.closing.from.Int[i], s.t.times.Int[record]
+				}
 				s.t.reject(record, plan.RejectLate, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.ClosedCause(last, at))
 			}
 			return
@@ -134,6 +142,7 @@ func (s *retractingStep) sendToWindows(i int32) {
 		s.out.start(s.updates, record)
 		l.data = s.appendRow(s.appendHead(l.data, s.lateness.In(n, len(s.starts)), i), i)
 		l.add(s.f.offsets[i], s.path)
+		s.orderKeys.note(&l.orderKeys, i)
 	}
 }
 

@@ -3,6 +3,8 @@ package vecop
 import (
 	"cmp"
 	"slices"
+
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // rowList holds encoded rows with their keys until they are sent. The caller appends a row's key to keys and
@@ -11,6 +13,7 @@ type rowList struct {
 	keys, data []byte
 	rows       []listedRow
 	order      []int
+	orderKeys  keyList // empty unless the exchange sorts the rows
 }
 
 type listedRow struct {
@@ -23,10 +26,13 @@ func (l *rowList) reset() {
 	l.rows = l.rows[:0]
 	l.keys = l.keys[:0]
 	l.data = l.data[:0]
+	l.orderKeys.truncate(0)
 }
 
 // size is about the memory that the rows take.
-func (l *rowList) size() int { return len(l.keys) + len(l.data) + 40*len(l.rows) }
+func (l *rowList) size() int {
+	return len(l.keys) + len(l.data) + len(l.orderKeys.data) + 40*len(l.rows)
+}
 
 // maxListBytes is the size from which a task sends its rows after a block instead of at its end.
 const maxListBytes = 256 << 10
@@ -46,6 +52,14 @@ func (l *rowList) row(n int) (key, data []byte) {
 		prev = l.rows[n-1]
 	}
 	return l.keys[prev.keyEnd:l.rows[n].keyEnd], l.data[prev.dataEnd:l.rows[n].dataEnd]
+}
+
+// send adds the delta of row n.
+func (l *rowList) send(to *plan.Deltas, n int, key, delta []byte) error {
+	if l.orderKeys.len() > 0 {
+		return to.AddOrdered(key, l.orderKeys.at(n), delta)
+	}
+	return to.Add(key, delta)
 }
 
 // sorted returns the indices of the rows in the order of their records, and those of one record in the order of their

@@ -25,7 +25,7 @@ import (
 //
 // An interval join takes deltas in the format of join.AppendDelta. For all other shufflers a delta is the side
 // in one byte, the length of the row as a uvarint, and the row. A row is its sort values; if the operator forwards
-// rows, its recordRef, its event time and its identity, if any; and its carried fields.
+// rows, its recordRef, its event time, its order key and its identity, if any; and its carried fields.
 type sender struct {
 	t          *task
 	to         *stages.Operator
@@ -113,7 +113,7 @@ func (s *sender) end() error {
 		if s.spread != nil {
 			s.failed = deltas.AddAt(taskOf(key)%deltas.Shards(), key, delta)
 		} else {
-			s.failed = deltas.Add(key, delta)
+			s.failed = s.rows.send(deltas, n, key, delta)
 		}
 		if s.failed != nil {
 			break
@@ -144,6 +144,8 @@ type sendStep struct {
 	out        *sender
 	side, path int
 	updating   bool
+	dropsLate  bool
+	orderKeys  *orderKeys
 
 	keys, order, fields []*vec.Column
 	times               *vec.Column // event times of the records; nil if the results have none
@@ -159,11 +161,15 @@ func newSend(at site, d *stages.Step) *sendStep {
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
 	s := &sendStep{site: at, out: out, side: in.Side, path: out.paths, updating: d.Rows.Updating(), key: matchedKey(d.To.Node)}
 	out.paths++
+	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	s.keys = f.columns(in.Key)
 	s.order = f.columns(in.Order)
 	s.fields = f.carried(d.To, in)
 	if d.To.Next.Timed {
 		s.times = t.times
+	}
+	if j, ok := d.To.Node.(*rel.Join); ok {
+		s.dropsLate = j.DropsLate[in.Side]
 	}
 	s.late.branches = t.newBranches(d.Next, f)
 	return s
@@ -179,7 +185,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 		if s.times != nil {
 			at = s.times.Int[record]
 			if out.mark.Passed(at) {
-				if !s.late.take(i) {
+				if !s.dropsLate && !s.late.take(i) {
 					s.t.reject(record, plan.RejectLate, s.label, out.mark.PassedCause(at))
 				}
 				continue
@@ -215,6 +221,9 @@ func (s *sendStep) run(sel []int32) []int32 {
 			if s.times != nil {
 				s.wire = binary.AppendVarint(s.wire, at)
 			}
+			if s.orderKeys.carries() {
+				s.wire = enc.AppendBytes(s.wire, s.orderKeys.of(i))
+			}
 			if out.identified {
 				s.wire = enc.AppendBytes(s.wire, s.t.identity(s.updating, record))
 			}
@@ -222,6 +231,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 		s.wire = vec.AppendRow(s.wire, s.fields, int(i))
 		l.data = append(binary.AppendUvarint(append(l.data, byte(s.side)), uint64(len(s.wire))), s.wire...)
 		l.add(s.f.offsets[i], s.path)
+		s.orderKeys.note(&l.orderKeys, i)
 	}
 	s.late.flush()
 	return nil

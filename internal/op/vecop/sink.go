@@ -5,11 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/op/encode"
+	"github.com/tridentd/tridentd/internal/op/sinkorder"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -25,6 +28,12 @@ type sinkRecords struct {
 	// sources has the index of the source record of each record that the block has added to out.
 	sources []int32
 
+	// If the batch sorts the sink's records, out is unsent, and holds only those of the block.
+	order     *sinkOrder
+	unsent    sink.Buffer
+	orderKeys keyList
+	sorter    sinkorder.Sender
+
 	arena encode.Arena
 }
 
@@ -36,6 +45,12 @@ func (c *sinkRecords) begin(tc *plan.TaskContext) {
 		tc.Sinks[c.sink] = &sink.Buffer{}
 	}
 	c.out, c.sources = tc.Sinks[c.sink], c.sources[:0]
+	if c.order.Sorts && !tc.Legacy.OrdersByTask {
+		c.unsent.Records = c.unsent.Records[:0]
+		c.orderKeys.truncate(0)
+		c.sorter.Exchange = c.order.exchange
+		c.out = &c.unsent
+	}
 }
 
 // reserve makes room for n more records.
@@ -64,12 +79,17 @@ func (c *sinkRecords) block() []sink.Record { return c.out.Records[len(c.out.Rec
 func (c *sinkRecords) truncate(n int) {
 	removed := c.block()[n:]
 	clear(removed)
+	c.orderKeys.truncate(n)
 	c.out.Records, c.sources = c.out.Records[:len(c.out.Records)-len(removed)], c.sources[:n]
 }
 
 func (c *sinkRecords) endBlock() {
 	if c.t.unusable != nil { // the batch fails, so its rows need not be kept
 		c.truncate(0)
+	}
+	if c.out == &c.unsent {
+		c.t.fail(c.sendBlock())
+		return
 	}
 	if !slices.IsSorted(c.sources) { // the rows of a single path are in order
 		c.sortBlock()
@@ -88,6 +108,34 @@ func (c *sinkRecords) endBlock() {
 	}
 	c.sources = c.sources[:0]
 	c.t.tc.RelieveSink(c.sink)
+}
+
+// sendBlock sends the block's records to the exchange that sorts them.
+func (c *sinkRecords) sendBlock() error {
+	defer c.truncate(0)
+	for i, source := range c.sources {
+		asRejected := func() plan.Rejected { return c.asRejected(source) }
+		if err := c.sorter.Send(c.t.tc, c.orderKeys.at(i), &c.unsent.Records[i], asRejected); err != nil {
+			return tooLarge(phrase.Plain(c.label), err)
+		}
+	}
+	return nil
+}
+
+// asRejected describes a record of the task's block for the case that a database refuses its row.
+func (c *sinkRecords) asRejected(record int32) plan.Rejected {
+	r := &c.t.records[record]
+	row := plan.Rejected{Step: c.label, Offset: r.Offset, Timestamp: r.Timestamp}
+	if c.t.feeder == nil {
+		row.Key, row.Value = r.Key, r.Value
+		row.Headers = r.Headers
+		return row
+	}
+	row.From, row.Value = c.t.feeder.origin(record)
+	if row.From == nil {
+		row.Key = []byte(value.KeyText(r.Key))
+	}
+	return row
 }
 
 // sortBlock sorts the block's records by source record, stably.
@@ -118,6 +166,8 @@ type writeStep struct {
 	encoder *encode.Encoder
 	times   *vec.Column // event times of the records; nil if they have none
 
+	orderKeys *orderKeys
+
 	programs []*scalar.Program // compute what the encoder needs besides the fields
 	computed []*vec.Column
 	remove   *scalar.Program // nil for none
@@ -137,7 +187,9 @@ func newWrite(at site, d *rel.Write) *writeStep {
 	if t.stage.Timed {
 		s.times = t.times
 	}
-	s.out = collectorOf(t, to, func() *sinkRecords { return &sinkRecords{t: t, label: s.label, sink: index} })
+	order := cmp.Or(t.ordering.sinks[d.Sink], new(sinkOrder))
+	s.orderKeys = newOrderKeys(at, &order.Step)
+	s.out = collectorOf(t, to, func() *sinkRecords { return &sinkRecords{t: t, label: s.label, sink: index, order: order} })
 	return s
 }
 
@@ -181,6 +233,7 @@ func (s *writeStep) run(sel []int32) []int32 {
 			continue
 		}
 		row := out.next(record)
+		s.orderKeys.note(&out.orderKeys, i)
 		row.Offset, row.Timestamp = s.f.offsets[i], sink.NoTimestamp
 		if s.times != nil {
 			row.Timestamp = s.times.Int[record] / int64(time.Millisecond)

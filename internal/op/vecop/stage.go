@@ -23,6 +23,7 @@ type stage struct {
 	columns   []rel.Column  // of each value of a row
 	vectors   []*vec.Column // of each of those columns; nil if no step reads it
 	showsRows bool          // as rejection.showsRow, for all rejections
+	carries   bool          // see roworder.Step.Carries
 
 	// These hold the current block.
 	memory     int            // estimated by task.costs
@@ -30,6 +31,7 @@ type stage struct {
 	times      []int64        // event times, if the rows have them
 	records    []batch.Record // the key of each row, and its number as the offset
 	refs       []recordRef
+	inherited  keyList           // the order keys of the rows, if the operator has carried them
 	identities [][]byte          // see changes.go
 	keys       []byte            // the memory of keys and identities
 	unchanged  []plan.RowChanges // by row, up to the last that is a version of an updated one
@@ -52,6 +54,9 @@ func (c compiler) newStage(x *stages.Operator) *stage {
 				s.vectors[k] = s.t.root.column(id)
 			}
 		}
+	}
+	if step := c.ordering.operators[x]; step != nil {
+		s.carries = step.Carries
 	}
 	s.t.feeder = s
 	return s
@@ -83,6 +88,7 @@ func (s *stage) clear() {
 	s.times = s.times[:0]
 	s.records = s.records[:0]
 	s.refs = s.refs[:0]
+	s.inherited.truncate(0)
 	s.keys = s.keys[:0]
 }
 
@@ -203,6 +209,7 @@ type shuffleStage struct {
 	row         []value.Value // the row being assembled
 	ref         recordRef     // and its record
 	rowIdentity []byte        // and its identity
+	orderKey    []byte        // and its order key, if the stage inherits it
 	timed       bool          // rows have an event time
 	identified  bool          // forwarded rows carry their identity
 	fields      []byte        // the memory of the latest rows' strings; it is replaced, never overwritten
@@ -239,6 +246,11 @@ func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
 	if b, err = s.ref.Read(b); err == nil && s.timed {
 		at, b, err = readVarint(b)
 	}
+	if err == nil && s.inherits() {
+		r := enc.NewReader(b)
+		s.orderKey = r.Bytes()
+		b, err = r.Rest(), r.Err()
+	}
 	if err == nil && s.identified {
 		r := enc.NewReader(b)
 		s.rowIdentity = r.Bytes()
@@ -256,6 +268,9 @@ func (s *shuffleStage) emit(key []byte, at int64) error {
 	s.values = append(s.values, s.row...)
 	if s.timed {
 		s.times = append(s.times, at)
+	}
+	if s.inherits() {
+		s.inherited.add(s.orderKey)
 	}
 	return s.add(key, s.ref, s.rowIdentity)
 }

@@ -49,6 +49,9 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	if final && s.of.Emit == plan.EmitUpdates {
 		return s.closed(own)
 	}
+	if len(s.t.tc.Cutoffs) > 0 && s.withholds(key, cells) {
+		return nil
+	}
 	identity, err := s.changed(own)
 	if err != nil || deleted {
 		return err
@@ -57,6 +60,19 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		return s.malformed(key, err)
 	}
 	return s.add(key, recordRef{}, identity)
+}
+
+// withholds reports whether a row is the final result of an incomplete window. It leaves a malformed row to decode.
+func (s *aggregateStage) withholds(key, cells []byte) bool {
+	if s.of.Emit != plan.EmitCloses {
+		return false
+	}
+	if s.fixed == nil {
+		row, err := keyedwindow.ReadRow(cells)
+		return err == nil && s.t.tc.Cutoffs.IsIncomplete(s.of.State.Name, row.Start)
+	}
+	start, _, err := value.DecodeKey(key)
+	return err == nil && s.t.tc.Cutoffs.IsIncomplete(s.of.State.Name, start.Nanos())
 }
 
 // closed lets the followers forget a row whose window has closed. A tumbling or sliding window in event time can reopen

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
 
 // task runs the rows of one partition, or of one shard, through all branches of a stage.
@@ -34,6 +35,9 @@ type task struct {
 
 	conversions map[rel.ColumnID]*conversion
 	pass        int // counts the calls of run
+
+	orderedPaths int64 // the number of its orderKeys
+	rangeIndex   int   // of a source task that has any
 
 	tc       *plan.TaskContext
 	ctx      scalar.Context
@@ -100,6 +104,9 @@ func (t *task) Begin(tc *plan.TaskContext) error {
 	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Meter: tc.Meter}
 	if t.input != nil {
 		t.input.begin(tc)
+	}
+	if t.input != nil && t.orderedPaths > 0 {
+		t.rangeIndex = roworder.RangeOf(tc.Batch, tc.Partition)
 	}
 	beginAll(t.branches, tc)
 	for _, c := range t.collectors {

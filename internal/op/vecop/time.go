@@ -2,6 +2,7 @@ package vecop
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -60,6 +61,28 @@ func (s *getTimeStep) run(sel []int32) []int32 {
 		}
 	}
 	return sel
+}
+
+// closingTimes replaces the event times of the rows for an operator with Closes. The zero value replaces none.
+type closingTimes struct {
+	from   *vec.Column
+	closes time.Duration
+}
+
+// newClosingTimes counts from the first of the columns. closes may be nil.
+func newClosingTimes(f *frame, columns []rel.ColumnID, closes *time.Duration) closingTimes {
+	if closes == nil {
+		return closingTimes{}
+	}
+	return closingTimes{from: f.column(columns[0]), closes: *closes}
+}
+
+// or returns the time of a row whose own event time is at.
+func (c closingTimes) or(at int64, row int32) int64 {
+	if c.from == nil {
+		return at
+	}
+	return opstate.LastInstant(c.from.Int[row], c.closes)
 }
 
 func advancesWatermark(s *stages.Step) bool {

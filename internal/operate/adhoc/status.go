@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -36,6 +37,8 @@ var statusColumns = []sqlquery.Column{
 	{Name: "disk_bytes", Type: sqlfunc.Int8},
 	{Name: "shared_disk_bytes", Type: sqlfunc.Int8},
 	{Name: "shared_with", Type: sqlfunc.Text},
+	{Name: "history", Type: sqlfunc.Text},
+	{Name: "as_written_since", Type: sqlfunc.Timestamptz},
 }
 
 // subject is what one of their rows is about.
@@ -64,9 +67,13 @@ func (c *Catalog) addStatus(a *query.Answers, readCosts func(context.Context) []
 			if readCosts != nil && c.outline != nil {
 				costs = readCosts(ctx)
 			}
+			marks, err := definition.MarksAt(snap)
+			if err != nil {
+				return nil, err
+			}
 			var rows [][]value.Value
 			for _, s := range subjects(a) {
-				rows = append(rows, slices.Concat(s.row(ctx, snap), s.cost(costs)))
+				rows = append(rows, slices.Concat(s.row(ctx, snap), s.cost(costs), s.history(a.Definition(), marks)))
 			}
 			return rows, context.Cause(ctx)
 		})
@@ -223,7 +230,7 @@ func (s *subject) row(ctx context.Context, snap *pebblestate.Snapshot) []value.V
 	}
 }
 
-// cost returns the values of the remaining columns. They are null if the subject's cost is not among the given ones.
+// cost returns the values of the columns for costs. They are null if the subject's is not among the given ones.
 func (s *subject) cost(all []query.Cost) []value.Value {
 	at := slices.IndexFunc(all, func(c query.Cost) bool { return c.Name == s.name })
 	if at < 0 {
@@ -234,6 +241,21 @@ func (s *subject) cost(all []query.Cost) []value.Value {
 		intervalOf(c.Time), intervalOf(c.SharedTime), value.IntOf(c.Bytes), value.IntOf(c.SharedBytes),
 		textOrNull(strings.Join(c.SharedWith, ", ")),
 	}
+}
+
+// history returns the values of the last two columns. They are null unless the subject depends on a marked state.
+func (s *subject) history(d *plan.Definition, marks map[string]plan.Mark) []value.Value {
+	mark := marks[s.state]
+	for _, t := range s.reads {
+		mark = mark.Merge(marks[t.Name])
+	}
+	for _, operator := range d.SinkOperators[s.name] {
+		mark = mark.Merge(marks[operator])
+	}
+	if mark.Kind == "" {
+		return make([]value.Value, 2)
+	}
+	return []value.Value{value.StringOf(string(mark.Kind)), value.TimeOf(mark.Time.UnixNano())}
 }
 
 // trouble returns the condition of a subject and its cause, if that is more than a matter of its staleness.

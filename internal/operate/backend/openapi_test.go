@@ -234,6 +234,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 400 POST reload
 400 POST resync
 400 POST resync/dry-run
+400 POST states/totals/delete
 404 POST checkpoint?dir=/copy
 202 POST stop`) {
 		want, request, _ := strings.Cut(strings.TrimSpace(line), " ")

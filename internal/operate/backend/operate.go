@@ -33,6 +33,11 @@ func (b *Backend) Resync(ctx context.Context, tables []string) ([]string, error)
 	return sources, run.Resync(ctx, s, sources)
 }
 
+// DeleteKeys serves the route that deletes keys from a state.
+func (b *Backend) DeleteKeys(ctx context.Context, state string, d server.KeyDeletion) (server.DeletedKeys, error) {
+	return run.DeleteKeys(ctx, b.h.Supervisor(), state, d)
+}
+
 // CompareTables implements server.TableComparer.
 func (b *Backend) CompareTables(ctx context.Context, tables []string) (all []server.TableComparison, _ error) {
 	s := b.h.Supervisor()

@@ -2,6 +2,8 @@ package backend
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 	"weak"
@@ -9,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/internal/base/staleness"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
@@ -68,6 +71,24 @@ func (b *Backend) ImpairedViews(ctx context.Context) (all []server.ViewStatus) {
 		if v.Status != staleness.Current && v.Status != staleness.Unknown {
 			all = append(all, server.ViewStatus{Name: v.Name, Status: string(v.Status), Cause: v.Cause})
 		}
+	}
+	return all
+}
+
+// Histories returns server.Status.Histories, or nil if the store cannot be read.
+func (b *Backend) Histories() (all []server.ViewHistory) {
+	_, snap, err := b.read()
+	if err != nil {
+		return nil
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	marks, err := definition.NamedMarksAt(snap)
+	if err != nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(marks)) {
+		m := marks[name]
+		all = append(all, server.ViewHistory{Name: name, Kind: string(m.Kind), Txid: m.Txid, Since: m.Time})
 	}
 	return all
 }

@@ -59,5 +59,5 @@ func printLeftOutput(w io.Writer, without []string, u datadir.Uncommitted) {
 	for _, r := range u.Ranges {
 		fmt.Fprintf(w, "  it has read %s, offsets %d to %d\n", r.Partition, r.Start, r.End-1)
 	}
-	fmt.Fprintln(w, "a sink that has this output continues only under another name, and an external state with run --refill")
+	fmt.Fprintln(w, "a sink that has this output continues only after sinks reset, and an external state with run --refill")
 }

@@ -41,6 +41,9 @@ type catalog struct {
 	// loadOffline is Program.LoadOffline for a command that may not connect to the pipeline's servers, and otherwise
 	// nil.
 	loadOffline func(file string) (*engine.Pipeline, error)
+	// loadWithoutSinks is Program.LoadWithoutSinks. It is used if ignoresSinks is set, and holds for its result.
+	loadWithoutSinks func(file string) (*engine.Pipeline, error)
+	ignoresSinks     func(*plan.Plan) bool
 	// unset is the error of load if the file could only be loaded offline. A command that has to connect returns it.
 	unset error
 }
@@ -157,11 +160,33 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 // loadFile loads a pipeline, if necessary and allowed without the variables in its addresses and secrets.
 func (c *catalog) loadFile(file string) (*engine.Pipeline, error) {
 	p, err := c.load(file)
-	if _, invalid := errors.AsType[diag.Problems](err); !invalid || c.loadOffline == nil || !isRegular(file) {
+	if _, invalid := errors.AsType[diag.Problems](err); !invalid || !isRegular(file) {
 		return p, err
+	}
+	if p := c.loadIgnoringSinks(file); p != nil {
+		return p, nil
+	}
+	if c.loadOffline == nil {
+		return nil, err
 	}
 	c.unset = usage.Wrap(err)
 	return c.loadOffline(file)
+}
+
+// loadIgnoringSinks returns the pipeline of a file that lacks only variables of sinks which the command does not use.
+// Otherwise it returns nil.
+func (c *catalog) loadIgnoringSinks(file string) *engine.Pipeline {
+	if c.loadWithoutSinks == nil || c.ignoresSinks == nil {
+		return nil
+	}
+	p, err := c.loadWithoutSinks(file)
+	if err != nil {
+		return nil
+	}
+	if t, err := datadir.NewTarget(p, ""); err != nil || !c.ignoresSinks(t.Plan) {
+		return nil
+	}
+	return p
 }
 
 // isRegular reports whether a file can be read twice.

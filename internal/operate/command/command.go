@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Program describes one executable: its pipelines, and the features that need a heavy dependency.
@@ -25,6 +26,8 @@ type Program struct {
 	// LoadOffline is Load for the commands that do not connect to the pipeline's servers. It does not need the
 	// variables in their addresses and secrets. It may be nil.
 	LoadOffline func(file string) (*engine.Pipeline, error)
+	// LoadWithoutSinks is like LoadOffline, but needs all variables except those of sinks.
+	LoadWithoutSinks func(file string) (*engine.Pipeline, error)
 	// ZooKeeper connects to the ensemble of a Storm topology. If it is nil, imports from ZooKeeper are refused.
 	ZooKeeper ZooKeeperDialer
 	// Init, Demo and Test are the commands of these names. One that is nil is hidden and refused.
@@ -90,11 +93,33 @@ func (a *app) offline(cmd *cobra.Command) *cobra.Command {
 		a.loadOffline = a.offlineLoader
 		return run(cmd, args)
 	}
+	return a.withoutSinks(cmd)
+}
+
+// withoutSinks lets a command that does not connect to sinks run without their addresses and secrets.
+func (a *app) withoutSinks(cmd *cobra.Command) *cobra.Command {
+	return a.withoutSinksIf(func(*plan.Plan) bool { return true }, cmd)
+}
+
+// withoutSinksIf is withoutSinks for a command that ignores the sinks of only some pipelines.
+func (a *app) withoutSinksIf(ignores func(*plan.Plan) bool, cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		a.ignoresSinks = ignores
+		return run(cmd, args)
+	}
 	return cmd
 }
 
+// followsViews holds for a pipeline that has no sinks until it has read its database.
+func followsViews(p *plan.Plan) bool { return p.Following.Views != nil }
+
+// isSingleProcess holds unless a change of the store must first check that a cluster has delivered its output.
+func isSingleProcess(p *plan.Plan) bool { return p.Cluster == nil }
+
 func (p Program) newApp(c console) *app {
 	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
+	cat.loadWithoutSinks = p.LoadWithoutSinks
 	cat.notify = func(text string) { fmt.Fprintln(c.err, text) }
 	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper, offlineLoader: p.LoadOffline}
 }
@@ -123,18 +148,18 @@ func (p Program) root(a *app) *cobra.Command {
 		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(
-		runCommand(a), validateCommand(a), versionCommand(a),
+		runCommand(a), a.withoutSinksIf(followsViews, validateCommand(a)), versionCommand(a),
 		a.offline(a.remote(statusCommand(a))), a.offline(a.remote(reloadCommand(a))),
 		a.offline(a.remote(pauseCommand(a))), a.offline(a.remote(resumeCommand(a))),
 		a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
 		a.offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), a.offline(a.remote(a.reads(ledgerCommand(a)))),
-		a.remote(a.reads(lagCommand(a))), a.offline(a.remote(a.reads(explainCommand(a)))),
+		a.withoutSinks(a.remote(a.reads(lagCommand(a)))), a.offline(a.remote(a.reads(explainCommand(a)))),
 		a.offline(a.reads(replayCommand(a))), a.offline(a.remote(a.reads(diffCommand(a)))),
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), a.changes(keepOutputCommand(a)), repairCommand(a),
-		a.remote(resyncCommand(a)), detachCommand(a), a.remote(reclaimCommand(a)),
-		savepointCommand(a), offsetsCommand(a), stateCommand(a),
-		a.remote(deadLettersCommand(a), "reinject"), transactionsCommand(a),
+		a.withoutSinks(a.remote(resyncCommand(a))), a.withoutSinks(detachCommand(a)), a.withoutSinks(a.remote(reclaimCommand(a))),
+		savepointCommand(a), offsetsCommand(a), sinksCommand(a), stateCommand(a),
+		a.withoutSinks(a.remote(deadLettersCommand(a), "reinject")), transactionsCommand(a),
 	)
 	groupCommands(root)
 	return root

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/state"
@@ -28,6 +29,8 @@ type letterFlags struct {
 	letterFilter
 	data, format string
 	reinject     bool
+	reread       bool
+	rereadOnly   bool
 	into         string
 	yes          bool
 }
@@ -58,7 +61,9 @@ func deadLettersCommand(a *app) *cobra.Command {
 			"partition and offset. It works whether or not the pipeline is running.\n\n" +
 			"--reinject produces the listed records, unchanged, to their original topics and partitions, or with --into to\n" +
 			"another topic. Delivery is at least once: after a partial failure, the next call resends them all. The dead letters\n" +
-			"are not deleted. A reinjected record passes through all streams of its source, even those that already processed it.",
+			"are not deleted. A reinjected record passes through all streams of its source, even those that already processed it.\n\n" +
+			"The dead letter of a later step, such as an updater, has only the location of its record. --reread reads that record\n" +
+			"from the source, and names the states that may count it a second time.",
 		Example: "  tridentd deadletters orders.sql --cause timestamp --format json\n  tridentd deadletters orders.sql --from 120 --step decode --reinject --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
@@ -74,9 +79,10 @@ func deadLettersCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return f.run(cmd.Context(), a.console, t.Plan)
+			return f.run(cmd.Context(), a.console, t)
 		},
 	}
+	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().Uint64Var(&f.txid, "txid", 0, "only dead letters of this txid")
 	cmd.Flags().Uint64Var(&f.from, "from", 0, "only dead letters of this txid and later ones")
@@ -88,6 +94,8 @@ func deadLettersCommand(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&f.step, "step", "", "only dead letters whose step contains this text")
 	cmd.Flags().StringVar(&f.cause, "cause", "", "only dead letters whose cause contains this text")
 	cmd.Flags().BoolVar(&f.reinject, "reinject", false, "produce the records to their original partitions, at least once")
+	cmd.Flags().BoolVar(&f.reread, "reread", false, "with --reinject: read the records that letters lack from the source")
+	cmd.Flags().BoolVar(&f.rereadOnly, "reread-only", false, "like --reread, but send only those records")
 	cmd.Flags().StringVar(&f.into, "into", "", "with --reinject: produce to this topic in the source's cluster")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "with --reinject: do not ask for confirmation")
 	return cmd
@@ -104,13 +112,16 @@ func (f *letterFlags) check(partitioned bool) error {
 		return usage.Errorf("--kind %q: expected bad, late or future", f.kind)
 	case f.to != 0 && f.from > f.to:
 		return usage.Errorf("--from %d is above --to %d", f.from, f.to)
+	case (f.reread || f.rereadOnly) && !f.reinject:
+		return usage.Errorf("--reread and --reread-only require --reinject")
 	case f.into != "" && !f.reinject:
 		return usage.Errorf("--into requires --reinject")
 	}
 	return nil
 }
 
-func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
+func (f *letterFlags) run(ctx context.Context, c console, t *datadir.Target) error {
+	pl := t.Plan
 	switch {
 	case pl.DeadLetters == nil:
 		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured; "+
@@ -131,7 +142,7 @@ func (f *letterFlags) run(ctx context.Context, c console, pl *plan.Plan) error {
 	if err := printLetters(c.out, all, f.format, pl.Outline, pl.DatabaseTables()); err != nil || !f.reinject {
 		return err
 	}
-	return f.send(ctx, c, pl, all)
+	return f.reinjectLetters(ctx, c, t, all)
 }
 
 var letterColumns = []state.Column{
@@ -148,11 +159,15 @@ var letterColumns = []state.Column{
 	{Name: "value", Type: "string"},
 }
 
-// printLetters prints dead letters. A table uses the words of o, which may be nil.
-func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.Outline, tables databaseTables) error {
+func sortLetters(all []*deadletter.Letter) {
 	slices.SortStableFunc(all, func(a, b *deadletter.Letter) int {
 		return cmp.Or(cmp.Compare(a.Txid, b.Txid), a.Partition.Compare(b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
+}
+
+// printLetters prints dead letters. A table uses the words of o, which may be nil.
+func printLetters(w io.Writer, all []*deadletter.Letter, format string, o *plan.Outline, tables databaseTables) error {
+	sortLetters(all)
 	if format == FormatJSON {
 		return printLetterObjects(w, all)
 	}

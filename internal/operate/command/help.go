@@ -28,7 +28,7 @@ var commandGroups = []struct {
 	{"Development Commands:", []string{"validate", "doctor", "test", "migrate"}},
 	{"Operating Commands:", []string{"status", "lag", "deadletters", "pause", "resume", "savepoint", "reclaim", "detach"}},
 	{"History Commands:", []string{"ledger", "explain", "diff", "replay"}},
-	{"Recovery and Import Commands:", []string{"resync", "offsets", "state", "abandon", "keep-output", "repair", "transactions"}},
+	{"Recovery and Import Commands:", []string{"resync", "offsets", "sinks", "state", "abandon", "keep-output", "repair", "transactions"}},
 }
 
 // groupCommands puts the subcommands of root into commandGroups.

@@ -84,7 +84,7 @@ func offsetsImportCommand(a *app) *cobra.Command {
 func stateCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state",
-		Short: "Import initial rows into a state",
+		Short: "Import initial rows into a state, or delete keys from it",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return usage.Errorf("unknown command state %q; tridentd state --help lists them", args[0])
@@ -92,7 +92,7 @@ func stateCommand(a *app) *cobra.Command {
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(a.changes(stateImportCommand(a)))
+	cmd.AddCommand(a.changes(stateImportCommand(a)), a.remote(stateDeleteCommand(a)))
 	return cmd
 }
 

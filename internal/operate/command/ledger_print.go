@@ -118,11 +118,20 @@ func rangesText(e *server.LedgerEntry) string {
 	for i := range e.Ranges {
 		all = append(all, rangeText(&e.Ranges[i], entryKind(e)))
 	}
+	for _, name := range e.ResetSinks {
+		all = append(all, "reset sink "+name)
+	}
 	if len(e.Migrated) > 0 {
 		all = append(all, "migrate: "+strings.Join(e.Migrated, "; "))
 	}
+	for _, name := range slices.Sorted(maps.Keys(e.DeletedKeys)) {
+		all = append(all, "delete keys from "+name)
+	}
 	for _, w := range e.Drain {
 		all = append(all, "drain "+w.Source+timeText(" to ", w.Time))
+	}
+	for _, w := range e.Advanced {
+		all = append(all, "advance "+w.Source+timeText(" to ", w.Time))
 	}
 	return strings.Join(all, " ")
 }
@@ -244,11 +253,24 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 		}
 		put("joined", "%s at %d%s", p.LedgerPartition, p.Next, idText(p.TopicID))
 	}
+	for _, p := range e.Active {
+		if p.Topic == "" {
+			put("idle", "all partitions of %s that are not listed as active", p.Source)
+		} else {
+			put("active", "%s", p)
+		}
+	}
 	for _, p := range e.Idle {
 		put("idle", "%s", p)
 	}
 	for _, w := range e.Drain {
 		put("drain", "%s%s", w.Source, timeText(" to ", w.Time))
+	}
+	for _, w := range e.Advanced {
+		put("advanced", "%s%s", w.Source, timeText(" to ", w.Time))
+	}
+	for _, c := range e.HeldClocks {
+		put("held clock", "%s%s", c.Source, timeText(" at ", c.Time))
 	}
 	for _, w := range e.Watermarks {
 		put("watermark", "%s%s", w.Source, timeText(": ", w.Time))
@@ -268,6 +290,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	for _, c := range e.Calls {
 		put("call", "%s: keys %d, bytes %d, digest %s", c.Call, c.Keys, c.Bytes, c.Digest)
 	}
+	for _, name := range e.ResetSinks {
+		put("reset sink", "%s", name)
+	}
 	for _, name := range e.HeldSinks {
 		put("held sink", "%s", name)
 	}
@@ -276,6 +301,14 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	}
 	for _, name := range e.Corrected {
 		put("corrected", "%s", name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.DeletedKeys)) {
+		for _, key := range e.DeletedKeys[name] {
+			put("deleted", "%s from %s", key, name)
+		}
+	}
+	for _, at := range e.SkippedRecords {
+		put("skipped", "record %s", at)
 	}
 	for _, r := range e.Refusals {
 		if r.State != "" {

@@ -23,6 +23,8 @@ type migrateFlags struct {
 	internals               bool
 	rename                  []string
 	rebuild, backfill, drop []string
+	startEmpty              []string
+	dropFields              []string
 }
 
 func migrateCommand(a *app) *cobra.Command {
@@ -59,12 +61,17 @@ func migrateCommand(a *app) *cobra.Command {
 	NamesFlag(cmd, &f.rebuild, "rebuild", "recompute an existing state from the recorded batches (all: every state)")
 	NamesFlag(cmd, &f.backfill, "backfill", "fill a new state from the recorded batches")
 	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
+	NamesFlag(cmd, &f.startEmpty, "start-empty", "let a new or changed state count only the records that are read from now on")
 	NamesFlag(cmd, &f.drop, "drop", "delete a state that was removed from the pipeline, with its rows")
+	cmd.Flags().StringArrayVar(&f.dropFields, "drop-field", nil, "STATE:FIELD: delete the values of a field that was removed from a stored Go type")
 	return cmd
 }
 
-func (f *migrateFlags) options() (o migrate.Options, _ error) {
-	m := plan.Migration{Accept: f.accept, Rebuild: f.rebuild, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput}
+func (f *migrateFlags) options() (o migrate.Options, err error) {
+	m := plan.Migration{
+		Accept: f.accept, Rebuild: f.rebuild, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput,
+		StartEmpty: f.startEmpty,
+	}
 	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
 		return o, usage.Errorf("--from-input is for --rebuild and --backfill")
 	}
@@ -74,6 +81,9 @@ func (f *migrateFlags) options() (o migrate.Options, _ error) {
 			return o, usage.Errorf("--rename %w", err)
 		}
 		m.Rename = append(m.Rename, r)
+	}
+	if m.DropFields, err = plan.ParseStoredFields(f.dropFields); err != nil {
+		return o, usage.Errorf("--drop-field %w", err)
 	}
 	return o.With(&m), nil
 }

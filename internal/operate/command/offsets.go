@@ -21,8 +21,9 @@ func offsetsCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(
-		a.remote(a.reads(offsetsShowCommand(a))), a.changes(offsetsResetCommand(a)),
-		a.reads(offsetsExportCommand(a)), a.changes(offsetsImportCommand(a)),
+		a.withoutSinks(a.remote(a.reads(offsetsShowCommand(a)))), a.withoutSinks(a.reads(offsetsExportCommand(a))),
+		a.withoutSinksIf(isSingleProcess, a.changes(offsetsResetCommand(a))),
+		a.withoutSinksIf(isSingleProcess, a.changes(offsetsImportCommand(a))),
 	)
 	return cmd
 }

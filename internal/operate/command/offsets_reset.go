@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,12 +30,12 @@ type resetFlags struct {
 func offsetsResetCommand(a *app) *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
-		Use:   "reset FILE --to earliest|latest|TIME|OFFSET",
+		Use:   "reset FILE --to earliest|latest|TIME|OFFSET|group:NAME",
 		Short: "Move the offsets to skip or reprocess records",
 		Long: "reset sets the offsets from which a stopped pipeline resumes. It first shows what each partition would skip or\n" +
 			"reread. States are not changed, so reread records count again. The reset gets its own ledger entry.\n" +
 			"Use it also when a pipeline cannot continue because retention deleted records, the log was truncated, or the topic\n" +
-			"was recreated: the new offsets refer to the partition as it is now.",
+			"was recreated or has moved to another cluster: the new offsets refer to the partition as it is now.",
 		Example: "  tridentd offsets reset shop.sql --to earliest\n  tridentd offsets reset shop.sql --to 2026-01-01T00:00:00Z --topic orders\n" +
 			"  tridentd offsets reset shop.sql --to 1200 --topic orders --partition 3 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,7 +53,7 @@ func offsetsResetCommand(a *app) *cobra.Command {
 	dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	timeoutFlag(cmd, &f.timeout)
-	cmd.Flags().StringVar(&f.to, "to", "", "earliest, latest, a time (RFC 3339) or an offset")
+	cmd.Flags().StringVar(&f.to, "to", "", "earliest, latest, a time (RFC 3339), an offset, or group:NAME for the offsets of a consumer group")
 	cmd.Flags().StringVar(&f.source, "source", "", "only this source")
 	cmd.Flags().StringVar(&f.topic, "topic", "", "only this topic, or file")
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition")
@@ -87,6 +88,12 @@ func parseResetTo(s string) (datadir.ResetTo, error) {
 	case "latest":
 		return datadir.ResetTo{Kind: datadir.Latest}, nil
 	}
+	if group, ok := strings.CutPrefix(s, "group:"); ok {
+		if group == "" {
+			return datadir.ResetTo{}, usage.Errorf("--to group: needs the name of a consumer group, as in group:orders")
+		}
+		return datadir.ResetTo{Kind: datadir.AtGroup, Group: group}, nil
+	}
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && n >= 0 {
 		return datadir.ResetTo{Kind: datadir.AtOffset, Offset: n}, nil
 	}
@@ -110,6 +117,9 @@ func (f *resetFlags) reset(ctx context.Context, c console, t *datadir.Target, o 
 	if len(r.Moves) == 0 {
 		fmt.Fprintln(c.err, "nothing to change: every partition is already at that offset")
 		return nil
+	}
+	if o.To.Kind == datadir.AtGroup {
+		fmt.Fprintln(c.err, "offsets that a mirror has translated can lag: the records between them and the true positions count twice")
 	}
 	if err := c.confirm(f.yes, "Set the positions?"); err != nil {
 		return err
@@ -135,9 +145,10 @@ var resetColumns = []state.Column{
 
 func printReset(c console, format string, r *datadir.Reset) error {
 	var table [][]value.Value
-	var skipped, again int64
+	var skipped, again, assumed int64
 	for _, m := range r.Moves {
 		skipped, again = skipped+m.Skipped, again+m.Again
+		assumed += m.Assumed
 		table = append(table, []value.Value{
 			value.StringOf(m.Source), value.StringOf(m.Topic), value.IntOf(int64(m.Number)),
 			value.IntOf(m.From), value.IntOf(m.To), value.IntOf(m.Skipped), value.IntOf(m.Again), noted(m.Note),
@@ -148,6 +159,9 @@ func printReset(c console, format string, r *datadir.Reset) error {
 	}
 	if skipped > 0 {
 		fmt.Fprintf(c.err, "%s would be skipped: they never count\n", humanize.Records(skipped))
+	}
+	if assumed > 0 {
+		fmt.Fprintf(c.err, "%s of the new topics would not be read: they must be copies of processed ones\n", humanize.Records(assumed))
 	}
 	if again > 0 {
 		fmt.Fprintf(c.err, "%s would be read, and count again if they have counted before\n", humanize.Records(again))

@@ -51,7 +51,9 @@ func columnNames(columns []state.Column) (all []string) {
 func (l *listing) addStates(kind string, all []state.Schema) {
 	roles := l.roles.Covering(all)
 	for _, s := range all {
-		if l.internals || s.Kind != "opaque" && !query.IsInternal(roles, s.Name) {
+		if roles.Is(s.Name, plan.RoleTimers) {
+			l.add(s.Name, "timers", columnNames(query.TimerColumns(s)))
+		} else if l.internals || s.Kind != "opaque" && !query.IsInternal(roles, s.Name) {
 			l.add(s.Name, kind, columnNames(query.Columns(s)))
 		}
 	}

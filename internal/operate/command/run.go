@@ -44,6 +44,7 @@ type Runner struct {
 	twice     float64
 	fresh     bool
 	refill    []string
+	skips     []string
 	yes       bool
 	standby   bool
 	revision  string
@@ -62,7 +63,7 @@ func runCommand(a *app) *cobra.Command {
 			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
 			"it exits once every partition has reached the end that it had at the start. SIGHUP makes it reload FILE.\n\n" +
 			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
-			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill and --yes, which must not be repeated by a restart.",
+			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill, --skip-record and --yes, which are for one start.",
 		Example: "  tridentd run shop.sql\n  tridentd run shop.sql --until caught-up",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
@@ -105,6 +106,8 @@ func runCommand(a *app) *cobra.Command {
 func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 	cmd.Flags().BoolVar(&r.fresh, "fresh", false, "start over if the data directory is empty, although the pipeline's consumer group or ZooKeeper says that it has run; empties the tables of external states")
 	NamesFlag(cmd, &r.refill, "refill", "first overwrite the external tables of these states with the store's rows")
+	cmd.Flags().StringArrayVar(&r.skips, "skip-record", nil,
+		"reject the record at SOURCE/TOPIC-PARTITION@OFFSET without processing it; can be repeated")
 	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
 	withVariables(cmd, func() {
 		r.listen.add(cmd)
@@ -127,7 +130,7 @@ func (r *Runner) Peer(worker string) *Runner {
 	return &Runner{
 		Worker: worker, peer: true, listen: listenFlags{api: "off"},
 		logLevel: r.logLevel, logFormat: r.logFormat, procs: r.procs, twice: r.twice,
-		fresh: r.fresh, refill: r.refill, yes: r.yes,
+		fresh: r.fresh, refill: r.refill, skips: r.skips, yes: r.yes,
 	}
 }
 
@@ -231,7 +234,7 @@ func (r *Runner) runOnce(
 	starting, started := s.interruptStart(ctx)
 	h, err := engine.Start(cmdline.NewContext(starting, t.Plan.Caller), t.Pipeline, engine.Options{
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
-		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite,
+		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite, SkipRecords: r.skips,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
 		Drain: r.drain, Grace: grace, LatestRevision: r.latest,
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,

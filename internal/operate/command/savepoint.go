@@ -36,9 +36,9 @@ func savepointCommand(a *app) *cobra.Command {
 		},
 	}
 	cmd.AddCommand(
-		a.remote(a.reads(savepointCreate(a)), "place"), a.offline(a.remote(savepointList(a), "place")),
+		a.withoutSinks(a.remote(a.reads(savepointCreate(a)), "place")), a.offline(a.remote(savepointList(a), "place")),
 		a.offline(savepointInspect(a)), a.offline(savepointVerify(a)), a.offline(savepointExport(a)),
-		a.restores(savepointRestore(a)), savepointRemove(a), savepointImport(a),
+		a.restores(savepointRestore(a)), a.withoutSinks(savepointRemove(a)), a.withoutSinks(savepointImport(a)),
 	)
 	return cmd
 }

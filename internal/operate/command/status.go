@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/operate/backend"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
@@ -135,6 +136,9 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 		}
 		for _, v := range st.FailedViews {
 			fmt.Fprintln(w, failedViewText(v))
+		}
+		for _, h := range st.Histories {
+			fmt.Fprintln(w, h.Name, plan.Mark{Kind: plan.MarkKind(h.Kind), Txid: h.Txid, Time: h.Since})
 		}
 		for _, r := range st.Rejected {
 			fmt.Fprintf(w, "rejected by this run: %s\n", rejectionsText(r))

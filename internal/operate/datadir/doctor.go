@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/sink"
@@ -78,6 +79,7 @@ func examine(
 			continue
 		}
 		env := env
+		ctx := ownoutput.NewContext(ctx, src.OwnOutput)
 		env.Source = src.ID
 		env.Positions = positionsOf(s.positions, src.ID)
 		checks = append(checks, begin(ctx, phrase.Source(src.ID).Spell(pl.Speller()), func(ctx context.Context) []doctor.Finding { return src.Check(ctx, env) }))
@@ -88,10 +90,10 @@ func examine(
 			checks = append(checks, begin(ctx, "table "+table.Name, func(ctx context.Context) []doctor.Finding { return table.Check(ctx, env) }))
 		}
 	}
-	for _, out := range pl.Sinks {
+	for i, out := range pl.Sinks {
 		env := env
 		env.Sink = relname.Escape(out.Name)
-		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return checkSink(ctx, out, env) }))
+		checks = append(checks, begin(ctx, "sink "+out.Name, func(ctx context.Context) []doctor.Finding { return s.sinks.check(ctx, pl, i, env) }))
 	}
 	for _, o := range pl.ExternalStates {
 		check := func(ctx context.Context) []doctor.Finding { return checkExternalState(ctx, o, env) }

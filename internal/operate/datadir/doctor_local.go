@@ -36,6 +36,7 @@ type store struct {
 	findings  []doctor.Finding
 	positions []batch.Position // nil: there is no store that can be read
 	empty     bool             // the pipeline has not run here
+	sinks     storedSinks
 	running   bool
 	ready     bool              // the process that runs is ready
 	standing  *txstate.Standing // to compare with ZooKeeper; nil if it is unknown or changing
@@ -102,6 +103,9 @@ func offlineStore(ctx context.Context, t *Target, subject string) store {
 		s.positions = append(s.positions, p.Position)
 	}
 	if s.saved, err = inbox.SavedBy(ctx, db); err != nil {
+		return t.unreadable(subject, err)
+	}
+	if s.sinks, err = loadStoredSinks(ctx, t.Plan, db); err != nil {
 		return t.unreadable(subject, err)
 	}
 	s.empty = s.standing.Empty

@@ -64,7 +64,8 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 		return nil, fmt.Errorf("pipeline %s is running: import requires a pipeline that has never run", t.Plan.Name)
 	case head.Txid > 0 || len(head.Positions) > 0:
 		return nil, usage.Errorf("pipeline %s has begun: %s is at txid %d. Import into another --data; or set its positions "+
-			"by offsets reset; or remove %[2]s, if what it holds isn't wanted", t.Plan.Name, t.Dir, head.Txid)
+			"by offsets reset; or remove %[2]s, if what it holds isn't wanted. To keep its results and take the offsets "+
+			"of a group, use offsets reset --to group:NAME", t.Plan.Name, t.Dir, head.Txid)
 	}
 	if err := pebblestate.CheckAside(t.Dir); err != nil {
 		return nil, err

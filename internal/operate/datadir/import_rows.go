@@ -83,14 +83,18 @@ func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error)
 		if e.OwnState() == nil {
 			continue
 		}
-		switch st := e.OwnState(); {
+		st := e.OwnState()
+		if st.UserTimers { // an updater's values are an ordinary table
+			st = e.Rows()
+		}
+		switch {
 		case st.Schema.Name != name:
 		case st.Derived:
 			return st.Schema, nil, nil
 		default:
 			return st.Schema, st.Zero, nil
 		}
-		have = append(have, e.OwnState().Schema.Name)
+		have = append(have, st.Schema.Name)
 	}
 	for _, p := range pl.Persists {
 		if p.Schema.Name == name {

@@ -70,8 +70,8 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 		return s.Invalid
 	case s.Identity != "" && p.Identity != "" && s.Identity != p.Identity:
 		return phrase.NewError(batch.Permanent, batch.CodeTopicChanged, "lag",
-			errors.New("the topic was deleted and recreated, and the position belongs to the old one"),
-			phrase.Of("read the new topic from its start %s", remedy.RereadTopic(s.Partition).By())).At(s.Partition, p.Next)
+			errors.New("the topic was deleted and recreated, or is in another cluster, and the position belongs to the old one"),
+			remedy.OtherTopic(s.Partition)).At(s.Partition, p.Next)
 	case s.End >= 0 && p.Next > s.LogEnd:
 		return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "lag",
 			fmt.Errorf("the partition was truncated: it ends at offset %d, before the position", s.LogEnd),

@@ -27,6 +27,7 @@ const (
 	Latest
 	AtTime
 	AtOffset
+	AtGroup
 )
 
 // ResetTo selects the offset at which a partition continues.
@@ -34,6 +35,7 @@ type ResetTo struct {
 	Kind   ResetKind
 	Time   time.Time // for AtTime
 	Offset int64     // for AtOffset
+	Group  string    // for AtGroup
 }
 
 // ResetOptions configures PlanReset.
@@ -66,6 +68,8 @@ type ResetMove struct {
 	Move
 	Skipped int64 // offsets that will never be processed
 	Again   int64 // offsets that will be reread
+	// Assumed counts the offsets before To in a topic that has replaced the one that was read. They are not read.
+	Assumed int64
 	Note    string
 }
 
@@ -98,6 +102,12 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	}
 	ctx, cancel := WithTimeout(ctx, o.Timeout)
 	defer cancel()
+	var committed groupOffsets
+	if o.To.Kind == AtGroup {
+		if sources, committed, err = t.readGroup(ctx, o.To.Group, sources); err != nil {
+			return nil, err
+		}
+	}
 	var moves []ResetMove
 	var errs []error
 	for _, source := range exec.Survey(ctx, sources, head.Positions, emitter.SurveyQuery{Time: o.To.Time}) {
@@ -109,7 +119,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 			if o.Topic != "" && s.Topic != o.Topic || o.Partition != nil && s.Number != *o.Partition {
 				continue
 			}
-			if m, err := o.To.move(s, head.of(s.Source, false)); err != nil {
+			if m, err := o.To.move(s, head.of(s.Source, false), committed); err != nil {
 				errs = append(errs, err)
 			} else if !o.OutOfRange || o.To.repairs(s, m.From) {
 				moves = append(moves, m)
@@ -160,7 +170,7 @@ func (to ResetTo) repairs(s *emitter.Survey, position int64) bool {
 }
 
 // move determines the new position of one partition.
-func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetMove, error) {
+func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition, committed groupOffsets) (ResetMove, error) {
 	m := ResetMove{Move: Move{Partition: s.Partition, identity: cmp.Or(s.Identity, s.Numbering), From: s.Begin}}
 	if s.Err != nil {
 		return m, s.Err
@@ -189,6 +199,18 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetM
 			return m, refuse(phrase.Plain("name an offset"), "its records have no time")
 		}
 		m.To = s.At
+	case AtGroup:
+		otherwise := phrase.Of("check the group's name and wait until the mirror has translated its offsets, or reset "+
+			"the partitions one by one with %s and %s", cmdline.Topic, cmdline.Partition)
+		offset, ok := committed.of(s)
+		if !ok {
+			return m, refuse(otherwise, "group %s has no offset for it", to.Group)
+		}
+		if offset < s.Start || offset > s.LogEnd {
+			return m, refuse(otherwise, "offset %d of group %s is outside the available range [%d,%d)",
+				offset, to.Group, s.Start, s.LogEnd)
+		}
+		m.To = offset
 	case AtOffset:
 		m.To = to.Offset
 		if m.To < s.Start || s.End >= 0 && m.To > s.LogEnd {
@@ -200,7 +222,9 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition) (ResetM
 	end := s.LogEnd
 	switch renewed := s.Identity != "" && identity != s.Identity; {
 	case renewed:
-		m.Again, m.Note = max(0, end-m.To), "it was deleted and recreated: these are offsets of the new one"
+		m.Again = max(0, end-m.To)
+		m.Assumed = m.To - s.Start
+		m.Note = "it was deleted and recreated or is in another cluster: these are offsets of the new one"
 	case to.Kind == AtOffset && m.To == m.From && epoch != batch.NoEpoch:
 		m.Note = "earlier offsets are no longer checked for truncation"
 	case m.To > m.From:

@@ -221,8 +221,7 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 		case ok && s.Refused() && !r.o.AnySinks && s.State == "": // run --refill repairs an external state
 			e.Pipeline = r.Plan.Name
 			if !errors.Is(e, deliver.ErrUndelivered) {
-				*e = *phrase.Advise(e, phrase.Of("%s; %s restores it anyway, for inspection",
-					restoreRemedy(e, s.Progress.Txid, r.Dir, old), cmdline.AnySinks))
+				*e = *phrase.Advise(e, restoreRemedy(e, s.Sink, s.Progress.Txid, r.Dir, old))
 			}
 			refused = append(refused, e)
 		case s.Refused():
@@ -287,24 +286,25 @@ func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) e
 
 // restoreRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
 // was is the head of the store in dir that is replaced, or zero.
-func restoreRemedy(e *batch.Error, holds batch.Txid, dir string, was *txstate.Snapshot) phrase.Phrase {
-	const renamed = "rename the sink, which writes the output after the savepoint again"
+func restoreRemedy(e *batch.Error, sink string, holds batch.Txid, dir string, was *txstate.Snapshot) phrase.Phrase {
+	reset := phrase.Of("restore with %s and then %s, which shows what the sink would repeat or miss",
+		cmdline.AnySinks, cmdline.ResetSink(sink).Run())
 	toHeld := cmdline.ToTxid.Set(holds)
 	switch {
 	case e.Code == batch.CodeSinkBehind && holds > 0:
-		return phrase.Of("restore a savepoint of txid %d or before, with %s, or %s", holds, toHeld, renamed)
+		return phrase.Of("restore a savepoint of txid %d or before, with %s, or %s", holds, toHeld, reset)
 	case e.Code == batch.CodeSinkBehind:
-		return phrase.Plain("if the destination was emptied, rename the sink; it then receives only new output")
+		return phrase.Of("if the destination was emptied or its progress has expired, %s", reset)
 	case e.Code == batch.CodeSinkDiffers:
-		return phrase.Plain("restore a savepoint of the store that wrote there last, or " + renamed)
+		return phrase.Of("restore a savepoint of the store that wrote there last, or %s", reset)
 	case was.Txid >= holds:
-		return phrase.Of("%s reruns the batches that the sink already has; or %s", toHeld, renamed)
+		return phrase.Of("%s reruns the batches that the sink already has; or %s", toHeld, reset)
 	case slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds }):
 		return phrase.Of("run the pipeline in %s once, which settles txid %d, and then restore with %s; or %s",
-			dir, holds, toHeld, renamed)
+			dir, holds, toHeld, reset)
 	}
 	return phrase.Of("restore with %s over the store that committed that txid; if that is lost, %s",
-		cmdline.Flags{cmdline.Replace, toHeld}, renamed)
+		cmdline.Flags{cmdline.Replace, toHeld}, reset)
 }
 
 // ensureBase creates a base snapshot of a restored or replayed store if later replays could not start at txid 1,

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 )
 
@@ -135,7 +136,7 @@ func (l library) addNames() {
 	l.add("quote_ident", "text", "text", func(_ *env, args []value.Value) (any, error) { return QuoteIdent(args[0].Str()), nil })
 	l.add("quote_literal", "text", "text", func(_ *env, args []value.Value) (any, error) { return quoteLiteral(args[0].Str()), nil })
 	l.add("parse_ident", "text", "text[]", func(_ *env, args []value.Value) (any, error) {
-		parts, err := SplitIdentifiers(args[0].Str(), '.')
+		parts, err := parse.SplitIdentifiers(args[0].Str(), '.')
 		if err != nil || len(parts) == 0 {
 			return nil, pgerror.Errorf(pgerror.InvalidParameterValue,
 				"invalid value for an identifier: %.60q", args[0].Str())

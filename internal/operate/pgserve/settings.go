@@ -17,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
+	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
-	"github.com/tridentd/tridentd/internal/operate/pgcatalog"
 )
 
 // The version of PostgreSQL whose catalog is served. Clients choose their queries by it.
@@ -74,7 +74,7 @@ var parameters = []parameter{
 		return style, err
 	}},
 	{name: "search_path", initial: `"$user", public`, apply: func(s *settings, text string) (_ string, err error) {
-		s.path, err = pgcatalog.SplitIdentifiers(text, ',')
+		s.path, err = parse.SplitIdentifiers(text, ',')
 		return text, err
 	}},
 	{name: "default_transaction_isolation", initial: "read committed", apply: func(s *settings, text string) (_ string, err error) {

@@ -54,6 +54,8 @@ type Circumstances struct {
 	Wire bool
 	// Spill, if not 0, is how many bytes the batches in flight may hold before they spill to disk.
 	Spill int64
+	// Ceiling is spill.Limits.Ceiling.
+	Ceiling int64
 	// Notices may be nil.
 	Notices compute.Notices
 	// OnCommit is called with each batch once it has committed. May be nil.
@@ -92,7 +94,7 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		// A fixed clock keeps even the informational times equal between two runs.
 		Now:    func() time.Time { return Clock },
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
-		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill}},
+		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill, Ceiling: c.Ceiling}},
 	}
 	cfg.Hooks.ReadsSpilled = c.OnWrites != nil
 	cfg.Overrides.Memo = &in.Answers
@@ -125,6 +127,12 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 	for _, e := range in.Batches[snap.Txid:] {
 		b := txstate.Entry{Txid: e.Txid, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
 		b.Semantics, b.Drain = e.Semantics, e.Drain
+		b.Active = e.Active
+		b.Advanced = e.Advanced
+		b.HeldClocks = e.HeldClocks
+		b.Skipped = e.Skipped
+		b.Uncombined = e.Uncombined
+		b.Deleted = e.Deleted
 		for _, r := range e.Ranges {
 			b.Ranges = append(b.Ranges, txstate.RangeEntry{Range: r.Range})
 		}

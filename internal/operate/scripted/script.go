@@ -21,6 +21,7 @@ import (
 // exists from the first batch on.
 type Script struct {
 	in    *Input
+	steps []Step
 	name  string // determines the seeds of the batches
 	clock time.Time
 	mark  time.Time                // the latest watermark that a step has set
@@ -95,6 +96,7 @@ func NewScript(pl *plan.Plan, name string, fields map[string][]string, steps []S
 			return nil, fmt.Errorf("batch %d: %w", i+1, err)
 		}
 	}
+	s.steps = steps
 	s.idle()
 	if len(s.in.Batches) > 0 {
 		first := &s.in.Batches[0]
@@ -110,6 +112,32 @@ func NewScript(pl *plan.Plan, name string, fields map[string][]string, steps []S
 
 // Input returns the batches.
 func (s *Script) Input() *Input { return s.in }
+
+// Steps returns the script's steps, each with the timestamp of its batch.
+func (s *Script) Steps() []Step {
+	steps := slices.Clone(s.steps)
+	for i := range steps {
+		steps[i].Clock = s.in.Batches[i].Time
+	}
+	return steps
+}
+
+// WithSteps returns a script with the same sources and partitions, but other steps. There must be at least one.
+func (s *Script) WithSteps(pl *plan.Plan, steps []Step) (*Script, error) {
+	fields := map[string][]string{}
+	for id, src := range s.in.Sources { // order: it fills a map
+		fields[id] = src.Fields
+	}
+	first := map[batch.Partition][]batch.Record{} // also names the partitions that have no records
+	for _, step := range s.steps {
+		for p := range step.Records { // order: it fills a map
+			first[p] = steps[0].Records[p]
+		}
+	}
+	steps = slices.Clone(steps)
+	steps[0].Records = first
+	return NewScript(pl, s.name, fields, steps)
+}
 
 // add appends a batch.
 func (s *Script) add(step *Step) error {

@@ -26,6 +26,14 @@ func (a *Alteration) OnlyDrops() bool {
 	return len(a.Is.Values) < len(a.Was.Values) && !slices.ContainsFunc(a.Is.Values, isNew) && !isKeyedByRow(&a.Is)
 }
 
+// keepsValues reports whether the columns are only reordered, or widened from integers to numerics.
+func (a *Alteration) keepsValues() bool {
+	return len(a.Was.Values) == len(a.Is.Values) && !slices.ContainsFunc(a.Is.Values, func(c state.Column) bool {
+		i := ColumnIndex(a.Was.Values, c.Name)
+		return i < 0 || a.Was.Values[i] != c && !becomesDecimal(a.Was.Values[i], c)
+	})
+}
+
 // IsTable reports whether a state holds the rows of a table in SQL, or is a companion of such a state.
 func IsTable(d *plan.Definition, name string) bool {
 	owner := d.Roles.Owner(name)
@@ -43,7 +51,8 @@ func (r *resolver) alterTables() {
 		a := Alteration{Was: r.was.State(name).Schema, Is: r.is.State(name).Schema}
 		changes, possible := a.changes(&source)
 		resent := r.d.Recopy && slices.ContainsFunc(r.is.Replicas, func(t plan.Replica) bool { return t.State == name })
-		allowed := resent || r.d.Accept && !isKeyedByRow(&a.Is)
+		migrates := r.d.Recopy || r.d.Any()
+		allowed := resent || (r.d.Accept || migrates && a.keepsValues()) && !isKeyedByRow(&a.Is)
 		if len(changes) == 0 || !possible || !allowed || !r.differsOnlyInColumns(name) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -31,4 +32,20 @@ func decoderOf(decode string, known []state.Column) (format string, columns []st
 		columns = append(columns, state.Column{Name: c.Name, Type: c.Type})
 	}
 	return d.Format, columns
+}
+
+// editsOnlyStreamColumns reports whether a setting of a stream in SQL differs only in which columns it has, and in
+// integers that become numerics. The queries that read such a column differ too, and no other stored row
+// depends on it.
+func (c *comparison) editsOnlyStreamColumns(source string, was, is plan.Setting) bool {
+	isStream := len(c.was.Queries) > 0 && len(c.is.Queries) > 0 && !IsTable(&c.was, source) && !IsTable(&c.is, source)
+	if !isStream || is.Name != decodeSetting {
+		return false
+	}
+	wasFormat, before := decoderOf(was.Value, nil)
+	isFormat, after := decoderOf(is.Value, nil)
+	return wasFormat == isFormat && !slices.ContainsFunc(after, func(now state.Column) bool {
+		i := ColumnIndex(before, now.Name)
+		return i >= 0 && before[i] != now && !becomesDecimal(before[i], now)
+	})
 }

@@ -28,11 +28,17 @@ type Decisions struct {
 	FromInput       bool              // rebuild and backfill from what the sources still hold
 	Drop            []string          // states that the pipeline no longer writes, to be removed with their rows
 
+	// StartEmpty names those of Rebuild and Backfill that do without the input that has been read so far.
+	StartEmpty []string
+	// DropFields lists the fields of Go types whose stored values are deleted.
+	DropFields []plan.StoredField
 	// Convert has the functions of the declared migration.
 	Convert []plan.Conversion
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
 	// before them as they are. It can also name a sink that appends: see replanAppendingSinks.
 	Fill []string
+	// FillsQueries keeps Accept from applying to the edited queries of streams, so that they are filled.
+	FillsQueries bool
 	// Recopy settles any change of a plan.Replica in SQL, by copying it again.
 	Recopy bool
 	// Empty names the tables of a database that are to be copied again in any case.
@@ -42,7 +48,7 @@ type Decisions struct {
 // Any reports whether a user has decided anything.
 func (d Decisions) Any() bool {
 	named := len(d.Rename) + len(d.Sources) + len(d.Rebuild) + len(d.Backfill) + len(d.Drop) + len(d.Convert)
-	return d.Accept || d.RebuildAll || named > 0
+	return d.Accept || d.RebuildAll || named+len(d.DropFields) > 0
 }
 
 // The actions of steps.
@@ -51,6 +57,7 @@ const (
 	ActionRename       = "rename"
 	ActionRenameSource = "rename source"
 	ActionDrop         = "drop"
+	ActionDropField    = "drop field"
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
 	ActionReindex      = "reindex"
@@ -98,8 +105,15 @@ type Resolution struct {
 	Retimed []string
 	// Resends lists the sinks whose states are filled.
 	Resends []Resend
+	// Duplicates has the stored state whose rows each new one begins with, if that one stays in use too.
+	Duplicates map[string]string
 	// Alterations lists the tables that get other columns without their recorded input.
 	Alterations []Alteration
+
+	// Rewrites lists the aggregates and views that keep their rows with other columns.
+	Rewrites []Rewrite
+	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.
+	SharedAccumulators []string
 
 	// Reshaped has the Go types whose stored values are rewritten, by state and then by plan.StoredType.Name.
 	Reshaped map[string]map[string]plan.Reshaping
@@ -124,19 +138,25 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.followParts()
 	r.followSinks()
 	r.replanAppendingSinks()
+	r.followSourceRenames() // first, or a dropped reader would take the keys of its renamed stream along
 	r.followDrops()
 	r.followRenames()
 	if err := r.renames(); err != nil {
 		return nil, err
 	}
 	r.renameTypes()
+	if err := r.dropFields(); err != nil {
+		return nil, err
+	}
 	r.alterTables()
+	r.followSuccessors()
+	ofAggregates := r.editAggregates()
 	differences := Compare(r.was, r.is)
 	stale := r.emptyReplicas(differences)
 	if slices.ContainsFunc(r.out.Alterations, func(a Alteration) bool { return a.Emptied }) { // r.was has changed
 		differences = Compare(r.was, r.is)
 	}
-	r.out.Differences = slices.Concat(differences, stale, r.renamedWithOtherRows())
+	r.out.Differences = slices.Concat(differences, ofAggregates, stale, r.renamedWithOtherRows())
 	r.left()
 	r.followViews()
 	r.compareSinks()
@@ -152,6 +172,8 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		r.settle(&r.out.Differences[i])
 	}
 	r.hideFollowers()
+	r.explainAmbiguous()
+	r.listRewrites()
 	r.drop()
 	r.listFilled()
 	r.resend()
@@ -224,6 +246,9 @@ func (r *Resolution) Unread(name string) bool { return slices.Contains(r.unread,
 // OldName returns the name under which the store has the rows of a state before the migration. It is empty if the state of
 // that name is dropped or renamed.
 func (r *Resolution) OldName(name string) string {
+	if old := r.Duplicates[name]; old != "" {
+		return old
+	}
 	old := name
 	for _, s := range r.Steps {
 		switch {
@@ -242,6 +267,7 @@ type resolver struct {
 	stored  []state.Schema
 	d       Decisions
 	unused  []string        // see followUnusedCompanions
+	stale   []string        // the leftovers that are dropped because successors need their names
 	feeding map[string]bool // see isIntermediate; nil until that needs it
 	out     *Resolution
 }
@@ -375,7 +401,7 @@ func (r *resolver) check() error {
 			errs = append(errs, r.noSuchState(name, "the store", r.storedNames()))
 		case plan.IsEngineState(name):
 			errs = append(errs, phrase.Errorf("%s is internal to the engine", phrase.State(name)))
-		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed:
+		case r.is.State(name) != nil && r.was.State(name) != nil && !renamed && !slices.Contains(r.stale, name):
 			errs = append(errs, phrase.Errorf("%s is still in the pipeline: remove it there first", phrase.State(name)))
 		case r.holdsListsOfKeptOwner(name):
 			errs = append(errs, phrase.Errorf("%s may hold the lists of %s: drop both or neither", phrase.State(name), phrase.State(r.roles.Owner(name))))

@@ -15,6 +15,9 @@ func joinsOf(d *plan.Definition, name string) []string {
 	if s := d.State(name); s != nil {
 		return s.Joins
 	}
+	if v := d.RetiredView(name); v != nil {
+		return v.Operators
+	}
 	return nil
 }
 
@@ -41,7 +44,7 @@ func (r *resolver) followDrops() {
 		for _, name := range r.storedNames() {
 			// If the previous plan had already removed the state, only the joins of its own stream can be identified.
 			ownJoin := r.roles[r.roles.Owner(name)] == plan.Identity{Role: plan.RoleJoin, Owner: owner}
-			join := ownJoin || slices.Contains(joinsOf(&r.was, owner), name)
+			join := ownJoin || slices.Contains(joinsOf(&r.was, owner), name) && !r.isInherited(name)
 			used := r.is.State(name) != nil && r.was.State(name) != nil
 			if !r.leaves(name) && (r.roles.Owner(name) == owner && (!used || replaced) || join && !used) {
 				r.d.Drop = append(r.d.Drop, name)
@@ -255,6 +258,9 @@ func (r *resolver) remade(name string) bool {
 			return slices.ContainsFunc(x.Joins(), r.remade)
 		}
 	}
+	if r.keepsDedup(name) {
+		return false
+	}
 	fresh, follows := r.was.State(name) == nil, false
 	if s := r.is.State(name); s != nil && s.IndexOf != "" {
 		return fresh && r.d.Any() || r.remade(s.IndexOf) || r.leaves(s.IndexOf)
@@ -266,7 +272,7 @@ func (r *resolver) remade(name string) bool {
 		s := &r.is.States[i]
 		switch behind := s.Schema.Name; {
 		case !slices.Contains(s.Joins, name), !fresh && r.was.State(behind) == nil:
-		case r.asked(behind), fresh && r.filled(behind):
+		case r.asked(behind), fresh && r.filled(behind) && !r.isAcceptedDedup(name, behind):
 			follows = true
 		case !fresh && !r.isIntermediate(behind):
 			return false

@@ -119,8 +119,10 @@ func cutAction(text string) (action, rest string) {
 	if rest, ok := strings.CutPrefix(text, ActionRenameSource+":"); ok {
 		return ActionRenameSource, rest
 	}
-	if rest, ok := strings.CutPrefix(text, ActionDeclared+" "); ok {
-		return ActionDeclared, rest
+	for _, action := range []string{ActionDeclared, ActionDropField} {
+		if rest, ok := strings.CutPrefix(text, action+" "); ok {
+			return action, rest
+		}
 	}
 	action, rest, _ = strings.Cut(text, " ")
 	return action, rest

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -50,10 +51,13 @@ type Difference struct {
 	Means string
 	// Like is the removed part that an added one looks like.
 	Like string
-	// Order is set for a state whose aggregates have been reordered. It holds the previous position of each.
+	// Order is set for a state whose aggregates are edited, and all keep their values. It holds the previous
+	// position of each.
 	Order []int
 	// Type is set if a Go type that the state stores has been edited.
 	Type *TypeEdit
+	// Renamed lists the fields or columns that get the values of others if the difference is accepted.
+	Renamed []shape.Rename
 	// Retypes says that a column of the source has another type in SQL.
 	Retypes bool
 	// Sink names the sink in SQL whose rows the state holds. Messages name that instead.
@@ -162,6 +166,8 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			d.Means = "it counts from now on"
 		case kind == Source && c.reordersDecoded(was.Name, w, i):
 			d.Means = "only the order of the fields differs"
+		case kind == Source && c.editsOnlyStreamColumns(was.Name, w, i):
+			d.Means = "it counts from now on"
 		case kind == Source && sameList(w, i):
 			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
 		case d.Retypes && c.keepsKeylessTable(was.Name):
@@ -380,18 +386,13 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 		d.Is = ""
 		d.Means = "the stored values cannot be combined with values of the new type"
 		c.add(d)
-	case order != nil && !c.keepsByPosition(name):
-		d.Aspect = "order of columns"
-		d.Need = Accept
-		d.Order = order
-		d.Means = "accepted, each column keeps its values"
-		c.add(d)
 	case !sameForm(a, b):
 		d.Aspect, d.Need = "what it keeps", Rebuild
 		d.Means = "what is kept can't be read as that"
 		c.add(d)
 	case d.Was != d.Is:
 		d.Aspect, d.Need = "names of columns", Accept
+		d.Renamed = renamedColumns(a.Values, b.Values)
 		c.add(d)
 	}
 	if w, i := was.Schema.Window, is.Schema.Window; w != nil && i != nil && w.Retention != i.Retention {
@@ -400,6 +401,16 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 			Means: "it counts from now on",
 		})
 	}
+}
+
+// renamedColumns pairs the columns that have different names at the same position.
+func renamedColumns(was, is []state.Column) (all []shape.Rename) {
+	for i := range min(len(was), len(is)) {
+		if was[i].Name != is[i].Name {
+			all = append(all, shape.Rename{Old: was[i].Name, New: is[i].Name})
+		}
+	}
+	return all
 }
 
 // sameCells reports whether each cell keeps its kind, as far as the kinds are known. order is as Fit returns it.
@@ -416,13 +427,6 @@ func sameCells(was, is []byte, order []int) bool {
 		}
 	}
 	return true
-}
-
-// keepsByPosition reports whether a companion of a state has data for each aggregate, which a migration cannot reorder.
-func (c *comparison) keepsByPosition(name string) bool {
-	return slices.ContainsFunc([]plan.Role{plan.RoleOpen, plan.RoleGroups, plan.RoleSeen}, func(role plan.Role) bool {
-		return c.is.Companion(name, role) != nil
-	})
 }
 
 func (c *comparison) paths(was, is *plan.StateDefinition) {

@@ -54,6 +54,12 @@ func (e *TypeEdit) need() (_ Need, means string) {
 		return Convert, "the stored values need a function that converts them"
 	}
 	means = "each field keeps its values"
+	if e.Has(shape.Drops) {
+		means = "each field that is not dropped keeps its values"
+	}
+	if e.Has(shape.Returns) {
+		means += ", a field that returns has its earlier values in the rows that were not written without it"
+	}
 	if e.Has(shape.Renames) {
 		means += ", a field that takes the place of another gets its values"
 	}
@@ -70,11 +76,10 @@ func (e *TypeEdit) need() (_ Need, means string) {
 func (c *comparison) types(name string) {
 	for _, e := range typeEdits(&c.was, &c.is, name) {
 		// The comparison of the schemas reports aggregates that do not fit.
-		replacesAggregates := e.Is.GoName == "" && e.Is.Fixed == "" && e.Has(shape.NeedsFunction)
-		if len(e.Changes) == 0 || replacesAggregates {
+		if len(e.Changes) == 0 || e.replacesAggregates() {
 			continue
 		}
-		d := Difference{Kind: State, Name: name, States: []string{name}, Type: e}
+		d := Difference{Kind: State, Name: name, States: []string{name}, Type: e, Renamed: e.Renamed}
 		d.Aspect = fmt.Sprintf("in its %s, %s", e.Is.Name, e)
 		d.Need, d.Means = e.need()
 		c.add(d)
@@ -157,7 +162,7 @@ func (r *resolver) reshape() error {
 		}
 		delete(r.out.Types.States, name)
 		if types := r.is.Types.States[name]; types != nil {
-			r.out.Types.States[name] = slices.Clone(types)
+			r.out.Types.States[name] = slices.Concat(types, r.ofRemovedMaps(name))
 			r.reshapeState(name)
 		}
 	}
@@ -169,6 +174,17 @@ func (r *resolver) reshape() error {
 		errs = append(errs, r.checkConversion(i))
 	}
 	return errors.Join(errs...)
+}
+
+// ofRemovedMaps returns the types of the maps that an updater no longer has. Their entries stay in the store, so a map
+// that returns must be compared with them.
+func (r *resolver) ofRemovedMaps(name string) (types plan.StoredTypes) {
+	for _, t := range r.was.Types.States[name] {
+		if t.Map != "" && r.is.Types.States[name].Named(t.Name) == nil && !r.remade(name) {
+			types = append(types, t)
+		}
+	}
+	return types
 }
 
 // checkReaders refuses an edit that renames a field of a state, but not in a type that reads the state.
@@ -198,7 +214,9 @@ func (r *resolver) reshapeState(name string) {
 		isSettled := need == Nothing || need == Accept && r.d.Accept
 		if conversion >= 0 || isSettled && e.Has(shape.NeedsRewrite) {
 			reshaped[e.Is.Name] = plan.Reshaping{Stored: e.Was.Shape, Conversion: conversion}
-			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Rewritten()
+		}
+		if conversion >= 0 {
+			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Converted()
 		} else {
 			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Kept
 		}
@@ -254,7 +272,7 @@ func (r *resolver) checkConversion(i int) error {
 			"run the program once with the previous types"}
 	}
 	return phrase.Errorf("the function that returns %s cannot convert %s: %s",
-		c.GoName, phrase.State(c.State), strings.Join(reasons, "; "))
+		c.GoName, phrase.State(c.Target()), strings.Join(reasons, "; "))
 }
 
 // isConverted reports whether a user's function settles a difference.
@@ -296,9 +314,9 @@ func addKeeping(d *Decisions, r *Resolution) bool {
 
 // conversionFor describes a function that settles d, and the other edits of the same type in its state.
 func conversionFor(d *Difference, open []Difference) plan.Conversion {
-	c := plan.Conversion{State: d.Name, GoName: d.Type.Is.GoName, From: map[string]*shape.Shape{}}
+	c := plan.Conversion{State: d.Name, Map: d.Type.Is.Map, GoName: d.Type.Is.GoName, From: map[string]*shape.Shape{}}
 	for _, o := range open {
-		if o.Need == Convert && o.Name == d.Name && o.Type.Is.GoName == c.GoName {
+		if o.Need == Convert && o.Name == d.Name && o.Type.Is.GoName == c.GoName && o.Type.Is.Map == c.Map {
 			c.From[o.Type.Is.Name] = o.Type.Was.Shape
 		}
 	}

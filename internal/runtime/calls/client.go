@@ -49,6 +49,9 @@ type Client struct {
 	requests pool.Permits
 	sizer    *sizer
 	tally    tally
+	// running has an element for each invocation of the function that has not returned, including abandoned ones.
+	running         chan struct{}
+	warnOfAbandoned sync.Once
 }
 
 // Clients has a client for each call of a plan.
@@ -66,6 +69,7 @@ func NewClients(p *plan.Plan, cfg Config) (all Clients) {
 		all = append(all, &Client{
 			cfg: cfg, call: call, retry: retry, sizer: newSizer(call, p.Batch),
 			turn: make(pool.Permits, 1), requests: make(pool.Permits, call.Concurrency),
+			running: make(chan struct{}, call.Concurrency+maxAbandoned),
 		})
 	}
 	return all
@@ -90,14 +94,10 @@ func (c *Client) askAll(ctx context.Context, txid batch.Txid, keys iter.Seq[[]by
 		}
 		running.Go(func() {
 			defer c.requests.Release()
-			var answers [][]byte
-			err := errGoexit
-			defer func() {
-				if err != nil {
-					fail(err)
-				}
-			}()
-			answers, err = c.askUntilAnswered(ctx, txid, request)
+			answers, err := c.askUntilAnswered(ctx, txid, request)
+			if err != nil {
+				fail(err)
+			}
 			adding.Lock()
 			defer adding.Unlock()
 			for i, answer := range answers {
@@ -175,12 +175,16 @@ func (c *Client) askOnce(ctx context.Context, txid batch.Txid, keys [][]byte) ([
 	limited, cancel := context.WithTimeout(ctx, c.call.Timeout) // clock: the answers are recorded
 	defer cancel()
 	began := now()
-	answers, err := c.cfg.Memo.ask(limited, c.call, txid, keys)
+	answers, err := c.askOrAbandon(limited, txid, keys)
 	took := now().Sub(began)
 	op := opOf(c.call.Name)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
+	case errors.Is(err, errGoexit):
+		return nil, err
+	case errors.Is(err, errTooManyAbandoned):
+		err = batch.NewError(batch.Transient, batch.CodeTimeout, op, err, remedyContext+", and start again")
 	case limited.Err() != nil || took >= c.call.Timeout: // even without an error, the answers may be incomplete
 		err = batch.NewError(batch.Transient, batch.CodeTimeout, op, fmt.Errorf("no answer within %s", c.call.Timeout),
 			"check the service, raise engine.RequestTimeout, or lower engine.RequestSize")

@@ -24,6 +24,7 @@ type masterView struct {
 	Stopping  bool            `json:",omitempty"`
 	Tables    string          `json:",omitempty"` // see Worker.AcceptsTable
 	Summary   json.RawMessage `json:",omitempty"` // see Worker.MasterSummary
+	Bases     []string        `json:",omitempty"` // see Worker.CopyBases
 }
 
 // bulletin holds the master's view. The master uses it to publish the view, and other workers to keep the last one that
@@ -31,6 +32,7 @@ type masterView struct {
 type bulletin struct {
 	doubted chan struct{} // receives when the master may have changed
 	urgent  chan struct{} // receives when the view must be sent at once
+	news    chan struct{} // receives when a view has been heard
 
 	composing sync.Mutex // held while a view is built, so that seq follows the content; taken before mu
 	seq       uint64
@@ -104,6 +106,7 @@ func (w *Worker) ownView(ctx context.Context) masterView {
 	b.seq++
 	v := masterView{Master: w.cfg.Name, Seq: b.seq, Version: w.version, Slots: w.reportedSlots(), Pause: w.cfg.Pause()}
 	v.Stopping = w.cfg.Stopping()
+	v.Bases = w.baseNames()
 	v.Summary, _ = w.cfg.Report(ctx, "") // the view is useful without it
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -156,6 +159,7 @@ func (w *Worker) hear(body []byte) {
 	case v.Master == "", same && (v.Seq < b.heard.Seq || b.heard.Master == ""):
 	default:
 		b.heard, b.until = v, time.Now().Add(idleEvery+silentAfter)
+		signal(b.news)
 		if v.Version == w.version && v.Tables != "" {
 			w.fabric.SetMemo(v.Tables)
 		}

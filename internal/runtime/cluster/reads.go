@@ -20,6 +20,8 @@ import (
 func (w *Worker) Remote() pebblestate.Remote {
 	r := &slotReads{absentUntil: make([]time.Time, w.slots), hasMaster: w.hasOpenMaster}
 	r.ask = func(ctx context.Context, slot int, request []byte) ([]byte, error) {
+		ctx, leave := w.reads.enter(ctx)
+		defer leave()
 		return w.post.ask(ctx, slot, askRows, request)
 	}
 	return share.NewRemote(w.slots, w.home, r.read)

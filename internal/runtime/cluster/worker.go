@@ -72,6 +72,7 @@ type Worker struct {
 	version   string
 	bulletin  bulletin
 	fitness   fitness
+	reads     readSwitch
 	regrouped chan struct{}
 	fetching  pool.Permits // held by FetchBases
 
@@ -122,7 +123,7 @@ func New(cfg Config) (*Worker, error) {
 	w := &Worker{
 		cfg: cfg, log: cfg.Logger, slots: options.Slots, fabric: f,
 		owners: map[int]*owner{}, version: options.Version, regrouped: make(chan struct{}, 1), fetching: make(pool.Permits, 1),
-		bulletin: bulletin{doubted: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
+		bulletin: bulletin{doubted: make(chan struct{}, 1), urgent: make(chan struct{}, 1), news: make(chan struct{}, 1)},
 		fitness:  fitness{changed: make(chan struct{}, 1), streaks: map[string]streak{}},
 		room:     semaphore.NewWeighted(cfg.Limits.Spill.Ceiling),
 	}

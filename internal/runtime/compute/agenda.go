@@ -14,7 +14,8 @@ type agenda []uint64
 // newAgenda returns the exchanges that have work even if no task sends them deltas.
 func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 	a := make(agenda, (len(p.plan.Exchanges)+63)/64)
-	if j.Runner != nil { // a Runner starts exchanges early, and skips those without work
+	// A Runner starts exchanges early, and skips those without work. Deletions are too rare to need an agenda.
+	if j.Runner != nil || len(j.Deleted) > 0 {
 		for i := range p.plan.Exchanges {
 			a.add(i)
 		}
@@ -26,7 +27,7 @@ func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 		}
 	}
 	for _, st := range p.Windowed {
-		if before.FirstEnd(st) > j.clockOf(st, before.Times) {
+		if before.FirstEnd(st) > p.operatorClock(j, st, before.Times) {
 			continue
 		}
 		if i, own := p.exchangeOf[st.Schema.Name]; own { // an operator closes the windows of its output by timers

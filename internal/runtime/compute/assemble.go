@@ -53,8 +53,8 @@ func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *st
 	for _, t := range res.Tasks {
 		res.Counts.Read += t.Input.Records
 		res.Counts.Filtered += t.Filtered
-		for i := range t.Rejected {
-			p.countRejected(&res.Counts, &t.Rejected[i], t.Policy)
+		for _, r := range t.AllRejected {
+			p.countRejected(&res.Counts, r, t.Policy)
 		}
 	}
 	p.assembleRejected(res, out.expiredRejected)
@@ -67,6 +67,7 @@ func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *st
 	if len(p.Windowed) > 0 {
 		p.assembleWindows(res, before)
 	}
+	p.assembleCutoffs(res, before.Times)
 	p.assembleSuspended(res)
 	res.addReadable(out.timerSet(p.Shards))
 	slices.SortFunc(res.Sets, byState)
@@ -112,9 +113,12 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 	j, times := res.Job, res.Carry.Times
 	entry := &txstate.Entry{
 		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
-		Idle: j.Idle, Joined: j.Joined, Drain: j.Drain, Counts: res.Counts, States: p.stateDigests(res),
+		Idle: j.Idle, Active: j.Active, Joined: j.Joined, Drain: j.Drain, Deleted: j.Deleted, Counts: res.Counts, States: p.stateDigests(res),
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
-		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(),
+		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(), Skipped: j.Skipped, Uncombined: j.Uncombined, Advanced: j.Advanced, HeldClocks: j.HeldClocks,
+	}
+	if j.Record != nil {
+		entry.ResetSinks = j.Record.ResetSinks
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges,

@@ -59,16 +59,21 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 			c.Times.Take(p.plan, e.Watermarks)
 		}
 	}
+	times := map[batch.Partition]int64{}
 	for _, at := range snap.Positions {
 		i, listed := p.SourceAt[at.Source]
 		if listed && at.Topic != "" && at.Joined != 0 && p.plan.Sources[i].Time != nil {
-			c.Times.Parts[at.Partition] = at.EventTime
+			times[at.Partition] = at.EventTime
 		}
 	}
+	c.Times.Parts = c.Times.Parts.With(times)
 	if len(p.Windowed) > 0 {
 		if c.windows, err = loadWindows(ctx, db, p.Windowed); err != nil {
 			return c, err
 		}
+	}
+	if c.Times.Cutoffs, err = p.loadCutoffs(ctx, db); err != nil {
+		return c, err
 	}
 	if p.plan.DeadLetters != nil {
 		if c.tally, err = loadTally(ctx, db); err != nil {

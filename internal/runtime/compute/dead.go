@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -19,7 +20,7 @@ import (
 
 // IsDeadLetter reports whether a row that was rejected under a task's policy becomes a dead letter.
 func (p *Program) IsDeadLetter(r *plan.Rejected, policy plan.OnBad) bool {
-	return p.plan.StepPolicies.Of(r.Kind, r.Step, policy) == plan.DeadLetter
+	return p.plan.StepPolicies.Of(r.Kind, r.Step, plan.PolicyOf(r, policy)) == plan.DeadLetter
 }
 
 // DeadState is the state that counts dead letters, to enforce their limit.
@@ -91,7 +92,7 @@ func (p *Program) assembleTally(res *Result, before deadTally) error {
 		}
 	}
 	res.Carry.tally = after
-	res.add(w.writeSet(DeadState, nil))
+	res.add(w.writeSet(DeadState))
 	return nil
 }
 
@@ -99,8 +100,7 @@ func (p *Program) assembleTally(res *Result, before deadTally) error {
 func (p *Program) letters(res *Result) iter.Seq[*deadletter.Letter] {
 	return func(yield func(*deadletter.Letter) bool) {
 		for k, t := range res.Tasks {
-			for i := range t.Rejected {
-				r := &t.Rejected[i]
+			for i, r := range t.AllRejected {
 				if !p.IsDeadLetter(r, t.Policy) {
 					continue
 				}
@@ -125,8 +125,31 @@ func (p *Program) letters(res *Result) iter.Seq[*deadletter.Letter] {
 	}
 }
 
-// addLetters encodes the batch's dead letters as the output of their sink.
+// addLetters encodes the batch's dead letters as the output of their sink. That is a stream if any have spilled.
 func (p *Program) addLetters(res *Result, out *sink.Output) error {
+	spilled := slices.ContainsFunc(res.Tasks, func(t Task) bool { return t.spilledRejected != nil })
+	partBytes := math.MaxInt
+	if spilled {
+		partBytes = 64 << 10
+	}
+	err := p.encodeLetters(res, partBytes, func(part sink.Part) bool {
+		out.Count += int64(len(part.Records))
+		if !spilled {
+			out.Parts = append(out.Parts, part)
+		}
+		return true
+	})
+	if spilled {
+		out.Stream = sink.NewStream(func(yield func(sink.Part) bool) error { return p.encodeLetters(res, partBytes, yield) })
+		out.Stream.Room = res.Job.Space.Ceiling()
+	}
+	return err
+}
+
+// encodeLetters passes the batch's dead letters to yield. A part ends with its partition, or when it has partBytes.
+func (p *Program) encodeLetters(res *Result, partBytes int, yield func(sink.Part) bool) error {
+	var part sink.Part
+	size := 0
 	for l := range p.letters(res) {
 		r := sink.Record{Offset: l.Offset, Timestamp: sink.NoTimestamp}
 		if err := p.plan.DeadLetters.Encode(l, &r); err != nil {
@@ -134,14 +157,21 @@ func (p *Program) addLetters(res *Result, out *sink.Output) error {
 				fmt.Errorf("a dead letter can't be written: %w; its cause: %s", err, l.Cause),
 				"fix the sink's Encode").At(l.Partition, l.Offset)
 		}
-		if n := len(out.Parts); n == 0 || out.Parts[n-1].Partition != l.Partition {
-			out.Parts = append(out.Parts, sink.Part{Partition: l.Partition})
+		if part.Records != nil && (part.Partition != l.Partition || size >= partBytes) {
+			if !yield(part) {
+				return nil
+			}
+			part.Records = nil
+			size = 0
 		}
-		last := &out.Parts[len(out.Parts)-1]
-		last.Records = append(last.Records, r)
-		out.Count++
+		part.Partition = l.Partition
+		part.Records = append(part.Records, r)
+		size += r.Size()
 	}
-	return nil
+	if part.Records != nil {
+		yield(part)
+	}
+	return res.Job.Space.Err()
 }
 
 // lettersChain extends the chain of the dead-letter sink by the batch's letters. It covers their kind, location and

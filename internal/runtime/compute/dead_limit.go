@@ -84,10 +84,14 @@ func checkDeadLimit(l plan.DeadLimit, sum deadPeriod, last *deadletter.Letter) e
 	default:
 		return nil
 	}
+	how := ""
+	if sum.Bad > sum.Records { // as with timers, so no share is high enough
+		how = fmt.Sprintf(" to a count of at least %d, without a share,", sum.Bad)
+	}
 	return phrase.NewError(batch.Permanent, batch.CodeDeadLetters, last.Step,
 		fmt.Errorf("%d of %d records within %s of batch time would be dead letters, the limit is %s; the cause of the last: %s", sum.Bad, sum.Records, l.Within, limit, last.Cause),
-		phrase.Of("fix the %s or the producer, or raise %s to accept the loss; "+
+		phrase.Of("fix the %s or the producer, or raise %s%s to accept the loss; "+
 			"nothing of this batch was applied or sent",
-			phrase.Step, phrase.Global("dead_letters.limit").InGo("engine.DeadLimit"))).
+			phrase.Step, phrase.Global("dead_letters.limit").InGo("engine.DeadLimit"), how)).
 		At(last.Partition, last.Offset)
 }

@@ -164,6 +164,12 @@ func Chain(before uint64, e *txstate.Entry) uint64 {
 	for _, a := range e.Drain {
 		d = d.text(a.Source).word(uint64(a.Time))
 	}
+	for _, deleted := range e.Deleted {
+		d = d.text(deleted.State)
+		for _, key := range deleted.Keys {
+			d = d.text(key)
+		}
+	}
 	for _, m := range e.Migrated {
 		d = d.text(m)
 	}

@@ -41,7 +41,7 @@ func AddImport(c *pebblestate.Commit, e *txstate.Entry, s ImportedState, shards 
 	for _, r := range s.Rows {
 		w.Set(r.Key, r.Value)
 	}
-	set := w.writeSet(s.Schema.Name, nil)
+	set := w.writeSet(s.Schema.Name)
 	c.Schemas = append(c.Schemas, s.Schema)
 	if set == nil {
 		return

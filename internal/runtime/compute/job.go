@@ -15,18 +15,21 @@ import (
 // Job is a planned batch: everything that its result depends on, other than its records and the batches before it.
 type Job struct {
 	*batch.Batch
-	Semantics txstate.Semantics
-	Record    *Record         // nil unless the batch reruns a recorded one
-	HeldSinks []string        // as in txstate.Entry
-	Suspended *runaway.Set    // the operators that it skips
-	Tables    []any           // the static tables, indexed like Plan.Statics
-	Versions  []*TableVersion // the versions from which Tables were built
-	Contents  []*TableVersion // the table versions that this batch is the first to use
-	Answers   *calls.Batch    // nil without calls, and on the slots of a cluster
-	Peeks     *PeekLog        // nil if peeks are not shown
-	Amending  bool            // Record has refusals that are not durable yet
-	Runner    Runner          // runs its tasks; nil for this process
-	Space     *spill.Space    // takes what does not fit in memory; nil without a limit
+	Semantics  txstate.Semantics
+	Record     *Record            // nil unless the batch reruns a recorded one
+	HeldSinks  []string           // as in txstate.Entry
+	Skipped    []txstate.Location // likewise
+	Uncombined []string           // likewise
+	Deleted    []txstate.Deletion // likewise
+	Suspended  *runaway.Set       // the operators that it skips
+	Tables     []any              // the static tables, indexed like Plan.Statics
+	Versions   []*TableVersion    // the versions from which Tables were built
+	Contents   []*TableVersion    // the table versions that this batch is the first to use
+	Answers    *calls.Batch       // nil without calls, and on the slots of a cluster
+	Peeks      *PeekLog           // nil if peeks are not shown
+	Amending   bool               // Record has refusals that are not durable yet
+	Runner     Runner             // runs its tasks; nil for this process
+	Space      *spill.Space       // takes what does not fit in memory; nil without a limit
 
 	early *earlyRun // set in the copy of a job for an exchange that starts before its turn
 }
@@ -51,7 +54,7 @@ type Record struct {
 // clockOf is the clock of an operator's timers or of a state's windows. before holds the previous batch's watermarks.
 func (j *Job) clockOf(st *plan.State, before *watermark.Times) int64 {
 	if st.Clock == plan.ClockBatch {
-		return j.Time.UnixNano()
+		return st.BatchClock(j.Time, j.HeldClocks)
 	}
 	return before.Least(st.TimeSources)
 }

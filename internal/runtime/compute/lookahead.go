@@ -95,8 +95,24 @@ func (l *lookahead) advanceTo(step *Step) *earlyRun {
 	return run
 }
 
-// startReady starts the first exchanges that have work and wait for no other. The caller holds l.mu.
+// startReady starts the first exchanges that are ready. The caller holds l.mu.
 func (l *lookahead) startReady() {
+	if l.running >= l.maxEarlyRuns() || l.ctx.Err() != nil {
+		return
+	}
+	for exchange := range l.ready {
+		l.start(exchange)
+		if l.running >= l.maxEarlyRuns() {
+			return
+		}
+	}
+}
+
+// ready yields the exchanges that can start early, have work and wait for no other. The caller holds l.mu.
+//
+// The output of the current exchange is unavailable until its turn ends, even if it has run early. plan.Upstream omits
+// indirect dependencies, so a run that has followed it does not count as finished meanwhile.
+func (l *lookahead) ready(yield func(exchange int) bool) {
 	first := l.current.Number
 	var finished [lookaheadWindow + 1]bool // from the current exchange on
 	isReady := func(i int) bool {
@@ -112,15 +128,17 @@ func (l *lookahead) startReady() {
 		return true
 	}
 	end := min(first+len(finished), len(l.plan.Exchanges))
-	for i := first + 1; i < end && l.running < l.maxEarlyRuns() && l.ctx.Err() == nil; i++ {
+	for i := first + 1; i < end; i++ {
 		switch e := l.plan.Exchanges[i]; {
+		case !isReady(i):
 		case l.early[i] != nil:
 			finished[i-first] = l.early[i].hasSucceeded()
-		case !isReady(i):
 		case !l.agenda.has(i) || l.skips(l.current.Job, i):
 			finished[i-first] = true
 		case e.Previewed() == 0 && e.Parallel == 0:
-			l.start(i)
+			if !yield(i) {
+				return
+			}
 		}
 	}
 }

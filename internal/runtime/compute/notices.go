@@ -33,8 +33,7 @@ func (s *Stages) Notify(res *Result) {
 		for _, w := range t.Warnings {
 			n.Warn(w)
 		}
-		for i := range t.Rejected {
-			r := &t.Rejected[i]
+		for _, r := range t.AllRejected {
 			at := plan.Origin{Partition: t.Partition, Offset: r.Offset}
 			if r.From != nil {
 				at = *r.From

@@ -58,7 +58,7 @@ func TestABulkUpdateSeesTheStoreAndTheBatchInFlight(t *testing.T) {
 	})
 	check(err)
 	defer func() { check(db.Close()) }()
-	first := pebblestate.Commit{Entry: txstate.Entry{Txid: 1}, Sets: []*state.WriteSet{stored.writeSet("rows", nil)}}
+	first := pebblestate.Commit{Entry: txstate.Entry{Txid: 1}, Sets: []*state.WriteSet{stored.writeSet("rows")}}
 	check(db.Commit(t.Context(), []pebblestate.Commit{first}))
 
 	rows := &plan.State{Schema: state.Schema{Name: "rows"}}
@@ -197,7 +197,7 @@ func storeWithTimers(t *testing.T, p *plan.Process, keys int, packed bool) *pebb
 	check(err)
 	t.Cleanup(func() { check(db.Close()) })
 	sets := []*state.WriteSet{
-		timers.writeSet(TimersState, nil), own.writeSet(name, nil), rows.writeSet(p.Output.Schema.Name, nil),
+		timers.writeSet(TimersState), own.writeSet(name), rows.writeSet(p.Output.Schema.Name),
 	}
 	check(db.Commit(t.Context(), []pebblestate.Commit{{Entry: txstate.Entry{Txid: 1}, Sets: sets}}))
 	return db

@@ -49,48 +49,76 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 		if x.Process() == nil {
 			continue
 		}
-		op, ok := x.NewOperator().(plan.Waiting)
-		if !ok || op.WaitsWith() == "" {
-			continue
-		}
-		o := OpenState{State: x.OwnState(), Name: x.Name, Kind: op.WaitsWith(), Until: math.MinInt64}
+		own := OpenState{State: x.OwnState(), Name: x.Name, Until: math.MinInt64}
 		if x.OutputState() != nil {
-			o.Name = x.OutputState().Schema.Name
+			own.Name = x.OutputState().Schema.Name
 		}
-		if err := o.scan(ctx, db, op, p.directories[x.OwnState()]); err != nil {
+		counted, err := own.scan(ctx, db, p.directories[x.OwnState()], waitingIn(x.NewOperator())...)
+		if err != nil {
 			return nil, err
 		}
-		all = append(all, o)
+		all = append(all, counted...)
 	}
 	return slices.DeleteFunc(all, func(o OpenState) bool { return o.Count == 0 }), nil
 }
 
-// scan counts the pending items in each value of the state. directories has the keys of the state's packing
-// directories, and is nil if its keys are never packed.
-func (o *OpenState) scan(ctx context.Context, db Store, op plan.Waiting, directories [][]byte) error {
+// waitingIn lists the kinds of items that an operator holds back, in the order in which a drain releases them.
+func waitingIn(op plan.Operator) (kinds []plan.Waiting) {
+	if b, ok := op.(plan.Buffering); ok {
+		kinds = append(kinds, b.Buffer())
+	}
+	if w, ok := op.(plan.Waiting); ok && w.WaitsWith() != "" {
+		kinds = append(kinds, w)
+	}
+	return kinds
+}
+
+// CountPacked counts the pending items in the stored state of a plan.Packable, which need not be part of a program.
+func CountPacked(ctx context.Context, db Store, s state.Schema, shards int, items plan.Waiting) (int64, error) {
+	o := OpenState{State: &plan.State{Schema: s}}
+	counted, err := o.scan(ctx, db, packing.DirectoryKeys(&s, shards), items)
+	if err != nil {
+		return 0, err
+	}
+	return counted[0].Count, nil
+}
+
+// scan reads the state once, and returns a copy of o with the pending items of each kind. directories has the keys of
+// the state's packing directories, and is nil if its keys are never packed.
+func (o *OpenState) scan(ctx context.Context, db Store, directories [][]byte, kinds ...plan.Waiting) ([]OpenState, error) {
+	if len(kinds) == 0 {
+		return nil, nil
+	}
 	snap, err := db.Snapshot()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	counted := make([]OpenState, len(kinds))
+	for i, kind := range kinds {
+		counted[i] = *o
+		counted[i].Kind = kind.WaitsWith()
+	}
 	var malformed error
 	add := func(value []byte) {
-		count, until, err := op.Waits(value)
-		o.add(count, until)
-		malformed = cmp.Or(malformed, err)
+		for i, kind := range kinds {
+			count, until, err := kind.Waits(value)
+			counted[i].add(count, until)
+			malformed = cmp.Or(malformed, err)
+		}
 	}
 	runs := packing.Prefix(&o.Schema)
-	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, nil) {
+	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, []byte{state.IndexMark}) {
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if !state.IsIndexKey(row.Key) && (directories == nil || !bytes.HasPrefix(row.Key, runs)) {
+		if directories == nil || !bytes.HasPrefix(row.Key, runs) {
 			add(row.Value)
 		}
 	}
 	get := func(ctx context.Context, key []byte) ([]byte, bool, error) { return snap.Get(ctx, o.Schema.Name, key) }
 	if err := packing.Each(ctx, get, directories, add); err != nil || malformed == nil {
-		return err
+		return counted, err
 	}
-	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedy.Restore)
+	return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedy.Restore)
 }

@@ -30,8 +30,9 @@ type keyWorker struct {
 // keyBatch is the part of a keyWorker that belongs to one batch.
 type keyBatch struct {
 	// operator is created for each batch: its buffers grow with the state that it reads, however small the batch is.
-	operator plan.Operator
-	context  plan.KeyContext // serves all shards
+	operator   plan.Operator
+	context    plan.KeyContext // serves all shards
+	recombiner plan.Recombiner // nil unless the batch sorts the rows
 
 	// The current shard.
 	out   *shardOutput
@@ -95,9 +96,14 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 func (k *keyWorker) begin() {
 	w, c := k.worker, &k.context
 	k.operator, *c = k.process.NewOperator(), k.lasting
+	if w.exchange.SortsRows(&w.legacy) && k.process.NewRecombiner != nil {
+		k.recombiner = k.process.NewRecombiner(w.job.Uncombined)
+	}
 	c.Batch = w.job.Batch
 	c.Legacy = w.legacy
+	c.Skipped = w.job.Skipped
 	c.Now = w.in.Now
+	c.Cutoff, c.NextCutoff = w.stages.cutoffsOf(k.process.State, w.legacy, w.in.times)
 	c.State = w.read
 	c.Index = w.indexOf(cmp.Or(k.process.Index, k.process.State).Schema.Name)
 	c.Index.Bind(w.job.Space)
@@ -266,7 +272,14 @@ func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err error) {
 	w, c := k.worker, &k.context
 	var deltas [][]byte
+	deletes := w.deletes(key)
 	switch order := k.process.Changes; {
+	case deletes:
+		if k.continues {
+			w.discardRest()
+		}
+	case k.recombiner != nil && (len(k.deltas) > 1 || k.continues):
+		deltas, err = w.recombine(k.recombiner, key, w.withRest(slices.Values(k.deltas), k.continues))
 	case order == plan.NoChanges && k.continues:
 		deltas, err = k.allDeltas(key)
 	case order == plan.NoChanges:
@@ -283,8 +296,22 @@ func (k *keyWorker) callOperator(key, old []byte) (val []byte, keep bool, err er
 	c.Key = key
 	c.Index.Select(c.Shard, key)
 	c.Shared.Select(c.Shard, key)
-	val, keep, err = k.operator.Key(c, key, old, deltas)
-	return val, keep, cmp.Or(w.job.Space.Err(), k.deferred, c.Index.Err(), c.Shared.Err(), err)
+	if deletes {
+		val, keep, err = k.operator.(plan.Deleting).Delete(c, old)
+	} else {
+		val, keep, err = k.operator.Key(c, key, old, deltas)
+	}
+	return val, keep, firstError(w.job.Space.Err(), k.deferred, c.Index.Err(), c.Shared.Err(), err)
+}
+
+// firstError is cmp.Or, which calls the runtime for each comparison of interfaces.
+func firstError(all ...error) error {
+	for _, err := range all {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // allDeltas returns all deltas of a key, including those beyond the loaded piece, for an operator that needs them at

@@ -3,10 +3,12 @@ package compute
 import (
 	"bytes"
 	"context"
+	"math/bits"
 	"slices"
 	"sort"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -190,11 +192,11 @@ func (w RowWriter) put(key, val []byte) {
 }
 
 // writeSet sorts and digests the writes: see writeSetOf.
-func (w RowWriter) writeSet(name string, digested func(val []byte) []byte) *state.WriteSet {
+func (w RowWriter) writeSet(name string) *state.WriteSet {
 	if !slices.ContainsFunc(w, func(m map[string][]byte) bool { return len(m) > 0 }) {
 		return nil
 	}
-	return writeSetOf(name, w.sorted(), digested)
+	return writeSetOf(name, w.sorted())
 }
 
 // sorted returns the writes of each shard in key order.
@@ -252,31 +254,27 @@ func (l *rowLog) adopt(shards, shard int, writes []state.Write) {
 // writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf. A summed digest adds
 // up those of the rows, because several slots may write to one shard.
 func (l rowLog) writeSet(name string, summed bool) *state.WriteSet {
-	var order []int32
+	var order []uint64
 	for shard, writes := range l {
 		if ascends(writes) {
 			continue
 		}
 		order = order[:0]
 		for i := range writes {
-			order = append(order, int32(i))
+			order = append(order, uint64(i))
 		}
-		slices.SortFunc(order, func(a, b int32) int {
-			if c := bytes.Compare(writes[a].Key, writes[b].Key); c != 0 {
-				return c
-			}
-			return int(b - a)
-		})
-		last := make([]state.Write, 0, len(writes))
-		for n, i := range order {
-			if n == 0 || !bytes.Equal(writes[i].Key, last[len(last)-1].Key) {
-				last = append(last, writes[i])
+		index := uint64(1)<<bits.Len(uint(len(writes))) - 1
+		keys := keysort.Sort(order, index, func(word uint64) []byte { return writes[word&index].Key })
+		last := make([]state.Write, 0, keys)
+		for n, word := range order {
+			if n+1 == len(order) || word^order[n+1] > index {
+				last = append(last, writes[word&index])
 			}
 		}
 		l[shard] = last
 	}
 	if !summed {
-		return writeSetOf(name, l, nil)
+		return writeSetOf(name, l)
 	}
 	set := &state.WriteSet{State: name, Shards: l}
 	for _, writes := range l {
@@ -301,9 +299,8 @@ func ascends(writes []state.Write) bool {
 	return true
 }
 
-// writeSetOf digests writes that are sorted by key. It returns nil if there are none. digested, if not nil, selects the
-// part of a value that enters the digest.
-func writeSetOf(name string, shards [][]state.Write, digested func(val []byte) []byte) *state.WriteSet {
+// writeSetOf digests writes that are sorted by key. It returns nil if there are none.
+func writeSetOf(name string, shards [][]state.Write) *state.WriteSet {
 	set := &state.WriteSet{State: name, Shards: shards}
 	d := digest(seedChange)
 	for i, writes := range shards {
@@ -312,9 +309,6 @@ func writeSetOf(name string, shards [][]state.Write, digested func(val []byte) [
 		}
 		shard := digest(seedChange)
 		for _, w := range writes {
-			if w.Value != nil && digested != nil {
-				w.Value = digested(w.Value)
-			}
 			shard = shard.bytes(w.Key).nullable(w.Value)
 		}
 		set.Writes += int64(len(writes))

@@ -15,7 +15,7 @@ import (
 
 // PrivateStates returns the names of the states that only the plan's operators read.
 func PrivateStates(p *plan.Plan) map[string]bool {
-	private := map[string]bool{TimersState: true}
+	private := map[string]bool{TimersState: true, cutoffsState: true}
 	for _, e := range p.Exchanges {
 		for _, st := range e.Private() {
 			private[st.Schema.Name] = true

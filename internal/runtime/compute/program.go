@@ -18,6 +18,7 @@ type Program struct {
 	SinkOf      map[string]string        // the names of Plan.StoredSinks, by state
 	Windowed    []*plan.State            // the states with windows
 	Operators   []*plan.State            // the states that operators keep
+	Trimmed     []TrimmedState           // the states that have a cutoff
 	Calls       []int                    // the indices in Exchanges of the calls
 	directories map[*plan.State][][]byte // of the states whose keys may be packed: see packing.DirectoryKeys
 	visible     map[string]bool          // the states that are not private
@@ -29,7 +30,7 @@ type Program struct {
 	// OnBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
 	// otherwise DeadLetter if any source uses that, otherwise Skip.
 	OnBad plan.OnBad
-	// FixedClocks replaces the batch timestamp for some operators, by the names of their states.
+	// FixedClocks replaces the batch timestamp or the watermark for some operators, by the names of their states.
 	FixedClocks map[string]int64
 }
 
@@ -47,6 +48,7 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 			p.OnBad = s.OnBad
 		}
 	}
+	p.Trimmed = trimmedStates(pl)
 	p.exchangeOf = map[string]int{}
 	p.readable = map[string]bool{}
 	p.totals = map[int]exchange.Due{}
@@ -137,6 +139,9 @@ func SchemasOf(p *plan.Plan) []state.Schema {
 	}
 	if timers {
 		all = append(all, TimersSchema())
+	}
+	if len(trimmedStates(p)) > 0 {
+		all = append(all, CutoffsSchema())
 	}
 	if p.DeadLetters != nil {
 		all = append(all, DeadSchema())

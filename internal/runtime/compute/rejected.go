@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -80,48 +82,112 @@ func (p *Program) assembleRejected(res *Result, expired [][]byte) {
 	if c := res.Counts; c.Rejected+c.Late+c.Future == 0 && len(expired) == 0 {
 		return
 	}
-	w, txid := NewRowWriter(p.Shards), int64(res.Job.Txid)
+	writes := res.Job.Space.NewSortBuffer()
+	defer writes.Discard()
+	put := func(key, row []byte) { writes.Add(state.ShardOf(key, p.Shards), spill.WriteEntry(writeOf(key, row))) }
 	for _, key := range expired {
-		w.Delete(key)
+		put(key, nil)
 	}
-	taken := map[plan.Origin]int64{}
-	for k, t := range res.Tasks {
-		for i := range t.Rejected {
-			r := &t.Rejected[i]
-			at, n := plan.Origin{Partition: t.Partition, Offset: r.Offset}, int64(i)
-			if later := k >= len(res.Job.Ranges); later && r.From == nil {
-				at.Offset = txid // so that no two batches write the same key
-			} else {
-				if later {
-					at = *r.From
-				}
-				n = taken[at]
-				taken[at]++
-			}
-			if !p.IsDeadLetter(r, t.Policy) {
-				w.Set(rejectedKey(at, n), rejectedRow(r, txid))
-			}
-		}
-	}
-	digested := withoutText
-	if res.Job.Legacy().DigestsCauses {
-		digested = nil
-	}
-	if set := w.writeSet(RejectedState, digested); set != nil {
+	p.numberRejected(res, put)
+	if set := p.rejectedSet(res.Job, writes); set.Writes > 0 {
 		set.Digest = res.adoptRejectedDigest(set.Digest)
-		res.add(set)
 		if p.plan.RejectedRetention > 0 {
-			res.Overlays[RejectedState] = &overlay{shards: set.Shards}
+			res.addReadable(set)
+		} else {
+			res.add(set)
 		}
 	}
 }
 
-func rejectedKey(at plan.Origin, n int64) []byte {
+// numberRejected passes the keys and the rows that a batch adds to RejectedState to put. Several tasks can reject rows
+// of one record, so it sorts the rows by location to number them. Dead letters take a number too.
+func (p *Program) numberRejected(res *Result, put func(key, row []byte)) {
+	const unnumbered = -1
+	txid := int64(res.Job.Txid)
+	byLocation := res.Job.Space.NewSortBuffer()
+	defer byLocation.Discard()
+	for k, t := range res.Tasks {
+		for i, r := range t.AllRejected {
+			at := plan.Origin{Partition: t.Partition, Offset: r.Offset}
+			n := int64(unnumbered)
+			switch {
+			case k < len(res.Job.Ranges):
+			case r.From != nil:
+				at = *r.From
+			default:
+				at.Offset = txid // so that no two batches write the same key
+				n = int64(i)
+			}
+			entry := spill.Entry{Key: locationKey(at), Value: enc.AppendVarint(nil, n)}
+			if !p.IsDeadLetter(r, t.Policy) {
+				entry.Value = append(entry.Value, rejectedRow(r, txid)...)
+			}
+			byLocation.Add(0, entry)
+		}
+	}
+	var location []byte
+	var next int64
+	for _, entry := range byLocation.All() {
+		if !bytes.Equal(entry.Key, location) {
+			location = slices.Clip(entry.Key)
+			next = 0
+		}
+		r := enc.NewReader(entry.Value)
+		n := r.Varint()
+		if n == unnumbered {
+			n = next
+			next++
+		}
+		if row := r.Rest(); len(row) > 0 {
+			put(value.AppendKey(location, value.IntOf(n)), row)
+		}
+	}
+}
+
+// rejectedSet keeps the last write of each key, and digests these as writeSetOf does.
+func (p *Program) rejectedSet(j *Job, writes *spill.SortBuffer) *state.WriteSet {
+	set := &state.WriteSet{State: RejectedState}
+	builder := j.Space.NewSetBuilder(set, p.Shards)
+	digests := slices.Repeat([]digest{digest(seedChange)}, p.Shards)
+	counts := make([]int64, p.Shards)
+	withText := j.Legacy().DigestsCauses
+	add := func(w state.Write) {
+		shard := state.ShardOf(w.Key, p.Shards)
+		builder.Add(shard, w)
+		if w.Value != nil && !withText {
+			w.Value = withoutText(w.Value)
+		}
+		digests[shard] = digests[shard].bytes(w.Key).nullable(w.Value)
+		counts[shard]++
+	}
+	var last state.Write
+	for _, entry := range writes.All() {
+		if last.Key != nil && !bytes.Equal(last.Key, entry.Key) {
+			add(last)
+		}
+		last = entry.Write()
+	}
+	if last.Key != nil {
+		add(last)
+	}
+	builder.Finish()
+	all := digest(seedChange)
+	for shard, n := range counts {
+		if n > 0 {
+			all = all.word(uint64(shard)).word(uint64(n)).word(digests[shard].sum())
+			set.Writes += n
+		}
+	}
+	set.Digest = all.sum()
+	return set
+}
+
+// locationKey returns a key of RejectedState without its last column.
+func locationKey(at plan.Origin) []byte {
 	key := value.AppendKey(nil, value.StringOf(at.Partition.Source))
 	key = value.AppendKey(key, value.StringOf(at.Partition.Topic))
 	key = value.AppendKey(key, value.IntOf(int64(at.Partition.Number)))
-	key = value.AppendKey(key, value.IntOf(at.Offset))
-	return value.AppendKey(key, value.IntOf(n))
+	return value.AppendKey(key, value.IntOf(at.Offset))
 }
 
 func rejectedRow(r *plan.Rejected, txid int64) []byte {

@@ -87,7 +87,7 @@ func (s *Stages) expireRejected(ctx context.Context, j *Job, prior Past, out *st
 		}
 	}
 	// The first age also covers the rows from before the retention was set.
-	if len(ages) == 0 || slices.ContainsFunc(out.tasks, func(t Task) bool { return len(t.Rejected) > 0 }) {
+	if len(ages) == 0 || slices.ContainsFunc(out.tasks, func(t Task) bool { return t.CountRejected() > 0 }) {
 		period := max(retention/agePeriods, 1)
 		end := now - now%period + period
 		if last := len(ages) - 1; last >= 0 && ages[last].end >= end {
@@ -99,7 +99,7 @@ func (s *Stages) expireRejected(ctx context.Context, j *Job, prior Past, out *st
 	if !slices.Equal(ages, before) {
 		w := NewRowWriter(s.Shards)
 		w.Set(key, appendAges(nil, ages))
-		out.addReadable(w.writeSet(rejectedAgesState, nil))
+		out.addReadable(w.writeSet(rejectedAgesState))
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 		Batch: own.Batch, Legacy: own.Legacy, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
 		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
 		Rows: plan.RowCounts{Sent: r.context.Rows.Sent[:0]}, Speller: own.Speller, WasEmpty: own.WasEmpty,
-		Meter: own.Meter,
+		Meter: own.Meter, Cutoffs: own.Cutoffs,
 	}
 	r.own = own
 	return r.stage.Begin(&r.context)

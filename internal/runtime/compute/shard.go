@@ -38,7 +38,8 @@ type shardInput struct {
 	uncommitted []*overlay            // what earlier batches add to that, newest first
 	closed      []pieces              // set for the second pass, which emits those rows: see emitClosed
 
-	due exchange.Due // the keys whose timers fire, or that of a total
+	due     exchange.Due // the keys whose timers fire, or that of a total
+	deleted deletedKeys
 
 	wasEmpty func(name string) bool // see plan.TaskContext
 
@@ -159,6 +160,7 @@ type shardBatch struct {
 	inTask  bool // a task of the next stage has begun, and has not ended
 	mem     arena
 	lists   writeLists
+	tree    plan.MergeTree
 	pinned  spill.Account // for the deltas and the value of one key
 	growth  longlist.Watch
 	read    func(string) state.Reader
@@ -177,6 +179,7 @@ func (w *shardWorker) begin(ctx context.Context, s *Stages, from *pools, in *sha
 	w.read = s.assertingUpstream(in.Number, w.read)
 	w.load = 0
 	w.sorted.Meter = &w.meter
+	w.sorted.Ordered = in.exchange.SortsRows(&w.legacy)
 	if w.sends {
 		w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.exchanges[in.Number].spares
 	}
@@ -230,7 +233,11 @@ func (w *shardWorker) runShard(ctx context.Context, out *shardOutput) error {
 	}()
 	switch kind := w.exchange.Kind.(type) {
 	case *plan.Shuffle:
-		return w.withTask(out, func() error { return w.mergeKeys(ctx, merging{merge: kind.Merge, divisible: kind.Divisible}, out) })
+		m := merging{merge: kind.Merge, divisible: kind.Divisible}
+		if w.exchange.Custom != nil { // concatenating in pairs would take quadratic time for uncombined values
+			m.merge = nil
+		}
+		return w.withTask(out, func() error { return w.mergeKeys(ctx, m, out) })
 	case *plan.Fold:
 		return w.runFold(ctx, kind, out)
 	case *plan.Process:
@@ -405,6 +412,13 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 		}
 		key, j := w.sorted.Group(i)
 		w.meter.Examine(j - i)
+		if w.deletes(key) {
+			if err := w.deleteFolded(ctx, m.state, key, j, out); err != nil {
+				return err
+			}
+			i = j
+			continue
+		}
 		delta, err := w.sorted.Delta(i), error(nil)
 		if j > i+1 || w.sorted.Continues(j) {
 			if delta, err = w.combine(&m, key, i, j); err != nil {
@@ -449,6 +463,14 @@ func (w *shardWorker) nextPiece() error {
 // combine merges the deltas of a key: those from i to j, and any that follow in later pieces. For a divisible shuffle,
 // it emits a large result in parts and returns only the last part.
 func (w *shardWorker) combine(m *merging, key []byte, i, j int) ([]byte, error) {
+	if w.sorted.Ordered && w.exchange.Custom != nil {
+		if r := w.exchange.Custom.NewRecombiner(w.job.Uncombined); r != nil {
+			return w.combineCustomRows(r, key, i, j)
+		}
+	}
+	if w.sorted.Ordered && m.merge != nil {
+		return w.combineRows(m, key, i, j)
+	}
 	delta := w.sorted.Delta(i)
 	if m.merge == nil {
 		w.acc = append(w.acc[:0], delta...)

@@ -63,7 +63,7 @@ func (s *Stages) claimSize(in *shardInput, shards int) int {
 
 func anyRejects(shards []shardOutput) bool {
 	for i := range shards {
-		if t := shards[i].next.TaskOutput; t != nil && len(t.Rejected) > 0 {
+		if t := &shards[i].next; t.TaskOutput != nil && t.CountRejected() > 0 {
 			return true
 		}
 	}

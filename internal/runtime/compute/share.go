@@ -75,7 +75,7 @@ func (s *Share) RunShards(
 	if err != nil {
 		return ShareOutput{}, nil, err
 	}
-	in.spilled = exchange.Runs(s.job.Space, deltas)
+	in.spilled = exchange.Runs(s.job.Space, in.deltas)
 	shards := slices.DeleteFunc(in.busyShards(s.stages.Shards, nil), func(o shardOutput) bool { return !owns(o.shard) })
 	out, err := s.run(ctx, in, shards)
 	for i := range shards {

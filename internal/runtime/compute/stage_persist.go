@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -75,7 +76,20 @@ func (t *Task) RowsFor(i int) any {
 	return t.Persist[i]
 }
 
-// runPersist applies the rows that out.tasks have for persist i, one task after the other, and adds the writes to out.
+// persistInputs returns the input of each call of persist i.
+func (s *Stages) persistInputs(j *Job, i int, tasks []Task) (inputs []plan.PersistInput) {
+	for _, t := range tasks {
+		if rows := t.RowsFor(i); rows != nil {
+			inputs = append(inputs, plan.PersistInput{Partition: t.Partition, Rows: rows})
+		}
+	}
+	if regroup := s.plan.Persists[i].Regroup; regroup != nil {
+		return regroup(j.Batch, inputs)
+	}
+	return inputs
+}
+
+// runPersist applies the rows that out.tasks have for persist i, one call after the other, and adds the writes to out.
 // It returns the tasks of the stage that follows the persist.
 func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out *stateOutput) ([]Task, error) {
 	p := s.plan.Persists[i]
@@ -85,20 +99,17 @@ func (s *Stages) runPersist(ctx context.Context, j *Job, prior Past, i int, out 
 	}
 	w := &persistWriter{RowWriter: NewRowWriter(s.Shards), before: before, reads: &out.reads, account: j.Space.Account()}
 	w.content = spill.Content{Op: "persist " + p.Name, What: "what the function writes and emits in one batch", Remedy: spill.SmallerBatches}
-	var emitted [][]any // by task that had rows
-	for _, t := range out.tasks {
-		if t.RowsFor(i) == nil {
-			continue
-		}
+	var emitted [][]any // by call
+	for _, in := range s.persistInputs(j, i, out.tasks) {
 		out.meter.Check()
 		w.emitted = nil
-		err := p.Apply(ctx, j.Batch, t.Partition, t.Persist[i], w)
+		err := p.Apply(ctx, j.Batch, in.Partition, in.Rows, w)
 		if err = cmp.Or(j.Space.Err(), err); err != nil {
 			return nil, err
 		}
 		emitted = append(emitted, w.emitted)
 	}
-	out.addReadable(w.writeSet(p.Schema.Name, nil))
+	out.addReadable(w.writeSet(p.Schema.Name))
 	if p.Next == nil {
 		return nil, nil
 	}

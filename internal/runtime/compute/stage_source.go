@@ -58,18 +58,18 @@ func (s *Stages) SourceStage(ctx context.Context, j *Job, before *watermark.Time
 	for i, t := range tasks {
 		seen[i] = t.EventTime
 	}
-	return SourceOutput{tasks, s.TimesAfter(j.Batch, before, seen)}, nil
+	return SourceOutput{tasks, s.withCutoffs(j, before, s.TimesAfter(j, before, seen))}, nil
 }
 
-// TimesAfter returns the event times that batch b leaves, whose ranges brought the event times in seen.
-func (s *Stages) TimesAfter(b *batch.Batch, before *watermark.Times, seen []int64) *watermark.Times {
-	after := before.Next(s.plan, b, seen)
+// TimesAfter returns the event times that a batch leaves, whose ranges brought the event times in seen.
+func (s *Stages) TimesAfter(j *Job, before *watermark.Times, seen []int64) *watermark.Times {
+	after := before.Next(s.plan, j.Batch, seen, j.Legacy())
 	for i, src := range s.plan.Sources {
 		if src.Time != nil && s.cfg.Watermark != nil {
-			after.Marks[i] = s.cfg.Watermark(b.Txid, src.ID, after.Marks[i])
+			after.Marks[i] = s.cfg.Watermark(j.Txid, src.ID, after.Marks[i])
 		}
 		if invariant.Enabled {
-			invariant.Check(after.Marks[i] >= before.Marks[i], "txid %d lowers the watermark of source %s", b.Txid, src.ID)
+			invariant.Check(after.Marks[i] >= before.Marks[i], "txid %d lowers the watermark of source %s", j.Txid, src.ID)
 		}
 	}
 	return after
@@ -272,8 +272,10 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	}
 	defer w.delegated.Abandon()
 	in := newInput()
+	skipped := skipper{tc: tc}
 	err = s.input(ctx, s.SourceAt[r.Source], r, func(c *batch.Chunk) error {
 		in.add(c.Records)
+		c = skipped.filter(c)
 		if s.cfg.Notices != nil && !tc.Careful {
 			s.cfg.Notices.Read(r.Source, c, tc.PartitionColumns)
 		}
@@ -287,6 +289,9 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 		return t, err
 	}
 	if err := runner.End(); err != nil {
+		return t, err
+	}
+	if err := skipped.reject(); err != nil {
 		return t, err
 	}
 	t = w.frame.finish(r.Partition)

@@ -165,7 +165,7 @@ func (s *Stages) RunExchange(ctx context.Context, step *Step) ([]Task, error) {
 		return nil, err
 	}
 	if !in.exchange.IsLookup() {
-		in.spilled = exchange.Runs(step.Job.Space, deltas)
+		in.spilled = exchange.Runs(step.Job.Space, in.deltas)
 	}
 	if in.exchange.Call() != nil {
 		release, err := s.showAnswers(ctx, step, in)
@@ -227,7 +227,7 @@ func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas)
 	if in.exchange.Total != nil && !step.Job.Legacy().OmitsEmptyTotal {
 		in.due = s.totals[step.Number]
 	}
-	return in, nil
+	return in, s.addDeleted(ctx, in, step.prior)
 }
 
 // visible returns what the next stage reads: the batch's writes so far, then those of the batches before it.

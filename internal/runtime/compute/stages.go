@@ -121,6 +121,8 @@ type Task struct {
 	// spilled holds the output that is on disk instead of in Sinks. It is indexed like Plan.Sinks, and is nil if
 	// nothing has spilled.
 	spilled []*spill.Run
+	// spilledRejected, if it is not nil, holds the rows in place of Rejected. See AllRejected.
+	spilledRejected *spill.Run
 
 	// In a cluster the deltas stay with the slots. Feeds describes them, and is indexed like Plan.Exchanges.
 	ID    TaskID
@@ -146,8 +148,10 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 	*tc = plan.TaskContext{
 		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables, Speller: s.plan.Speller(),
+		Skipped: j.Skipped, Uncombined: j.Uncombined,
 		EventTime: txstate.NoTime, Persist: tc.Persist, Sinks: tc.Sinks, Space: j.Space,
 	}
+	tc.Cutoffs = s.cutoffsIn(tc.Legacy, before)
 	tc.Refused = s.refusedIn(j, tc)
 	if f.outbox != nil {
 		tc.Out = f.outbox.Begin(j.Space, f.spares)
@@ -159,12 +163,13 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 func (f *taskFrame) finish(p batch.Partition) Task {
 	tc := &f.context
 	out := &exchange.TaskOutput{
-		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, Rejected: tc.Rejected, Filtered: tc.Filtered, Warnings: tc.Warnings,
+		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, Filtered: tc.Filtered, Warnings: tc.Warnings,
 	}
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()
 	}
 	t := Task{TaskOutput: out, Policy: tc.OnBad, buffers: out.Deltas, spares: f.spares}
+	t.TakeRejected(tc)
 	if slices.ContainsFunc(tc.Persist, func(rows any) bool { return rows != nil }) {
 		t.Persist, tc.Persist = tc.Persist, nil
 	}

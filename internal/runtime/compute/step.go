@@ -25,7 +25,7 @@ type Step struct {
 	Bounds
 	Job       *Job
 	Tasks     []Task // the tasks of all earlier stages, in task order
-	TimersDue bool   // the hints do not rule out that a timer fires, or the batch creates the row of a total
+	TimersDue bool   // a timer may fire by the hints, or the batch creates the row of a total or deletes keys
 
 	prior Past
 	out   *stateOutput
@@ -51,7 +51,7 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 			}
 		}
 		known := prior.windows[name].closedAt
-		step.Closing = closingWindows(st, j.clockOf(st, prior.Times), known, written)
+		step.Closing = closingWindows(st, p.operatorClock(j, st, prior.Times), known, written)
 		step.ClosingSpans = closingSpans(step.Closing, known)
 	}
 	if e.Process() != nil {
@@ -63,11 +63,11 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 		wake, known := prior.Wakes.Of(st.Schema.Name)
 		step.TimersDue = !known || wake <= step.Now
 	}
-	step.TimersDue = step.TimersDue || e.Total != nil && j.createsTotals(&prior.Carry)
+	step.TimersDue = step.TimersDue || e.Total != nil && j.createsTotals(&prior.Carry) || j.deletedFrom(e) != nil
 	return step
 }
 
-// operatorClock returns the time up to which the timers of an operator's state fire.
+// operatorClock returns the time up to which the timers of a state fire, and its windows close.
 func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times) int64 {
 	if fixed, ok := p.FixedClocks[st.Schema.Name]; ok {
 		return fixed

@@ -100,6 +100,15 @@ func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet
 	return ws, nil
 }
 
+// ClosedWindow returns the encoded start of the window that a row of _windows describes, or nil if it is open.
+func ClosedWindow(key, val []byte) (start []byte, _ error) {
+	_, encoded, closed, err := decodeWindow(key, val)
+	if err != nil || closed == 0 {
+		return nil, err
+	}
+	return []byte(encoded), nil
+}
+
 // decodeWindow reads a row of windowsState: whose window it is, its encoded start, and when it closed.
 func decodeWindow(key, val []byte) (name, start string, closed int64, err error) {
 	n, rest, err := value.DecodeKey(key)
@@ -126,7 +135,7 @@ func (p *Program) assembleWindows(res *Result, before Carry) {
 	now := res.Job.Time.UnixMilli()
 	for _, st := range p.Windowed {
 		name := st.Schema.Name
-		was, clock := before.windows[name], res.Job.clockOf(st, before.Times)
+		was, clock := before.windows[name], p.operatorClock(res.Job, st, before.Times)
 		if res.SetOf(name) == nil && len(res.starts[name]) == 0 && !was.mayChange(clock, now) {
 			continue
 		}

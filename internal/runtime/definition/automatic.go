@@ -32,12 +32,17 @@ func (c *Change) withFills(given plandiff.Decisions) (plandiff.Decisions, *pland
 	given.Recopy = true
 	stored := c.WithAbsentCopies()
 	filled, byFills := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
-	if byFills != nil && !c.NeedsInput(byFills) {
+	if byFills != nil && !c.expectedFills(byFills, filled).NeedsInput() {
 		return filled, byFills
 	}
 	// A view that has only been renamed keeps its rows, if that avoids reading the input again.
 	renamed, byRenames := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
-	if byRenames != nil && !c.NeedsInput(byRenames) {
+	if byRenames == nil {
+		return filled, byFills
+	}
+	fills := c.expectedFills(byRenames, renamed)
+	avoidsLoss := byFills != nil && len(fills.Losses) == 0 && len(c.expectedFills(byFills, filled).Losses) > 0
+	if !fills.NeedsInput() || avoidsLoss {
 		return renamed, byRenames
 	}
 	return filled, byFills
@@ -52,9 +57,12 @@ func (c *Change) isAutomatic(given plandiff.Decisions) bool {
 		return false
 	}
 	own := *c
-	own.Is = Of(c.Plan)
-	_, r := own.withFills(given)
-	return r != nil && (!c.Trimmed || !own.NeedsInput(r))
+	own.Is = c.planned()
+	d, r := own.withFills(given)
+	if r == nil {
+		return false
+	}
+	return len(own.expectedFills(r, d).Losses) == 0
 }
 
 // mayFill reports whether the state of an open difference can be filled without losing anything. That excludes tables,
@@ -132,6 +140,7 @@ func (c *Change) withDrops(d plandiff.Decisions, r *plandiff.Resolution) plandif
 			d.Drop = append(d.Drop, name)
 		}
 	}
+	d.Drop = c.withoutRetiredOperators(d.Drop, func(name string) bool { return r.OldName(name) == name })
 	return d
 }
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const incompatible = "the pipeline has changed, and its stored state is incompatible:"
@@ -24,12 +24,15 @@ type Change struct {
 	Plan    *plan.Plan
 	Was, Is plan.Definition
 	Stored  []state.Schema // the schemas of the store's states
-	Trimmed bool           // the ledger no longer begins at txid 1, or its input is gone
+	Trimmed bool           // the ledger no longer begins at txid 1
 	// HasCommitted is false for a store without a ledger entry, which any pipeline can continue.
 	HasCommitted bool
 	// Misread lists the sources that are outdated by plan.ColumnTypes.
 	Misread []*plan.Misread
+	// Survey is nil if the sources cannot be contacted. Their input is then assumed to be complete.
+	Survey Survey
 
+	history     history
 	hasRecorded bool // a batch is recorded but not committed; it is set only in SQL
 	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be replaced
 }
@@ -44,37 +47,40 @@ func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err erro
 	if err := c.complete(ctx, db); err != nil {
 		return c, err
 	}
-	if !p.InSQL {
-		return c, c.restoreRecordedTypes(ctx, db)
-	}
 	head, err := db.Store().Load(ctx)
 	if err != nil {
 		return c, err
 	}
-	c.addReturningSources(head.Positions)
+	if err := c.readHistory(ctx, db, &head); err != nil {
+		return c, err
+	}
+	if !p.InSQL {
+		return c, c.restoreRecordedTypes(ctx, db)
+	}
+	c.addReturningSources()
 	c.hasRecorded = len(head.Recorded) > 0
 	c.invalidateReplanned()
+	c.noteReturningViews(&head)
+	c.Is = c.withSuccessors(c.Is)
+	c.restoreLogical()
 	return c, nil
 }
 
 // addReturningSources adds to c.Was the SQL sources that an earlier change removed and that now resume from their
 // stored positions. Otherwise a view of such a source would begin empty, and lack the rows before those positions.
-func (c *Change) addReturningSources(positions []txstate.SavedPosition) {
-	read := map[string]bool{}
-	for _, at := range positions {
-		if at.Topic != "" && at.Txid > 0 {
-			read[at.Source] = true
-		}
-	}
+func (c *Change) addReturningSources() {
 	for _, s := range c.Plan.Sources {
-		if s.Received == nil && read[s.ID] && sourceIn(&c.Was, s.ID).Name == "" {
+		if s.Received == nil && c.history.read[s.ID] && sourceIn(&c.Was, s.ID).Name == "" {
 			c.Was.Sources = append(c.Was.Sources, sourceIn(&c.Is, s.ID))
 		}
 	}
 }
 
 // Check returns the error with which a run of p would refuse the store, unless a migration comes first. It writes nothing.
-func Check(ctx context.Context, db Reader, p *plan.Plan) error {
+func Check(ctx context.Context, db Reader, p *plan.Plan) error { return CheckWith(ctx, db, p, nil) }
+
+// CheckWith is like Check, but its remedy takes into account what a survey finds.
+func CheckWith(ctx context.Context, db Reader, p *plan.Plan, survey Survey) error {
 	head, err := db.Store().Load(ctx)
 	if err != nil || head.Txid == 0 {
 		return err
@@ -99,6 +105,7 @@ func Check(ctx context.Context, db Reader, p *plan.Plan) error {
 	if c.Plan, err = c.migrationTarget(p); err != nil { // the remedy is a migration
 		return err
 	}
+	c.Survey = survey
 	_, err = c.resolveAlone(ctx, db, continuing)
 	return err
 }
@@ -160,6 +167,9 @@ func (c *Change) Applied() map[string]string {
 // resolveAlone resolves the differences as a start of p does, without any decisions. It returns an error if they need a
 // migration. c.Is must be the definition of p.
 func (c *Change) resolveAlone(ctx context.Context, db Reader, p *plan.Plan) (*plandiff.Resolution, error) {
+	if _, known, err := storedPlan(ctx, db); err != nil || !known && c.beginsAtImport() {
+		return &plandiff.Resolution{}, err
+	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
 	if err != nil {
 		return nil, err
@@ -186,41 +196,6 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 	return all
 }
 
-// FilledFromStored returns the states to fill, if they can be computed from states that the migration leaves as they are. It
-// returns nil if the recorded batches must be run instead.
-func FilledFromStored(p *plan.Plan, r *plandiff.Resolution) []string {
-	if !canFillFromStored(p, r) {
-		return nil
-	}
-	available := func(name string) bool { return r.Keeps(name) || r.Unread(name) }
-	// An operator that only a new stream feeds cannot be computed from states, but it has no rows yet.
-	for _, states := range [][]string{r.Filled, slices.DeleteFunc(slices.Clone(r.Filled), r.Unread)} {
-		if canFill(p, states, available) {
-			return states
-		}
-	}
-	return nil
-}
-
-// canFillFromStored reports whether the stored states keep their names, their layouts and their event times.
-func canFillFromStored(p *plan.Plan, r *plandiff.Resolution) bool {
-	moves := func(s plandiff.Step) bool {
-		return s.Action == plandiff.ActionRename || s.Difference != nil && s.Difference.Order != nil
-	}
-	return p.FillPlanner != nil && len(r.Retimed) == 0 && !slices.ContainsFunc(r.Steps, moves)
-}
-
-// canFill reports whether some states can be computed from others that are available.
-func canFill(p *plan.Plan, states []string, available func(name string) bool) bool {
-	inputs, ok := p.FillPlanner.Needs(states)
-	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !available(name) })
-}
-
-// NeedsInput reports whether a migration has to read the sources again.
-func (c *Change) NeedsInput(r *plandiff.Resolution) bool {
-	return len(r.Filled) > 0 && FilledFromStored(c.Plan, r) == nil && c.TableCorrection(r) == nil
-}
-
 // Wording returns the plandiff.Wording that describes the change to users.
 func (c *Change) Wording() plandiff.Wording { return plandiff.Wording{Was: &c.Was, Is: &c.Is} }
 
@@ -234,29 +209,10 @@ func (c *Change) Refusal(open []plandiff.Difference, given plandiff.Decisions) e
 	return c.refuse(errors.New(strings.Join(lines, "\n  ")), given)
 }
 
-// Unreplayable returns the error for decisions that need the whole ledger and its input. why says what is missing.
-func (c *Change) Unreplayable(why string, given plandiff.Decisions) error {
-	c.Trimmed = true
-	return c.refuse(errors.New("the migration reruns the ledger, but "+why), given)
-}
-
-// suggest adds to the given decisions those that settle the change, and reports whether the migration then reads the
-// sources again. ok is false if no decisions settle it.
-func (c *Change) suggest(given plandiff.Decisions) (_ plandiff.Decisions, needsInput, ok bool) {
-	is, stored := Of(c.Plan), c.WithAbsentCopies()
-	d := plandiff.Suggest(c.Was, is, stored, given)
-	r, err := plandiff.Resolve(c.Was, is, stored, d)
-	if err != nil || len(r.Open) > 0 {
-		return d, false, false
-	}
-	needsInput = c.NeedsInput(r)
-	if needsInput && c.Trimmed && !d.FromInput {
-		d.FromInput = true
-		if len(is.Replicas) > 0 { // the replicated tables are then copied again, which affects all their readers
-			d = plandiff.Suggest(c.Was, is, stored, d)
-		}
-	}
-	return d, needsInput, true
+// Unreplayable returns the error for decisions whose fill has losses that the user has not accepted.
+func (c *Change) Unreplayable(fills *fillplan.Plan, given plandiff.Decisions) error {
+	lines := append([]string{"the change needs earlier input, which cannot be replayed as it was:"}, c.DescribeLosses(fills)...)
+	return c.refuse(errors.New(strings.Join(lines, "\n  ")), given)
 }
 
 // storedDecisions returns the text by which a store recognizes a migration that it has applied: its flags, each after a

@@ -45,7 +45,8 @@ func BenchmarkAddingAView(b *testing.B) {
 		for i, tables := range []int{50, 500} {
 			c, positions := addingAView(tables)
 			began := time.Now()
-			c.addReturningSources(positions)
+			c.history.read = readSources(positions)
+			c.addReturningSources()
 			r, err := plandiff.Resolve(c.Was, c.Is, c.WithAbsentCopies(), plandiff.Decisions{Fill: []string{"added"}})
 			took[i] += time.Since(began)
 			if err != nil || len(r.Open) > 0 || len(r.Filled) != 1 {

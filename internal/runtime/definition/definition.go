@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -79,11 +80,16 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.TimeZone = was.TimeZone
 	d.UnicodeCase = was.UnicodeCase
 	d.RemovedViews = was.RemovedViews
+	d.Retired = was.Retired
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
 	d.Collation = was.Collation
 	d.IncompleteViews = was.IncompleteViews
+	d.Marks = was.Marks
+	d.Unrepeatable = was.Unrepeatable
+	d.RaisedRetention = was.RaisedRetention
 	d.Split = was.Split
 	d.MixedFrames = was.MixedFrames
+	d.MisreadValues = was.MisreadValues
 	d.MixedJoins = was.MixedJoins
 	if was.RecordVersions == nil {
 		d.RecordVersions = nil
@@ -204,12 +210,18 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c.Is.Migrations = c.Was.Migrations
 	c.Is.Revision = c.Was.Revision.Advance(a.Plan.Revision)
 	c.Is.RemovedViews = c.RemovedViews(everyState)
+	c.Is.Retired = c.Retired(everyState, nil, txid)
 	if c.Is.IncompleteViews, err = c.IncompleteViews(ctx, db, everyState); err != nil {
 		return nil, err
 	}
 	c.Is.SinkHistories = c.Was.SinkHistories
+	c.Is.Marks = maps.Clone(c.Was.Marks)
+	c.Is.PassMarks()
+	c.Is.Unrepeatable = c.Was.Unrepeatable
+	c.Is.RaisedRetention = c.RaisedRetention()
 	c.Is.Split = c.Was.Split
 	c.Is.MixedFrames = c.Was.MixedFrames
+	c.Is.MisreadValues = c.Was.MisreadValues
 	c.Is.MixedJoins = c.Was.MixedJoins
 	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
@@ -232,9 +244,9 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(r.Reshaped) > 0 { // a run has migrated the store by now, but another user of the executor has not
+	if len(r.Reshaped)+len(r.Rewrites) > 0 { // a run has migrated the store by now, unlike other users of the executor
 		return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-			errors.New("a Go type has been edited, and its stored values have not been rewritten yet"), remedy.Migrate())
+			errors.New("a state has been edited, and its stored values have not been rewritten yet"), remedy.Migrate())
 	}
 	for _, s := range c.Wording().Steps(r.Steps) {
 		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", describeStep(&s), "means", s.Means, "from_txid", uint64(txid)+1)

@@ -16,8 +16,6 @@ import (
 // fromTable is a plan.FillPlanner that computes all states from the table t.
 type fromTable struct{ plan.FillPlanner }
 
-func (fromTable) Needs([]string) ([]string, bool) { return []string{"t"}, true }
-
 func (fromTable) Inputs(json.RawMessage, []string) ([]string, bool) { return []string{"t"}, true }
 
 // views holds the query of each view, by its name.

@@ -19,10 +19,13 @@ type fault struct {
 	first      txstate.Semantics                // the first version that had it
 	exposed    func(*plan.Plan) []string        // returns the states of the operators that it applies to
 	marked     func(*plan.Definition) *[]string // returns the field that records the states to be rebuilt
+	converts   bool                             // a user's function can repair the values
 	warning    string
+	// inHistory, unless it is nil, returns further states, which only the ledger shows to be exposed.
+	inHistory func(context.Context, Reader, *plan.Plan) ([]string, error)
 }
 
-var faults = []fault{slidingFrames, largeJoinKeys}
+var faults = []fault{slidingFrames, largeJoinKeys, jsonMethods}
 
 // faultCorrections returns the corrections of the faults that apply to p, unless they are newer than the version.
 func faultCorrections(p *plan.Plan, version txstate.Semantics) (all []plan.Correction) {
@@ -57,20 +60,29 @@ func CheckFaults(ctx context.Context, db Store, p *plan.Plan, log hclog.Logger) 
 func (c *Change) KeepFaults(is *plan.Definition, r *plandiff.Resolution) {
 	for _, f := range faults {
 		if states := *f.marked(&c.Was); states != nil {
-			*f.marked(is) = append([]string{}, notRebuilt(states, r)...)
+			left := append([]string{}, notRebuilt(states, r)...)
+			*f.marked(is) = slices.DeleteFunc(left, func(name string) bool { return f.converts && r.Converts(name) })
 		}
 	}
 }
 
 func (f fault) mark(ctx context.Context, db Store, p *plan.Plan) error {
 	version, err := newestSemantics(ctx, db)
-	if err != nil || !plan.Predates(version, txstate.Semantics7) {
+	if err != nil || !plan.Predates(version, max(txstate.Semantics7, f.correction.Since)) {
 		return err
 	}
 	if was, err := storedShared(ctx, db); err != nil || *f.marked(was) != nil {
 		return err
 	}
-	found, err := f.affected(ctx, db, f.exposed(p))
+	exposed := f.exposed(p)
+	if f.inHistory != nil {
+		more, err := f.inHistory(ctx, db, p)
+		if err != nil {
+			return err
+		}
+		exposed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(exposed, more))))
+	}
+	found, err := f.affected(ctx, db, exposed)
 	if err != nil || len(found) == 0 {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -112,12 +111,12 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 	if rebuilt.Plan, err = c.keepingQueries(names); err != nil {
 		return Gain{}, err
 	}
-	d, needsInput, _ := rebuilt.suggest(plandiff.Decisions{Rebuild: names})
-	if d.FromInput {
+	r := rebuilt.suggest(plandiff.Decisions{Rebuild: names})
+	if r.FromInput {
 		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
 			"the ledger has been trimmed, so a rebuild could lose rows")
 		return g, nil
 	}
-	g.Remedy = phrase.Of("%s%s", remedy.Migrate(flagsOf(new(c.migrationOf(d)))...), inputNeeded(d, needsInput))
+	g.Remedy = c.command(r)
 	return g, nil
 }

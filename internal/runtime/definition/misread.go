@@ -165,45 +165,19 @@ func (c *Change) MisreadNotes() (notes []plandiff.LedgerStep) {
 	return notes
 }
 
-// TableCorrection is a way to fill states that needs no input: outdated tables are corrected from their own rows, and the
-// other states are computed from the tables.
-type TableCorrection struct {
-	Tables []*plan.Misread
-	// Rest computes the other states; nil if there are none.
-	Rest *plan.Plan
-
-	roles plan.Roles
-}
-
-// Covers reports whether a state is one of the tables, or belongs to one. r may be nil.
-func (r *TableCorrection) Covers(name string) bool {
-	return r != nil && slices.ContainsFunc(r.Tables, func(m *plan.Misread) bool { return m.Source == r.roles.Owner(name) })
-}
-
-// TableCorrection returns how to fill the states of a resolution by correcting outdated tables. It returns nil if the
-// resolution fills no such table, or needs the input.
-func (c *Change) TableCorrection(r *plandiff.Resolution) *TableCorrection {
-	way := &TableCorrection{roles: r.Roles}
+// correctableTables names the outdated tables that a resolution fills, and that can be corrected from their own rows.
+func (c *Change) correctableTables(r *plandiff.Resolution) (tables []string) {
+	renames := slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return s.Action == plandiff.ActionRename })
+	if renames || len(r.Retimed) > 0 {
+		return nil
+	}
 	for _, m := range c.Misread {
 		changed := func(d plandiff.Difference) bool {
 			return r.Roles.Owner(d.Name) == m.Source && d.Need != plandiff.Nothing && d.Aspect != plan.MisreadSetting.Name
 		}
 		if m.Table && slices.Contains(r.Filled, m.Source) && !slices.ContainsFunc(r.Differences, changed) {
-			way.Tables = append(way.Tables, m)
+			tables = append(tables, m.Source)
 		}
 	}
-	if len(way.Tables) == 0 || !canFillFromStored(c.Plan, r) {
-		return nil
-	}
-	others := slices.DeleteFunc(slices.Clone(r.Filled), way.Covers)
-	if len(others) == 0 {
-		return way
-	}
-	if canFill(c.Plan, others, func(name string) bool { return r.Keeps(name) || way.Covers(name) }) {
-		way.Rest = c.Plan.FillPlanner.States(others)
-	}
-	if way.Rest == nil {
-		return nil
-	}
-	return way
+	return tables
 }

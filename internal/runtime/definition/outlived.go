@@ -103,7 +103,8 @@ func fillsFromTables(p *plan.Plan, o plan.OutlivedPlan) bool {
 			states = append(states, s.Schema.Name)
 		}
 	}
-	return canFill(p, states, func(name string) bool { return plandiff.IsTable(&d, name) })
+	inputs, ok := p.FillPlanner.Needs(states)
+	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !plandiff.IsTable(&d, name) })
 }
 
 // stateOfQuery returns the state with the rows of a view or a sink, or nil.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -53,7 +52,8 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	rebuilt = slices.Concat(plandiff.ShortNames(&c.Is, rebuilt), plandiff.PartsOf(&c.Is, rebuilt))
 	choices := c.Plan.Choices
-	choices.QueryPlans = slices.DeleteFunc(slices.Clone(c.Was.Queries), func(q plan.QueryPlan) bool {
+	queries, layers := c.Was.QueriesWithReturning()
+	choices.QueryPlans = slices.DeleteFunc(queries, func(q plan.QueryPlan) bool {
 		return slices.Contains(rebuilt, q.Name)
 	})
 	for i, q := range choices.QueryPlans {
@@ -63,12 +63,26 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	}
 	choices.QueryPlans = c.withEditedStreams(choices.QueryPlans)
 	choices.Joins = c.joinLayout(rebuilt)
-	choices.QueryPlans = append(choices.QueryPlans, c.Was.Layers...)
+	choices.Separate = slices.DeleteFunc(slices.Clone(c.Was.Separate), func(name string) bool {
+		return slices.Contains(rebuilt, name)
+	})
+	choices.QueryPlans = append(choices.QueryPlans, layers...)
 	p, err := c.Plan.Compile(choices)
 	if err != nil {
 		return nil, err
 	}
-	return c.keepingInherited(p, choices)
+	if readers := c.strandedReaders(p, rebuilt); readers != nil {
+		choices.QueryPlans = slices.DeleteFunc(slices.Clone(choices.QueryPlans), func(q plan.QueryPlan) bool {
+			return slices.Contains(readers, q.Name)
+		})
+		if p, err = c.Plan.Compile(choices); err != nil {
+			return nil, err
+		}
+	}
+	if p, err = c.keepingInherited(p, choices); err != nil {
+		return nil, err
+	}
+	return c.inheriting(p, choices, rebuilt)
 }
 
 // withEditedStreams adds the results of plan.QueryHistory.AfterEdit to the stored plans that stay. It adds nothing if
@@ -131,7 +145,7 @@ func (c *Change) migrationTarget(p *plan.Plan) (*plan.Plan, error) {
 	if kept.Plan, err = corrected.keepingQueries(nil); err != nil || kept.Plan == p {
 		return p, err
 	}
-	d, _, _ := kept.suggest(plandiff.Decisions{})
+	d := kept.suggest(plandiff.Decisions{})
 	if d.RebuildAll {
 		return p, nil
 	}
@@ -154,8 +168,7 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 	if corrected.Plan, err = c.keepingCurrentQueries(nil); err != nil {
 		return err
 	}
-	d, needsInput, _ := corrected.suggest(plandiff.Decisions{})
-	advice := phrase.Of("%s%s", remedy.Migrate(flagsOf(new(c.migrationOf(d)))...), inputNeeded(d, needsInput))
+	advice := c.command(corrected.suggest(plandiff.Decisions{}))
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
 		"remedy", advice)

@@ -28,17 +28,24 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 	if c.isAutomatic(given) {
 		return phrase.Of("%s; to have each start do that, add `SET migration.auto = true;`", remedy.FillChanged)
 	}
-	d, needsInput, ok := c.suggest(given)
-	if !ok {
+	rebuilding := c.suggest(given)
+	if !rebuilding.settles() {
 		return phrase.Plain("undo the change, or make it in smaller steps, each with its own migration")
 	}
-	if advice := c.remedyByKeeping(given, d); advice != nil {
+	if advice := c.remedyByDropping(given, rebuilding); advice != nil {
 		return advice
 	}
-	if advice := c.remedyByAltering(given, d); advice != nil {
+	if advice := c.remedyByKeeping(given, rebuilding); advice != nil {
 		return advice
 	}
-	advice := phrase.Of("undo the change, or %s", c.advise(d, needsInput))
+	if advice := c.remedyByAltering(given, rebuilding); advice != nil {
+		return advice
+	}
+	if len(rebuilding.fills.Losses) > 0 {
+		return c.remedyWithLosses(given, rebuilding)
+	}
+	d := rebuilding.Decisions
+	advice := phrase.Of("undo the change, or %s", c.advise(rebuilding))
 	if !d.Accept && !given.RebuildAll && len(given.Rebuild) == 0 && (d.RebuildAll || len(d.Rebuild) > 0) {
 		var replaced phrase.Phrase = cmdline.Rebuild
 		if d.FromInput {
@@ -47,7 +54,7 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 		d.Accept = true
 		d.Rebuild = nil
 		d.RebuildAll = false
-		if r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
+		if r, err := plandiff.Resolve(c.Was, c.planned(), c.WithAbsentCopies(), d); err == nil && len(r.Open) == 0 {
 			advice = phrase.Of("%s; %s in place of %s keeps the stored rows as they are", advice, cmdline.Accept, replaced)
 		}
 	}
@@ -56,14 +63,14 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 
 // remedyByAltering returns the remedy for a change of a table's columns that needs no input, or nil for any other change.
 // rebuilding are the decisions that would read the table again.
-func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) phrase.Phrase {
+func (c *Change) remedyByAltering(given plandiff.Decisions, rebuilding route) phrase.Phrase {
 	if given.Accept {
 		return nil
 	}
 	given.Accept = true
-	d, needsInput, ok := c.suggest(given)
-	r, err := plandiff.Resolve(c.Was, Of(c.Plan), c.WithAbsentCopies(), d)
-	if !ok || err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
+	altering := c.suggest(given)
+	r := altering.resolved
+	if r == nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
 		return nil
 	}
 	var effects []string
@@ -72,15 +79,15 @@ func (c *Change) remedyByAltering(given, rebuilding plandiff.Decisions) phrase.P
 			effects = append(effects, "in "+s.What()+", "+s.Means)
 		}
 	}
-	return phrase.Of("undo the change, or %s; %s; to read the input again instead, pass %s",
-		c.advise(d, needsInput), strings.Join(effects, "; "), flagsOf(new(c.migrationOf(rebuilding))))
+	return phrase.Of("undo the change, or %s; %s; to read the input again instead, pass %s%s",
+		c.advise(altering), strings.Join(effects, "; "), flagsOf(new(c.migrationOf(rebuilding.Decisions))), c.cost(rebuilding))
 }
 
-// advise returns a remedy that shows how to make the decisions d: with the command migrate or, if the language allows
+// advise returns a remedy that shows how to take a route: with the command migrate or, if the language allows
 // it, with a declaration in the pipeline.
-func (c *Change) advise(d plandiff.Decisions, needsInput bool) phrase.Phrase {
-	m := c.migrationOf(d)
-	rest := inputNeeded(d, needsInput)
+func (c *Change) advise(r route) phrase.Phrase {
+	m := c.migrationOf(r.Decisions)
+	rest := c.cost(r)
 	if spell := c.Plan.SpellMigration; spell != nil {
 		when := "the next start"
 		if c.Plan.Declared != nil {
@@ -98,21 +105,14 @@ func (c *Change) advise(d plandiff.Decisions, needsInput bool) phrase.Phrase {
 	return phrase.Of("%s%s", remedy.Migrate(flagsOf(&m)...), rest)
 }
 
-// inputNeeded returns the clause that tells which input a suggested migration reads, or "" if it reads none.
-func inputNeeded(d plandiff.Decisions, needsInput bool) string {
-	switch {
-	case d.FromInput:
-		return ", which counts only the records that the sources still hold"
-	case needsInput:
-		return ", which reads all recorded input again"
-	}
-	return ""
-}
-
 // migrationOf returns the declaration of the decisions, under a name that the store has not applied.
 func (c *Change) migrationOf(d plandiff.Decisions) plan.Migration {
-	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop, Convert: d.Convert}
+	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop, DropFields: d.DropFields, Convert: d.Convert}
 	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
+	m.StartEmpty = plandiff.ShortNames(&c.Is, d.StartEmpty)
+	startsEmpty := func(name string) bool { return slices.Contains(m.StartEmpty, name) }
+	m.Rebuild = slices.DeleteFunc(slices.Clone(m.Rebuild), startsEmpty)
+	m.Backfill = slices.DeleteFunc(slices.Clone(m.Backfill), startsEmpty)
 	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.InSQL { // a view has that name
 		m.Rebuild[i] = relname.Public + "." + plan.EveryState
 	}
@@ -153,7 +153,10 @@ func flagsOf(m *plan.Migration) (flags cmdline.Flags) {
 			flags = append(flags, cmdline.Rebuild.Set(name))
 		}
 	}
-	flags = slices.Concat(flags, cmdline.Backfill.Each(m.Backfill), cmdline.Drop.Each(m.Drop))
+	flags = slices.Concat(flags, cmdline.Backfill.Each(m.Backfill), cmdline.StartEmpty.Each(m.StartEmpty), cmdline.Drop.Each(m.Drop))
+	for _, f := range m.DropFields {
+		flags = append(flags, cmdline.DropField.Set(f))
+	}
 	if m.FromInput {
 		flags = append(flags, cmdline.FromInput)
 	}

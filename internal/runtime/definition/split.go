@@ -99,8 +99,8 @@ func adviseRebuild(ctx context.Context, db Reader, p *plan.Plan, states []string
 		return nil
 	}
 	wrong := withDownstream(c.Is, &c.Was, slices.Concat(used, c.fedBy(used)))
-	d, needsInput, _ := c.suggest(plandiff.Decisions{Rebuild: wrong})
-	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", c.advise(d, needsInput))
+	rebuilding := c.suggest(plandiff.Decisions{Rebuild: wrong})
+	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", c.advise(rebuilding))
 	return nil
 }
 

@@ -3,9 +3,9 @@ package definition
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -44,17 +44,21 @@ func hasTypesOf(encoded []byte, p *plan.Plan) bool {
 	return err == nil && (was.Types.Digest == "" || was.Types.Digest == p.Types().Digest)
 }
 
-// Reshapes reports whether a start of p first has to rewrite stored values, for an edit that needs no decision.
+// Reshapes reports whether a start of p first has to rewrite stored values, for an edit that needs no decision. It
+// refuses one that would delete values.
 func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
-	if _, last := db.Ledger(); last == 0 || p.Types().Digest == "" {
+	if _, last := db.Ledger(); last == 0 || p.InSQL {
 		return false, nil
 	}
 	c, err := ChangeOf(ctx, db, p)
-	if err != nil || plandiff.KeepsTypes(&c.Was, &c.Is) {
+	if err != nil {
 		return false, err
 	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
-	return err == nil && len(r.Reshaped) > 0, err
+	if err == nil {
+		err = c.CheckKeepsColumns(r)
+	}
+	return err == nil && len(r.Reshaped)+len(r.Rewrites) > 0, err
 }
 
 // restoreRecordedTypes lets the version that has recorded a batch return to finish it. Another version may have stored
@@ -95,7 +99,7 @@ func (c *Change) adoptedTypes() plan.GoTypes {
 
 // remedyByKeeping returns the remedy for an edit of Go types whose stored values can be kept, or nil for any other
 // change. rebuilding are the decisions that would compute them again.
-func (c *Change) remedyByKeeping(given, rebuilding plandiff.Decisions) phrase.Phrase {
+func (c *Change) remedyByKeeping(given plandiff.Decisions, rebuilding route) phrase.Phrase {
 	if len(c.Was.Types.States) == 0 {
 		return nil
 	}
@@ -103,12 +107,35 @@ func (c *Change) remedyByKeeping(given, rebuilding plandiff.Decisions) phrase.Ph
 	if keeping.Accept == given.Accept && len(keeping.Convert) == len(given.Convert) {
 		return nil
 	}
-	d, needsInput, ok := c.suggest(keeping)
-	if !ok {
+	r := c.suggest(keeping)
+	if !r.settles() {
 		return nil
 	}
 	return phrase.Of("undo the change, or %s; to compute the rows from the input instead, %s",
-		c.advise(d, needsInput), remedy.Migrate(flagsOf(new(c.migrationOf(rebuilding)))...))
+		c.advise(r), c.command(rebuilding))
+}
+
+// remedyByDropping is like remedyByKeeping, for Go types that have only lost fields, as they do in a rollback.
+func (c *Change) remedyByDropping(given plandiff.Decisions, rebuilding route) phrase.Phrase {
+	if len(c.Was.Types.States) == 0 {
+		return nil
+	}
+	dropping := plandiff.SuggestDropping(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
+	if len(dropping.DropFields) == len(given.DropFields) || len(dropping.Convert) > len(given.Convert) {
+		return nil
+	}
+	r := c.suggest(dropping)
+	if !r.settles() {
+		return nil
+	}
+	var lost []string
+	for _, f := range r.DropFields {
+		lost = append(lost, strings.ToLower(f.Path)) // operators differ in the case of their columns
+	}
+	slices.Sort(lost)
+	return phrase.Of("undo the change, or %s; the values of %s are then lost; to move them into other fields, use "+
+		"engine.Convert; to compute the rows from the input instead, %s", c.advise(r),
+		strings.Join(slices.Compact(lost), ", "), c.command(rebuilding))
 }
 
 // convertedStates returns, sorted, the states for which a migration has functions.

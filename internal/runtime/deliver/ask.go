@@ -2,14 +2,12 @@ package deliver
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -34,39 +32,17 @@ func (a *Asked) Refused() bool {
 // AskSinks compares the progress of a pipeline's sinks and external state tables with the store of the stopped
 // pipeline. It claims nothing and changes nothing.
 func AskSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, log hclog.Logger) ([]Asked, error) {
-	all, err := compute.LoadGiven(ctx, p, db)
+	expected, err := LoadExpected(ctx, p, db)
 	if err != nil {
 		return nil, err
 	}
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return nil, err
-	}
-	histories, err := definition.SinkHistories(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	asked := make([]Asked, len(all))
-	for i, s := range p.Sinks {
-		asked[i].Sink = s.Name
-		t := target{name: s.Name, divisible: s.Division != nil}
-		if t.Sink, err = s.Open(plan.Env{Logger: log.With("sink", s.Name)}); err != nil {
-			asked[i].Err = sinkError(s.Name, err)
-			continue
-		}
-		t.recall(all[i], snap.Epoch)
-		t.inherit(all[i], histories[s.Name])
-		reached, err := t.Progress(ctx)
-		if err = errors.Join(err, t.Close(ctx)); err != nil {
-			asked[i].Err = sinkError(s.Name, err)
-			continue
-		}
-		t.found(reached)
-		asked[i].Progress, asked[i].Err = reached, t.agrees(all[i], &snap, generationOf(db))
+	var asked []Asked
+	for i := range p.Sinks {
+		asked = append(asked, expected.Ask(ctx, i, log))
 	}
 	for _, o := range p.ExternalStates {
 		a := Asked{Sink: compute.OutsideName(o.Schema.Name), State: o.Schema.Name}
-		a.Progress, a.Err = askTable(ctx, o, db, &snap, log)
+		a.Progress, a.Err = askTable(ctx, o, db, &expected.snap, log)
 		asked = append(asked, a)
 	}
 	return asked, nil

@@ -55,7 +55,7 @@ func (t *target) undelivered() error {
 	return t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "",
 		fmt.Errorf("%w txid %d", ErrUndelivered, t.progress.Txid),
 		phrase.Of("start the cluster as it last ran, %s once it is ready, and then stop it gracefully; if its topics are "+
-			"lost, give the sink another name, and check the destination for the rows of that txid", cmdline.Pause.Run())))
+			"lost, %s", cmdline.Pause.Run(), cmdline.ResetSink(t.name).Run())))
 }
 
 // agreesDivided validates a divided progress for agrees. If handled is false, the usual checks apply. The progress may

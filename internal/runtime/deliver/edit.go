@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
@@ -43,6 +44,9 @@ func (e *Edit) Check(ctx context.Context) error {
 	opened, err := e.Sink.Open(plan.Env{Logger: hclog.NewNullLogger()})
 	if err != nil {
 		return err
+	}
+	if err := e.checkExclusive(ctx, opened); err != nil {
+		return errors.Join(err, opened.Close(ctx))
 	}
 	if t, ok := sinkport.As[sinkport.Typed](opened); ok {
 		if err := t.CheckTypes(ctx, e.Columns); err != nil {
@@ -114,7 +118,20 @@ func (e *Edit) checkSettings(ctx context.Context) error {
 		return nil
 	}
 	env := doctor.Env{Pipeline: e.Plan.Name, Sink: relname.Escape(e.Sink.Name), Running: true, Logger: hclog.NewNullLogger()}
-	for _, f := range e.Sink.Check(phrase.NewContext(ctx, e.Plan.Speller()), env) {
+	return firstError(e.Sink.Check(phrase.NewContext(ctx, e.Plan.Speller()), env))
+}
+
+// CheckExternalState is Edit.Check for an external state of a changed pipeline.
+func CheckExternalState(ctx context.Context, p *plan.Plan, o *plan.ExternalState) error {
+	if o.Check == nil {
+		return nil
+	}
+	env := doctor.Env{Pipeline: p.Name, Running: true, Logger: hclog.NewNullLogger()}
+	return firstError(o.Check(phrase.NewContext(ctx, p.Speller()), env))
+}
+
+func firstError(findings []doctor.Finding) error {
+	for _, f := range findings {
 		if f.Level != doctor.Error {
 			continue
 		}
@@ -131,9 +148,12 @@ func (e *Edit) checkProgress(p sink.Progress) error {
 	t := target{name: e.Sink.Name}
 	t.inherit(e.Given, e.History)
 	t.found(p)
+	advice := phrase.Of("check its address, or stop the pipeline and %s", cmdline.ResetSink(t.name).Run())
+	if t.name != plan.DeadLettersSink {
+		advice = phrase.Of("%s; or give the sink another name, so that it counts as a new one", advice)
+	}
 	refuse := func(code batch.Code, format string, txid batch.Txid) error {
-		return batch.NewError(batch.Permanent, code, "", fmt.Errorf(format, txid),
-			"check its address, or give the sink another name, so that it counts as a new one")
+		return phrase.NewError(batch.Permanent, code, "", fmt.Errorf(format, txid), advice)
 	}
 	switch {
 	case e.Sink.AtLeastOnce, isDivided(t.progress): // see CheckSettled

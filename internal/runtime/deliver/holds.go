@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -137,8 +139,11 @@ func (c *Targets) checkDestination(ctx context.Context, t *target, given compute
 	}
 	if emptied {
 		t.claimed = false // the user may restore the table and its progress
-		return t.blame(batch.NewError(batch.Permanent, batch.CodeSinkBehind, "", ErrEmptied,
-			"to write all rows again, give the sink another name, keep its destination, and reload"))
+		advice := phrase.Of("to write all rows again, give the sink another name, keep its destination, and reload")
+		if c.cfg.Plan.SinkTraits[t.name].Rows != "" {
+			advice = phrase.Of("%s; or stop the pipeline and %s", advice, cmdline.ResetSink(t.name).Run())
+		}
+		return t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "", ErrEmptied, advice))
 	}
 	return nil
 }

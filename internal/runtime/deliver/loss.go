@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
@@ -18,10 +19,20 @@ func (c *Targets) WatchesLoss() bool {
 // goroutine may call it once the targets are open.
 func (c *Targets) Loss() error {
 	for _, t := range c.sinks {
-		if w, ok := sinkport.As[sinkport.LossWatcher](t.Sink); ok {
-			if err := w.Loss(); err != nil {
-				return t.blame(err)
-			}
+		err := t.loss()
+		// The next batch with output for such a sink holds it, and the views continue.
+		canWait := errors.Is(err, sinkport.ErrRecreated) && c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name)
+		if err != nil && !canWait {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *target) loss() error {
+	if w, ok := sinkport.As[sinkport.LossWatcher](t.Sink); ok {
+		if err := w.Loss(); err != nil {
+			return t.blame(err)
 		}
 	}
 	return nil

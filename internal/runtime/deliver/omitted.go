@@ -28,7 +28,7 @@ func (c *Targets) locateOmitted(ctx context.Context) error {
 			inUse = append(inUse, table.Address())
 		}
 	}
-	if len(inUse) == 0 {
+	if len(inUse) == 0 && !slices.ContainsFunc(c.sinks, func(t *target) bool { return t.producer() != nil }) {
 		return nil
 	}
 	for _, s := range omitted {
@@ -49,7 +49,7 @@ func (c *Targets) locateOmitted(ctx context.Context) error {
 // database is not an error, because it would stop the views.
 func (c *Targets) locate(ctx context.Context, t *target, inUse []string) error {
 	table, ok := sinkport.As[sinkport.Locator](t.Sink)
-	if !ok {
+	if !ok || len(inUse) == 0 {
 		return nil
 	}
 	isForeign := !slices.Contains(inUse, table.Address())

@@ -424,7 +424,7 @@ func (c *Targets) offer(ctx context.Context, at compute.Head, res *compute.Resul
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, delivery{&t.target, out, t})
+		all = append(all, delivery{target: &t.target, out: out, table: t})
 	}
 	return all, nil
 }

@@ -10,9 +10,11 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -84,8 +86,9 @@ var ErrMissing = errors.New("the destination lacks what the cluster has written"
 
 func missing(format string, args ...any) error {
 	return phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "", fmt.Errorf("%w: %s", ErrMissing, fmt.Sprintf(format, args...)),
-		phrase.Of("check that the sink's settings name the same destination on all workers, and the same as before; %s",
-			behindRemedy))
+		phrase.Of("check that the sink's settings name the same destination on all workers, and the same as before; if it "+
+			"was emptied or its progress has expired, stop all workers and %s; to write all output again, %s",
+			cmdline.ResetSink("SINK").Run(), remedy.StartOver))
 }
 
 // reachedBy returns the txid of a slot's progress, or 0 if another generation has written it.

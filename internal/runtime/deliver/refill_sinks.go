@@ -139,12 +139,14 @@ func withTombstones(ctx context.Context, log sinkport.Log, rows *sink.Output) (*
 		delete(extra, log.KeyOf(r))
 	}
 	maps.DeleteFunc(extra, func(_ sinkport.LogKey, isOurs bool) bool { return !isOurs })
-	byKey := func(a, b sinkport.LogKey) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key))
-	}
+	return afterTombstones(slices.SortedFunc(maps.Keys(extra), compareLogKeys), rows)
+}
+
+// afterTombstones returns rows, preceded by a tombstone for each of the keys.
+func afterTombstones(keys []sinkport.LogKey, rows *sink.Output) (*sink.Output, error) {
 	var tombstones []sink.Record
-	for _, k := range slices.SortedFunc(maps.Keys(extra), byKey) {
-		tombstones = append(tombstones, sink.Record{Topic: k.Topic, Key: []byte(k.Key), Timestamp: sink.NoTimestamp})
+	for _, k := range keys {
+		tombstones = append(tombstones, k.Tombstone())
 	}
 	return withRecords(*rows, func(yield func(sink.Part) bool) error {
 		if len(tombstones) > 0 && !yield(sink.Part{Records: tombstones}) {

@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// RefusedError is the error of a delivery in which a target has refused rows. No target has committed anything in it.
+// RefusedError is the error of a delivery in which a target has refused rows. Only at-least-once targets have
+// received anything in it.
 type RefusedError struct {
 	Target string
 	Rows   []txstate.Refusal
@@ -41,7 +42,7 @@ func tolerant(p *plan.Plan) bool {
 func (t *target) screens() bool {
 	_, ok := t.Sink.(sink.Screener)
 	if r, repeats := t.Sink.(*sink.Repeating); repeats {
-		ok = r.Screens()
+		ok = r.Screens() || t.skips()
 	}
 	return ok && t.name != plan.DeadLettersSink
 }
@@ -53,7 +54,13 @@ func (c *Targets) MayAmend() bool {
 }
 
 // refusal returns the *RefusedError for the rows that the target has refused.
-func (d delivery) refusal(found []sink.Refusal, j *compute.Job) error {
+func (d delivery) refusal(found []sink.Refusal, j *compute.Job) (err error) {
+	if d.correction != nil {
+		d.out = d.correction.computed
+		if found, err = d.correction.inComputed(found); err != nil {
+			return d.blame(err)
+		}
+	}
 	rows := d.identify(found, compute.ByOutlet(j.Refusals()))
 	if err := d.out.Err(); err != nil {
 		return d.blame(err)

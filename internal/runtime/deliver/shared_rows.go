@@ -59,7 +59,11 @@ func (c *Targets) keptOutput(ctx context.Context, res *compute.Result, deleter s
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 		from, to := p.SinkTraits[deleter], p.SinkTraits[keeper.Name]
-		rows := keptRows(ctx, snap, res, from.SharedRows, to.SharedRows, keyTranslator(p, from, to))
+		translate := keyTranslator(p, from, to)
+		if from.KeyedByRecord && c.sinks[slices.Index(p.Sinks, keeper)].producer() != nil { // a topic compares bytes
+			translate = func(key []byte) ([][]byte, error) { return [][]byte{key}, nil }
+		}
+		rows := keptRows(ctx, snap, res, from.SharedRows, to.SharedRows, translate)
 		return Encode(p, keeper, to.SharedRows, rows, yield)
 	}
 	return withRecords(sink.Output{}, read, derivedBytes(res.Job.Space), res.Job.Space)
@@ -75,7 +79,7 @@ func (t *target) sharesRowsWith(other *target) bool {
 // "" if there is none.
 func (c *Targets) SlotsShareRows() string {
 	for _, i := range c.cfg.Plan.SlotSinks() {
-		if c.cfg.Deliver && slices.ContainsFunc(c.sinks, c.sinks[i].sharesRowsWith) {
+		if c.cfg.Deliver && (len(c.sinks[i].siblings) > 0 || slices.ContainsFunc(c.sinks, c.sinks[i].sharesRowsWith)) {
 			return c.sinks[i].name
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -40,6 +41,7 @@ type target struct {
 	// inherited is the output that the sink wrote to its previous destination. It is set only if the sink has had no
 	// output since it moved.
 	inherited compute.Given
+	siblings  []*target // see siblings.go
 }
 
 // inherit lets a destination that a migration has just given to the sink continue from the sink's output so far.
@@ -75,6 +77,7 @@ func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 			return 0, sinkError(s.Name, batch.NewError(batch.Permanent, batch.CodeConfiguration, "",
 				errors.New("it is at least once, but its target does not declare that"), "give the target a method AtLeastOnce() bool that returns true"))
 		}
+		c.allowSkipping(t)
 		p, err := out.Progress(ctx)
 		if err != nil {
 			return 0, sinkError(s.Name, err)
@@ -187,18 +190,27 @@ func (t *target) claim(ctx context.Context, epoch batch.Epoch) error {
 	return nil
 }
 
-const renameSink = "to write only what follows, give the sink another name (in SQL, a migration then fills it)"
+func resetRemedy(name string) phrase.Phrase {
+	return phrase.Of("%s, which fills a sink that upserts, and shows what any other would repeat or miss",
+		cmdline.ResetSink(name).Run())
+}
 
-var (
-	aheadRemedy = phrase.Of("pass the directory in which the pipeline last ran with %s, or restore a savepoint up to that "+
-		"txid (%s); to write all output again, move the data directory away and %s; %s",
+func aheadRemedy(name string) phrase.Phrase {
+	return phrase.Of("pass the directory in which the pipeline last ran with %s, or restore a savepoint up to that "+
+		"txid (%s); to continue from this store, %s; to write all output again, move the data directory away and %s",
 		cmdline.Data, cmdline.ByCaller(phrase.Of("savepoint restore %s", cmdline.ToTxid), cmdline.ToTxid),
-		cmdline.Run.With(cmdline.Fresh).Run(), renameSink)
-	behindRemedy = phrase.Of("if the target was emptied or its progress has expired, write all output again: %s; %s",
-		remedy.StartOver, renameSink)
-	lostRemedy = phrase.Of("if a failover or a restore has lost its last batches, first discard the pending one %s; %s",
-		cmdline.Abandon.By(), behindRemedy)
-)
+		resetRemedy(name), cmdline.Run.With(cmdline.Fresh).Run())
+}
+
+func behindRemedy(name string) phrase.Phrase {
+	return phrase.Of("if the target was emptied or replaced, or its progress has expired, %s; to write all output again, %s",
+		resetRemedy(name), remedy.StartOver)
+}
+
+func lostRemedy(name string) phrase.Phrase {
+	return phrase.Of("if a failover or a restore has lost its last batches, %s; to write all output again, first discard "+
+		"the pending batch %s, then %s", resetRemedy(name), cmdline.Abandon.By(), remedy.StartOver)
+}
 
 // agrees validates a sink's progress against the output that the store has committed for it, and against the batches
 // that are recorded but not committed. generation is that of the store's slots.
@@ -214,21 +226,21 @@ func (t *target) agrees(g compute.Given, snap *txstate.Snapshot, generation uint
 	case p.Txid == g.Txid && p.Chain == g.Chain:
 		return nil
 	case p.Txid == g.Txid:
-		return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: digest %016x, the store's is %016x", p.Txid, p.Chain, g.Chain)
+		return fail(batch.CodeSinkDiffers, aheadRemedy(t.name), "the target holds txid %d of another history: digest %016x, the store's is %016x", p.Txid, p.Chain, g.Chain)
 	case p.Txid < g.Txid && p.Txid == 0:
-		return fail(batch.CodeSinkBehind, behindRemedy, "it was sent the output up to txid %d, but its target has no record of that", g.Txid)
+		return fail(batch.CodeSinkBehind, behindRemedy(t.name), "it was sent the output up to txid %d, but its target has no record of that", g.Txid)
 	case p.Txid < g.Txid:
-		advice := behindRemedy
+		advice := behindRemedy(t.name)
 		if len(snap.Recorded) > 0 {
-			advice = lostRemedy
+			advice = lostRemedy(t.name)
 		}
 		return fail(batch.CodeSinkBehind, advice, "it was sent the output up to txid %d, but its target only holds it up to txid %d", g.Txid, p.Txid)
 	case slices.ContainsFunc(snap.Recorded, func(e txstate.Entry) bool { return e.Txid == p.Txid }):
 		return nil // the output is compared when the batch is retried
 	case p.Txid > snap.Txid:
-		return fail(batch.CodeSinkAhead, aheadRemedy, "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
+		return fail(batch.CodeSinkAhead, aheadRemedy(t.name), "the target holds txid %d, the store ends at txid %d", p.Txid, snap.Txid)
 	}
-	return fail(batch.CodeSinkDiffers, aheadRemedy, "the target holds txid %d of another history: according to the store, that batch had no output for it", p.Txid)
+	return fail(batch.CodeSinkDiffers, aheadRemedy(t.name), "the target holds txid %d of another history: according to the store, that batch had no output for it", p.Txid)
 }
 
 // delivery is the output of a batch that one target does not hold yet.
@@ -236,6 +248,8 @@ type delivery struct {
 	*target
 	out   *sink.Output
 	table *table // nil for a sink
+	// correction is set if out is not the output that the batch has computed.
+	correction *correction
 }
 
 // rank orders the deliveries of a batch.
@@ -246,6 +260,8 @@ type delivery struct {
 func (c *Targets) rank(d delivery) int {
 	switch {
 	case d.repeats() && slices.Contains(c.first, d.name):
+		return -2
+	case d.repeats() && d.name != plan.DeadLettersSink:
 		return -1
 	case d.repeats():
 		return 0
@@ -259,7 +275,7 @@ func (c *Targets) rank(d delivery) int {
 
 // Deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
 // one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
-// If a target refuses rows, it commits nothing and returns a *RefusedError.
+// If a target refuses rows, it returns a *RefusedError.
 func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.Result, chain uint64) error {
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
@@ -289,6 +305,9 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 		if err := tx.commit(ctx); err != nil {
 			c.failed = tx.deliveries[0].name
 			c.abort(ctx, transactions[i+1:])
+			if skipped, ok := errors.AsType[*sinkport.SkippedError](err); ok {
+				return tx.deliveries[0].refusal(skipped.Refused, res.Job)
+			}
 			return err
 		}
 	}
@@ -312,7 +331,16 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 		if out == nil {
 			continue
 		}
+		if err := t.loss(); errors.Is(err, sinkport.ErrRecreated) { // the progress has gone with the topic
+			c.failed = t.name
+			return nil, err
+		}
 		out.Epoch = c.epoch
+		if t.hasAcceptedRest(res.Job, out) {
+			t.recall(res.Carry.Given[i], c.epoch)
+			t.progress = res.Carry.Given[i].Progress(c.epoch)
+			continue
+		}
 		before := head.Given[i]
 		switch p := t.progress; {
 		case bySlots(out) && (p == before.Progress(p.Epoch) || isDivided(p) && p.Txid >= before.Txid):
@@ -324,7 +352,7 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 		case p.Txid != before.Txid || p.Chain != before.Chain:
 			advice := phrase.Of("make sure that only one process runs the pipeline and that nothing else changes its progress, then start again")
 			if t.hasLostBatches(before) {
-				advice = lostRemedy
+				advice = lostRemedy(t.name)
 			}
 			return nil, t.blame(phrase.NewError(batch.Permanent, batch.CodeSinkDiffers, "",
 				fmt.Errorf("the target holds txid %d with digest %016x, where it was left at txid %d with digest %016x", p.Txid, p.Chain, before.Txid, before.Chain),
@@ -337,10 +365,21 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 
 // blame adds the name of the target to an error.
 func (t *target) blame(err error) error {
-	if t.external {
-		return withOp(t.name, err)
+	if e, ok := errors.AsType[*batch.Error](err); ok && errors.Is(err, sinkport.ErrRecreated) {
+		// The sink knows neither its siblings nor the name that commands take.
+		err = phrase.Advise(e, sinkport.RecreatedRemedy(t.name, t.othersOfTopic()...))
+	} else if ok && errors.Is(err, sinkport.ErrKeyEncoding) {
+		err = phrase.Advise(e, sinkport.KeyEncodingRemedy(t.name))
 	}
-	return sinkError(t.name, err)
+	return withOp(t.op(), err)
+}
+
+// op names the target in errors.
+func (t *target) op() string {
+	if t.external {
+		return t.name
+	}
+	return sinkOp(t.name)
 }
 
 // sinkError adds the name of a sink to an error.
@@ -399,6 +438,9 @@ func (c *Targets) AdviseAbandon(err error, txid batch.Txid) error {
 		return err
 	}
 	for _, t := range c.sinks {
+		if e.Code == batch.CodeDeadLetters && t.skips() && (t.interrupted == txid || t.holds(txid)) {
+			return phrase.Advise(e, raiseLimitRemedy(t.name))
+		}
 		if t.holds(txid) && !t.repeats() {
 			return phrase.AdviseAlso(e, phrase.Of("sink %s already holds the batch, so the pipeline cannot change until it "+
 				"has committed; if it never can, %s", t.name, abandonWithout([]string{t.name})))

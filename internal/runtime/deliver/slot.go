@@ -210,7 +210,8 @@ func (s *Slot) Offer(
 func (s *Slot) screen(ctx context.Context, t *slotTarget, j *compute.Job, pieces Pieces) (refused []txstate.Refusal, _ error) {
 	if t.delivered >= j.Txid {
 		return nil, phrase.NewError(batch.Permanent, batch.CodeSinkAhead, "",
-			fmt.Errorf("the target holds txid %d of slot %d, which the ledger has not committed", t.delivered, s.cfg.Slot), aheadRemedy)
+			fmt.Errorf("the target holds txid %d of slot %d, which the ledger has not committed", t.delivered, s.cfg.Slot),
+			aheadRemedy(t.name))
 	}
 	whole := j.Space.Account()
 	for {

@@ -111,7 +111,7 @@ func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
 		return 0, err
 	}
 	c.announceOrder()
-	return max(ofSinks, ofTables), nil
+	return max(ofSinks, ofTables), c.checkExclusive(ctx)
 }
 
 // Claim takes the targets over with the epoch of snap, and validates them against the store, whose last commit is
@@ -128,6 +128,9 @@ func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Sn
 	if err := c.claimSinks(ctx, head, snap); err != nil {
 		return err
 	}
+	if err := c.findSiblings(ctx); err != nil {
+		return err
+	}
 	if err := c.locateOmitted(ctx); err != nil {
 		return err
 	}
@@ -142,6 +145,16 @@ func (c *Targets) Amends(name string) bool {
 
 // Rekeys reports whether a sink deletes its former keys with the first batch after Claim.
 func (c *Targets) Rekeys() bool { return c.rekeys }
+
+// SlotsChooseTopics names a sink that slots should deliver and whose records name their topics, or returns "".
+func (c *Targets) SlotsChooseTopics() string {
+	for _, i := range c.cfg.Plan.SlotSinks() {
+		if c.cfg.Deliver && c.sinks[i].producer() != nil && c.sinks[i].producer().Topics().Routed {
+			return c.sinks[i].name
+		}
+	}
+	return ""
+}
 
 // Any reports whether batches go to external targets.
 func (c *Targets) Any() bool { return len(c.sinks)+len(c.outside) > 0 }

@@ -70,7 +70,11 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	}
 	j := res.Job
 	for i := range tx.deliveries {
-		if err := tx.deliveries[i].inMemory(j.Space); err != nil {
+		d := &tx.deliveries[i]
+		if err := c.correctTombstones(ctx, d, res); err != nil {
+			return d.blame(err)
+		}
+		if err := d.inMemory(j.Space); err != nil {
 			return err
 		}
 	}
@@ -151,14 +155,15 @@ func (c *Targets) HasUnclaimed() bool {
 	return slices.ContainsFunc(c.sinks, func(t *target) bool { return !t.claimed })
 }
 
-// Ties lists, for each claimed sink, the others that write to its table or to one that a foreign key connects with it.
-// The others include the sinks that an import has left out.
+// Ties lists, for each claimed sink, the others that write to its topic or table, or to a table that a foreign key
+// connects with it. The others include the sinks that an import has left out.
 func (c *Targets) Ties() map[string][]string {
 	ties := map[string][]string{}
 	for _, t := range c.sinks {
 		joiner, ok := sinkport.As[sinkport.Joiner](t.Sink)
 		for _, other := range slices.Concat(c.sinks, c.omitted) {
-			if ok && other != t && joiner.Relation(other.Sink) != sinkport.Unrelated {
+			sharesTable := ok && other != t && joiner.Relation(other.Sink) != sinkport.Unrelated
+			if sharesTable || c.sharesTopic(t, other) {
 				ties[t.name] = append(ties[t.name], other.name)
 			}
 		}

@@ -32,17 +32,17 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 	return &exchange.TaskOutput{
 		Task: task, Partition: p, Input: batch.Input{Records: 4, Bytes: 40, Digest: 1 << 63}, EventTime: -5, Filtered: 2,
 		Rows:   plan.RowCounts{Emitted: 6, Sent: []plan.SentRows{{To: 1, Rows: 5, Retractions: 3}}},
-		Deltas: plan.Outgoing{{To: 2, Deltas: d}}, Warnings: []plan.Warning{{Subject: "field", Text: "absent", Remedy: "rename it"}},
+		Deltas: plan.Outgoing{{To: 2, Deltas: d}}, Warnings: []plan.Warning{{Subject: "field", Text: "absent", Remedy: "rename it", Count: 2}},
 		Sinks: [][]sink.Record{
 			{{Offset: 3, Topic: "out", Timestamp: sink.NoTimestamp, Key: []byte("k"), Value: []byte{}, Headers: headers}, {}},
 			nil,
 		},
 		Kept: []exchange.Kept{{Records: 2, Digest: 1 << 62, Moves: true}, {}},
 		Rejected: []plan.Rejected{
-			plan.NameRow("key 1", plan.Rejected{
+			plan.NameRow("key 1", plan.WithPolicy(plan.Skip, plan.Rejected{
 				Kind: plan.RejectLate, Offset: 9, Timestamp: 8, Key: []byte{}, Value: []byte("v"), Headers: headers,
 				Step: "window", Cause: "late", Remedy: "wait", From: &plan.Origin{Partition: p, Offset: 6},
-			}),
+			})),
 			{Kind: plan.RejectBad},
 		},
 	}

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"bytes"
 	"math/bits"
 	"slices"
 
@@ -15,6 +16,8 @@ import (
 type Shard struct {
 	// Meter, if set, can cancel the sorting. It counts the deltas of Rest.
 	Meter *effort.Meter
+	// Ordered says that the deltas come from plan.Deltas.AddOrdered. Those of a key are then sorted by their order keys.
+	Ordered bool
 
 	from []*plan.Deltas
 	refs []ref // by task, then as they were added
@@ -63,6 +66,30 @@ func (g *Shard) sort(from []*plan.Deltas, shard int) {
 		g.order = append(g.order, i)
 	}
 	g.distinct = keysort.SortMetered(g.Meter, g.order, g.index, g.keyOf)
+	if g.Ordered {
+		g.regroup()
+	}
+}
+
+// regroup gives the same high bits to the words whose keys differ only in their order keys.
+func (g *Shard) regroup() {
+	var last []byte
+	g.distinct = 0
+	for i, word := range g.order {
+		if key := g.Key(i); i == 0 || !bytes.Equal(key, last) {
+			last = key
+			g.distinct++
+		}
+		g.order[i] = uint64(g.distinct)*(g.index+1) | word&g.index
+	}
+}
+
+// rowKey returns the key of a delta without any order key.
+func (g *Shard) rowKey(key []byte) []byte {
+	if g.Ordered {
+		return plan.WithoutOrderKey(key)
+	}
+	return key
 }
 
 func (g *Shard) keyOf(word uint64) []byte {
@@ -77,7 +104,7 @@ func (g *Shard) Len() int { return len(g.order) }
 func (g *Shard) Keys() int { return g.distinct }
 
 // Key returns the key of delta i.
-func (g *Shard) Key(i int) []byte { return g.keyOf(g.order[i]) }
+func (g *Shard) Key(i int) []byte { return g.rowKey(g.keyOf(g.order[i])) }
 
 const (
 	// cachedDeltas is about how many deltas are still in the processor's cache after they have been sorted.

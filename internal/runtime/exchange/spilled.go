@@ -98,7 +98,7 @@ func (g *Shard) PieceBytes() int { return g.pieceBytes }
 
 // Continues reports whether the key of the group that ends at end has further deltas beyond the piece.
 func (g *Shard) Continues(end int) bool {
-	return end == len(g.order) && g.More() && bytes.Equal(g.spilled.cursor.Key, g.Key(end-1))
+	return end == len(g.order) && g.More() && bytes.Equal(g.rowKey(g.spilled.cursor.Key), g.Key(end-1))
 }
 
 // Rest yields the deltas of the piece's last key that follow the piece. They can be read only once. If an error ends
@@ -145,10 +145,10 @@ func (g *Shard) Count(each func(key []byte)) (deltas, keys int, _ error) {
 	var last []byte
 	c := spill.Merge(g.spilled.runs, g.spilled.shard)
 	for ; c.Next(); deltas++ {
-		if deltas > 0 && bytes.Equal(last, c.Key) {
+		if deltas > 0 && bytes.Equal(last, g.rowKey(c.Key)) {
 			continue
 		}
-		last, keys = c.Key, keys+1
+		last, keys = g.rowKey(c.Key), keys+1
 		if each != nil {
 			each(last)
 		}

@@ -48,7 +48,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, plan.AppendRecord) })
 	b = enc.AppendList(b, out.Kept, appendKept)
 	b = enc.AppendList(b, out.Warnings, appendWarning)
-	return enc.AppendList(b, out.Rejected, appendRejected)
+	return enc.AppendList(b, out.Rejected, plan.AppendRejected)
 }
 
 // Decode reads what Append wrote, for a pipeline with the given number of shards. The result refers to b.
@@ -78,7 +78,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, plan.ReadRecord) })
 	out.Kept = enc.ReadList(r, readKept)
 	out.Warnings = enc.ReadList(r, readWarning)
-	out.Rejected = enc.ReadList(r, readRejected)
+	out.Rejected = enc.ReadList(r, plan.ReadRejected)
 	return out
 }
 
@@ -126,39 +126,13 @@ func readDeltas(r *enc.Reader, shards int) plan.DeltasFor {
 	return d
 }
 
-func appendRejected(b []byte, row plan.Rejected) []byte {
-	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
-	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
-	b = enc.AppendList(b, row.Headers, plan.AppendHeader)
-	name, reason := plan.PartsOfCause(&row)
-	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), reason), row.Remedy)
-	b = enc.AppendString(b, name)
-	b = enc.AppendBool(b, row.From != nil)
-	if row.From != nil {
-		b = enc.AppendVarint(AppendPartition(b, row.From.Partition), row.From.Offset)
-	}
-	return b
-}
-
-func readRejected(r *enc.Reader) plan.Rejected {
-	row := plan.Rejected{
-		Kind: plan.RejectKind(r.String()), Offset: r.Varint(), Timestamp: r.Varint(),
-		Key: r.Nullable(), Value: r.Nullable(), Headers: enc.ReadList(r, plan.ReadHeader),
-		Step: r.String(), Cause: r.String(), Remedy: r.String(),
-	}
-	row = plan.NameRow(r.String(), row)
-	if r.Bool() {
-		row.From = &plan.Origin{Partition: ReadPartition(r), Offset: r.Varint()}
-	}
-	return row
-}
-
 func appendWarning(b []byte, w plan.Warning) []byte {
-	return enc.AppendString(enc.AppendString(enc.AppendString(b, w.Subject), w.Text), w.Remedy)
+	b = enc.AppendString(enc.AppendString(enc.AppendString(b, w.Subject), w.Text), w.Remedy)
+	return enc.AppendVarint(b, w.Count)
 }
 
 func readWarning(r *enc.Reader) plan.Warning {
-	return plan.Warning{Subject: r.String(), Text: r.String(), Remedy: r.String()}
+	return plan.Warning{Subject: r.String(), Text: r.String(), Remedy: r.String(), Count: r.Varint()}
 }
 
 func appendKept(b []byte, k Kept) []byte {

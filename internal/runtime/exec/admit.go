@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/txstate"
@@ -43,6 +44,10 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		if err := p.findFirstBatch(ctx, saved); err != nil {
 			return err
 		}
+		if err := p.openClocks(ctx); err != nil {
+			return err
+		}
+		p.watchOutages()
 	}
 	for _, in := range p.sources.inboxes {
 		in.Start()
@@ -79,12 +84,18 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 	if r, ok := em.(emitter.Resuming); ok {
 		r.Recorded(p.line.recordedRanges(s.ID))
 	}
-	starts, err := em.Open(ctx, mine, first)
+	var leftOut []string
+	own := p.ownOutputFor(s, saved)
+	own.NoteLeftOut = func(topic string) { leftOut = append(leftOut, topic) }
+	starts, err := em.Open(ownoutput.NewContext(ctx, own), mine, first)
 	if err != nil {
 		return nil, errors.Join(err, em.Close(ctx))
 	}
 	if first && (p.cfg.Overrides.Mark == nil || p.cfg.Overrides.Mark(s.ID)) {
 		starts = append(starts, batch.Position{Partition: marker(s.ID), LeaderEpoch: batch.NoEpoch})
+	}
+	if !p.cfg.replaying() {
+		starts = append(starts, leftOutMarks(s.ID, own.LeftOut, leftOut)...)
 	}
 	if err := p.admit(ctx, em, starts); err != nil {
 		return nil, errors.Join(err, em.Close(ctx))
@@ -133,7 +144,7 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	for _, at := range fresh {
 		if !isMarker(at.Partition) {
 			p.line.admit(at)
-			p.cursors[at.Partition] = &cursor{next: at.Next}
+			p.setCursor(at.Partition, cursor{next: at.Next})
 			p.joining = append(p.joining, at)
 		}
 	}

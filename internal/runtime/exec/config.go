@@ -50,6 +50,8 @@ type Config struct {
 
 	// Bounded is set for a run that stops at the end offsets of its sources.
 	Bounded bool
+	// Skips names the records that the batches reject without processing them.
+	Skips []Skip
 	// Stopping is calls.Config.Stopping.
 	Stopping <-chan struct{}
 	// Adopter takes the requests of sources for wider types. It may be nil.
@@ -166,8 +168,12 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 		return c.Overrides.Sources(s.ID)
 	}
 	aligned := slices.ContainsFunc(c.Plan.Transactions, func(t *plan.Transactions) bool { return t.Commits == s.ID || t.Sources[s.ID] != nil })
-	return s.Open(plan.Env{
+	env := plan.Env{
 		Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)),
 		Aligned: aligned, EventTime: s.Time != nil,
-	})
+	}
+	if s.Time != nil {
+		env.Idle = idleTimeout(s.Time)
+	}
+	return s.Open(env)
 }

@@ -67,8 +67,17 @@ func (p *planner) postponeRekey(j *compute.Job) {
 func leaveSharedRowsToMaster(x *Executor) {
 	if name := x.committer.targets.SlotsShareRows(); name != "" {
 		x.remote.LeaveToMaster(math.MaxInt64)
-		x.log.Warn("the master delivers all output, because a sink that the slots should deliver shares its table with another",
+		x.log.Warn("the master delivers all output, because a sink that the slots should deliver shares its table or topic with another",
 			"sink", name, "remedy", "let the master deliver that sink, or join the two in one sink")
+	}
+}
+
+// leaveRoutesToMaster has the master deliver all batches if checkRoutes needs records that only the slots would have.
+func leaveRoutesToMaster(x *Executor) {
+	if name := x.committer.targets.SlotsChooseTopics(); name != "" && len(x.planner.patterns) > 0 {
+		x.remote.LeaveToMaster(math.MaxInt64)
+		x.log.Warn("the master delivers all output, to check that no pattern matches the topics that a sink chooses",
+			"sink", name, "remedy", "list the topics of the sources by name, or let the master deliver that sink")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -51,7 +52,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 			p.mu.Unlock()
 		}
 	}
-	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time)); err != nil || due {
+	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time), nil); err != nil || due {
 		return due, err
 	}
 	open, err := p.program.OpenStates(ctx, p.db(), head)
@@ -84,12 +85,12 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	if err != nil || len(states) == 0 {
 		return nil, err
 	}
-	var idle []batch.Partition
+	var idle watermark.Idleness
 	for e, err := range x.db().Store().Entries(ctx, head.Txid, head.Txid) {
 		if err != nil {
 			return nil, err
 		}
-		idle = e.Idle
+		idle = watermark.Idleness{Idle: e.Idle, Active: e.Active}
 	}
 	all := make([]OpenWindows, len(states))
 	for i, s := range states {

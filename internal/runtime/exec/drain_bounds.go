@@ -17,14 +17,20 @@ import (
 type drainBounds struct {
 	plan  *plan.Plan
 	began time.Time
-	until map[*plan.State]int64 // the watermark that each state needed when its turn came
+	until map[drainTurn]int64 // the watermark that each state needed when its turn came
+}
+
+// drainTurn identifies a turn. The state of a plan.Buffering operator has two, and the first is for its input.
+type drainTurn struct {
+	state *plan.State
+	kind  string
 }
 
 // newDrainBounds returns nil if the plan's drain ends without bounds.
 func newDrainBounds(p *plan.Plan, now time.Time) *drainBounds {
 	for _, e := range p.Exchanges {
 		if st := e.OwnState(); st != nil && st.UserTimers {
-			return &drainBounds{plan: p, began: now, until: map[*plan.State]int64{}}
+			return &drainBounds{plan: p, began: now, until: map[drainTurn]int64{}}
 		}
 	}
 	return nil
@@ -48,10 +54,11 @@ func (d *drainBounds) next(open []compute.OpenState, committed *watermark.Times)
 			if o.Clock != plan.ClockEvent || !slices.Contains(compute.StatesOf(e), o.State) {
 				continue
 			}
-			if _, known := d.until[o.State]; !known {
-				d.until[o.State] = o.Until
+			turn := drainTurn{o.State, o.Kind}
+			if _, known := d.until[turn]; !known {
+				d.until[turn] = o.Until
 			}
-			o.Until = d.until[o.State]
+			o.Until = d.until[turn]
 			if o.Until > committed.Least(o.TimeSources) {
 				return []compute.OpenState{o}
 			}

@@ -58,12 +58,7 @@ func (x *Executor) DriveWith(ctx context.Context, entries iter.Seq2[txstate.Entr
 	list := monitor.Of(ctx)
 	err := d.run(list.Begin(ctx, d.work), entries)
 	list.End(d.work)
-	var dropped []*batch.Batch
-	for _, r := range slices.Backward(d.flying) {
-		<-r.done
-		dropped = append(dropped, r.b)
-	}
-	x.Abort(dropped)
+	d.abort()
 	// The batches that matched their entries are committed, even if later ones have failed.
 	if cerr := d.commit(ctx); cerr != nil {
 		slices.Reverse(d.equal)
@@ -97,6 +92,8 @@ type driven struct {
 	done chan struct{} // closed when res, err and kept are set
 	err  error
 	kept *verify.Difference
+
+	cancel context.CancelFunc
 }
 
 func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error]) error {
@@ -127,7 +124,10 @@ func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error
 
 func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error {
 	x := d.x
-	b := &batch.Batch{Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain}
+	b := &batch.Batch{
+		Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain,
+		Advanced: e.Advanced, HeldClocks: e.HeldClocks, Active: e.Active,
+	}
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)
 	}
@@ -154,11 +154,16 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f := x.line.flight(b)
 	f.work = d.work
 	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
-	r := &driven{b: b, e: e, was: was, done: make(chan struct{})}
+	f.job.Skipped = e.Skipped
+	f.job.Uncombined = e.Uncombined
+	f.job.Deleted = e.Deleted
+	ctx, cancel := context.WithCancel(ctx)
+	r := &driven{b: b, e: e, was: was, done: make(chan struct{}), cancel: cancel}
 	d.flying = append(d.flying, r)
 	d.raw += d.weight(e)
 	go func() {
 		defer close(r.done)
+		defer cancel()
 		if r.err = x.Process(ctx, b); r.err != nil {
 			return
 		}
@@ -168,6 +173,31 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 			r.err = x.located(r.err, e.Txid)
 		}
 	}()
+	return nil
+}
+
+// abort drops the batches that have not been compared, and returns them.
+func (d *driver) abort() []*driven {
+	flying := d.flying
+	var dropped []*batch.Batch
+	for _, r := range slices.Backward(flying) {
+		r.cancel()
+		<-r.done
+		dropped = append(dropped, r.b)
+	}
+	d.x.Abort(dropped)
+	d.flying = nil
+	d.raw = 0
+	return flying
+}
+
+// restart begins the batches that have not been compared again.
+func (d *driver) restart(ctx context.Context) error {
+	for _, r := range d.abort() {
+		if err := d.begin(ctx, r.e, r.was); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -187,6 +217,12 @@ func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
 func (d *driver) compare(ctx context.Context) error {
 	x, r := d.x, d.flying[0]
 	<-r.done
+	if step := x.stepToUncombine(x.line.flight(r.b), r.err); step != "" {
+		r.e.Uncombined = append(slices.Clip(r.e.Uncombined), step)
+		slices.Sort(r.e.Uncombined)
+		r.e.Attempt.N++
+		return d.restart(ctx)
+	}
 	if r.err != nil {
 		return r.err
 	}

@@ -36,6 +36,9 @@ func (p *planner) nextDue() time.Time {
 	if retry := p.holds.now().NextRetry(); !retry.IsZero() {
 		first = retry.UnixNano()
 	}
+	if len(p.clocks) > 0 || len(p.spells) > 0 && head.WaitsForWatermark(p.program) {
+		first = min(first, p.nextWatch())
+	}
 	for _, st := range p.program.Windowed {
 		if st.Clock == plan.ClockBatch {
 			first = min(first, head.FirstEnd(st))
@@ -49,7 +52,7 @@ func (p *planner) nextDue() time.Time {
 		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
 			return atOnce
 		}
-		if st.Clock == plan.ClockBatch {
+		if st.Clock == plan.ClockBatch && wake <= st.BatchClock(time.Unix(0, wake), p.heldClocks) {
 			first = min(first, p.paced(st, wake, head.Clock))
 		}
 	}
@@ -61,6 +64,15 @@ func (p *planner) nextDue() time.Time {
 		return at
 	}
 	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
+}
+
+// nextWatch returns when to plan again for the sake of held clocks and advancing watermarks. Such planning starts a batch
+// only if something is due. The caller holds p.mu.
+func (p *planner) nextWatch() int64 {
+	if p.asked.IsZero() {
+		return atOnce.UnixNano()
+	}
+	return p.asked.Truncate(watchEvery).Add(watchEvery).UnixNano()
 }
 
 // clockPause is the least time between a batch and the next one that runs only because a condition on the current time
@@ -100,38 +112,37 @@ func (p *planner) needsFirstBatch() bool {
 
 // dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer.
 func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, error) {
-	p.mu.Lock()
-	joining := p.joining
 	head, flying := p.line.state()
-	p.mu.Unlock()
 	if flying > 0 {
 		return false, nil
 	}
 	if p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) {
 		return true, nil
 	}
-	if due, err := p.dueBy(ctx, head.Times, b.Time); err != nil || due || !head.WaitsForWatermark(p.program) {
+	if due, err := p.dueBy(ctx, head.Times, b.Time, b.HeldClocks); err != nil || due || !head.WaitsForWatermark(p.program) {
 		return due, err
 	}
 	// A partition that has just become idle may have held the watermark back.
 	p.chooseIdle(b)
-	next := head.Times.Next(p.plan, &batch.Batch{Joined: joining, Idle: b.Idle}, nil)
+	p.mu.Lock()
+	next := p.timesWithoutData(watermark.IdlenessOf(b), b.Advanced)
+	p.mu.Unlock()
 	if slices.Equal(next.Marks, head.Times.Marks) {
 		return false, nil
 	}
-	return p.dueBy(ctx, next, b.Time)
+	return p.dueBy(ctx, next, b.Time, b.HeldClocks)
 }
 
-// dueBy reports whether a window closes or a timer fires by the watermarks in t and the batch timestamp now. It
-// refreshes the timer hints that it has to check. No batch is in flight, and only its caller can start one.
-func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) (due bool, _ error) {
+// dueBy reports whether a window closes or a timer fires by the watermarks in t, the batch timestamp now and the held
+// clocks. It refreshes the timer hints that it has to check. No batch is in flight, and only its caller can start one.
+func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time, held []batch.HeldClock) (due bool, _ error) {
 	head, _ := p.line.state()
 	if head.Closable(p.program, t, now.UnixNano()) {
 		return true, nil
 	}
 	wakes := p.program.EditWakes(head.Wakes)
 	for st := range p.program.WithTimers(head.Wakes) {
-		name, clock := st.Schema.Name, now.UnixNano()
+		name, clock := st.Schema.Name, st.BatchClock(now, held)
 		if st.Clock == plan.ClockEvent {
 			clock = t.Least(st.TimeSources)
 		}
@@ -144,8 +155,9 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time) 
 		}
 		wakes.Set(name, first)
 		p.mu.Lock()
-		due = due || p.paced(st, first, head.Clock) <= clock
+		tooSoon := st.Clock == plan.ClockBatch && p.paced(st, first, head.Clock) > now.UnixNano()
 		p.mu.Unlock()
+		due = due || first <= clock && !tooSoon
 	}
 	p.line.refineWakes(wakes.Finished())
 	return due, nil

@@ -42,6 +42,9 @@ type Executor struct {
 
 	planning sync.Mutex // held by Plan, and by Settle while it reopens the store; taken before planner.mu
 
+	closed     context.Context // ends with Close
+	markClosed context.CancelFunc
+
 	Aligner Aligner // reports the source transactions that batches wait for
 }
 
@@ -99,8 +102,9 @@ func New(cfg Config) *Executor {
 		HoldsBroken: trialsOf(&cfg) == lifecycle.EveryBatch,
 	})
 	planner := newPlanner(e, line, sources)
+	closed, markClosed := context.WithCancel(context.Background())
 	return &Executor{
-		env: e, line: line, sources: sources,
+		env: e, line: line, sources: sources, closed: closed, markClosed: markClosed,
 		planner:   planner,
 		Aligner:   planner.aligner(),
 		stages:    compute.NewStages(computing, sources.read),
@@ -124,11 +128,15 @@ func (x *Executor) Open(ctx context.Context) (txstate.Snapshot, error) {
 	if err == nil {
 		err = x.planner.open(ctx, snap.Positions)
 	}
+	if err == nil {
+		leaveRoutesToMaster(x)
+	}
 	return snap, x.located(err, 0)
 }
 
 // Close closes the sources, sinks and external states.
 func (x *Executor) Close(ctx context.Context) error {
+	x.markClosed()
 	defer x.memory.Close()
 	return errors.Join(x.sources.close(ctx), x.committer.targets.Close(ctx))
 }
@@ -212,6 +220,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		return err
 	}
 	if err := x.checkRejected(f, res); err != nil {
+		return err
+	}
+	if err := x.checkRoutes(ctx, res); err != nil {
 		return err
 	}
 	if err := x.checkOutputFits(f, res); err != nil {

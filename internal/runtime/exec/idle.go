@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -16,6 +17,7 @@ import (
 
 // chooseIdle lists the partitions that do not hold the watermark back in batch b: those that have been at their end
 // for the idle timeout, in batch time, the dormant ones, and those that have a saved position but are not read any more.
+// It also lists the watermarks that rise as a result.
 func (p *planner) chooseIdle(b *batch.Batch) {
 	moves := make(map[batch.Partition]bool, len(b.Ranges))
 	for _, r := range b.Ranges {
@@ -23,49 +25,69 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	unlisted := p.timedCursors()
-	idle := make([]batch.Partition, 0, unlisted)
+	var idle, active []batch.Partition
+	unread := 0
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
 		if rule == nil {
 			continue
 		}
-		for _, st := range p.aligner().status(em) {
-			c := p.cursors[st.Partition]
-			if c != nil {
-				unlisted--
-			}
-			if st.Dormant {
+		all := withSequences(p.aligner().status(em))
+		unread += p.countUnread(em.ID(), all)
+		active = append(active, batch.Partition{Source: em.ID()})
+		for _, st := range all {
+			isQuiet := !moves[st.Partition] && st.AtEnd && st.Err == nil
+			if st.Dormant || isQuiet && p.cursors[st.Partition].quietFor(b.Time) >= idleTimeout(rule) {
 				idle = append(idle, st.Partition)
-			}
-			if st.Dormant || moves[st.Partition] || !st.AtEnd {
-				continue
-			}
-			if c.moved.IsZero() {
-				c.moved = b.Time // the first batch that could have moved it
-			}
-			if b.Time.Sub(c.moved) >= idleTimeout(rule) {
-				idle = append(idle, st.Partition)
+			} else {
+				active = append(active, st.Partition)
 			}
 		}
 	}
-	if unlisted > 0 { // otherwise the sources need not be queried again
-		for _, q := range p.unread() {
-			idle = append(idle, q.partition)
-		}
+	sorting.Sort(active, batch.Partition.Compare)
+	b.Active = nil
+	if unread > max(len(active), maxListedUnread) {
+		b.Active = active
+	} else if unread > 0 {
+		idle = p.timedExcept(active)
 	}
 	sorting.Sort(idle, batch.Partition.Compare)
-	b.Idle = nil
-	if len(idle) > 0 {
-		b.Idle = idle
-	}
+	b.Idle = idle
+	p.chooseAdvanced(b)
 }
 
-// timedCursors returns the number of partitions of timed sources that have a cursor. The caller holds p.mu.
-func (p *planner) timedCursors() (n int) {
-	for part := range p.cursors { // order: a count
-		if i, listed := p.program.SourceAt[part.Source]; listed && p.plan.Sources[i].Time != nil {
-			n++
+// maxListedUnread is the number of partitions that are no longer read, such as deleted files, up to which a batch lists
+// them. Beyond it, the batch lists the active partitions instead, if those are fewer.
+const maxListedUnread = 32
+
+// quietFor returns how long a partition that is at its end has been so, at a batch time.
+func (c *cursor) quietFor(now time.Time) time.Duration {
+	if c.quietSince.IsZero() {
+		c.quietSince = now // the first batch that could have moved it
+	}
+	return now.Sub(c.quietSince)
+}
+
+// withSequences returns the status of a source's partitions, in which none is at its end while a dormant one may have
+// unread records. A dormant partition does not hold the watermark back, so the one before it in its sequence must.
+func withSequences(all []emitter.Status) []emitter.Status {
+	if !slices.ContainsFunc(all, func(st emitter.Status) bool { return st.Dormant && !st.AtEnd }) {
+		return all
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].AtEnd = false
+	}
+	return all
+}
+
+// countUnread returns how many partitions of a source have a cursor, but are missing from its status. They are always
+// idle. The caller holds p.mu.
+func (p *planner) countUnread(source string, all []emitter.Status) int {
+	n := p.known[source]
+	for i := range all {
+		if p.cursors[all[i].Partition] != nil {
+			n--
 		}
 	}
 	return n
@@ -75,20 +97,16 @@ func idleTimeout(rule *plan.EventTime) time.Duration {
 	return cmp.Or(max(rule.Idle, 0), plan.DefaultIdle)
 }
 
-// unread lists, in no order, the partitions of timed sources that have a cursor but are not read. They are always idle.
-// The caller holds p.mu.
-func (p *planner) unread() (all []quiet) {
-	read := make([][]batch.Partition, len(p.plan.Sources))
-	for part := range p.cursors { // order: the callers sort
+// timedExcept lists, in no order, the partitions of timed sources other than the given ones, which are sorted. The caller
+// holds p.mu.
+func (p *planner) timedExcept(active []batch.Partition) (all []batch.Partition) {
+	for part := range p.cursors { // order: the caller sorts
 		i, listed := p.program.SourceAt[part.Source]
 		if !listed || p.plan.Sources[i].Time == nil {
 			continue
 		}
-		if read[i] == nil {
-			read[i] = p.sources.emitters[i].Partitions()
-		}
-		if _, found := slices.BinarySearchFunc(read[i], part, batch.Partition.Compare); !found {
-			all = append(all, quiet{source: i, partition: part})
+		if _, found := slices.BinarySearchFunc(active, part, batch.Partition.Compare); !found {
+			all = append(all, part)
 		}
 	}
 	return all
@@ -108,7 +126,8 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 	if !c.WaitsForWatermark(p.program) || !c.MayBeDue(p.program, c.Times.AllIdle(p.plan)) {
 		return time.Time{}
 	}
-	all := p.unread()
+	var all []quiet
+	var busy []batch.Partition
 	var again time.Time
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
@@ -116,26 +135,31 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 			continue
 		}
 		limit := idleTimeout(rule)
-		for _, st := range p.aligner().status(em) {
+		status := withSequences(p.aligner().status(em))
+		if p.countUnread(em.ID(), status) > 0 { // they are all idle from the same time, so one element stands for them
+			all = append(all, quiet{source: i, partition: batch.Partition{Source: em.ID()}})
+		}
+		for _, st := range status {
 			if st.Dormant {
 				all = append(all, quiet{i, st.Partition, time.Time{}})
 				continue
 			}
 			cur := p.cursors[st.Partition]
-			if cur == nil || !st.AtEnd || cur.moved.IsZero() {
+			if cur == nil || !st.AtEnd || st.Err != nil || cur.quietSince.IsZero() {
 				if t := p.asked.Add(limit); again.IsZero() || t.Before(again) {
 					again = t
 				}
+				busy = append(busy, st.Partition)
 				continue
 			}
-			all = append(all, quiet{i, st.Partition, cur.moved.Add(limit)})
+			all = append(all, quiet{i, st.Partition, cur.quietSince.Add(limit)})
 		}
 	}
 	sorting.Sort(all, func(a, b quiet) int {
 		return cmp.Or(a.from.Compare(b.from), a.partition.Compare(b.partition))
 	})
-	times := &watermark.Times{Marks: slices.Clone(c.Times.Marks)}
-	limits, silent := p.limitsOf(c.Times, all)
+	times := &watermark.Times{Parts: c.Times.Parts, Marks: slices.Clone(c.Times.Marks)}
+	limits, silent := p.limitsOf(c.Times, all, busy)
 	idle := make([]bool, len(p.plan.Sources))
 	for n := 0; n < len(all); {
 		at := all[n].from
@@ -161,33 +185,23 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 // limitsOf returns a list of event times for each source. Element n bounds the source's watermark once its first n
 // quiet partitions are idle. If all its partitions are idle, the bound is their largest event time. A bound is
 // txstate.NoTime while a partition has shown no time, and math.MaxInt64 if no partition has joined. silent holds the
-// sources whose partitions are all quiet.
-func (p *planner) limitsOf(t *watermark.Times, all []quiet) (limits map[int][]int64, silent map[int]bool) {
+// sources whose partitions are all quiet. busy lists the partitions that are not.
+func (p *planner) limitsOf(t *watermark.Times, all []quiet, busy []batch.Partition) (limits map[int][]int64, silent map[int]bool) {
 	order := map[int][]batch.Partition{}
-	left, most := map[int]int64{}, map[int]int64{}
-	isQuiet := map[batch.Partition]bool{}
+	left := map[int]int64{}
 	for _, q := range all {
 		order[q.source] = append(order[q.source], q.partition)
-		isQuiet[q.partition] = true
 	}
 	shown := func(part batch.Partition) int64 {
-		if et, ok := t.Parts[part]; ok {
+		if et, ok := t.Parts.Of(part); ok {
 			return et
 		}
 		return math.MaxInt64 // it has not joined yet
 	}
-	for part, et := range t.Parts { // order: a minimum and a maximum
-		i, listed := p.program.SourceAt[part.Source]
-		if !listed {
-			continue
-		}
-		if m, ok := most[i]; !ok || et > m {
-			most[i] = et
-		}
-		if isQuiet[part] {
-			continue
-		}
-		if m, ok := left[i]; !ok || et < m {
+	for _, part := range busy {
+		i := p.program.SourceAt[part.Source]
+		et, joined := t.Parts.Of(part)
+		if m, ok := left[i]; joined && (!ok || et < m) {
 			left[i] = et
 		}
 	}
@@ -202,7 +216,7 @@ func (p *planner) limitsOf(t *watermark.Times, all []quiet) (limits map[int][]in
 		steps := []int64{least}
 		if !ok { // all partitions of the source are quiet
 			least = math.MaxInt64
-			steps[0], silent[i] = most[i]
+			steps[0], silent[i] = t.Parts.Highest(p.plan.Sources[i].ID)
 			if !silent[i] {
 				steps[0] = math.MaxInt64
 			}

@@ -12,7 +12,7 @@ import (
 )
 
 // A partition is idle once it has stood at its end for the limit (an hour here) of batch time since a batch last moved
-// it, restarts included. Then the others move event time on without it; what comes of it ends that.
+// it. Bounded runs count across restarts. The others then move event time on without it, until it has a record.
 func TestIdlePartition(t *testing.T) {
 	steps := []struct {
 		at   time.Duration
@@ -29,6 +29,7 @@ func TestIdlePartition(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		w := newWorld(t)
 		w.batch.MaxPending = 1
+		w.bounded = restarts
 		var now atomic.Int64
 		tick := ticking()
 		w.now = func() time.Time { return tick().Add(time.Duration(now.Load())) }

@@ -65,6 +65,16 @@ func (all inboxes) emitter(source string) emitter.Emitter {
 	return nil
 }
 
+// progress returns inbox.Inbox.Progress for a source, or 0 if no inbox has it.
+func (all inboxes) progress(source string) uint64 {
+	for _, in := range all {
+		if in.Emitter(source) != nil {
+			return in.Progress()
+		}
+	}
+	return 0
+}
+
 // loading reports whether all batches wait for the copy of a table.
 func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Blocked) }
 

@@ -78,7 +78,9 @@ func (p *planner) feedsSink(source string) bool {
 	return p.plan.InSQL && slices.ContainsFunc(p.plan.Definition.Sinks, reads)
 }
 
-func isEndMark(p batch.Partition) bool { return isMarker(p) && p.Number >= firstEndMark }
+func isEndMark(p batch.Partition) bool {
+	return isMarker(p) && p.Number >= firstEndMark && p.Number < firstLeftOutMark
+}
 
 // firstEndMark is the number of the first marker that stores an end offset for loading. In each such marker, Identity
 // names a partition and Next is its end offset.
@@ -86,6 +88,20 @@ const firstEndMark = 2
 
 // endOfLoading names a partition without its source, which may be renamed.
 func endOfLoading(at batch.Partition) string { return fmt.Sprintf("%s-%d", at.Topic, at.Number) }
+
+// MayBeLoading returns a function that reports whether a range may be a part of a source's first content. saved has the
+// positions of that source alone. Unless it has been loaded, nothing says where that content ends.
+func MayBeLoading(saved []txstate.SavedPosition) func(batch.Range) bool {
+	isKnown := false
+	ends := map[string]int64{}
+	for _, at := range saved {
+		if isEndMark(at.Partition) {
+			ends[at.Identity] = at.Next
+		}
+		isKnown = isKnown || isEndMark(at.Partition) || at.Partition == loadedMark(at.Source)
+	}
+	return func(g batch.Range) bool { return !isKnown || g.Start < ends[endOfLoading(g.Partition)] }
+}
 
 // firstEnds returns the end offsets that a source had when its loading began. If loading begins now, it stores the
 // current ones. The result never exceeds the current offsets, so nothing waits for records that the source has lost

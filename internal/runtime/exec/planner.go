@@ -33,6 +33,9 @@ type planner struct {
 	groups  []*align.Group // indexed like Plan.Transactions; fixed once open has returned
 	backlog backlog
 	holds   sinkHolds
+	outages outages
+	// patterns is fixed once open has returned.
+	patterns []*topicPattern
 	// overflows limits the ranges of a cluster.
 	overflows overflows
 	// suspended has the operators that the next batch skips. Writers hold mu.
@@ -54,15 +57,28 @@ type planner struct {
 	forCalls int64                                // calls.Batch.Limit for the batch that is being planned
 	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
 
+	// The same holds for these, except that their lengths are fixed once open has returned.
+	clocks       []*sourceClock // of the sources that timers in batch time wait for
+	spells       []idleSpell    // by source; nil unless a watermark can advance without data
+	foundNothing time.Time      // when planning last found no input, with no batch in flight
+
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
 	// flight. It is taken before timeline.mu and is never held during I/O.
 	mu      sync.Mutex
 	cursors map[batch.Partition]*cursor
+	known   map[string]int   // by source: the number of its cursors
 	joining []batch.Position // admitted since the last planned batch, in partition order
 	tables  tables           // as the last planned batch leaves them
 	asked   time.Time        // the batch timestamp of the latest call to planBatch
 	waiting bool             // backpressure has delayed a batch
 	first   firstWait
+	// heldClocks is batch.Batch.HeldClocks of the latest planning.
+	heldClocks []batch.HeldClock
+
+	waitingSkips    map[batch.Txid][]txstate.Location // see skipWaiting
+	uncombinedUntil map[string]batch.Txid             // by step: see uncombine
+	deletions       []*deletionRequest                // those that have not committed, oldest first
+
 	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
 	// keep the run from finishing.
 	reachedAt   *watermark.Times
@@ -73,8 +89,18 @@ type planner struct {
 
 // cursor is the planned position of a partition.
 type cursor struct {
-	next  int64     // where the next range starts
-	moved time.Time // the timestamp of the last batch with a range of the partition
+	next int64 // where the next range starts
+	// quietSince is where the count towards the idle timeout begins: at the timestamp of the last batch with a range of
+	// the partition, or at the end of an outage.
+	quietSince time.Time
+}
+
+// setCursor adds or replaces the cursor of a partition. The caller holds p.mu.
+func (p *planner) setCursor(part batch.Partition, c cursor) {
+	if p.cursors[part] == nil {
+		p.known[part.Source]++
+	}
+	p.cursors[part] = &c
 }
 
 func newPlanner(e *env, line *timeline, src *sources) *planner {
@@ -85,6 +111,11 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		loading:  map[string]map[batch.Partition]int64{},
 		added:    map[string]map[batch.Partition]int64{},
 		cursors:  map[batch.Partition]*cursor{},
+		known:    map[string]int{},
+
+		waitingSkips:    map[batch.Txid][]txstate.Location{},
+		uncombinedUntil: map[string]batch.Txid{},
+		spells:          newIdleSpells(e),
 	}
 }
 
@@ -113,6 +144,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	if !recorded {
+		p.restartIdleCounts(b.Time)
 		p.forCalls = p.clients.Limit(math.MaxInt64)
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
 			return false, err
@@ -120,7 +152,16 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	j, rec := &compute.Job{Batch: b, Semantics: p.program.Semantics()}, p.line.record(b.Txid)
 	j.Suspended = p.suspended.Load()
+	j.Skipped = p.chooseSkipped(b)
+	j.Uncombined = p.chooseUncombined(b.Txid)
+	j.Deleted = p.deletedBy(b.Txid)
 	if recorded && rec != nil {
+		if err := p.checkSkipped(b, rec.Skipped); err != nil {
+			return false, err
+		}
+		j.Skipped = rec.Skipped
+		j.Uncombined = rec.Uncombined
+		j.Deleted = rec.Deleted
 		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
 		j.HeldSinks = rec.HeldSinks
 		j.Suspended = p.skippedBy(&rec.Entry)
@@ -173,7 +214,7 @@ func (p *planner) launch(f *flight, after tables, recorded bool) error {
 		b.Joined, p.joining = p.joining, nil
 	}
 	for _, r := range b.Ranges {
-		*p.cursors[r.Partition] = cursor{next: r.End, moved: b.Time}
+		*p.cursors[r.Partition] = cursor{next: r.End, quietSince: b.Time}
 	}
 	f.undo, p.tables = p.tables, after
 	p.line.add(f)
@@ -209,10 +250,10 @@ func (p *planner) retire(f *flight) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.line.remove(f.job.Txid)
-	waiting := p.waiting
+	waiting := p.finishDeletion(f.job) || p.waiting
 	p.waiting = false
 	p.holds.step(lifecycle.Committed(f.trial))
-	return waiting || len(f.job.HeldSinks) > 0 || p.program.Loads || len(p.groups) > 0
+	return waiting || len(f.job.HeldSinks) > 0 || len(p.heldClocks) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -252,13 +293,15 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 		p.tables = lost.undo
 	}
 	clear(p.cursors)
+	clear(p.known)
+	p.outages.noteAll()
 	p.sources.wakeAll()
 	p.joining = nil
 	for _, at := range snap.Positions {
 		if isMarker(at.Partition) {
 			continue
 		}
-		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
+		p.setCursor(at.Partition, cursor{next: at.Next, quietSince: at.MovedAt})
 		if _, listed := p.program.SourceAt[at.Source]; listed && at.Joined == 0 {
 			p.joining = append(p.joining, at.Position)
 		}
@@ -268,6 +311,13 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
+	if requested, chosen := p.chooseDeletion(b.Txid); requested {
+		if chosen {
+			p.chooseHeldClocks(b)
+			p.decideHolds(nil)
+		}
+		return chosen, nil
+	}
 	if p.draining.Load() {
 		p.decideHolds(nil)
 		ok, err := p.chooseDrain(ctx, b)
@@ -307,6 +357,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
+	p.chooseHeldClocks(b)
 	p.decideHolds(b.Ranges)
 	if len(b.Ranges) == 0 {
 		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
@@ -396,6 +447,11 @@ func (p *planner) filling(limit emitter.Limit) bool {
 	return false
 }
 
+// isPaused reports whether the next batch must not read a source.
+func (p *planner) isPaused(source string) bool {
+	return p.holds.now().IsPaused(source) || p.waitsForLoading(source)
+}
+
 // chooseRanges requests the next range of each partition. If more partitions have data than last time, the batch's
 // records run out early. The remaining partitions get one record each, and so a full share of the next batch.
 func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int64) {
@@ -405,7 +461,7 @@ func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int6
 			p.active[i] = 0 // chooseAligned counts them
 			continue
 		}
-		if p.holds.now().IsPaused(em.ID()) || p.waitsForLoading(em.ID()) {
+		if p.isPaused(em.ID()) {
 			continue
 		}
 		n := 0

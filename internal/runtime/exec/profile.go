@@ -169,24 +169,36 @@ func (pr *profiler) Add(p *compute.Program, res *compute.Result, e *txstate.Entr
 		s := pr.stage(at)
 		s.Took += sp.Took
 		s.Reads += sp.Reads
+		if all := p.Plan().Exchanges; sp.Stage < len(all) && all[sp.Stage].OfSink != nil {
+			continue // see addDeltas
+		}
 		for _, task := range res.Tasks[sp.First:][:sp.Tasks] {
 			s.addOutput(p, task)
 		}
 	}
 }
 
+// addDeltas counts the deltas for an exchange. Those that are only sorted for a sink count as output.
+func (s *StageTotals) addDeltas(p *plan.Plan, exchange, deltas int) {
+	if sink := p.Exchanges[exchange].OfSink; sink != nil {
+		s.Output.add(Edge{To: *sink, Combined: int64(deltas)})
+	} else {
+		s.Edges.add(Edge{To: exchange, Combined: int64(deltas)})
+	}
+}
+
 func (s *StageTotals) addOutput(p *compute.Program, t compute.Task) {
 	s.Emitted = s.Emitted + t.Rows.Emitted
 	s.Filtered = s.Filtered + t.Filtered
-	s.Rejected = s.Rejected + int64(len(t.Rejected))
+	s.Rejected = s.Rejected + t.CountRejected()
 	for _, sent := range t.Rows.Sent {
 		s.Edges.add(Edge{To: sent.To, Rows: sent.Rows, Retractions: sent.Retractions})
 	}
 	for _, d := range t.Deltas {
-		s.Edges.add(Edge{To: d.To, Combined: int64(d.Len())})
+		s.addDeltas(p.Plan(), d.To, d.Len())
 	}
 	for i, f := range t.Feeds {
-		s.Edges.add(Edge{To: i, Combined: int64(f.Deltas)})
+		s.addDeltas(p.Plan(), i, f.Deltas)
 	}
 	for i := range t.Sinks {
 		s.Output.add(Edge{To: i, Combined: t.RecordsFor(i)})
@@ -196,12 +208,12 @@ func (s *StageTotals) addOutput(p *compute.Program, t compute.Task) {
 			s.Edges.add(Edge{To: len(p.Plan().Exchanges) + i, Combined: 1})
 		}
 	}
-	if len(t.Rejected) == 0 || p.Plan().DeadLetters == nil {
+	if t.CountRejected() == 0 || p.Plan().DeadLetters == nil {
 		return
 	}
 	dead := slices.IndexFunc(p.Plan().Sinks, func(k *plan.Sink) bool { return k.Name == plan.DeadLettersSink })
-	for i := range t.Rejected {
-		if p.IsDeadLetter(&t.Rejected[i], t.Policy) {
+	for _, r := range t.AllRejected {
+		if p.IsDeadLetter(r, t.Policy) {
 			s.Output.add(Edge{To: dead, Combined: 1})
 		}
 	}

@@ -58,7 +58,8 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	head.Times = x.stages.TimesAfter(&batch.Batch{Txid: e.Txid, Joined: e.Joined}, head.Times, nil)
+	reset := &compute.Job{Batch: &batch.Batch{Txid: e.Txid, Joined: e.Joined}, Semantics: e.Semantics}
+	head.Times = x.stages.TimesAfter(reset, head.Times, nil)
 	x.planner.finishReset(&e, head.Carry, c.Positions)
 	if x.cfg.Hooks.OnWrites != nil {
 		x.cfg.Hooks.OnWrites(e.Txid, c.Sets)
@@ -76,7 +77,7 @@ func (p *planner) beginReset(e *txstate.Entry) error {
 	for _, at := range e.Joined {
 		if p.cursors[at.Partition] == nil {
 			p.line.admit(at)
-			p.cursors[at.Partition] = &cursor{next: at.Next}
+			p.setCursor(at.Partition, cursor{next: at.Next})
 		}
 	}
 	for _, r := range e.Ranges {
@@ -94,7 +95,7 @@ func (p *planner) finishReset(e *txstate.Entry, c compute.Carry, moved []txstate
 	defer p.mu.Unlock()
 	p.dropJoined(e.Joined)
 	for _, at := range moved {
-		p.cursors[at.Partition] = &cursor{next: at.Next, moved: at.MovedAt}
+		p.setCursor(at.Partition, cursor{next: at.Next, quietSince: at.MovedAt})
 	}
 	p.line.advance(e, c, moved)
 }

@@ -12,14 +12,14 @@ func (x *Executor) watchForLoss() error {
 	if err := targets.Loss(); err != nil || !targets.WatchesLoss() {
 		return err
 	}
-	x.sources.pumps.Go(func() {
+	x.sources.background.Go(func() {
 		// clock: it only decides when a failure is reported
 		ticker := time.NewTicker(lossPoll) //nolint:forbidigo // no result depends on it
 		defer ticker.Stop()
 		for targets.Loss() == nil {
 			select {
 			case <-ticker.C:
-			case <-x.sources.closing:
+			case <-x.sources.open.Done():
 				return
 			}
 		}

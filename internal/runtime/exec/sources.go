@@ -22,9 +22,10 @@ type sources struct {
 	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.
 	unheeded []atomic.Int64
 	ready    chan struct{}
-	closing  chan struct{}
-	stop     func() // closes closing, once
-	pumps    sync.WaitGroup
+
+	open       context.Context // done when close begins
+	stop       context.CancelFunc
+	background sync.WaitGroup // the goroutines that end with open
 }
 
 // restAfter is the number of misses after which the planner skips a source until it signals, so that tables which
@@ -33,9 +34,9 @@ type sources struct {
 const restAfter = 64
 
 func newSources(n int) *sources {
-	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), closing: make(chan struct{})}
+	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1)}
 	s.unheeded = make([]atomic.Int64, n)
-	s.stop = sync.OnceFunc(func() { close(s.closing) })
+	s.open, s.stop = context.WithCancel(context.Background())
 	return s
 }
 
@@ -43,7 +44,7 @@ func newSources(n int) *sources {
 func (s *sources) add(em emitter.Emitter) {
 	misses, unheeded := &s.misses[len(s.emitters)], &s.unheeded[len(s.emitters)]
 	s.emitters = append(s.emitters, em)
-	s.pumps.Go(func() {
+	s.background.Go(func() {
 		for {
 			select {
 			case <-em.Ready():
@@ -51,7 +52,7 @@ func (s *sources) add(em emitter.Emitter) {
 				unheeded.CompareAndSwap(0, time.Now().UnixNano()) //nolint:forbidigo // staleness is in real time, unlike Config.Now
 				misses.Store(0)
 				s.signal()
-			case <-s.closing:
+			case <-s.open.Done():
 				return
 			}
 		}
@@ -133,7 +134,7 @@ func endsOf(ctx context.Context, em emitter.Emitter, live bool) (map[batch.Parti
 
 func (s *sources) close(ctx context.Context) error {
 	s.stop()
-	s.pumps.Wait()
+	s.background.Wait()
 	var errs []error
 	for _, in := range s.inboxes {
 		errs = append(errs, in.Close(ctx))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -42,6 +43,7 @@ func Survey(
 			}
 		}
 		wg.Go(func() {
+			ctx := ownoutput.NewContext(ctx, withLeftOut(src, saved))
 			all[i].Parts, all[i].Err = src.Survey(ctx, plan.Env{Logger: hclog.NewNullLogger()}, mine)
 			if all[i].Err != nil {
 				all[i].Err = fmt.Errorf("source %s: %w", src.ID, all[i].Err)

@@ -23,6 +23,11 @@ func essentialSources(p *plan.Plan) (sources []string) {
 				sources = append(sources, s.Sources...)
 			}
 		}
+		for _, table := range plan.ReplicasOf(p) {
+			if table.LookedUp { // a record would keep the outdated row that it has found
+				sources = append(sources, table.Source)
+			}
+		}
 		return sources
 	}
 	hasSinks := slices.ContainsFunc(p.Sinks, func(s *plan.Sink) bool { return s.Name != plan.DeadLettersSink })
@@ -71,7 +76,7 @@ func (x *Executor) checkRejected(f *flight, res *compute.Result) error {
 	}
 	for _, span := range res.Spans {
 		tasks := res.Tasks[span.First:][:span.Tasks]
-		i := slices.IndexFunc(tasks, func(t compute.Task) bool { return len(t.Rejected) > 0 })
+		i := slices.IndexFunc(tasks, func(t compute.Task) bool { return t.CountRejected() > 0 })
 		if i < 0 {
 			continue
 		}
@@ -79,7 +84,12 @@ func (x *Executor) checkRejected(f *flight, res *compute.Result) error {
 		if len(sources) < 2 || !slices.ContainsFunc(sources, x.sources.inboxes.suspends) {
 			continue
 		}
-		failure := batch.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(tasks[i].Rejected[0].Cause), "")
+		var cause string
+		for _, r := range tasks[i].AllRejected {
+			cause = r.Cause
+			break
+		}
+		failure := batch.NewError(batch.Permanent, batch.CodeBadRecord, "", errors.New(cause), "")
 		if err := x.sources.inboxes.postponed(f.job.Batch, failure); batch.KindOf(err) == batch.Transient {
 			return err
 		}

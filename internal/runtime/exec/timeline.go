@@ -29,6 +29,7 @@ type timeline struct {
 	positions map[batch.Partition]txstate.SavedPosition // committed, without markers
 	flights   map[batch.Txid]*flight                    // from Plan until Success or Abort
 	records   map[batch.Txid]*compute.Record            // recorded but not committed
+	marks     markLog
 }
 
 // flight is one attempt of a batch between Plan and Success or Abort. The goroutine that runs the batch's current
@@ -103,6 +104,18 @@ func (l *timeline) state() (_ compute.Head, flying int) {
 	return l.head, len(l.flights)
 }
 
+// joinedAfter lists the partitions that join with the batches in flight after a txid, in no order.
+func (l *timeline) joinedAfter(committed batch.Txid) (all []batch.Position) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for txid, f := range l.flights { // order: the caller makes a set
+		if txid > committed {
+			all = append(all, f.job.Joined...)
+		}
+	}
+	return all
+}
+
 func (l *timeline) point(epoch batch.Epoch) txstate.Point {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,6 +156,7 @@ func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.Sa
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	invariant.Check(e.Txid == l.head.Txid+1, "txid %d commits after txid %d", e.Txid, l.head.Txid)
+	l.marks.add(e, l.head.Times, c.Times)
 	l.head = compute.Head{Txid: e.Txid, Chain: e.Chain, Clock: e.Time, Carry: c}
 	delete(l.records, e.Txid)
 	for _, p := range moved {
@@ -170,6 +184,7 @@ func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[ba
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.head, l.records = compute.Head{Txid: snap.Txid, Chain: snap.Chain, Clock: snap.Time, Carry: c}, records
+	l.marks = newMarkLog(l.head)
 	clear(l.positions)
 	for _, p := range snap.Positions {
 		if !isMarker(p.Partition) {

@@ -51,7 +51,7 @@ func faultOf(sink string, failure error) lifecycle.Fault {
 	switch code := batch.CodeOf(failure); {
 	case failsOnRows(failure), ofSink && code == batch.CodeBatchTooLarge:
 		return lifecycle.OfRows
-	case errors.Is(failure, deliver.ErrEmptied):
+	case errors.Is(failure, deliver.ErrEmptied), errors.Is(failure, sinkport.ErrRecreated):
 		return lifecycle.OfLostRows
 	case errors.Is(failure, sinkport.ErrLocked):
 		return lifecycle.OfLock
@@ -98,14 +98,18 @@ func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) 
 	if err := x.retryOverflow(f, failure); err != nil {
 		return err
 	}
-	if x.suspendCulprit(f, failure) {
+	if step := x.stepToUncombine(f, failure); step != "" && !f.fixed {
+		x.planner.uncombine(step, f.job.Txid)
+		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
+	}
+	if x.skipWaiting(f, failure) || x.suspendCulprit(f, failure) {
 		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
 	}
 	b, sink := f.job.Batch, x.encodingSink(failure)
 	failure = runaway.NameView(x.plan, failure)
 	failure = x.located(x.sources.locate(ctx, b, failure), b.Txid)
 	if f.fixed || !x.canAvoid(f, sink, failure) {
-		return x.sources.inboxes.postponed(b, failure)
+		return x.sources.inboxes.postponed(b, x.adviseSkip(f, failure))
 	}
 	x.avoid(f, sink, failure)
 	return x.runAgain(b.Txid, coordinator.ErrInterrupted)

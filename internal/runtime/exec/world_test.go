@@ -77,6 +77,7 @@ type world struct {
 	procs  int
 	now    func() time.Time // of the coordinator
 
+	bounded bool // Config.Bounded
 	buildID string
 	// build, if not nil, makes another pipeline than that of everything.
 	build func() *engine.Pipeline
@@ -284,6 +285,7 @@ func (w *world) start(fs vfs.FS) (*process, error) {
 	p.Executor = exec.New(exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), Procs: w.procs, PlanSum: pl.Sum(), Build: w.buildID, Logger: logger,
 		Now:      func() time.Time { return clock0 },
+		Bounded:  w.bounded,
 		Reopened: p.reopened, Hooks: exec.Hooks{OnCommit: p.committed, OnPutOff: w.putOff},
 		Limits: exec.Limits{Pressed: w.pressed, MaxRecords: w.records, BacklogBytes: w.backlog},
 	})

@@ -43,7 +43,13 @@ func newFeeder(ctx context.Context, env *Env, p *plan.Plan, clocks map[string]in
 	if err != nil {
 		return nil, err
 	}
+	return feederInto(ctx, env, db, p, clocks)
+}
+
+// feederInto is newFeeder for a staged store that may have rows. It takes the store over.
+func feederInto(ctx context.Context, env *Env, db *pebblestate.DB, p *plan.Plan, clocks map[string]int64) (*feeder, error) {
 	f := &feeder{env: env, db: db, data: []byte{}, limit: pieceRows}
+	_, f.last = db.Ledger()
 	parts := 0
 	if gainsFromLoad(p) {
 		parts = maxParts

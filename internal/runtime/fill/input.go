@@ -21,7 +21,11 @@ type Input struct {
 	State string
 	// Convert, if set, converts each stored row to the form that the step expects.
 	Convert func(row []byte) ([]byte, error)
+	// Windows, unless it is nil, has the encoded starts of the only windows to read. It allows only one round.
+	Windows [][]byte
 
+	// retracts makes the first round retract the rows.
+	retracts bool
 	// results, if set, makes the step read the results of this exchange instead of the rows of State.
 	results *plan.Exchange
 }
@@ -155,6 +159,8 @@ func (f *follower) read(ctx context.Context, input int, take takeChange) error {
 	in := &f.inputs[input]
 	take = converting(in.Convert, take)
 	switch {
+	case in.Windows != nil:
+		return readWindows(ctx, f.is, in, take)
 	case f.isFirst() && in.enumerates():
 		return query.EachResult(ctx, f.is, in.results, query.ResultKeys{ByShard: true}, func(key, row []byte) error {
 			return take(key, nil, row)
@@ -216,6 +222,21 @@ func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take 
 		}
 		position = next
 	}
+}
+
+// readWindows passes the rows of Input.Windows to take as inserts.
+func readWindows(ctx context.Context, snap *pebblestate.Snapshot, in *Input, take takeChange) error {
+	for _, start := range in.Windows {
+		for row, err := range snap.Scan(ctx, in.State, start, enc.PrefixEnd(start)) {
+			if err == nil {
+				err = take(row.Key, nil, row.Value)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // eachChanged visits each key of an input that has been written between the two snapshots.

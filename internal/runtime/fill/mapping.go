@@ -3,16 +3,18 @@ package fill
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // MapRow converts a row of a state. Rows with different keys must get different keys. The results need to be valid only
-// until the next call.
+// until the next call. If its input does not change between rounds, it can return plan.ErrRowDeleted.
 type MapRow = func(key, row []byte) (newKey, newRow []byte, _ error)
 
 // Mapping fills a state with one row for each row of another.
@@ -23,6 +25,8 @@ type Mapping struct {
 	convert  MapRow
 	db       *pebblestate.DB
 	name     string
+	schemas  []state.Schema // set if an executor will open db; otherwise the switch supplies the schema
+	asReset  bool           // its ledger entries follow those of a replay, and must not count as batches
 
 	// These describe the current piece.
 	shards      [][]state.Write
@@ -80,6 +84,9 @@ func (m *Mapping) change(key, was, is []byte) error {
 	var newKey []byte
 	if is != nil {
 		mapped, row, err := m.convert(key, is)
+		if errors.Is(err, plan.ErrRowDeleted) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -113,5 +120,6 @@ func (m *Mapping) commit(ctx context.Context) error {
 	m.shards = make([][]state.Write, len(m.shards))
 	m.rows, m.bytes = 0, 0
 	_, last := m.db.Ledger()
-	return m.db.Commit(ctx, []pebblestate.Commit{{Entry: txstate.Entry{Txid: last + 1}, Sets: []*state.WriteSet{set}}})
+	e := txstate.Entry{Txid: last + 1, Reset: m.asReset}
+	return m.db.Commit(ctx, []pebblestate.Commit{{Entry: e, Schemas: m.schemas, Sets: []*state.WriteSet{set}}})
 }

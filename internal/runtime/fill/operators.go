@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// Operators computes the states of a plan from a plan.FillPlanner.
+// Operators computes the states of a plan from a plan.RowFiller or a plan.FillPlanner.
 type Operators struct {
 	feeder    *feeder
 	plan      *plan.Plan
@@ -20,6 +20,9 @@ type Operators struct {
 	clocks    map[string]int64
 	followers []*follower             // one for each store
 	scans     atomic.Pointer[[]*scan] // set during a load
+	inPieces  bool                    // the first round cannot be a load
+	started   bool                    // a round has begun
+	at        time.Time               // of the last round
 }
 
 // NewOperators returns the step for a plan. inputOf locates the state of each of its sources. subject names what is
@@ -30,19 +33,33 @@ func NewOperators(ctx context.Context, env *Env, p *plan.Plan, subject string, i
 	if o.feeder, err = newFeeder(ctx, env, p, o.clocks); err != nil {
 		return nil, err
 	}
-	for _, s := range p.Sources {
-		if p.Skipped[s.Results.Name] { // its rows are out of date, and all that read them are skipped too
+	o.follow(inputOf)
+	return o, nil
+}
+
+// follow adds an input for each source of the plan. They are read after those that have been added before.
+func (o *Operators) follow(inputOf func(state string) Input) {
+	var followers []*follower
+	for _, s := range o.plan.Sources {
+		if o.plan.Skipped[s.Results.Name] { // its rows are out of date, and all that read them are skipped too
 			continue
 		}
 		in := inputOf(s.Results.Rows().Schema.Name)
 		in.results = s.Results
-		if i := slices.IndexFunc(o.followers, func(f *follower) bool { return f.inputs[0].Store == in.Store }); i >= 0 {
-			o.followers[i].inputs = append(o.followers[i].inputs, in)
+		o.inPieces = o.inPieces || in.Windows != nil || in.retracts
+		if i := slices.IndexFunc(followers, func(f *follower) bool { return f.inputs[0].Store == in.Store }); i >= 0 {
+			followers[i].inputs = append(followers[i].inputs, in)
 		} else {
-			o.followers = append(o.followers, newFollower(in))
+			followers = append(followers, newFollower(in))
 		}
 	}
-	return o, nil
+	o.followers = append(o.followers, followers...)
+}
+
+// CloseWindows closes the windows that the given watermarks have passed, by the names of their states.
+func (o *Operators) CloseWindows(ctx context.Context, watermarks map[string]int64) error {
+	maps.Copy(o.clocks, watermarks)
+	return o.feeder.run(ctx, o.at, true, func(func() error) error { return nil })
 }
 
 // Store returns the staged store that has the results.
@@ -69,14 +86,16 @@ func (o *Operators) Round(ctx context.Context, at time.Time, clocks map[string]i
 			return err
 		}
 	}
-	first := o.feeder.last == 0
+	first := !o.started
+	o.started = true
+	o.at = at
 	o.feeder.meter = nil
 	if first {
 		m, err := o.newMeter(ctx)
 		if err != nil {
 			return err
 		}
-		if gainsFromLoad(o.plan) && !o.feeder.env.Cautious {
+		if gainsFromLoad(o.plan) && !o.inPieces && !o.feeder.env.Cautious {
 			if err := o.load(ctx, at, *m); !errors.Is(err, errNeedsPieces) {
 				return err
 			}
@@ -123,6 +142,9 @@ func (o *Operators) adder(in *Input, mayCut func() error) takeChange {
 	source := o.sourceOf(in)
 	retracted, inserted := []byte{plan.ResultRetracted}, []byte{plan.ResultInserted}
 	return func(key, was, is []byte) error {
+		if in.retracts {
+			was, is = is, was
+		}
 		if was != nil {
 			o.feeder.add(source, key, retracted, was)
 		}

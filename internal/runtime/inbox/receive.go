@@ -102,6 +102,14 @@ func (in *Inbox) Err() error {
 	}
 }
 
+// Progress returns a number that grows as the receiver advances in the server's log, also within a large transaction.
+// It falls if such a transaction must be received again.
+func (in *Inbox) Progress() uint64 {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.position + in.segments
+}
+
 // writer implements receiver.Inbox.
 type writer struct{ in *Inbox }
 

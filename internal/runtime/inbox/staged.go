@@ -2,6 +2,7 @@ package inbox
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -194,11 +195,14 @@ func (s *Staged) committedPosition(ctx context.Context) (uint64, error) {
 
 // retry replaces a fork that has failed before any of its records was read, or else returns the failure.
 func (s *Staged) retry(failure error) error {
-	if s.read > 0 || batch.KindOf(failure) == batch.Permanent || s.failures+1 == stagedAttempts {
+	counts := !errors.Is(failure, receiver.ErrResubscribing) // that lasts as long as the server's oldest transaction
+	if s.read > 0 || batch.KindOf(failure) == batch.Permanent || counts && s.failures+1 == stagedAttempts {
 		return failure
 	}
 	if s.retryAt.IsZero() {
-		s.in.cfg.Logger.Warn("a copy has failed, and is retried", "error", failure)
+		if counts {
+			s.in.cfg.Logger.Warn("a copy has failed, and is retried", "error", failure)
+		}
 		s.retryAt = time.Now().Add(stagedRetry) // clock: it only delays a retry
 	}
 	if time.Now().Before(s.retryAt) { // clock: it only delays a retry
@@ -208,7 +212,9 @@ func (s *Staged) retry(failure error) error {
 	if err != nil {
 		return err
 	}
-	s.failures++
+	if counts {
+		s.failures++
+	}
 	s.retryAt = time.Time{}
 	s.fork.Swap(f).close()
 	return nil

@@ -117,7 +117,7 @@ func (in *Inbox) Blocked() bool {
 
 // blockedError says why the batches wait for a lane. The caller holds in.mu.
 func (in *Inbox) blockedError(l *lane) error {
-	reason := "a sink cannot take back rows that it gets meanwhile"
+	reason := "a lookup or a sink cannot take back rows that it gets meanwhile"
 	if in.tables.Postponed != nil {
 		reason = "a batch has failed meanwhile: " + in.tables.Postponed.Error()
 	}

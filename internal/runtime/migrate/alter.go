@@ -3,9 +3,9 @@ package migrate
 import (
 	"errors"
 
-	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/relayout"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -71,22 +71,10 @@ func alterationOf(a plandiff.Alteration) cdc.Alteration {
 			}
 			v := value.NullValue()
 			if old >= 0 {
-				v = widened(values[old], a.Is.Values[column].Type)
+				v = relayout.Widened(values[old], a.Is.Values[column].Type)
 			}
 			converted = value.AppendBinary(converted, v)
 		}
 		return converted, nil
 	}}
-}
-
-// widened returns a stored value as a column of the given type stores it.
-func widened(v value.Value, typ string) value.Value {
-	switch {
-	case v.Kind() != value.Int:
-	case typ == "decimal":
-		return value.DecimalOf(decimal.FromInt(v.Int()))
-	case typ == "float":
-		return value.FloatOf(float64(v.Int()))
-	}
-	return v
 }

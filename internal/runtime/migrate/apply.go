@@ -33,6 +33,8 @@ type Edits struct {
 	Drop            []string              // the names of the states to drop
 	Rename, Sources map[string]string
 	Schemas         []state.Schema // the new schemas of states that keep their rows
+	// Duplicates is plandiff.Resolution.Duplicates.
+	Duplicates map[string]string
 	// Filled lists the states that are computed again, with their timers and windows.
 	Filled []state.Schema
 	// Resend holds, by name, the filled states whose rows the next batch sends to a sink.
@@ -42,27 +44,24 @@ type Edits struct {
 	// Retimed lists the sources whose event times are taken from Replayed, in which the ledger has been rerun.
 	Retimed  []string
 	Replayed *pebblestate.DB // may be nil
-	Reorder  []Reordered
 	// Alter lists the tables that keep their rows although their columns change.
 	Alter []Altered
+	// Thinned names the states from which a conversion has deleted rows.
+	Thinned []string
 	// Reindex lists the indexes that are filled from the rows that their views have afterwards.
 	Reindex []Reindexed
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.
 	Begin []state.Schema
-	// Staged has the new rows for Filled, Reorder, Alter and Reindex, as of the last txid.
+	// Staged has the new rows for Filled, Alter, Reindex and the rewritten states, as of the last txid.
 	Staged []fill.StagedState
+	// Cutoffs has those of the filled states with incomplete windows.
+	Cutoffs plan.Cutoffs
 	// Suspended replaces the rows of runaway.State, unless it is nil.
 	Suspended runaway.Record
 	// Digests adds the digests of the filled states to the ledger entry, which requires scanning those states.
 	Digests bool
 	Build   string
 	Now     time.Time
-}
-
-// Reordered is a state that keeps its rows while the order of its aggregates changes. See agg.Reorder.
-type Reordered struct {
-	Schema state.Schema // after the migration
-	Order  []int
 }
 
 // Reindexed is an index of a view.
@@ -167,7 +166,8 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 }
 
 // retime copies watermarks from the replayed store into e, for the retimed sources and for sources that have no
-// watermark yet. It returns the positions of those sources, with the event times from the replayed store.
+// watermark yet. It returns the positions of those sources, with the event times from the replayed store. It also
+// raises the watermarks that the fill has passed: see newlyLookedUp.
 func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
 	if m.Replayed == nil {
 		return nil, nil
@@ -188,7 +188,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 				return nil, err
 			}
 			reset = last.Reset
-			e.Watermarks = append(e.Watermarks, slices.DeleteFunc(last.Watermarks, func(w txstate.Watermark) bool { return stays[w.Source] })...)
+			e.Watermarks = raiseWatermarks(e.Watermarks, last.Watermarks)
 		}
 	}
 	seen := map[batch.Partition]int64{}
@@ -213,6 +213,18 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 		}
 	}
 	return positions, nil
+}
+
+// raiseWatermarks returns the higher watermark of each source in either list. It reuses marks.
+func raiseWatermarks(marks, to []txstate.Watermark) []txstate.Watermark {
+	for _, w := range to {
+		if i := slices.IndexFunc(marks, func(m txstate.Watermark) bool { return m.Source == w.Source }); i >= 0 {
+			marks[i].Time = max(marks[i].Time, w.Time)
+		} else {
+			marks = append(marks, w)
+		}
+	}
+	return marks
 }
 
 // checkSettled returns an error if the store has batches that are recorded but not committed. Only the pipeline that
@@ -246,6 +258,9 @@ func (m *Edits) newName(old string) string { return cmp.Or(m.Rename[old], old) }
 
 // oldName is the inverse of newName. It is empty if the stored state of that name is dropped or renamed.
 func (m *Edits) oldName(name string) string {
+	if old := m.Duplicates[name]; old != "" {
+		return old
+	}
 	for old, to := range m.Rename { // order: at most one matches
 		if to == name {
 			return old

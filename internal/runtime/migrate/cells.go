@@ -29,7 +29,7 @@ func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *
 	for i := range is.States {
 		s := &is.States[i]
 		old, kept := keptFrom(r, s.Schema.Name)
-		if kept && r.Reshaped[s.Schema.Name] == nil && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
+		if kept && !r.IsRewritten(s.Schema.Name) && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
 			return usage.Errorf("the argument of an aggregate of %s has another type than its stored values, "+
 				"which cannot be combined with new ones: add %s", phrase.State(s.Schema.Name), cmdline.Rebuild.Set(s.Schema.Name))
 		}

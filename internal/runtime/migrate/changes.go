@@ -17,7 +17,7 @@ func ChangedAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (subj
 	if differs, err := definition.Differs(ctx, db, p); !differs {
 		return nil, err
 	}
-	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
+	r, err := Options{Automatic: p.AutoMigration, reloading: true, describing: true}.resolve(ctx, p, db)
 	if err != nil || r.declared {
 		return nil, err
 	}

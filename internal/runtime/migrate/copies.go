@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
@@ -21,7 +22,8 @@ import (
 //
 //   - If the operator keeps its rows while its steps or the rows of its producers change, the copy is first computed from
 //     the stored results of the producers, with the previous plan.
-//   - If it is filled from the recorded batches while a producer keeps its rows, it takes the copy from the fill.
+//   - If it is filled from the recorded batches while a producer is not, it takes the copy from the fill.
+//   - If it starts empty, so does its copy.
 //
 // Any other operator that is filled loses its copy.
 
@@ -35,12 +37,12 @@ type copyEdits struct {
 
 // copyPlanner decides the copyEdits of a resolution.
 type copyPlanner struct {
-	plan       *plan.Plan
-	was        *plan.Definition
-	holds      func(name string) bool // reports whether the store has a state
-	r          *plandiff.Resolution
-	fromStored bool // the states to fill are computed from stored ones
-	imported   bool // the ledger begins with imported rows
+	plan     *plan.Plan
+	was      *plan.Definition
+	holds    func(name string) bool // reports whether the store has a state
+	r        *plandiff.Resolution
+	fills    *fillplan.Plan
+	imported bool // the ledger begins with imported rows
 }
 
 // edits returns the edits, and adds a step to the resolution for each copy that is written.
@@ -53,7 +55,7 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 			if c.Needed != "" {
 				continue // it is one of the plan's states
 			}
-			if !p.fromStored && (p.imported || slices.ContainsFunc(c.Producers, func(s string) bool { return !p.fills(s) })) {
+			if p.missesRows(c) {
 				e.filled = append(e.filled, c.Schema)
 			} else if p.holds(old) {
 				e.dropped = append(e.dropped, old)
@@ -102,10 +104,19 @@ func (p *copyPlanner) copies() []plan.Copy {
 	return all
 }
 
-func (p *copyPlanner) fills(name string) bool { return slices.Contains(p.r.Filled, name) }
+// missesRows reports whether a filled operator has received other rows than its producers will have.
+func (p *copyPlanner) missesRows(c plan.Copy) bool {
+	isNotReplayed := func(name string) bool { return p.fills.Way(name) != fillplan.FromReplay }
+	if p.fills.Way(c.Schema.Name) == fillplan.Empty {
+		return slices.Contains(p.fills.Emptied, c.Schema.Name)
+	}
+	return !isNotReplayed(c.Schema.Name) && (p.imported || slices.ContainsFunc(c.Producers, isNotReplayed))
+}
 
 // stays reports whether a state has its stored rows after the migration.
-func (p *copyPlanner) stays(name string) bool { return p.holds(p.r.OldName(name)) && !p.fills(name) }
+func (p *copyPlanner) stays(name string) bool {
+	return p.holds(p.r.OldName(name)) && !slices.Contains(p.r.Filled, name)
+}
 
 // disturbs reports whether an operator that keeps its rows could not recompute its retractions after the migration.
 func (p *copyPlanner) disturbs(c plan.Copy) bool {
@@ -118,7 +129,7 @@ func (p *copyPlanner) disturbs(c plan.Copy) bool {
 	before := map[string]bool{} // its producers, by their old names
 	for _, name := range c.Producers {
 		before[p.r.OldName(name)] = true
-		if !p.stays(name) || p.r.Converts(name) {
+		if !p.stays(name) || p.r.Converts(name) || p.r.ReplacesColumns(name) {
 			return true
 		}
 	}
@@ -144,7 +155,7 @@ func (f *filling) addCopies(ctx context.Context) error {
 	for _, s := range write.Sources {
 		s.OnBad = plan.Skip // a row on which a step fails has never reached the operator
 	}
-	db, err := f.addOperators(ctx, write, func(name string) fill.Input { return fill.Input{Store: f.env.Host, State: name} })
+	operators, err := f.addOperators(ctx, write, func(name string) fill.Input { return fill.Input{Store: f.env.Host, State: name} })
 	if err != nil {
 		return err
 	}
@@ -155,7 +166,7 @@ func (f *filling) addCopies(ctx context.Context) error {
 		if i := slices.IndexFunc(e.Schemas, func(o state.Schema) bool { return o.Name == s.Name }); i >= 0 {
 			s = e.Schemas[i]
 		}
-		e.Staged = append(e.Staged, fill.StagedState{Store: db, Name: old, Schema: s})
+		e.Staged = append(e.Staged, fill.StagedState{Store: operators.Store(), Name: old, Schema: s})
 	}
 	return nil
 }

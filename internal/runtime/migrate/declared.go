@@ -7,12 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -22,7 +20,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -58,7 +55,7 @@ func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bo
 // healsAtStart implements AtStart for a pipeline that requests no migration. A migration is still needed if the store
 // has outlived plans to replace, or Go values to rewrite.
 func healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
-	if err := definition.Check(ctx, db, p); err != nil {
+	if err := definition.CheckWith(ctx, db, p, new(surveyor).survey(ctx, db)); err != nil {
 		return false, err
 	}
 	if reshapes, err := definition.Reshapes(ctx, db, p); reshapes || err != nil {
@@ -82,70 +79,24 @@ func (o Options) check(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*
 	switch {
 	case err != nil:
 		return nil, misfit(p, err)
-	case r.declared && p.Journal != nil && p.Savepoints.To == "" && (len(p.Migration.Drop) > 0 || p.Migration.FromInput):
+	case r.declared && p.Journal != nil && p.Savepoints.To == "" && losesRows(p.Migration):
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the migration %s replaces rows that cannot be computed again, and its savepoint would be lost with this "+
 				"process's disk", p.Migration.Name),
 			"set savepoints.to to a bucket or a lasting volume")
 	case r.refusal != nil:
 		return nil, r.refusal
-	case r.decisions.FromInput || !r.change.NeedsInput(r.Resolution):
-		return r, nil
-	case r.change.Trimmed:
-		return nil, r.change.Unreplayable("its first entries have been trimmed", r.decisions)
+	case !r.declared && p.Journal != nil && p.Savepoints.To == "": // the savepoint would not last
+		if err := r.change.CheckKeepsColumns(r.Resolution); err != nil {
+			return nil, err
+		}
 	}
-	lost, err := lostInput(ctx, p, db)
-	if lost != "" {
-		return nil, r.change.Unreplayable(lost, r.decisions)
-	}
-	return r, err
+	return r, nil
 }
 
-// surveyLimit bounds the wait for the sources in lostInput.
-const surveyLimit = 10 * time.Second
-
-// lostInput describes a partition whose source has deleted the first records that the ledger refers to, or returns ""
-// if there is none. The ledger must not have been trimmed. A source that does not answer is skipped, because the
-// migration itself will report it.
-func lostInput(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (string, error) {
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return "", err
-	}
-	type partition struct { // without the source, which may have been renamed
-		topic  string
-		number int32
-	}
-	began, read := map[partition]int64{}, map[batch.Txid]bool{0: true}
-	for _, at := range snap.Positions {
-		if read[at.Joined] {
-			continue
-		}
-		read[at.Joined] = true
-		for e, err := range db.Store().Entries(ctx, at.Joined, at.Joined) {
-			if err != nil {
-				return "", err
-			}
-			for _, r := range e.Ranges {
-				if at, known := began[partition{r.Topic, r.Number}]; !e.Reset && r.Records > 0 && (!known || r.Start < at) {
-					began[partition{r.Topic, r.Number}] = r.Start
-				}
-			}
-		}
-	}
-	if len(began) == 0 { // no source needs to be contacted
-		return "", nil
-	}
-	asking, cancel := context.WithTimeout(ctx, surveyLimit)
-	defer cancel()
-	for _, source := range exec.Survey(asking, p.Sources, snap.Positions, emitter.SurveyQuery{}) {
-		for _, s := range source.Parts {
-			if at, known := began[partition{s.Topic, s.Number}]; known && s.Start > at {
-				return fmt.Sprintf("%s now begins at offset %d, and was read from offset %d on", s.Partition, s.Start, at), nil
-			}
-		}
-	}
-	return "", nil
+// losesRows reports whether a migration deletes values of which only its savepoint has a copy.
+func losesRows(m *plan.Migration) bool {
+	return len(m.Drop)+len(m.DropFields)+len(m.StartEmpty) > 0 || m.FromInput
 }
 
 // misfit turns a usage error of the declared decisions into one that stops a run.
@@ -188,6 +139,8 @@ func (d Run) migration(o Options) *migration {
 
 // Staged is a migrated store next to the data directory.
 type Staged struct {
+	Warnings []string // see Result.Warnings
+
 	target *Target
 	swap   *dirswap.Swap
 }
@@ -199,10 +152,11 @@ func (d Run) Stage(ctx context.Context) (_ Staged, err error) {
 		return Staged{}, err
 	}
 	m.Dir = m.swap.Dir()
-	if _, err := m.prepare(ctx); err != nil {
+	result, err := m.prepare(ctx)
+	if err != nil {
 		return Staged{}, misfit(d.Plan, err)
 	}
-	return Staged{m.Target, m.swap}, nil
+	return Staged{Warnings: result.Warnings, target: m.Target, swap: m.swap}, nil
 }
 
 // Dir returns the directory of the migrated store.

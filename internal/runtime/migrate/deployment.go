@@ -30,13 +30,16 @@ type Deployment struct {
 }
 
 // Deploy returns the deployment after a start of p, or the error with which that start would refuse the previous
-// deployment, which is nil for the first one. It works in the empty store db, and contacts no source or sink.
-func Deploy(ctx context.Context, db *pebblestate.DB, previous *Deployment, p *plan.Plan) (*Deployment, error) {
+// deployment, which is nil for the first one. It works in the empty store db, and contacts no source or sink. It calls
+// warn with each warning of the start's migration.
+func Deploy(
+	ctx context.Context, db *pebblestate.DB, previous *Deployment, p *plan.Plan, warn func(text string),
+) (*Deployment, error) {
 	if previous != nil {
 		stored := pebblestate.Plan{Sum: previous.Plan, Definition: previous.Definition}
 		err := applyWithoutRows(ctx, db, Edits{Plan: stored, Filled: previous.Schemas}, previous.Semantics)
 		if err == nil {
-			err = migrateWithoutRows(ctx, db, p, previous.Semantics)
+			err = migrateWithoutRows(ctx, db, p, previous.Semantics, warn)
 		}
 		if err != nil {
 			return nil, err
@@ -66,7 +69,9 @@ func Deploy(ctx context.Context, db *pebblestate.DB, previous *Deployment, p *pl
 }
 
 // migrateWithoutRows decides as a start does, and applies its migration to a store whose states are empty.
-func migrateWithoutRows(ctx context.Context, db *pebblestate.DB, p *plan.Plan, semantics txstate.Semantics) error {
+func migrateWithoutRows(
+	ctx context.Context, db *pebblestate.DB, p *plan.Plan, semantics txstate.Semantics, warn func(text string),
+) error {
 	migrates, err := AtStart(ctx, p, db)
 	if err != nil || !migrates {
 		return err
@@ -75,7 +80,10 @@ func migrateWithoutRows(ctx context.Context, db *pebblestate.DB, p *plan.Plan, s
 	if err != nil {
 		return err
 	}
-	m := migration{Target: &Target{Plan: r.change.Plan}}
+	for _, text := range r.warnings {
+		warn(text)
+	}
+	m := migration{Target: &Target{Plan: r.change.Plan}, db: db}
 	return applyWithoutRows(ctx, db, m.edits(r), semantics)
 }
 

@@ -29,10 +29,10 @@ const destinationLimit = 20 * time.Second
 // addressesLimit bounds checkAddresses, which delays every standby.
 const addressesLimit = 5 * time.Second
 
-// CheckTakeover returns the reason why a sink that p adds or alters would stop a run that takes db over. The previous
-// version may be running. p has passed AtStart.
+// CheckTakeover returns the reason why an external state, or a sink that p adds or alters, would stop a run that takes
+// db over. The previous version may be running. p has passed AtStart.
 func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
-	if len(p.Sinks) == 0 {
+	if len(p.Sinks)+len(p.ExternalStates) == 0 {
 		return nil
 	}
 	declared, err := definition.Pending(ctx, db, p)
@@ -48,6 +48,9 @@ func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error 
 	}
 	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
 	if err != nil {
+		return err
+	}
+	if err := checkExternalStates(ctx, r.change); err != nil {
 		return err
 	}
 	edited := r.editedSinks(nil)
@@ -157,8 +160,10 @@ func checkEdit(ctx context.Context, e *deliver.Edit) error {
 	return sinkRefusal(e.Sink.Name, e.Check(ctx))
 }
 
-// sinkRefusal turns the error of a sink's check into that of the change. It returns nil for nil.
-func sinkRefusal(name string, err error) error {
+func sinkRefusal(name string, err error) error { return destinationRefusal("sink "+name, err) }
+
+// destinationRefusal turns the error of a destination's check into that of the change. It returns nil for nil.
+func destinationRefusal(subject string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -167,10 +172,10 @@ func sinkRefusal(name string, err error) error {
 		e = batch.NewError(batch.Transient, batch.CodeOf(err), "", err, "")
 	}
 	if e.Kind != batch.Permanent {
-		return batch.NewError(e.Kind, e.Code, "migrate", fmt.Errorf("sink %s could not be checked: %w", name, e.Err), e.Remedy)
+		return batch.NewError(e.Kind, e.Code, "migrate", fmt.Errorf("%s could not be checked: %w", subject, e.Err), e.Remedy)
 	}
 	return usage.Wrap(batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
-		fmt.Errorf("the change is refused, because sink %s would fail: %w", name, e.Err), "undo the change, or "+e.Remedy))
+		fmt.Errorf("the change is refused, because %s would fail: %w", subject, e.Err), "undo the change, or "+e.Remedy))
 }
 
 // editedSinks lists the sinks that the change adds or alters, plus the sinks named in the argument.

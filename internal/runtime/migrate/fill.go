@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
@@ -29,6 +30,10 @@ type filling struct {
 	rounds  int    // the number of completed rounds
 	closers []io.Closer
 	mapped  *pebblestate.DB // has the results of all mappings; nil if there are none
+
+	partial  map[string]time.Time // see notePartial
+	cutoffs  plan.Cutoffs         // see cutWindows
+	restored map[string]bool      // the filled updaters that have got their stored rows back
 
 	wasSuspended runaway.Record // what is suspended before the migration
 	suspended    *runaway.Set   // what is suspended after the migration
@@ -89,8 +94,10 @@ func (f *filling) provide(db *pebblestate.DB, states ...state.Schema) {
 
 // inputOf locates the rows that a state has after the steps so far.
 func (f *filling) inputOf(name string) fill.Input {
-	if db := f.edits.stagedIn(name); db != nil {
-		return fill.Input{Store: db, State: name}
+	for _, s := range f.edits.Staged {
+		if s.Schema.Name == name {
+			return fill.Input{Store: s.Store, State: s.Name}
+		}
 	}
 	return fill.Input{Store: f.env.Host, State: f.edits.oldName(name)}
 }
@@ -98,7 +105,8 @@ func (f *filling) inputOf(name string) fill.Input {
 // followsBatches reports whether the fill can catch up with running batches. Only a few rarely used kinds of migration
 // cannot.
 func (f *filling) followsBatches() bool {
-	return !f.o.FromInput && f.r.correction == nil && f.r.copies.write == nil && len(f.edits.Reorder) == 0
+	return !f.o.FromInput && f.r.fills.FollowsBatches() && len(f.r.correctedTables()) == 0 &&
+		f.r.copies.write == nil && len(f.r.Rewrites) == 0
 }
 
 // addSteps adds the steps for all edits, after any that copy tables from a database.
@@ -106,7 +114,7 @@ func (f *filling) addSteps(ctx context.Context) error {
 	if err := f.decideSuspended(ctx); err != nil {
 		return err
 	}
-	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addComputation, f.addIndexes} {
+	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addDuplicates, f.addComputation, f.addIndexes} {
 		if err := add(ctx); err != nil {
 			return err
 		}
@@ -114,16 +122,44 @@ func (f *filling) addSteps(ctx context.Context) error {
 	return nil
 }
 
+// addComputation adds the steps of the fill's plan.
 func (f *filling) addComputation(ctx context.Context) error {
-	switch {
-	case len(f.edits.Filled) == 0:
-		return nil
-	case f.r.correction != nil:
-		return f.addTableCorrection(ctx)
-	case f.r.fromStored:
-		return f.addFromStored(ctx)
+	fills := f.r.fills
+	if err := f.addTableCorrection(ctx); err != nil {
+		return err
 	}
-	return f.addReplay(ctx)
+	if err := f.addEmptyStates(ctx); err != nil {
+		return err
+	}
+	if fills.NeedsInput() {
+		if err := f.addReplay(ctx, f.filledBy(fillplan.FromReplay)); err != nil {
+			return err
+		}
+	}
+	for _, s := range fills.Steps {
+		if !fills.FollowsBatches() { // there is only one round, and the step needs its earlier results when it is created
+			if err := f.round(ctx, true); err != nil {
+				return err
+			}
+			f.steps = nil
+		}
+		if err := f.addRowStep(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// filledBy returns the states that are filled in one way. The record keys of a table go with the table.
+func (f *filling) filledBy(way fillplan.Way) []state.Schema {
+	names := map[string]bool{}
+	for _, name := range f.r.Filled {
+		if f.r.fills.Way(name) == way {
+			names[name] = true
+			names[plan.RecordKeysState(name)] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(f.edits.Filled), func(s state.Schema) bool { return !names[s.Name] })
 }
 
 // addRewrites adds the steps for the states that keep their rows in another layout.
@@ -131,9 +167,6 @@ func (f *filling) addRewrites(ctx context.Context) error {
 	all, err := f.reshapes(ctx)
 	if err != nil {
 		return err
-	}
-	for _, r := range f.edits.Reorder {
-		all = append(all, rewrite{r.Schema, func(_, cells []byte) ([]byte, error) { return agg.Reorder(nil, cells, r.Order) }})
 	}
 	for _, a := range f.edits.Alter {
 		all = append(all, a.rewrites()...)
@@ -150,7 +183,7 @@ func (f *filling) addRewrites(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return f.addRelayouts(ctx)
 }
 
 // rewrite converts the value of each row of a state.
@@ -206,6 +239,10 @@ func (f *filling) finish(ctx context.Context) error {
 	for _, t := range f.r.copied {
 		f.edits.Did = append(slices.Clip(f.edits.Did), plandiff.LedgerStep{Action: plandiff.ActionFetch, Name: t.State})
 	}
+	if err := f.markHistories(ctx); err != nil {
+		return err
+	}
+	f.edits.Cutoffs = f.cutoffs
 	f.edits.Now = f.now
 	f.edits.Digests = !f.o.reloading
 	if err := f.rehearse(ctx, f.env.Host, &f.edits, f.r); err != nil {

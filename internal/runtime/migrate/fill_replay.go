@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
@@ -13,16 +14,17 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 // addReplay adds the step that fills states from the recorded batches.
-func (f *filling) addReplay(ctx context.Context) error {
+func (f *filling) addReplay(ctx context.Context, states []state.Schema) error {
 	db, replay, err := f.newReplay(ctx)
 	if err != nil {
 		return err
 	}
 	f.steps = append(f.steps, replay)
-	f.provide(db, f.edits.Filled...)
+	f.provide(db, states...)
 	f.edits.Replayed = db
 	return nil
 }
@@ -45,6 +47,8 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	scope := f.replayScope()
+	skipped = append(skipped, scope.unreadSources(f.Plan)...)
 	o := replay.Options{Store: f.db, Procs: f.env.Procs}
 	stop := sync.OnceFunc(f.o.Progress.Watch(&o))
 	f.closers = append(f.closers, closerFunc(stop))
@@ -52,13 +56,24 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
 	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
-	for _, name := range f.Plan.UnneededCalls(f.r.Filled) {
+	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), scope.unneededOperators(f.Plan, &f.r.change.Is)) {
 		limited.Skipped[name] = true
 	}
-	filler, err := replay.NewFiller(ctx, &limited, o, skipped, replay.Filling{
+	filler, err := replay.NewFiller(ctx, &limited, o, replay.Scope{Skipped: skipped, Early: f.r.earlyTables}, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
 	})
+	if err != nil {
+		return nil, nil, f.explainReplay(err)
+	}
+	if filler.Unpaced, err = f.newlyLookedUp(ctx); err != nil {
+		return nil, nil, err
+	}
+	lost, err := f.findLosses(ctx, filler, &scope)
+	if err != nil {
+		return nil, nil, err
+	}
+	filler.CutWindows(lost.cutoffs)
 	round := func(ctx context.Context, last bool) error {
 		_, clocks, err := f.clocks(ctx, f.Plan, last)
 		if err != nil {
@@ -68,9 +83,24 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 			return f.explainReplay(filler.Advance(ctx, db, clocks))
 		}
 		defer stop()
-		return f.explainReplay(filler.Finish(ctx, db, clocks))
+		if err := filler.Finish(ctx, db, clocks); err != nil {
+			return f.explainReplay(err)
+		}
+		if err := f.checkPending(ctx, db, &scope); err != nil {
+			return err
+		}
+		deletions, err := replay.Deletions(ctx, f.Plan, f.db, e.Rename) // keys can also be deleted during the fill
+		if err != nil {
+			return err
+		}
+		f.r.warnOfDeletedKeys(deletions)
+		f.markGaps(&scope, lost.gaps)
+		if err := f.markUnreproduced(ctx, &scope); err != nil {
+			return err
+		}
+		return f.settleWindows(ctx, db, &scope, lost.cutoffs)
 	}
-	return db, round, f.explainReplay(err)
+	return db, round, nil
 }
 
 // explainReplay rewrites an error of a replay so that it suits a migration. err may be nil.
@@ -85,7 +115,9 @@ func (m *migration) explainReplay(err error) error {
 		return err
 	}
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
-		*e = *phrase.AdviseAlso(e, phrase.Of("or %s reads what the sources still hold", cmdline.FromInput))
+		*e = *phrase.Advise(e, phrase.Of("the store is unchanged: keep the stored rows with %s where that applies, or restore "+
+			"the input; otherwise %s reads what the sources still hold, and %s counts only new records",
+			cmdline.Accept, cmdline.FromInput, cmdline.StartEmpty.Placeholder("STATE")))
 	}
 	return err
 }

@@ -19,8 +19,8 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 	if !f.running || !f.Plan.InSQL {
 		return nil, nil
 	}
-	needed, _ := f.Plan.FillPlanner.Needs(filled)
-	if !slices.ContainsFunc(needed, func(name string) bool { return f.Plan.FillPlanner.Repeatable(name) != nil }) {
+	needed, ok := f.Plan.FillPlanner.Needs(filled)
+	if !ok || !slices.ContainsFunc(needed, func(name string) bool { return f.Plan.FillPlanner.Repeatable(name) != nil }) {
 		return nil, nil
 	}
 	seen := map[string]bool{}
@@ -32,7 +32,7 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 		}
 		seen[in.ID] = true
 		own := f.Plan.FillPlanner.Repeatable(in.ID)
-		if own == nil || f.hasCopyOfInput(in.ID) {
+		if own == nil || f.edits.fills(in.ID) || f.hasCopyOfInput(in.ID) {
 			continue
 		}
 		wider := f.Plan.FillPlanner.States(slices.Concat(filled, repeated, own))

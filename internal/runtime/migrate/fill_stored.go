@@ -11,51 +11,105 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// addFromStored adds the step that fills states from stored rows.
-func (f *filling) addFromStored(ctx context.Context) error {
-	states := definition.FilledFromStored(f.Plan, f.r.Resolution)
-	repeated, err := f.repeatedStates(ctx, states)
+// addRowStep adds a step that fills states from stored rows.
+func (f *filling) addRowStep(ctx context.Context, s fillplan.Step) error {
+	d, tolerated, err := f.planOf(ctx, s)
 	if err != nil {
 		return err
 	}
-	states = slices.Concat(states, repeated)
-	var d *plan.Plan
-	var tolerated []plan.Tolerated
-	if f.Plan.InSQL && f.refusesFailures() {
-		d, tolerated = f.Plan.FillPlanner.Tolerant(states)
-		for _, name := range repeated { // the running operator has dealt with its failing rows
-			tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
+	operators, err := f.operatorsOf(ctx, s, d)
+	if err != nil {
+		return err
+	}
+	for _, schema := range f.edits.Filled {
+		if slices.Contains(s.States, schema.Name) {
+			f.provide(operators.Store(), schema)
 		}
-	} else {
-		d = f.Plan.FillPlanner.States(states)
 	}
-	d.Skipped = f.skippedExchanges()
-	db, err := f.addOperators(ctx, f.withPolicies(d), f.inputOf)
-	if err != nil {
-		return err
-	}
-	f.provide(db, f.edits.Filled...)
 	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
 		if !last {
 			return nil
 		}
-		return f.checkFailures(ctx, db, d, tolerated)
+		if err := f.closeWindows(ctx, operators, s.Closing); err != nil {
+			return err
+		}
+		return f.checkFailures(ctx, operators.Store(), d, tolerated)
 	})
 	return nil
 }
 
-// addOperators adds the step that runs a plan of a plan.FillPlanner, and returns the store of its results.
-func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(string) fill.Input) (*pebblestate.DB, error) {
+// planOf returns the plan that computes the states of a step.
+func (f *filling) planOf(ctx context.Context, s fillplan.Step) (*plan.Plan, []plan.Tolerated, error) {
+	repeated, err := f.repeatedStates(ctx, s.States)
+	if err != nil {
+		return nil, nil, err
+	}
+	d, tolerated := f.Plan.RowFiller.Step(plan.FillStep{
+		States: slices.Concat(s.States, repeated), Views: s.Views, Tolerant: f.Plan.InSQL && f.refusesFailures(),
+	})
+	for _, name := range repeated { // the running operator has dealt with its failing rows
+		tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
+	}
+	d.Skipped = f.skippedExchanges()
+	d.WindowCutoffs, err = f.inheritCutoffs(ctx, s.States)
+	return f.withPolicies(d), tolerated, err
+}
+
+// operatorsOf adds the rounds of a step with the plan d.
+func (f *filling) operatorsOf(ctx context.Context, s fillplan.Step, d *plan.Plan) (*fill.Operators, error) {
+	inputs, err := f.locateResults(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range s.Closed {
+		in := inputs[name]
+		if in.Windows, err = f.closedWindows(ctx, name); err != nil {
+			return nil, err
+		}
+		inputs[name] = in
+	}
+	inputOf := func(name string) fill.Input { return inputs[name] }
+	if s.Way == fillplan.FromRows {
+		return f.addOperators(ctx, d, inputOf)
+	}
+	operators, err := fill.ContinueReplay(ctx, &f.env, f.edits.Replayed, d, f.subject(), inputOf)
+	if err != nil {
+		return nil, err
+	}
+	f.addRounds(operators, d)
+	return operators, nil
+}
+
+// closeWindows closes those windows of some states that the batches would have closed.
+func (f *filling) closeWindows(ctx context.Context, operators *fill.Operators, states []string) error {
+	if len(states) == 0 {
+		return nil
+	}
+	watermarks, err := f.closingWatermarks(ctx, states)
+	if err != nil {
+		return err
+	}
+	return f.explain(operators.CloseWindows(ctx, watermarks))
+}
+
+// addOperators adds the step that runs a plan whose sources are stored results.
+func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(string) fill.Input) (*fill.Operators, error) {
 	f.env.Cautious = len(f.wasSuspended) > 0
 	operators, err := fill.NewOperators(ctx, &f.env, d, f.subject(), inputOf)
 	if err != nil {
 		return nil, err
 	}
+	f.addRounds(operators, d)
+	return operators, nil
+}
+
+// addRounds takes over the operators of the plan d, and runs them in each round.
+func (f *filling) addRounds(operators *fill.Operators, d *plan.Plan) {
 	f.closers = append(f.closers, operators)
 	f.steps = append(f.steps, func(ctx context.Context, last bool) error {
 		at, clocks, err := f.clocks(ctx, d, last)
@@ -70,7 +124,6 @@ func (f *filling) addOperators(ctx context.Context, d *plan.Plan, inputOf func(s
 		}
 		return nil
 	})
-	return operators.Store(), nil
 }
 
 // subject names what is filled, as the pipeline's file does.

@@ -15,8 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/state"
 )
@@ -122,9 +122,13 @@ func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	for _, name := range readers {
 		r.alsoFill(name)
 	}
-	fromStored := definition.FilledFromStored(f.Plan, r.Resolution)
-	r.fromStored = fromStored != nil
-	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return !slices.Contains(fromStored, name) })
+	if len(readers) > 0 {
+		r.fills = r.change.DraftFills(r.Resolution, r.decisions)
+	}
+	if len(readers) > 0 && r.fills.NeedsInput() || !r.fills.FollowsBatches() {
+		return false
+	}
+	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return r.fills.Way(name) != fillplan.FromRows })
 	onlyAppends := slices.ContainsFunc(r.change.Is.Sinks, func(s plan.QuerySink) bool {
 		return s.State == "" && slices.ContainsFunc(s.Sources, r.isCopied)
 	})

@@ -116,14 +116,14 @@ func (m *migration) inPlace(ctx context.Context, apply applyFunc) (Result, error
 	return m.applyInPlace(ctx, result, r, e, apply)
 }
 
-// applyInPlace carries out what decideInPlace has returned. Only a user's decisions get a savepoint.
+// applyInPlace carries out what decideInPlace has returned. Only a user's decisions and deleted values get a savepoint.
 func (m *migration) applyInPlace(ctx context.Context, result Result, r *resolution, e Edits, apply applyFunc) (Result, error) {
 	if m.o.reloading {
 		if err := checkSettledForReload(ctx, m.db); err != nil {
 			return result, err
 		}
 	}
-	if r.declared {
+	if r.declared || len(r.losingValues()) > 0 {
 		if err := m.keepSavepoint(ctx); err != nil {
 			return result, err
 		}
@@ -134,6 +134,7 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 		return result, err
 	}
 	_, result.Txid = m.db.Ledger()
+	result.Warnings = r.warnings // the fill may have added some
 	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
 		m.warnf("%v", err)
 	}

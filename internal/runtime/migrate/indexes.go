@@ -14,7 +14,9 @@ import (
 )
 
 // indexes returns the engine's states whose keys begin with the name of another state. Their rows follow that state.
-func indexes() []state.Schema { return []state.Schema{compute.WindowsSchema(), compute.TimersSchema()} }
+func indexes() []state.Schema {
+	return []state.Schema{compute.WindowsSchema(), compute.TimersSchema(), compute.CutoffsSchema()}
+}
 
 // maxIndexWrites bounds the bytes of an index that the last write of a migration changes.
 const maxIndexWrites = 2 << 20
@@ -41,12 +43,18 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	for _, name := range f.leaving() {
 		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
 	}
-	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
-		if name := f.Rename[old]; !f.fills(name) {
+	for _, name := range slices.Sorted(maps.Keys(f.Duplicates)) {
+		if !f.fills(name) {
+			old := f.Duplicates[name]
 			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
 		}
 	}
-	entering := concat(concat(renamed...), f.filledIndexRows(index.Name))
+	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
+		if name := f.Rename[old]; !f.fills(name) && !slices.Contains(f.Thinned, name) {
+			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+		}
+	}
+	entering := concat(concat(renamed...), f.filledIndexRows(index.Name), f.thinnedIndexRows(index.Name))
 	err = eachRow(concat(leaving...), add(state.Delete))
 	if err == nil {
 		err = eachRow(entering, add(state.Set))
@@ -58,9 +66,9 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	return nil, nil
 }
 
-// leaving lists the states whose existing rows are removed from an index: the dropped, renamed and filled states.
+// leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones.
 func (f *switchRows) leaving() []string {
-	names := slices.Concat(f.Drop, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
+	names := slices.Concat(f.Drop, f.Thinned, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Filled {
 		names = append(names, s.Name)
 	}
@@ -86,11 +94,43 @@ func (f *switchRows) filledIndexRows(index string) rows {
 	var parts []rows
 	for _, s := range f.Filled {
 		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
+		if cutoff, isCut := f.Cutoffs[s.Name]; isCut && index == compute.CutoffsSchema().Name {
+			key, row := compute.CutoffRow(s.Name, cutoff)
+			parts = append(parts, func(yield func(pebblestate.Row, error) bool) { yield(pebblestate.Row{Key: key, Value: row}, nil) })
+		}
 		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
 			parts = append(parts, timersAtOnce(s.Name, f.filledRows(s.Name)))
 		}
 	}
 	return concat(parts...)
+}
+
+// thinnedIndexRows yields the rows that an index has for the thinned states, without the timers of deleted keys.
+func (f *switchRows) thinnedIndexRows(index string) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, name := range f.Thinned {
+			old := f.oldName(name)
+			for row, err := range underName(f.indexRows(f.was, index, old), old, name) {
+				stays := true
+				if err == nil && index == compute.TimersState {
+					stays, err = f.hasKeyOfTimer(name, row.Key)
+				}
+				if (stays || err != nil) && !yield(row, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// hasKeyOfTimer reports whether the new rows of a state include the one that a timer belongs to.
+func (f *switchRows) hasKeyOfTimer(name string, timer []byte) (bool, error) {
+	_, key, err := compute.ParseTimerKey(timer)
+	if err != nil {
+		return false, err
+	}
+	_, exists, err := f.from(name).Get(f.ctx, name, key)
+	return exists, err
 }
 
 // stayingIndexRows yields the rows of an index that the migration does not change.

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
@@ -21,8 +22,7 @@ func (r *resolution) keepingJoinIndexes() (*plan.Plan, error) {
 	var leaving []string
 	for _, x := range c.Is.JoinIndexes {
 		joins := x.Joins()
-		exact := r.fromStored && r.correction == nil && !definition.Holds(c.Stored)(plan.RoleInputs.Of(x.State))
-		if exact || !isFilled(x.State) || !slices.ContainsFunc(joins, r.Keeps) {
+		if !isFilled(x.State) || r.canShare(x.State, joins) {
 			continue
 		}
 		if !slices.ContainsFunc(joins, isFilled) {
@@ -37,4 +37,16 @@ func (r *resolution) keepingJoinIndexes() (*plan.Plan, error) {
 	choices := c.Plan.Choices
 	choices.Joins = plan.JoinLayout{Indexes: c.Was.JoinIndexes, Private: append(leaving, definition.PrivateOperators(&c.Is)...)}
 	return c.Plan.Compile(choices)
+}
+
+// canShare reports whether all joins find the rows that they expect in a filled index.
+func (r *resolution) canShare(index string, joins []string) bool {
+	way := r.fills.Way(index)
+	isFilledOtherwise := func(join string) bool { return slices.Contains(r.Filled, join) && r.fills.Way(join) != way }
+	if slices.ContainsFunc(joins, isFilledOtherwise) {
+		return false
+	}
+	hasCopy := definition.Holds(r.change.Stored)(plan.RoleInputs.Of(index))
+	isExact := way == fillplan.FromRows && !hasCopy && len(r.correctedTables()) == 0
+	return isExact || !slices.ContainsFunc(joins, r.Keeps)
 }

@@ -75,15 +75,27 @@ type Options struct {
 	RebuildAll bool            // recompute every state
 	Backfill   []string        // new states to compute from the recorded batches
 	FromInput  bool            // rebuild and backfill from what the sources still hold
+	StartEmpty []string        // new or existing states that do without the input that has been read so far
 	Drop       []string        // states to remove, with their rows
 	Progress   replay.Progress // may be nil
 
+	// DropFields lists the fields of Go types whose stored values are deleted.
+	DropFields []plan.StoredField
+
 	// Automatic makes the decisions that a pipeline in SQL implies, unless another field decides anything. It fills the
-	// views and sinks that are new or changed, and deletes the removed states whose loss costs nothing.
+	// views and sinks that are new or changed, and deletes the removed states whose loss costs nothing. For an
+	// exception, see Options.completed.
 	Automatic bool
 
 	convert   []plan.Conversion // those of the declared migration
 	reloading bool              // the migration has a ledger entry even if a start would need none
+	// describing says that the change is only reported, so the stored aggregates need not be checked. A cluster's slots
+	// may not answer before its master has started.
+	describing bool
+	// fillsQueries is plandiff.Decisions.FillsQueries.
+	fillsQueries bool
+	// surveyor is nil until the change is resolved, unless the caller has one.
+	surveyor *surveyor
 	// healing is Reload.Healing.
 	healing *Healing
 	// skipped lists the operators that have exceeded a limit in earlier attempts at the fill.
@@ -92,7 +104,8 @@ type Options struct {
 
 // Decides reports whether the options hold a user's decision.
 func (o Options) Decides() bool {
-	return o.Accept || o.RebuildAll || len(o.Rename)+len(o.Rebuild)+len(o.Backfill)+len(o.Drop)+len(o.convert) > 0
+	named := len(o.Rename) + len(o.Rebuild) + len(o.Backfill) + len(o.Drop) + len(o.DropFields) + len(o.convert)
+	return o.Accept || o.RebuildAll || named+len(o.StartEmpty) > 0
 }
 
 // With returns the options with the decisions of m added.
@@ -105,7 +118,9 @@ func (o Options) With(m *plan.Migration) Options {
 	o.Rebuild = union(o.Rebuild, slices.DeleteFunc(slices.Clone(m.Rebuild), func(name string) bool { return name == plan.EveryState }))
 	o.Rename = slices.Concat(o.Rename, m.Rename)
 	o.Backfill = union(o.Backfill, m.Backfill)
+	o.StartEmpty = union(o.StartEmpty, m.StartEmpty)
 	o.Drop = union(o.Drop, m.Drop)
+	o.DropFields = slices.Concat(o.DropFields, m.DropFields)
 	o.convert = m.Convert
 	return o
 }
@@ -121,7 +136,7 @@ type Result struct {
 	Txid  batch.Txid            // of the migration's ledger entry; 0 if nothing was written
 	// Changes says what happens to the user's tables, views, states and sinks, in a line each.
 	Changes []string
-	// Warnings says what is left outside the store, and how to remove it, in a line each.
+	// Warnings lists effects that the user may not have intended, such as what is left outside the store.
 	Warnings []string
 
 	refusal error
@@ -134,14 +149,19 @@ func (m *Result) Undecided() error { return m.refusal }
 
 // Preview compares the pipeline with the one that wrote db, and returns what Stage would do.
 func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
+	o.surveyor = &surveyor{rereads: true}
 	r, err := o.resolve(ctx, t.Plan, db)
 	if err != nil {
 		return Result{}, err
 	}
+	r.warnOfChangedValues()
 	result := t.announce(r)
 	t.reportSinks(r.Resolution)
 	if result.refusal == nil {
 		result.refusal = t.warnIfUnavailable(CheckDeclarations(ctx, t.Plan, db))
+	}
+	if result.refusal == nil {
+		result.refusal = t.warnIfUnavailable(checkExternalStates(ctx, r.change))
 	}
 	if result.refusal == nil {
 		result.refusal = t.previewDestinations(ctx, r)
@@ -227,7 +247,9 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	m.step("changing a copy of the store")
 	_, last := m.db.Ledger()
 	result.Txid = last + 1
-	return result, m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
+	err = m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
+	result.Warnings = r.warnings // the fill may have added some
+	return result, err
 }
 
 // decide resolves the change. Edits.Did is empty if no step needs a migration.
@@ -248,12 +270,16 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	}
 	m.o, m.Target = r.options, new(*m.Target)
 	m.Plan = r.change.Plan
+	r.warnOfChangedValues()
 	result, edits := m.announce(r), m.edits(r)
 	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
 	}
 	if !m.filled {
 		if err := m.unlessOffline(CheckDeclarations(ctx, m.Plan, m.db)); err != nil {
+			return result, r, edits, err
+		}
+		if err := m.unlessOffline(checkExternalStates(ctx, r.change)); err != nil {
 			return result, r, edits, err
 		}
 	}
@@ -310,6 +336,8 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Migrations = r.change.Applied()
 	is.Revision = r.change.Was.Revision.Advance(m.Plan.Revision)
 	is.RemovedViews = r.change.RemovedViews(r.stays)
+	_, last := m.db.Ledger()
+	is.Retired = r.change.Retired(r.stays, r.decisions.Sources, last+1)
 	is.IncompleteViews = r.incomplete
 	is.Roles = r.change.RolesAfter(r.stays).With(r.RenamedRoles())
 	is.SinkHistories = r.histories
@@ -317,11 +345,13 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
 	r.change.KeepFaults(&is, r.Resolution)
+	r.after = is
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
 		Filled: copies.filled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
 	}
+	e.Duplicates = r.Duplicates
 	for _, s := range copies.filled {
 		e.Private[s.Name] = true
 	}
@@ -338,12 +368,6 @@ func (m *migration) edits(r *resolution) Edits {
 			e.Rename[s.Old] = s.Name
 		case plandiff.ActionRenameSource:
 			e.Sources[s.Old] = s.Name
-		case plandiff.ActionAccept:
-			for _, schema := range schemas {
-				if schema.Name == s.Name && s.Difference.Order != nil {
-					e.Reorder = append(e.Reorder, Reordered{Schema: schema, Order: s.Difference.Order})
-				}
-			}
 		case plandiff.ActionDrop:
 			e.Drop = append(e.Drop, s.Name)
 		}

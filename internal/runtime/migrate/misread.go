@@ -9,7 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -17,37 +17,39 @@ import (
 // This file migrates tables whose columns an earlier release has read incorrectly (see plan.ColumnTypes). It corrects
 // their rows, and recomputes the states downstream of them.
 
-// addTableCorrection corrects the tables, and adds the fill step that recomputes the states downstream of them.
+// correctedTables lists the tables whose way is fillplan.Corrected.
+func (r *resolution) correctedTables() []*plan.Misread {
+	return slices.DeleteFunc(slices.Clone(r.change.Misread), func(t *plan.Misread) bool { return !r.corrects(t.Source) })
+}
+
+func (r *resolution) corrects(name string) bool { return r.fills.Way(name) == fillplan.Corrected }
+
+// addTableCorrection corrects the tables.
 func (f *filling) addTableCorrection(ctx context.Context) error {
-	correction := f.r.correction
-	db, err := f.correctedTables(ctx, correction)
+	tables := f.r.correctedTables()
+	if len(tables) == 0 {
+		return nil
+	}
+	db, err := f.stageCorrected(ctx, tables)
 	if err != nil {
 		return err
 	}
-	for _, t := range correction.Tables {
+	for _, t := range tables {
 		f.provide(db, f.statesOfTable(f.edits.Filled, t.Source)...)
 	}
-	if correction.Rest != nil {
-		db, err = f.addOperators(ctx, f.withPolicies(correction.Rest), f.inputOf)
-	} else {
-		db, err = f.stage(ctx)
-	}
-	f.provide(db, f.edits.Filled...)
-	return err
+	return nil
 }
 
-// correctedTables returns a staged store that holds the corrected tables. It first corrects their stored rows. If some
+// stageCorrected returns a staged store that holds the corrected tables. It first corrects their stored rows. If some
 // of the results may still be wrong, it replays the recorded input instead. If the replay fails permanently, for
 // example because the input is gone, it returns the first result and warns the user.
-func (f *filling) correctedTables(
-	ctx context.Context, correction *definition.TableCorrection,
-) (*pebblestate.DB, error) {
+func (f *filling) stageCorrected(ctx context.Context, tables []*plan.Misread) (*pebblestate.DB, error) {
 	db, err := f.stage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var warnings []string
-	for _, t := range correction.Tables {
+	for _, t := range tables {
 		remaining, err := correctTable(ctx, db, f.db, t, f.statesOfTable(f.edits.Filled, t.Source))
 		if err != nil {
 			return nil, err

@@ -39,10 +39,10 @@ func (r *resolution) lacksHistory(t plan.Replica) bool {
 	return r.decisions.FromInput || r.Empties(t.State) || slices.Contains(r.fetched, t.State)
 }
 
-// fillsFrom reports whether a table's rows flow into a state that is filled.
+// fillsFrom reports whether the replay brings a table's rows to a state that is filled.
 func (r *resolution) fillsFrom(t plan.Replica) bool {
 	is := &r.change.Is
-	return slices.ContainsFunc(r.Filled, func(name string) bool {
+	return slices.Contains(r.fills.Sources, t.Source) && slices.ContainsFunc(r.fills.Replayed, func(name string) bool {
 		return slices.Contains(is.SourcesOf(is.State(name).Paths), t.Source)
 	})
 }
@@ -52,7 +52,7 @@ func (r *resolution) fillsFrom(t plan.Replica) bool {
 // again. stored and d are the arguments with which r was resolved.
 func (r *resolution) emptyFetched(ctx context.Context, db *pebblestate.DB, stored []state.Schema, d plandiff.Decisions) (err error) {
 	c := r.change
-	if len(c.Is.Replicas) == 0 || !c.NeedsInput(r.Resolution) {
+	if len(c.Is.Replicas) == 0 || !r.fills.NeedsInput() {
 		return nil
 	}
 	fetched, err := fetchedTables(ctx, db)
@@ -72,6 +72,9 @@ func (r *resolution) emptyFetched(ctx context.Context, db *pebblestate.DB, store
 		d.Empty = append(d.Empty, c.Is.Replicas[i].State)
 		if r.Resolution, err = plandiff.Resolve(c.Was, c.Is, stored, d); err != nil {
 			return usage.Wrap(err)
+		}
+		if r.fills, err = c.Fills(r.Resolution, d); err != nil {
+			return err
 		}
 	}
 }
@@ -132,7 +135,8 @@ func (r *resolution) checkLookups() error {
 				return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
 					phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
 						"and the database has only the present ones", phrase.State(r.Roles.Owner(name)), t.State),
-					remedy.OrStartOver(phrase.Of("keep its rows with %s, or give it a new name and let it begin empty", cmdline.Accept)))
+					remedy.OrStartOver(phrase.Of("keep its rows with %s, or count only new records with %s",
+						cmdline.Accept, cmdline.StartEmpty.Placeholder("NAME"))))
 			}
 		}
 	}

@@ -10,12 +10,7 @@ import (
 )
 
 // filledFromInput returns the states that the migration computes by reading the input again.
-func (r *resolution) filledFromInput() []string {
-	if r.fromStored {
-		return nil
-	}
-	return r.Filled
-}
+func (r *resolution) filledFromInput() []string { return r.fills.Replayed }
 
 // oldSourceNames maps the new name of each renamed source to its old one.
 func (r *resolution) oldSourceNames() map[string]string {
@@ -41,7 +36,7 @@ func (m *Edits) followRecordKeys(r *resolution, schemas []state.Schema) {
 			m.Rename[old] = name
 		}
 	}
-	for _, table := range r.filledFromInput() {
+	for _, table := range slices.Concat(r.fills.Replayed, r.fills.Emptied) {
 		name := plan.RecordKeysState(table)
 		if i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name }); i >= 0 {
 			m.Filled = append(m.Filled, schemas[i])

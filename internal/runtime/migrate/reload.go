@@ -52,6 +52,8 @@ type Reload struct {
 	outdated  []string // see resolution.outdated
 	uncopied  *uncopiedError
 	skipped   []txstate.Suspension
+
+	surveyor surveyor
 }
 
 // ErrFillAgain means that a Switch has changed nothing, and needs another Fill.
@@ -112,6 +114,7 @@ func (c *Reload) options() Options {
 	o := reloading
 	o.healing = c.Healing
 	o.skipped = c.skipped
+	o.surveyor = &c.surveyor
 	return o
 }
 
@@ -260,6 +263,9 @@ func (c *Reload) update(now *filling) error {
 		return ErrFillAgain
 	}
 	if !now.followsBatches() || !slices.Equal(now.r.Filled, f.r.Filled) || !slices.Equal(now.r.Reindex, f.r.Reindex) {
+		return ErrFillAgain
+	}
+	if !slices.Equal(now.r.fills.Replayed, f.r.fills.Replayed) {
 		return ErrFillAgain
 	}
 	now.edits.Staged, now.edits.Replayed = f.edits.Staged, f.edits.Replayed

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -24,23 +25,25 @@ import (
 // resolution is the result of applying the decisions to a change of the pipeline.
 type resolution struct {
 	*plandiff.Resolution
-	change     *definition.Change
-	declared   bool    // the pipeline declares a migration that the store has not applied
-	options    Options // includes the decisions of that migration
-	decisions  plandiff.Decisions
-	copies     copyEdits
-	correction *definition.TableCorrection // nil unless outdated tables are corrected from their rows
-	refusal    error                       // nil unless a difference is open
-	warnings   []string                    // about what the change leaves outside the store
+	change    *definition.Change
+	declared  bool    // the pipeline declares a migration that the store has not applied
+	options   Options // includes the decisions of that migration
+	decisions plandiff.Decisions
+	copies    copyEdits
+	fills     *fillplan.Plan
+	refusal   error    // nil unless a difference is open
+	warnings  []string // see Result.Warnings
+	// earlyTables is replay.Scope.Early.
+	earlyTables []string
 	// suspended names the sources whose tables are suspended.
 	suspended []string
 	// incomplete is plan.Definition.IncompleteViews after the change.
 	incomplete []string
+	// after is the definition in Edits.Plan.
+	after plan.Definition
 
 	given     []compute.Given             // indexed like Plan.Sinks
 	histories map[string]plan.SinkHistory // the history of each sink after the change
-	// fromStored says that the filled states are computed from stored ones, and not from the input.
-	fromStored bool
 	// fetched names the tables that earlier fills have copied. It is set only if the recorded batches are rerun.
 	fetched []string
 	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
@@ -66,6 +69,9 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	if err := definition.CheckRevision(ctx, db, pl); err != nil {
 		return nil, err
 	}
+	if o.surveyor == nil {
+		o.surveyor = new(surveyor)
+	}
 	pl, err := definition.TypesOn(ctx, db, pl)
 	if err != nil {
 		return nil, err
@@ -77,6 +83,7 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	if err != nil {
 		return nil, err
 	}
+	mayComplete := o.Automatic || declared
 	o.Automatic = o.Automatic && pl.InSQL && !o.Decides()
 	if !declared && (o.Automatic || o.reloading) { // like a start, it applies no correction
 		if pl, err = definition.Continuing(ctx, db, pl, hclog.NewNullLogger()); err != nil {
@@ -90,10 +97,45 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 	decided := o
 	decided.Automatic = false
 	r, err := decided.resolveDecided(ctx, pl, db, declared)
-	if err != nil || !o.Automatic {
-		return r, err
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Automatic:
+		return o.resolveAutomatically(ctx, r, db)
+	case mayComplete:
+		return o.completed(ctx, r, db), nil
+	}
+	return r, nil
+}
+
+// resolveAutomatically adds the automatic changes to the declared decisions, whose resolution is r. A declared accept
+// does not prevent a fill that loses nothing. Files that were written for release 8657f48b and earlier rely on that.
+func (o Options) resolveAutomatically(ctx context.Context, r *resolution, db *pebblestate.DB) (*resolution, error) {
+	if r.decisions.Accept && len(r.change.Is.Successors) > 0 && !o.describing {
+		filling := o
+		filling.fillsQueries = true
+		filled, err := filling.resolveFor(ctx, r.change.Plan, db)
+		if err == nil && filled.refusal == nil && len(filled.fills.Losses) == 0 {
+			return filled, nil
+		}
 	}
 	return o.resolveFor(ctx, r.change.Plan, db)
+}
+
+// completed adds the automatic changes to decisions that keep the rows of streams, if that settles the change without any
+// input. Otherwise it returns r, whose refusal says what is missing.
+func (o Options) completed(ctx context.Context, r *resolution, db *pebblestate.DB) *resolution {
+	d := r.decisions
+	keepsRows := d.Accept || len(d.Rename)+len(d.Sources)+len(d.StartEmpty) > 0
+	if len(r.Open) == 0 || !keepsRows || len(r.change.Is.Successors) == 0 {
+		return r
+	}
+	o.Automatic = true
+	whole, err := o.resolveFor(ctx, r.change.Plan, db)
+	if err != nil || whole.refusal != nil || whole.fills.NeedsInput() {
+		return r
+	}
+	return whole
 }
 
 // resolveDecided resolves a change with the user's own decisions. Unless those decisions correct all outdated queries,
@@ -177,6 +219,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err != nil {
 		return nil, err
 	}
+	if !o.describing {
+		c.Survey = o.surveyor.survey(ctx, db)
+	}
 	given := o
 	if declared {
 		o = o.With(pl.Migration)
@@ -204,6 +249,16 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err != nil {
 		return nil, usage.Wrap(err)
 	}
+	if r.fills, err = c.Fills(r.Resolution, all); err != nil {
+		return nil, err
+	}
+	separate, err := r.withSeparateAccumulators()
+	if err != nil {
+		return nil, err
+	}
+	if separate != pl {
+		return given.resolveFor(ctx, separate, db)
+	}
 	if err := r.emptyFetched(ctx, db, stored, all); err != nil {
 		return nil, err
 	}
@@ -222,13 +277,14 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err := r.followSinks(ctx, db); err != nil {
 		return nil, err
 	}
-	if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
+	if !o.describing {
+		if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.checkWaitingRecords(ctx, db); err != nil {
 		return nil, err
 	}
-	if !o.FromInput {
-		r.correction = c.TableCorrection(r.Resolution)
-	}
-	r.fromStored = r.correction != nil || !o.FromInput && definition.FilledFromStored(pl, r.Resolution) != nil
 	unshared, err := r.keepingJoinIndexes()
 	if err != nil {
 		return nil, err
@@ -238,22 +294,33 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	}
 	copies := copyPlanner{
 		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
-		fromStored: r.fromStored,
+		fills: r.fills,
 	}
-	if copies.fromStored {
-		for i, s := range r.Steps {
-			if s.Action == plandiff.ActionRebuild || s.Action == plandiff.ActionBackfill {
-				r.Steps[i].Means = r.filledFrom(s.Name)
-			}
-		}
-	}
+	r.describeFills()
+	r.warnOfStaleReaders()
+	r.warnOfKeptReaders()
+	r.warnOfSharedOperators()
+	r.warnOfRenamedFields()
+	r.warnOfUnguardedConversions()
 	if len(r.Open) > 0 {
 		r.refusal = c.Refusal(r.Open, r.decisions)
 		return r, nil
 	}
-	r.refusal = cmp.Or(r.checkLookups(), r.resendRecopied())
+	r.refusal = cmp.Or(r.checkLookups(), r.checkLosses(), r.resendRecopied())
+	if r.refusal == nil && !o.describing {
+		if err := r.checkArrivals(ctx, db, o.surveyor); err != nil {
+			return nil, err
+		}
+	}
 	if r.refusal != nil {
 		return r, nil
+	}
+	if r.fills.NeedsInput() && !o.describing {
+		deletions, err := o.surveyor.deletions(ctx, db, r)
+		if err != nil {
+			return nil, err
+		}
+		r.warnOfDeletedKeys(deletions)
 	}
 	r.resendVersioned()
 	if err := c.MigrateFailures(ctx, db, r.Resolution, r.decisions); err != nil {
@@ -272,19 +339,12 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 // stays reports whether the change leaves the rows that are stored under a name.
 func (r *resolution) stays(name string) bool { return r.OldName(name) == name }
 
-// filledFrom describes where a state's new rows come from, for a state that is filled without reading the input.
-func (r *resolution) filledFrom(name string) string {
-	if r.correction.Covers(name) {
-		return "corrected from its stored rows, or from the recorded batches if those leave a doubt"
-	}
-	return "computed from stored rows"
-}
-
 // decisions converts the options, and determines whether each rename is of a state or of a source.
 func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plandiff.Decisions, error) {
 	d := plandiff.Decisions{
 		Accept: o.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: o.Rebuild,
 		RebuildAll: o.RebuildAll, Backfill: o.Backfill, Drop: o.Drop, FromInput: o.FromInput, Convert: o.convert,
+		DropFields: o.DropFields, StartEmpty: o.StartEmpty, FillsQueries: o.fillsQueries,
 	}
 	for _, r := range o.Rename {
 		isState := slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == r.Old }) &&
@@ -308,5 +368,5 @@ func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plan
 		}
 		into[r.Old] = r.New
 	}
-	return d, nil
+	return withEmptyStarts(d, &was)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/relayout"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -53,7 +54,7 @@ func keyMaker(columns, key []state.Column, add func([]byte, value.Value, state.C
 		for _, c := range key {
 			v := value.NullValue()
 			if i := plandiff.ColumnIndex(columns, c.Name); i >= 0 {
-				v = widened(values[i], c.Type)
+				v = relayout.Widened(values[i], c.Type)
 			}
 			encoded = add(encoded, v, c)
 		}
@@ -99,7 +100,7 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 		for _, c := range to {
 			v := value.NullValue()
 			if i := slices.IndexFunc(from, func(old state.Column) bool { return plandiff.Holding(old)(c) }); i >= 0 {
-				v = widened(values[i], c.Type)
+				v = relayout.Widened(values[i], c.Type)
 			}
 			converted = value.AppendBinary(converted, v)
 		}

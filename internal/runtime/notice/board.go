@@ -34,7 +34,7 @@ type Config struct {
 // Board holds the notices of one run. It implements compute.Notices, and is safe for concurrent use.
 type Board struct {
 	cfg     Config
-	watches map[string]*watch         // by source; only Follow replaces it
+	watches map[string]*watch         // by source; only Follow replaces it, under mu
 	plan    atomic.Pointer[plan.Plan] // for messages
 
 	mu       sync.Mutex // guards the fields below; a leaf
@@ -59,10 +59,11 @@ func New(cfg Config) *Board {
 // Follow switches the board to the sources of a new plan. It clears the warnings, because they may not apply to that
 // plan. No batch may run during the call.
 func (b *Board) Follow(p *plan.Plan) {
-	b.cfg.Plan, b.watches = p, map[string]*watch{}
+	b.cfg.Plan = p
 	b.plan.Store(p)
+	watches := map[string]*watch{}
 	for _, s := range p.Sources {
-		b.watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
+		watches[s.ID] = newWatch("source "+s.ID, s.Fields, b.cfg.Bounded, p.Outline != nil, b.Warn)
 	}
 	for _, name := range p.Outline.ComputedOnRead() {
 		view := p.Outline.Relation(name)
@@ -70,6 +71,7 @@ func (b *Board) Follow(p *plan.Plan) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.watches = watches
 	b.warnings = nil
 }
 
@@ -80,6 +82,7 @@ func (b *Board) Warn(w plan.Warning) {
 	known := i >= 0
 	if known {
 		b.warnings[i].reports++
+		b.warnings[i].Count += w.Count
 	} else {
 		w.Text = safetext.EscapeLine(w.Text)
 		b.warnings = append(b.warnings, warning{Warning: w, reports: 1})
@@ -110,6 +113,7 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 	fields := s.Fields
 	fields.Hidden = nil // the rows of a table have no properties
 	w := newWatch(subject, fields, true, false, b.Warn)
+	w.usual = nil // a table has no later records
 	for i := range parts {
 		w.read(&parts[i].Chunk, plan.PartitionColumnsOf(&parts[i]))
 	}
@@ -142,7 +146,9 @@ func (b *Board) Report() (rejected []Rejections, warnings []string) {
 		if w.Remedy != "" {
 			line += " (" + w.Remedy + ")"
 		}
-		if w.reports > 1 {
+		if w.Count > 0 {
+			line += "; " + humanize.Count(w.Count, "row", "rows") + " so far"
+		} else if w.reports > 1 {
 			line += "; reported " + humanize.Count(w.reports, "time", "times")
 		}
 		warnings = append(warnings, line)

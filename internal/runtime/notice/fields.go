@@ -27,8 +27,8 @@ const (
 	liveWait = 10 * time.Second
 )
 
-// watch compares the fields that a pipeline reads with those that its first records have. It does nothing once it has
-// found them all, which the first record usually settles.
+// watch compares the fields that a pipeline reads with those that its first records have. Once it has found them all,
+// which the first record usually settles, it only looks for fields that vanish.
 type watch struct {
 	subject string
 	hidden  map[string]plan.HiddenField
@@ -52,11 +52,18 @@ type watch struct {
 
 	header  []string          // the schema that was checked last
 	similar map[string]string // by unseen field, the name that it suggests
+
+	usual  []usualField
+	latest struct { // see missingFromSchema
+		header  []string
+		missing map[string]string
+	}
 }
 
 func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan.Warning)) *watch {
 	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, inSQL: inSQL, warn: warn}
 	w.unseen = slices.Concat(f.JSON, f.Columns)
+	w.usual = usualFields(w.unseen, f.AnyCase)
 	w.missing = f.Missing
 	w.schema = f.Header
 	if f.Key != nil {
@@ -73,6 +80,7 @@ func (w *watch) read(c *batch.Chunk, inPath hive.Columns) {
 	if w.ofKey != nil {
 		w.ofKey.read(c, nil)
 	}
+	w.watchUsual(c, inPath)
 	if w.done.Load() || len(c.Records) == 0 {
 		return
 	}

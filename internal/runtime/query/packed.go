@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// packing lists the roles of the states that may store many keys in one row, or one key in many
+// packedRoles lists the roles of the states that may store many keys in one row, or one key in many
 // (internal/op/README.md).
-var packing = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex, plan.RoleTimers}
+var packedRoles = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex, plan.RoleTimers}
 
 // CheckListable fails if a state stores keys together or has rows of an index, so that its rows would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {
@@ -23,7 +23,7 @@ func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Sche
 		return nil
 	}
 	roles, err := rolesIn(storeOf(snap), s)
-	if err != nil || !slices.Contains(packing, roles[s.Name].Role) {
+	if err != nil || !slices.Contains(packedRoles, roles[s.Name].Role) {
 		return err
 	}
 	var nulls []byte

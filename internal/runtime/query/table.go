@@ -209,14 +209,22 @@ func (t *Table) CheckAtLeast(ctx context.Context) error {
 	return atleast.Check(ctx, t.Txid())
 }
 
-// Write writes the rows that Rows would select to w. It validates the request before it calls w.Begin.
+// Write writes the rows that Rows would select to w, but for the timers of an updater one row for each timer. It
+// validates the request before it calls w.Begin.
 func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := cmp.Or(t.Check(ctx), t.CheckAtLeast(ctx)); err != nil {
 		return err
 	}
 	keys = t.Keys(keys)
-	if _, err := Prefixes(t.Schema, keys); err != nil {
+	prefixes, err := Prefixes(t.Schema, keys)
+	if err != nil {
 		return err
+	}
+	switch timers, err := t.holdsTimers(); {
+	case err != nil:
+		return err
+	case timers:
+		return t.writeTimers(ctx, prefixes, w)
 	}
 	if err := CheckListable(ctx, t.snap, t.Schema); err != nil {
 		return err

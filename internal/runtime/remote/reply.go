@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 // The reply to a step has these items:
 //
 //   - its totals, with the numbers of its tasks and changes;
-//   - each task, followed for each sink by the number of its records, and each of these;
+//   - each task, followed by its rejected rows, and for each sink by the number of its records and each of these;
 //   - each change, followed by each of its rows if the master needs them, and by endOfRows;
 //   - the keys for each plan.Call.
 
@@ -100,13 +101,23 @@ func (r *jobRun) readReply(slot int, from *messageReader) (reply stepReply, _ er
 func writeTask(w *messageWriter, t *compute.Task) error {
 	out := *t.TaskOutput
 	out.Deltas, out.Sinks = nil, nil
+	out.Rejected = nil
 	b := appendTaskID(exchange.Append(w.block, &out), t.ID)
 	b = enc.AppendVarint(append(b, byte(t.Policy)), int64(t.Took))
 	for _, f := range t.Feeds {
 		b = appendStrings(enc.AppendVarint(appendInt(b, f.Deltas), f.Bytes), f.Starts)
 	}
-	w.block = b
+	unsent := t.CountRejected()
+	w.block = enc.AppendVarint(b, unsent)
 	w.endItem()
+	for _, row := range t.AllRejected {
+		w.block = plan.AppendRejected(w.block, *row)
+		w.endItem()
+		unsent--
+	}
+	if unsent > 0 {
+		return errors.New("the rejected rows cannot be read from the batch's temporary file")
+	}
 	for i := range t.Sinks {
 		w.block = enc.AppendVarint(w.block, t.RecordsFor(i)-t.KeptFor(i).Records)
 		w.endItem()
@@ -133,7 +144,14 @@ func (r *jobRun) readTask(from *messageReader) compute.Task {
 	for i := range t.Feeds {
 		t.Feeds[i] = compute.DeltaSummary{Deltas: int(in.Uvarint()), Bytes: in.Varint(), Starts: readStrings(in)}
 	}
-	plan.PinRejected(r.space, t.Rejected)
+	if n := in.Varint(); n > 0 {
+		collector := &plan.TaskContext{Space: r.space}
+		for ; n > 0 && from.ok(); n-- {
+			collector.Rejected = append(collector.Rejected, plan.ReadRejected(from.item()))
+			_ = collector.CheckRejected() // the space keeps the error
+		}
+		t.TakeRejected(collector)
+	}
 	t.Sinks = make([][]sink.Record, len(pl.Sinks))
 	for i := range t.Sinks {
 		collected := plan.NewRecordCollector(r.space)

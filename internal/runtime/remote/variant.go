@@ -15,6 +15,7 @@ import (
 func jobHead(p *plan.Plan) []byte {
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)
+	b = enc.AppendList(b, p.Choices.Separate, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
 	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
 	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
@@ -30,6 +31,7 @@ func readChoices(in *enc.Reader) plan.Choices {
 	return plan.Choices{
 		Copies:   enc.ReadList(in, (*enc.Reader).String),
 		Outdated: enc.ReadList(in, (*enc.Reader).String),
+		Separate: enc.ReadList(in, (*enc.Reader).String),
 		Joins:    plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
 		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
 			q := plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String())}

@@ -3,6 +3,8 @@ package remote
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -21,7 +23,7 @@ import (
 // WireVersion must be raised when anything changes that workers of different builds exchange or share. That prevents a
 // rolling upgrade, because workers of different wire versions do not join one cluster. Calls and replies can change
 // without it: they carry the pipeline's version, which covers the build, and workers drop those of other versions.
-const WireVersion = 6
+const WireVersion = 7
 
 // The first byte of a step. A call has one step, or one for each exchange of a round; its reply has a stepReply for each.
 const (
@@ -83,6 +85,14 @@ func readPosition(in *enc.Reader) batch.Position {
 	}
 }
 
+func appendAdvance(b []byte, a batch.Advance) []byte {
+	return enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
+}
+
+func readAdvance(in *enc.Reader) batch.Advance {
+	return batch.Advance{Source: in.String(), Time: in.Varint()}
+}
+
 // appendJob appends what the tasks of a batch depend on. before holds the previous batch's event times.
 func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
 	b = enc.AppendUvarint(enc.AppendUvarint(b, uint64(j.Txid)), uint64(j.Attempt.Epoch))
@@ -90,13 +100,24 @@ func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
 	b = enc.AppendList(b, j.Ranges, func(b []byte, r batch.Range) []byte {
 		return enc.AppendVarint(enc.AppendVarint(appendPosition(b, r.Position()), r.Start), before.PartTime(r.Partition))
 	})
+	b = enc.AppendList(b, j.Active, exchange.AppendPartition)
 	b = enc.AppendList(enc.AppendList(b, j.Idle, exchange.AppendPartition), j.Joined, appendPosition)
-	b = enc.AppendList(b, j.Drain, func(b []byte, a batch.Advance) []byte {
-		return enc.AppendVarint(enc.AppendString(b, a.Source), a.Time)
+	b = enc.AppendList(b, j.Drain, appendAdvance)
+	b = enc.AppendList(b, j.Advanced, appendAdvance)
+	b = enc.AppendList(b, j.HeldClocks, func(b []byte, c batch.HeldClock) []byte {
+		return enc.AppendVarint(enc.AppendString(b, c.Source), c.Time)
 	})
 	b = enc.AppendList(b, before.Marks, enc.AppendVarint)
+	b = appendCutoffs(b, before.Cutoffs)
 	b = enc.AppendBool(enc.AppendBool(enc.AppendUvarint(b, uint64(j.Semantics)), j.Amending), j.Peeks != nil)
 	b = enc.AppendList(b, j.Refusals(), appendRefusal) // tasks need only those of sinks
+	b = enc.AppendList(b, j.Skipped, func(b []byte, at txstate.Location) []byte {
+		return enc.AppendVarint(exchange.AppendPartition(b, at.Partition), at.Offset)
+	})
+	b = appendStrings(b, j.Uncombined)
+	b = enc.AppendList(b, j.Deleted, func(b []byte, d txstate.Deletion) []byte {
+		return appendStrings(enc.AppendString(b, d.State), d.Keys)
+	})
 	return enc.AppendList(b, j.Versions, func(b []byte, c *compute.TableVersion) []byte { return enc.AppendUint64(b, c.Table.Digest) })
 }
 
@@ -106,25 +127,52 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 		Txid: batch.Txid(in.Uvarint()), Attempt: batch.Attempt{Epoch: batch.Epoch(in.Uvarint()), N: in.Uint32()},
 		Time: in.Time(), Seed: in.Uint64(),
 	}
-	before = &watermark.Times{Parts: map[batch.Partition]int64{}}
+	times := map[batch.Partition]int64{}
 	b.Ranges = enc.ReadList(in, func(in *enc.Reader) batch.Range {
 		end, start := readPosition(in), in.Varint()
-		before.Parts[end.Partition] = in.Varint()
+		times[end.Partition] = in.Varint()
 		return batch.Range{
 			Partition: end.Partition, Start: start, End: end.Next, Identity: end.Identity, LeaderEpoch: end.LeaderEpoch,
 		}
 	})
+	before = &watermark.Times{Parts: watermark.Parts{}.With(times)}
+	b.Active = enc.ReadList(in, exchange.ReadPartition)
 	b.Idle, b.Joined = enc.ReadList(in, exchange.ReadPartition), enc.ReadList(in, readPosition)
-	b.Drain = enc.ReadList(in, func(in *enc.Reader) batch.Advance {
-		return batch.Advance{Source: in.String(), Time: in.Varint()}
+	b.Drain = enc.ReadList(in, readAdvance)
+	b.Advanced = enc.ReadList(in, readAdvance)
+	b.HeldClocks = enc.ReadList(in, func(in *enc.Reader) batch.HeldClock {
+		return batch.HeldClock{Source: in.String(), Time: in.Varint()}
 	})
 	before.Marks = enc.ReadList(in, (*enc.Reader).Varint)
+	before.Cutoffs = readCutoffs(in)
 	j := &compute.Job{Batch: b, Semantics: txstate.Semantics(in.Uvarint()), Amending: in.Bool(), Record: &compute.Record{}}
 	if in.Bool() {
 		j.Peeks = compute.NewPeekLog(log, b.Txid)
 	}
 	j.Record.Refusals = enc.ReadList(in, readRefusal)
+	j.Skipped = enc.ReadList(in, func(in *enc.Reader) txstate.Location {
+		return txstate.Location{Partition: exchange.ReadPartition(in), Offset: in.Varint()}
+	})
+	j.Uncombined = readStrings(in)
+	j.Deleted = enc.ReadList(in, func(in *enc.Reader) txstate.Deletion {
+		return txstate.Deletion{State: in.String(), Keys: readStrings(in)}
+	})
 	return j, before, enc.ReadList(in, (*enc.Reader).Uint64)
+}
+
+func appendCutoffs(b []byte, cutoffs plan.Cutoffs) []byte {
+	return enc.AppendList(b, slices.Sorted(maps.Keys(cutoffs)), func(b []byte, name string) []byte {
+		return enc.AppendVarint(enc.AppendString(b, name), cutoffs[name])
+	})
+}
+
+func readCutoffs(in *enc.Reader) plan.Cutoffs {
+	cutoffs := plan.Cutoffs{}
+	for n := in.Uvarint(); n > 0 && in.Err() == nil; n-- {
+		name := in.String()
+		cutoffs[name] = in.Varint()
+	}
+	return cutoffs
 }
 
 // exchangeRequest asks a slot for its part of an exchange.

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -33,7 +34,7 @@ type Filling struct {
 //
 // Removed sources are skipped, and no batch reads sources that were added.
 func Fill(ctx context.Context, p *plan.Plan, o Options, how Filling) error {
-	f, err := NewFiller(ctx, p, o, nil, how)
+	f, err := NewFiller(ctx, p, o, Scope{}, how)
 	if err != nil {
 		return err
 	}
@@ -47,15 +48,24 @@ func Fill(ctx context.Context, p *plan.Plan, o Options, how Filling) error {
 // Filler is a Fill in several rounds, into a store that the caller provides. Unless Filling.FromInput is set, batches
 // may commit to Options.Store until the last round.
 type Filler struct {
+	// Unpaced lists the sources whose watermarks may pass those of the store: see pace. Set it before the first round.
+	Unpaced []string
+
 	r    *run
 	how  Filling
 	done batch.Txid // the last entry that has been rerun
 }
 
-// NewFiller reads the ledger. It reruns nothing yet. The sources in skipped get no records.
-func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, how Filling) (_ *Filler, err error) {
+// Scope names the sources that a fill does not read as the ledger says.
+type Scope struct {
+	Skipped []string // they get no records
+	Early   []string // with Filling.FromInput, all their records come before those of the ledger
+}
+
+// NewFiller reads the ledger. It reruns nothing yet.
+func NewFiller(ctx context.Context, p *plan.Plan, o Options, scope Scope, how Filling) (_ *Filler, err error) {
 	r := newRun(p, o)
-	r.skippedSources = skipped
+	r.skippedSources = scope.Skipped
 	if err := r.chooseRange(ctx); err != nil {
 		return nil, err
 	}
@@ -67,7 +77,7 @@ func NewFiller(ctx context.Context, p *plan.Plan, o Options, skipped []string, h
 			fmt.Errorf("the ledger begins at txid %d: txids 1 to %d have been trimmed, so their input isn't known any more", r.first, r.first-1),
 			"let the state begin empty, or keep a longer ledger")
 	}
-	if err := r.prepare(ctx, &how); err != nil {
+	if err := r.prepare(ctx, &how, scope.Early); err != nil {
 		return nil, err
 	}
 	if r.plan, err = r.withFirstCopies(ctx); err != nil {
@@ -121,7 +131,7 @@ func (f *Filler) follow(ctx context.Context) (err error) {
 		r.outline.take(&e, last+1)
 	}
 	r.last = last
-	r.pace, err = r.paceOf(ctx, f.how.Retimed, r.sourceName)
+	r.pace, err = r.paceOf(ctx, slices.Concat(f.how.Retimed, f.Unpaced), r.sourceName)
 	return err
 }
 
@@ -131,34 +141,19 @@ type era struct {
 	now map[string]string // the current name of each source that has since been renamed
 }
 
-// prepare reads the whole ledger once, to collect what the fill must know before it starts. It also sets r.translate,
-// which adapts each entry to the names, sources and static tables of the run's plan.
-func (r *run) prepare(ctx context.Context, how *Filling) error {
+// followRenames sets r.sourceName. renamed is as Filling.Sources.
+func (r *run) followRenames(ctx context.Context, renamed map[string]string) error {
 	var eras []era // the last one first
 	var migrations []txstate.Entry
-	var first batch.Txid
-	var allImports imports
-	used := map[string]batch.Txid{} // static tables, by name: the first batch that used it
 	for e, err := range r.entries(ctx, r.first, r.last) {
 		if err != nil {
 			return err
-		}
-		if err := r.followImports(ctx, &allImports, &e); err != nil {
-			return err
-		}
-		if first == 0 && !e.Reset {
-			first = e.Txid
-		}
-		for _, v := range e.Statics {
-			if used[v.Name] == 0 {
-				used[v.Name] = e.Txid
-			}
 		}
 		if len(migrationOf(e.Migrated).Sources) > 0 {
 			migrations = append(migrations, e)
 		}
 	}
-	now := maps.Clone(how.Sources)
+	now := maps.Clone(renamed)
 	for _, m := range slices.Backward(migrations) {
 		eras = append(eras, era{now: now})
 		before := maps.Clone(now)
@@ -178,8 +173,43 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 	for i := range migrations {
 		eras[i].end = migrations[i].Txid
 	}
+	r.sourceName = func(txid batch.Txid, source string) string {
+		i := slices.IndexFunc(eras, func(a era) bool { return a.end == 0 || txid < a.end })
+		return cmp.Or(eras[i].now[source], source)
+	}
+	return nil
+}
+
+// prepare reads the whole ledger, to collect what the fill must know before it starts. It also sets r.translate,
+// which adapts each entry to the names, sources and static tables of the run's plan.
+func (r *run) prepare(ctx context.Context, how *Filling, early []string) error {
+	if err := r.followRenames(ctx, how.Sources); err != nil {
+		return err
+	}
+	var first batch.Txid
+	var renames stateRenames
+	var allImports imports
+	used := map[string]batch.Txid{} // static tables, by name: the first batch that used it
+	for e, err := range r.entries(ctx, r.first, r.last) {
+		if err != nil {
+			return err
+		}
+		if err := r.followImports(ctx, &allImports, &e); err != nil {
+			return err
+		}
+		renames.follow(&e)
+		if first == 0 && !e.Reset {
+			first = e.Txid
+		}
+		for _, v := range e.Statics {
+			if used[v.Name] == 0 {
+				used[v.Name] = e.Txid
+			}
+		}
+	}
 	r.tables = map[string]pebblestate.StaticTable{}
 	allImports.follow(how)
+	renames.finish(how.States)
 	imported, err := r.loadImports(ctx, allImports)
 	if err != nil {
 		return err
@@ -191,13 +221,12 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 	if err != nil {
 		return err
 	}
-	r.sourceName = func(txid batch.Txid, source string) string {
-		i := slices.IndexFunc(eras, func(a era) bool { return a.end == 0 || txid < a.end })
-		return cmp.Or(eras[i].now[source], source)
-	}
 	r.translate = func(e *txstate.Entry) {
 		r.translateEntry(e, func(source string) string { return r.sourceName(e.Txid, source) })
-		e.Drain = slices.DeleteFunc(e.Drain, func(a batch.Advance) bool { return slices.Contains(how.Retimed, a.Source) })
+		isRetimed := func(a batch.Advance) bool { return slices.Contains(how.Retimed, a.Source) }
+		e.Drain = slices.DeleteFunc(e.Drain, isRetimed)
+		e.Advanced = slices.DeleteFunc(e.Advanced, isRetimed)
+		e.Deleted, _ = renames.repeat(r.plan, e) // see Deletions
 		e.Statics = append(e.Statics, imported[e.Txid]...)
 		if e.Txid == first {
 			e.Statics = append(e.Statics, fresh...)
@@ -205,7 +234,7 @@ func (r *run) prepare(ctx context.Context, how *Filling) error {
 	}
 	entries := r.entries(ctx, r.first, r.last)
 	if how.FromInput {
-		if r.input, err = r.survey(ctx, how, fresh); err != nil {
+		if r.input, err = r.survey(ctx, how, fresh, early); err != nil {
 			return err
 		}
 		entries = r.input.withSynthetic(entries)
@@ -250,21 +279,55 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 		e.Idle[i].Source = name(e.Idle[i].Source)
 	}
 	sorting.Stable(e.Idle, batch.Partition.Compare)
+	e.Active = slices.DeleteFunc(e.Active, func(p batch.Partition) bool { return !has(name(p.Source)) })
+	for i := range e.Active {
+		e.Active[i].Source = name(e.Active[i].Source)
+	}
+	sorting.Stable(e.Active, batch.Partition.Compare)
 	e.Joined = slices.DeleteFunc(e.Joined, func(p batch.Position) bool { return !has(name(p.Source)) })
 	for i := range e.Joined {
 		e.Joined[i].Source = name(e.Joined[i].Source)
 	}
 	sorting.Stable(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
+	unread := r.unreadWatermarks(e, name)
 	e.Watermarks, e.Semantics = nil, txstate.CurrentSemantics // recomputed, with all corrections
+	e.Skipped = slices.DeleteFunc(e.Skipped, func(at txstate.Location) bool { return !has(name(at.Partition.Source)) })
+	for i := range e.Skipped {
+		e.Skipped[i].Partition.Source = name(e.Skipped[i].Partition.Source)
+	}
 	e.HeldSinks = nil
 	e.Suspensions = nil
 	for i := range e.Drain {
 		e.Drain[i].Source = name(e.Drain[i].Source)
 	}
 	e.Drain = slices.DeleteFunc(e.Drain, func(a batch.Advance) bool { return !has(a.Source) })
+	for i := range e.Advanced {
+		e.Advanced[i].Source = name(e.Advanced[i].Source)
+	}
+	// A fill without the option recovers the records that it has made late.
+	e.Advanced = slices.DeleteFunc(e.Advanced, func(a batch.Advance) bool {
+		advances := func(s *plan.Source) bool { return s.ID == a.Source && watermark.Advances(s) }
+		return !has(a.Source) || !slices.ContainsFunc(r.plan.Sources, advances)
+	})
+	e.Advanced = append(e.Advanced, unread...)
+	sorting.Stable(e.Advanced, func(a, b batch.Advance) int { return cmp.Compare(a.Source, b.Source) })
+	for i := range e.HeldClocks {
+		e.HeldClocks[i].Source = name(e.HeldClocks[i].Source)
+	}
 	e.Statics = slices.DeleteFunc(e.Statics, func(v txstate.StaticVersion) bool {
 		return !slices.ContainsFunc(r.plan.Statics, func(s *plan.Static) bool { return s.Name == v.Name })
 	})
+}
+
+// unreadWatermarks returns the watermarks that a batch has recorded for the skipped sources. The fill repeats them,
+// because an idle source that it does read may follow them.
+func (r *run) unreadWatermarks(e *txstate.Entry, name func(string) string) (all []batch.Advance) {
+	for _, w := range e.Watermarks {
+		if source := name(w.Source); !e.Reset && slices.Contains(r.skippedSources, source) {
+			all = append(all, batch.Advance{Source: source, Time: w.Time})
+		}
+	}
+	return all
 }
 
 // newTables reads the current content of the static tables that the first batch did not use, so that the fill's first

@@ -22,12 +22,19 @@ import (
 // so that a fill closes the same windows as the store has. Records from before the ledger's first entry are read in
 // synthetic batches.
 type input struct {
-	starts map[batch.Partition]int64 // the lowest offset of each partition that still exists
-	phases [2]phase                  // first the sources with LoadFirst, then the others
-	joined []batch.Position          // the partitions of both phases
-	idle   []batch.Partition         // the partitions without records from before the ledger
-	clock  time.Time                 // the timestamp of the ledger's first entry
-	tables []txstate.StaticVersion   // the static tables of the first batch
+	held   map[batch.Partition]emitter.Survey // the partitions that still exist
+	phases [2]phase                           // first the sources with LoadFirst, then the others
+	joined []batch.Position                   // the partitions of both phases
+	idle   []batch.Partition                  // the partitions without records from before the ledger
+	clock  time.Time                          // the timestamp of the ledger's first entry
+	tables []txstate.StaticVersion            // the static tables of the first batch
+
+	// remaining has the offsets of each held partition, in partition order.
+	remaining []batch.Range
+	// mirrored has the partitions that addMirrored has added, which the ledger must not introduce again.
+	mirrored map[batch.Partition]bool
+	// early has the partitions whose records are all in synthetic batches: see readEarly.
+	early map[batch.Partition]bool
 }
 
 // phase is a set of ranges that are read together. Each batch reads the same fraction of every range, which keeps their
@@ -42,14 +49,11 @@ type phase struct {
 const syntheticRecords = 20_000
 
 // survey queries the sources for the offsets that they still hold, and plans the synthetic batches.
-func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion) (*input, error) {
-	in := &input{starts: map[batch.Partition]int64{}, tables: tables, clock: r.storeHead.Time}
-	if e := r.entry(ctx, r.first); e != nil {
-		in.clock = e.Time
-	}
+func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion, early []string) (*input, error) {
+	in := &input{held: map[batch.Partition]emitter.Survey{}, tables: tables, clock: r.firstTime(ctx)}
 	if r.first > 1 {
 		in.phases[1].batches = 1 // at least one, to introduce the partitions and static tables
-		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports and resets of that time; "+
+		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports, resets and deletions of keys of that time; "+
 			"results that depend on batch boundaries, timestamps or seeds may differ", r.first))
 	}
 	for _, c := range r.plan.Calls() {
@@ -78,7 +82,7 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 		for _, p := range partitions {
 			switch i := slices.IndexFunc(all, func(h emitter.Survey) bool { return h.Partition == p }); {
 			case p.Source != s.ID:
-			case i < 0:
+			case i < 0, isLoss(batch.CodeOf(all[i].Err)):
 				how.Note(fmt.Sprintf("%s isn't in the source any more: its records are left out", p))
 			case all[i].Err != nil:
 				return nil, fmt.Errorf("%s: %w", p, all[i].Err)
@@ -87,21 +91,35 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 				if start > b.next || start > 0 && !b.joins {
 					how.Note(fmt.Sprintf("%s begins at offset %d: the records before it are gone, and left out", p, start))
 				}
-				in.starts[p] = start
-				if !b.joins {
-					in.add(s, batch.Range{Partition: p, Start: start, End: max(start, b.next), Identity: all[i].Identity, LeaderEpoch: batch.NoEpoch},
-						cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
-				}
+				in.hold(s, &all[i], b, cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
 			}
 		}
 	}
+	if err := r.addMirrored(ctx, in, begins, how.Note); err != nil {
+		return nil, err
+	}
+	in.early = map[batch.Partition]bool{}
+	for _, at := range r.positionsOf(how.Sources, early...) {
+		in.readEarly(at, begins[at.Partition], cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
+	}
 	return in, nil
+}
+
+// firstTime returns the timestamp of the ledger's first entry.
+func (r *run) firstTime(ctx context.Context) time.Time {
+	if e := r.entry(ctx, r.first); e != nil {
+		return e.Time
+	}
+	return r.storeHead.Time
 }
 
 // beginning is the first position of a partition in the retained part of the ledger.
 type beginning struct {
 	next  int64
 	joins bool // it wasn't read before
+
+	identity  string
+	eventTime int64 // no earlier record has a later one
 }
 
 // beginnings returns the beginning of every partition that has been read. sources maps the old names of the sources
@@ -118,19 +136,34 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 			return nil, err
 		}
 		for _, p := range e.Joined {
-			note(p.Partition, beginning{p.Next, true})
+			note(p.Partition, beginning{next: p.Next, joins: true})
 		}
 		for _, g := range e.Ranges {
-			note(g.Partition, beginning{next: g.Start})
+			note(g.Partition, beginning{next: g.Start, identity: g.Identity, eventTime: g.EventTime})
 		}
 	}
 	for _, p := range r.storeHead.Positions {
 		p.Source = cmp.Or(sources[p.Source], p.Source)
 		if p.Joined != 0 {
-			note(p.Partition, beginning{next: p.Next})
+			note(p.Partition, beginning{next: p.Next, identity: p.Identity, eventTime: p.EventTime})
 		}
 	}
 	return all, nil
+}
+
+// hold notes that a partition still exists, and schedules its records from before the ledger. most is as for add.
+func (in *input) hold(s *plan.Source, held *emitter.Survey, b beginning, most int64) {
+	in.held[held.Partition] = *held
+	g := batch.Range{Partition: held.Partition, Start: held.Start, End: held.End, Identity: held.Identity, LeaderEpoch: batch.NoEpoch}
+	in.remaining = append(in.remaining, g)
+	if b.joins {
+		return
+	}
+	g.End = max(g.Start, b.next)
+	if isReplaced(b.identity, held.Identity) {
+		g.End = g.Start
+	}
+	in.add(s, g, most)
 }
 
 // add schedules a range to be read before the ledger's batches. most limits its offsets in each batch. The caller must
@@ -140,6 +173,10 @@ func (in *input) add(s *plan.Source, g batch.Range, most int64) {
 	if s.LoadFirst {
 		ph = &in.phases[0]
 	}
+	in.addTo(ph, g, most)
+}
+
+func (in *input) addTo(ph *phase, g batch.Range, most int64) {
 	ph.ranges = append(ph.ranges, g)
 	ph.batches = max(ph.batches, (g.End-g.Start-1)/most+1)
 	in.joined = append(in.joined, batch.Position{Partition: g.Partition, Next: g.Start, Identity: g.Identity, LeaderEpoch: batch.NoEpoch})
@@ -168,6 +205,7 @@ func (ph *phase) rangesOf(i int64) (ranges []txstate.RangeEntry) {
 func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Seq2[txstate.Entry, error] {
 	return func(yield func(txstate.Entry, error) bool) {
 		var txid batch.Txid
+		next := map[batch.Partition]int64{}
 		for _, ph := range in.phases {
 			for i := range ph.batches {
 				txid++
@@ -177,6 +215,7 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 				if txid == 1 {
 					e.Joined, e.Statics = in.joined, in.tables
 				}
+				connect(&e, next)
 				if !yield(e, nil) {
 					return
 				}
@@ -186,6 +225,7 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 			txid++
 			e.Txid, e.Chain = txid, 0
 			in.clip(&e)
+			connect(&e, next)
 			if !yield(e, err) {
 				return
 			}
@@ -193,21 +233,43 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 	}
 }
 
-// clip removes from an entry the partitions and offsets that the sources no longer hold.
+// clip removes from an entry the partitions and offsets that the sources no longer hold, or that are read early.
 func (in *input) clip(e *txstate.Entry) {
+	e.Ranges = slices.DeleteFunc(e.Ranges, func(g txstate.RangeEntry) bool { return in.early[g.Partition] })
+	e.Joined = slices.DeleteFunc(e.Joined, func(p batch.Position) bool { return in.early[p.Partition] })
 	gone := func(p batch.Partition) bool {
-		_, there := in.starts[p]
+		_, there := in.held[p]
 		return !there
 	}
 	for i := range e.Ranges {
 		g := &e.Ranges[i]
-		g.Start, g.End = max(g.Start, in.starts[g.Partition]), max(g.End, in.starts[g.Partition])
+		held := in.held[g.Partition]
+		g.Start = max(g.Start, held.Start)
+		g.End = max(g.End, held.Start)
+		if isReplaced(g.Identity, held.Identity) {
+			g.End = g.Start
+		}
 	}
 	for i := range e.Joined {
 		p := &e.Joined[i]
-		p.Next = max(p.Next, in.starts[p.Partition])
+		p.Next = max(p.Next, in.held[p.Partition].Start)
 	}
 	e.Ranges = slices.DeleteFunc(e.Ranges, func(g txstate.RangeEntry) bool { return gone(g.Partition) || g.Start == g.End && !e.Reset })
-	e.Joined = slices.DeleteFunc(e.Joined, func(p batch.Position) bool { return gone(p.Partition) })
+	e.Joined = slices.DeleteFunc(e.Joined, func(p batch.Position) bool { return gone(p.Partition) || in.mirrored[p.Partition] })
 	e.Idle = slices.DeleteFunc(e.Idle, gone)
+}
+
+// connect makes a reset start where the previous entries have ended, which is elsewhere if the ranges of a recreated
+// partition have been left out. It updates next, which has those offsets.
+func connect(e *txstate.Entry, next map[batch.Partition]int64) {
+	for _, p := range e.Joined {
+		next[p.Partition] = p.Next
+	}
+	for i := range e.Ranges {
+		g := &e.Ranges[i]
+		if at, known := next[g.Partition]; known && e.Reset {
+			g.Start = at
+		}
+		next[g.Partition] = g.End
+	}
 }

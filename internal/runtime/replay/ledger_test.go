@@ -75,7 +75,7 @@ func TestAFillFollowsASourceThroughItsRenames(t *testing.T) {
 	l.add("e")
 
 	r := l.runOf("now")
-	l.must(r.prepare(t.Context(), &Filling{Sources: map[string]string{"e": "now"}}))
+	l.must(r.prepare(t.Context(), &Filling{Sources: map[string]string{"e": "now"}}, nil))
 	var got []string
 	for e, err := range r.entries(t.Context(), r.first, r.last) {
 		l.must(err)

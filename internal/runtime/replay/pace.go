@@ -26,8 +26,8 @@ type pace struct {
 // paceBatches is how many batches a pace adds.
 const paceBatches = 2
 
-// paceOf returns the pace for the sources that have a watermark and are not retimed, or nil if there are none.
-func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch.Txid, source string) string) (*pace, error) {
+// paceOf returns the pace for the sources that have a watermark and are not exempt, or nil if there are none.
+func (r *run) paceOf(ctx context.Context, exempt []string, name func(txid batch.Txid, source string) string) (*pace, error) {
 	p := &pace{ends: map[string]int64{}}
 	// A batch uses the watermarks of the entry before it. Resets and migrations pass watermarks on but close no
 	// windows, so search backwards for the last batch, and then take the entry before that.
@@ -44,7 +44,7 @@ func (r *run) paceOf(ctx context.Context, retimed []string, name func(txid batch
 		}
 		if txid == r.last {
 			for _, s := range r.plan.Sources {
-				if at, ok := left[s.ID]; ok && !slices.Contains(retimed, s.ID) {
+				if at, ok := left[s.ID]; ok && !slices.Contains(exempt, s.ID) {
 					p.ends[s.ID] = at
 				}
 			}
@@ -98,6 +98,8 @@ func (p *pace) withEmptyBatches(entries iter.Seq2[txstate.Entry, error]) iter.Se
 				next.Time = e.Time
 				next.Seed = e.Seed
 				next.Idle = e.Idle
+				next.Active = e.Active
+				next.HeldClocks = e.HeldClocks
 			}
 			if !yield(e, err) {
 				return

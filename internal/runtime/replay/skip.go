@@ -18,15 +18,20 @@ import (
 // lostInput returns the error in err's chain that says that a batch's input can no longer be read, or nil.
 func lostInput(err error) *batch.Error {
 	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Txid == 0 || e.Partition == (batch.Partition{}) {
+	if !ok || e.Txid == 0 || e.Partition == (batch.Partition{}) || !isLoss(e.Code) {
 		return nil
 	}
-	switch e.Code {
+	return e
+}
+
+// isLoss reports whether a source gives a code for records that it no longer has.
+func isLoss(code batch.Code) bool {
+	switch code {
 	case batch.CodeUnreplayable, batch.CodeOutOfRange, batch.CodeLogTruncated, batch.CodeTopicChanged,
 		batch.CodeTopicMissing, batch.CodeFileChanged, batch.CodeFileMissing, batch.CodeFileDamaged:
-		return e
+		return true
 	}
-	return nil
+	return false
 }
 
 // verifyPastLostInput calls verify. If input before Options.From is gone, it tries again from a later starting point.

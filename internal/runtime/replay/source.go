@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/memsource"
 )
 
 // source reads recorded ranges of an emitter and plans none.
@@ -22,6 +23,9 @@ func (r *run) open(id string) (emitter.Emitter, error) {
 	i := slices.IndexFunc(r.plan.Sources, func(s *plan.Source) bool { return s.ID == id })
 	if i < 0 {
 		panic(fmt.Sprintf("replay: no source %q in the plan", id))
+	}
+	if slices.Contains(r.skippedSources, id) { // its server or its topic may be gone
+		return &source{Emitter: memsource.New(id).Open()}, nil
 	}
 	env := plan.Env{Logger: r.o.Logger.With("source", id), Buffer: r.memory.Fetched / int64(len(r.plan.Sources))}
 	em, err := inbox.OpenForReading(r.plan.Sources[i], env, r.o.Store.Snapshot)

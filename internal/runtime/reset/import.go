@@ -41,5 +41,5 @@ func Import(ctx context.Context, p *plan.Plan, db *pebblestate.DB, in Initial, n
 	}
 	in.States = slices.Clone(in.States)
 	sorting.Sort(in.States, func(a, b compute.ImportedState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
-	return write(ctx, db, p.Sum(), in, now)
+	return write(ctx, db, p, in, now)
 }

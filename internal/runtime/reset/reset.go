@@ -41,12 +41,26 @@ func Positions(
 	if err != nil {
 		return txstate.Entry{}, err
 	}
-	return write(ctx, db, p.Sum(), Initial{Moves: moves}, now)
+	return write(ctx, db, p, Initial{Moves: moves}, now)
+}
+
+// waitingSinks names the sinks that may have unwritten changes after an entry. A run looks for them only in the last one.
+func waitingSinks(p *plan.Plan, last *txstate.Entry) (names []string) {
+	if len(last.Migrated) == 0 {
+		return last.HeldSinks
+	}
+	for _, s := range p.StoredSinks() {
+		names = append(names, s.Name)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // write raises the epoch, then stores the positions, the rows and a ledger entry in one synced write. in.From is empty
-// unless it is an import.
-func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, now time.Time) (txstate.Entry, error) {
+// unless it is an import. sinks is txstate.Entry.ResetSinks.
+func write(
+	ctx context.Context, db *pebblestate.DB, p *plan.Plan, in Initial, now time.Time, sinks ...string,
+) (txstate.Entry, error) {
 	store := db.Store()
 	snap, err := store.Load(ctx)
 	if err != nil {
@@ -60,7 +74,7 @@ func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, 
 	}
 	e := txstate.Entry{
 		Txid: snap.Txid + 1, Attempt: batch.Attempt{Epoch: snap.Epoch + 1, N: 1}, Attempts: 1, Time: now.UTC().Truncate(time.Millisecond),
-		Reset: true, Imported: in.From, Build: exec.Build(), Plan: planSum, Committed: now.UTC(),
+		Reset: true, Imported: in.From, ResetSinks: sinks, Build: exec.Build(), Plan: p.Sum(), Committed: now.UTC(),
 	}
 	if e.Semantics, err = txstate.SemanticsOf(ctx, store, snap.Txid); err != nil { // only a run raises the version
 		return e, err
@@ -74,6 +88,7 @@ func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, 
 				return e, err
 			}
 			e.Watermarks = last.Watermarks
+			e.HeldSinks = waitingSinks(p, &last)
 		}
 	}
 	saved := map[batch.Partition]txstate.SavedPosition{}
@@ -105,7 +120,7 @@ func write(ctx context.Context, db *pebblestate.DB, planSum uint64, in Initial, 
 	}
 	e.Chain = compute.Chain(snap.Chain, &e)
 	// The input before a reset is often gone, so a replay of the batches after it needs a starting point.
-	if snap.Txid > 0 {
+	if snap.Txid > 0 && len(sinks) == 0 {
 		if _, err := db.MakeBase(ctx, now); err != nil {
 			return e, err
 		}

@@ -32,6 +32,8 @@ type membership struct {
 	*cluster.Worker
 	s       *Supervisor
 	reports atomic.Pointer[Reporter] // nil until ServeReports
+	// stopCopying is set while base snapshots are copied. It belongs to the goroutine that owns the follower's store.
+	stopCopying func()
 
 	mu    sync.Mutex // guards fatal; a leaf
 	fatal error      // the first permanent failure of a slot
@@ -101,6 +103,35 @@ func FetchBases(ctx context.Context, s *Supervisor) {
 			s.log.Warn("the master's base snapshots could not be copied, so a replay may have no beginning", "error", err)
 		}
 	}
+}
+
+// startCopyingBases copies the master's base snapshots in the background, if the worker follows the journal. It does
+// nothing if m is nil, or if the copying has begun already.
+func (m *membership) startCopyingBases(ctx context.Context) {
+	if m == nil || m.stopCopying != nil {
+		return
+	}
+	if db := m.s.store.follower(); db != nil {
+		m.stopCopying = m.CopyBases(ctx, db)
+	}
+}
+
+// stopCopyingBases returns when the copying no longer writes to the data directory. m may be nil.
+func (m *membership) stopCopyingBases() {
+	if m != nil && m.stopCopying != nil {
+		m.stopCopying()
+		m.stopCopying = nil
+	}
+}
+
+// closeDB closes a database that readers no longer get. In a cluster, it ends the reads that wait for a slot, because they
+// can hold their snapshots for longer than the database waits. hurry is as for CloseBy.
+func (s *Supervisor) closeDB(db *pebblestate.DB, hurry <-chan struct{}) error {
+	if s.member != nil {
+		resume := s.member.SuspendReads()
+		defer resume()
+	}
+	return db.CloseBy(hurry)
 }
 
 // slotOptions derives the options of the slots' stores from those of the pipeline's.

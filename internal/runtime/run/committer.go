@@ -50,9 +50,10 @@ func (c *committer) drainAfter(last batch.Txid, r *runner.Runner) {
 }
 
 // blocked reports whether no new batch may begin: during a pause, for a reload, while a cluster changes to
-// another version, and after drainAfter.
+// another version, and after drainAfter. A pause lets a deletion of keys pass, which reads no input.
 func (c *committer) blocked() bool {
-	return c.paused.Load() || c.reloads.blocks(c.Executor) || c.member.leaving() || c.drain != nil
+	paused := c.paused.Load() && !c.DeletesNext()
+	return paused || c.reloads.blocks(c.Executor) || c.member.leaving() || c.drain != nil
 }
 
 // Due returns the zero time while batches are blocked, as during a pause. Resume makes the runner plan, after which it

@@ -23,6 +23,8 @@ type Config struct {
 	Memory exec.Budget
 	// Check, if not nil, can reject a store that Start has opened, before anything runs.
 	Check func(context.Context, *pebblestate.DB) error
+	// OnlyDeletes starts the run paused, for DeleteKeys. It refuses a store that it would have to migrate.
+	OnlyDeletes bool
 	// TuneStore changes the options with which the store is opened. Only tests set it.
 	TuneStore func(*pebblestate.Options)
 
@@ -34,6 +36,7 @@ type Config struct {
 	CheckDeterminism float64
 	Grace            time.Duration
 	exec.Delivery    // Deliver is always set
+	Skips            []exec.Skip
 	Standby          bool
 	Worker, Revision string
 	AfterOpen        func()

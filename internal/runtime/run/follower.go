@@ -110,6 +110,7 @@ func (s *Supervisor) followUntilFailure(ctx context.Context, c *comparison) erro
 	journal, _ := s.health.get().lock.(watchable)
 	var awaitWrite func(context.Context)
 	for err == nil && expires(followPoll, ctx.Done()) {
+		s.member.startCopyingBases(ctx)
 		if awaitWrite != nil && s.store.follower() != nil && s.health.get().compared {
 			awaitWrite(ctx)
 		}
@@ -119,6 +120,7 @@ func (s *Supervisor) followUntilFailure(ctx context.Context, c *comparison) erro
 		err = s.followOnce(ctx, c)
 	}
 	cancel(err)
+	s.member.stopCopyingBases()
 	<-watched
 	return context.Cause(ctx)
 }
@@ -173,12 +175,13 @@ func (s *Supervisor) unfollow() {
 	if s.store.follower() == nil {
 		return
 	}
+	s.member.stopCopyingBases()
 	db := s.store.enter(storeWaiting, nil)
 	s.readers.end()
 	s.feed.end()
 	now := make(chan struct{})
 	close(now) // another process may be waiting for the directory
-	if err := db.CloseBy(now); err != nil {
+	if err := s.closeDB(db, now); err != nil {
 		s.log.Warn(s.cfg.waiter()+": closing the store", "error", err)
 	}
 }

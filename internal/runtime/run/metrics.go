@@ -189,6 +189,9 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		m.sampled.collectMissingWatermarks(ch, PlanOf(m.run).Sources, x.Watermarks())
 		m.sampled.calls.collect(ch, x.Calls())
 	}
+	for _, f := range m.run.notices.VanishedFields() {
+		samples(ch).gauge(m.sampled.vanished, 1, f.Source, f.Path)
+	}
 	for _, view := range m.run.suspendedViewNames() {
 		samples(ch).gauge(m.sampled.view.suspended, 1, view)
 	}

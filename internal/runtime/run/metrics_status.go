@@ -24,6 +24,7 @@ type statusMetrics struct {
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
 	view      struct{ suspended, failed, rows *prometheus.Desc }
+	vanished  *prometheus.Desc
 	database  databaseMetrics
 	cluster   clusterMetrics
 	operators operatorMetrics
@@ -62,6 +63,8 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.watermark.time = desc("watermark_timestamp_seconds", "The watermark of a source with event time.", "source")
 	m.watermark.lag = desc("watermark_lag_seconds", "The present time minus the watermark.", "source")
 	m.watermark.missing = desc("watermark_missing", "1 while a source with event time has no watermark yet.", "source")
+
+	m.vanished = desc("field_vanished", "1 while records lack a field that the first records of the run had.", "source", "field")
 
 	m.view.suspended = desc("view_suspended", "1 while the view is suspended, because it has run away.", "view")
 	m.view.failed = desc("views_failed", "Views that cannot be read, because their query fails on a row.")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,14 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		}
 		if err != nil {
 			return err
+		}
+		if migrates && s.cfg.OnlyDeletes {
+			return errAwaitsMigration()
+		}
+		if !migrates { // a migration makes this check itself
+			if err := migrate.CheckExternalStates(ctx, own, db); err != nil {
+				return err
+			}
 		}
 		if ownEdit { // otherwise the changes come from the database's views
 			if err := t.warnOfUnorderedChange(ctx, db, own); err != nil {
@@ -172,10 +181,14 @@ func (t *term) migrateCopy(ctx context.Context, run migrate.Run) error {
 	if err != nil {
 		return err
 	}
+	for _, text := range staged.Warnings {
+		run.Logger.Warn(text)
+	}
 	run.Progress("replacing the store")
 	if err := t.replaceStore(ctx, run.DB, staged); err != nil {
 		return errors.Join(err, os.RemoveAll(staged.Dir()))
 	}
+	t.update(func(st *termState) { st.warnings = slices.Concat(st.warnings, staged.Warnings) })
 	return nil
 }
 
@@ -225,7 +238,7 @@ func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged mig
 		o := pebblestate.Options{Dir: staged.Dir(), Pipeline: s.cfg.Plan.Name, Journal: j, Logger: s.log}
 		err = pebblestate.Push(ctx, s.cfg.Memory.BoundStore(o))
 	}
-	if err = errors.Join(err, old.Close()); err == nil {
+	if err = errors.Join(err, s.closeDB(old, nil)); err == nil {
 		err = staged.Install(context.WithoutCancel(ctx))
 	}
 	if err == nil {

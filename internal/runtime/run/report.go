@@ -201,6 +201,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 	for _, p := range positions {
 		committed[p.Partition] = p.Next
 	}
+	var unreadable []batch.Partition
 	for _, em := range x.Emitters() {
 		for _, s := range em.Status() {
 			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
@@ -211,6 +212,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 				ps.Oldest = time.UnixMilli(s.Oldest).UTC()
 			}
 			if s.Err != nil {
+				unreadable = append(unreadable, s.Partition)
 				st.Reasons = append(st.Reasons, pl.Speller().Sprintf("%s: %v", pl.NamePartition(s.Partition), s.Err))
 			}
 			if ps.Err == nil { // a lagging topic does not make the pipeline unready
@@ -220,6 +222,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 		}
 	}
 	sorting.Sort(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
+	st.Warnings = slices.Concat(st.Warnings, x.WatermarkWarnings(unreadable))
 }
 
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {

@@ -66,6 +66,7 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
 		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
 	}
+	s.paused.Store(cfg.OnlyDeletes)
 	s.changes = reconcile.New(s.log, cfg.Standby || cfg.Plan.Journal != nil)
 	s.version.Store(s.newVersion(cfg.Plan))
 	s.freshness = newFreshness(s)

@@ -205,7 +205,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Logger: s.notices.Logger(s.log), Procs: s.cfg.Procs, Build: s.cfg.Build, Now: time.Now,
 		Mirrors: ms, Reopened: t.reopen, Check: s.cfg.CheckDeterminism, Bounded: s.cfg.UntilCaughtUp,
 		Hooks:    exec.Hooks{OnWrites: t.written, OnCommit: t.committed, OnWaiting: t.drainIfCaughtUp},
-		Delivery: s.cfg.Delivery,
+		Delivery: s.cfg.Delivery, Skips: s.cfg.Skips,
 	}
 	cfg.Delivery.Deliver = true
 	if t.connected { // the flags for a start have had their effect
@@ -525,7 +525,7 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 		_ = withinGrace(ctx, db.Flush) // a flush only speeds up the next start, and the store logs its failure
 		t.compact(ctx, db)
 	}
-	return errors.Join(err, db.CloseBy(s.shutdown.requested.c))
+	return errors.Join(err, s.closeDB(db, s.shutdown.requested.c))
 }
 
 func coordination(p *plan.Plan) coordinator.Config {

@@ -102,25 +102,23 @@ func Rejected(ctx context.Context, r *compute.Result, stored state.Reader) (*Dif
 	if set == nil {
 		return nil, nil
 	}
-	for _, writes := range set.Shards { // rejected rows never spill
-		for _, w := range writes {
-			was, ok, err := stored.Get(ctx, w.Key)
-			if err != nil {
-				return nil, err
-			}
-			if ok && (compute.SameValue(compute.RejectedState, was, w.Value) || compute.RejectedBy(was) > r.Job.Txid) {
-				continue
-			}
-			schema := compute.RejectedSchema()
-			d := &Difference{
-				Txid: r.Job.Txid, What: "state " + compute.RejectedState + ", key " + keyText(&schema, w.Key),
-				Want: "no row", Got: rowText(&schema, w.Key, w.Value),
-			}
-			if ok {
-				d.Want = rowText(&schema, w.Key, was)
-			}
-			return d, nil
+	for w := range writesOf(set) {
+		was, ok, err := stored.Get(ctx, w.Key)
+		if err != nil {
+			return nil, err
 		}
+		if ok && (compute.SameValue(compute.RejectedState, was, w.Value) || compute.RejectedBy(was) > r.Job.Txid) {
+			continue
+		}
+		schema := compute.RejectedSchema()
+		d := &Difference{
+			Txid: r.Job.Txid, What: "state " + compute.RejectedState + ", key " + keyText(&schema, w.Key),
+			Want: "no row", Got: rowText(&schema, w.Key, w.Value),
+		}
+		if ok {
+			d.Want = rowText(&schema, w.Key, was)
+		}
+		return d, nil
 	}
-	return nil, nil
+	return nil, r.Job.Space.Err()
 }

@@ -135,6 +135,11 @@ func (c *comparison) output() *finding {
 func (c *comparison) laterRejected() *finding {
 	sources := len(c.first.Job.Ranges)
 	runs := [...][]compute.Task{c.first.Tasks[sources:], c.second.Tasks[sources:]}
+	for _, t := range slices.Concat(runs[0], runs[1]) {
+		if t.CountRejected() > int64(len(t.Rejected)) { // they are on disk
+			return nil
+		}
+	}
 	rejected := [...]map[batch.Partition][]plan.Rejected{{}, {}}
 	for run, tasks := range runs {
 		for _, t := range tasks {

@@ -44,6 +44,9 @@ func (c *comparison) feeds(res *compute.Result, exchange int) (all []feed) {
 // inputDiffers compares the input of an exchange, task by task. It merges the deltas of each key first, because their
 // number may vary.
 func (c *comparison) inputDiffers(i int, e *plan.Exchange) *finding {
+	if e.OfSink != nil { // the records are compared as output
+		return nil
+	}
 	second := map[batch.Partition]map[string][]byte{}
 	left := map[batch.Partition]feed{}
 	for _, fd := range c.feeds(c.second, i) {
@@ -97,6 +100,14 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 	return all
 }
 
+// rowKey returns the key of a delta for an exchange, without any order key.
+func rowKey(res *compute.Result, e *plan.Exchange, key []byte) []byte {
+	if e.SortsRows(new(res.Job.Legacy())) {
+		return plan.WithoutOrderKey(key)
+	}
+	return key
+}
+
 func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]byte) *finding {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)) // order: sorted below
 	slices.Sort(keys)
@@ -106,6 +117,7 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 		if inA == inB && bytes.Equal(first, second) {
 			continue
 		}
+		k = string(rowKey(c.first, e, []byte(k)))
 		d := &finding{what: "batch aggregate " + e.Name, key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset, rangeIndex: fd.rangeIndex}
 		if e.OwnState() == nil {
 			d.first, d.second = cellsText(nil, first, inA), cellsText(nil, second, inB)

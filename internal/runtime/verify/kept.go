@@ -205,7 +205,7 @@ func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partitio
 				continue
 			}
 			deltas := d.Shard(state.ShardOf(k.Key, d.Shards()))
-			if slices.ContainsFunc(deltas, func(e plan.Delta) bool { return bytes.Equal(d.Key(&e), k.Key) }) {
+			if slices.ContainsFunc(deltas, func(x plan.Delta) bool { return bytes.Equal(rowKey(res, e, d.Key(&x)), k.Key) }) {
 				all = append(all, t.Partition)
 			}
 		}

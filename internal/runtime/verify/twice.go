@@ -75,8 +75,9 @@ const NotDeterministicRemedy = "fix the function: it may depend only on its argu
 
 // equalResults compares two results of a batch whose input was the same.
 func equalResults(a, b *compute.Result) bool {
+	spilled := a.Spilled() || b.Spilled() // rejected rows are then compared only as writes and dead letters
 	sameTask := func(s, t compute.Task) bool {
-		return s.EventTime == t.EventTime && rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil
+		return s.EventTime == t.EventTime && (spilled || rejectedDiffer(s.Rejected, t.Rejected, s.Partition) == nil)
 	}
 	sameSet := func(s, t *state.WriteSet) bool {
 		// The digest covers the deltas. The values that they produce must be equal too.

@@ -2,8 +2,6 @@ package watermark
 
 import (
 	"cmp"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -14,13 +12,15 @@ import (
 )
 
 // Times holds the event times and the watermarks that a batch leaves, and is immutable from then on. It depends on the
-// ledger alone: the partitions that joined, the largest event time of each range, and the recorded idle partitions and
-// drains.
+// ledger alone: the partitions that joined, the largest event time of each range, and the recorded idle partitions,
+// advances and drains.
 type Times struct {
 	// Parts holds the largest event time of every joined partition of a timed source.
-	Parts map[batch.Partition]int64
+	Parts Parts
 	// Marks holds the watermark of each source, by index in Plan.Sources; txstate.NoTime where there is none.
 	Marks []int64
+	// Cutoffs says how far the states of as-of lookups have been trimmed. Next leaves it unchanged.
+	Cutoffs plan.Cutoffs
 	// absent holds the watermarks of sources that the plan lacks or that no longer have event time, in case they
 	// return. Every ledger entry repeats them, because a restart reads only the last entry.
 	absent []txstate.Watermark
@@ -29,7 +29,7 @@ type Times struct {
 
 // New returns the times before the first batch.
 func New(p *plan.Plan) *Times {
-	t := &Times{Parts: map[batch.Partition]int64{}, Marks: make([]int64, len(p.Sources))}
+	t := &Times{Marks: make([]int64, len(p.Sources))}
 	for i := range t.Marks {
 		t.Marks[i] = txstate.NoTime
 	}
@@ -42,36 +42,37 @@ func New(p *plan.Plan) *Times {
 // A partition's time is the largest event time seen in it. A source's watermark is the lowest time among its partitions
 // that are not idle, minus the lateness. It never decreases, and does not advance while such a partition has no time
 // yet. If all partitions are idle, their highest time is used, and the source is idle too: see Follow.
-func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
+func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64, legacy plan.Legacy) *Times {
 	timed := t.timedSources(p)
 	if len(timed) == 0 {
 		return t
 	}
-	n := &Times{Parts: maps.Clone(t.Parts), Marks: slices.Clone(t.Marks), absent: t.absent, timed: timed}
+	changed := make(map[batch.Partition]int64, len(b.Ranges))
 	for _, j := range b.Joined {
 		if _, ok := timed[j.Source]; ok && j.Topic != "" {
-			n.Parts[j.Partition] = txstate.NoTime
+			changed[j.Partition] = txstate.NoTime
 		}
 	}
 	for i, r := range b.Ranges {
 		if _, ok := timed[r.Source]; !ok {
 			continue
 		}
-		if et, ok := n.Parts[r.Partition]; !ok || seen[i] > et {
-			n.Parts[r.Partition] = seen[i]
+		et, ok := changed[r.Partition]
+		if !ok {
+			et, ok = t.Parts.Of(r.Partition)
+		}
+		if !ok || seen[i] > et {
+			changed[r.Partition] = seen[i]
 		}
 	}
-	idle := make(map[batch.Partition]bool, len(b.Idle))
-	for _, q := range b.Idle {
-		idle[q] = true
-	}
-	silent := n.raise(p, func(q batch.Partition) bool { return idle[q] })
-	for _, a := range b.Drain {
+	n := &Times{Parts: t.Parts.With(changed), Marks: slices.Clone(t.Marks), Cutoffs: t.Cutoffs, absent: t.absent, timed: timed}
+	silent := n.raise(p, IdlenessOf(b).lowestActive(n.Parts))
+	for _, a := range slices.Concat(b.Drain, b.Advanced) {
 		if i, ok := timed[a.Source]; ok {
 			n.Marks[i] = max(n.Marks[i], a.Time)
 		}
 	}
-	n.Follow(p, silent)
+	n.follow(p, silent, legacy)
 	return n
 }
 
@@ -79,7 +80,7 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 // without data.
 func (t *Times) AllIdle(p *plan.Plan) *Times {
 	n := &Times{Parts: t.Parts, Marks: slices.Clone(t.Marks), absent: t.absent, timed: t.timedSources(p)}
-	n.Follow(p, n.raise(p, func(batch.Partition) bool { return true }))
+	n.Follow(p, n.raise(p, nil))
 	return n
 }
 
@@ -97,65 +98,26 @@ func (t *Times) timedSources(p *plan.Plan) map[string]int {
 	return timed
 }
 
-// raise lifts the watermark of each source to what its own partitions allow. It returns, indexed like Plan.Sources,
-// whether a source has partitions and all of them are idle.
-func (t *Times) raise(p *plan.Plan, isIdle func(batch.Partition) bool) (silent []bool) {
-	// For each source, bound is the lowest time of its active partitions, or the highest time if all are idle.
-	bound, held := make([]int64, len(p.Sources)), make([]bool, len(p.Sources))
+// raise lifts the watermark of each source to what its own partitions allow. lowest has the lowest time of each source
+// that has active partitions. raise returns, indexed like Plan.Sources, whether a source has partitions and all of them
+// are idle.
+func (t *Times) raise(p *plan.Plan, lowest map[string]int64) (silent []bool) {
 	silent = make([]bool, len(p.Sources))
-	for q, et := range t.Parts { // order: minima and maxima
-		i, ok := t.timed[q.Source]
-		switch {
-		case !ok:
-		case !isIdle(q):
-			if !held[i] || et < bound[i] {
-				bound[i] = et
-				held[i] = true
-				silent[i] = false
-			}
-		case !held[i] && (!silent[i] || et > bound[i]):
-			bound[i], silent[i] = et, true
+	for source, i := range t.timed { // order: the sources are independent
+		et, held := lowest[source]
+		if !held {
+			et, silent[i] = t.Parts.Highest(source)
 		}
-	}
-	for i, et := range bound {
-		if (held[i] || silent[i]) && et != txstate.NoTime {
+		if et != txstate.NoTime {
 			t.Marks[i] = max(t.Marks[i], et-int64(p.Sources[i].Time.Lateness))
 		}
 	}
 	return silent
 }
 
-// Follow raises the watermarks of idle sources, so that they do not hold back a state that has several sources. It
-// raises them to the lowest watermark of the state's active sources, or to the highest if all are idle. Simply ignoring
-// idle sources would not work: the state's watermark could fall when they resume, and could overtake the windows that
-// feed the state.
-func (t *Times) Follow(p *plan.Plan, idle []bool) {
-	for raised := slices.Contains(idle, true); raised; {
-		raised = false
-		for _, e := range p.Exchanges {
-			st := e.OwnState()
-			if st == nil || len(st.TimeSources) < 2 {
-				continue
-			}
-			least, most := int64(math.MaxInt64), int64(txstate.NoTime)
-			for _, i := range st.TimeSources {
-				most = max(most, t.Marks[i])
-				if !idle[i] {
-					least = min(least, t.Marks[i])
-				}
-			}
-			for _, i := range st.TimeSources {
-				if to := min(least, most); t.Marks[i] < to {
-					t.Marks[i], raised = to, true
-				}
-			}
-		}
-	}
-}
-
 // PartTime is the largest event time of a partition, or txstate.NoTime.
 func (t *Times) PartTime(p batch.Partition) int64 {
-	if et, ok := t.Parts[p]; ok {
+	if et, ok := t.Parts.Of(p); ok {
 		return et
 	}
 	return txstate.NoTime
@@ -201,19 +163,19 @@ func (t *Times) Least(sources []int) int64 {
 }
 
 // Holder returns the partition that decides a source's watermark: the earliest that is not idle, or else the latest.
-// It has no topic if the source has no partition. idle is sorted.
-func (t *Times) Holder(source string, idle []batch.Partition) batch.Partition {
+// It has no topic if the source has no partition.
+func (t *Times) Holder(source string, idle Idleness) batch.Partition {
 	var active, resting []batch.Partition
-	for p := range t.Parts { // order: the comparison below is total
-		switch _, isIdle := slices.BinarySearchFunc(idle, p, batch.Partition.Compare); {
+	for p := range t.Parts.all() {
+		switch {
 		case p.Source != source:
-		case isIdle:
+		case idle.IsIdle(p):
 			resting = append(resting, p)
 		default:
 			active = append(active, p)
 		}
 	}
-	byTime := func(a, b batch.Partition) int { return cmp.Or(cmp.Compare(t.Parts[a], t.Parts[b]), a.Compare(b)) }
+	byTime := func(a, b batch.Partition) int { return cmp.Or(cmp.Compare(t.PartTime(a), t.PartTime(b)), a.Compare(b)) }
 	switch {
 	case len(active) > 0:
 		return slices.MinFunc(active, byTime)

@@ -24,7 +24,9 @@ type release struct {
 }
 
 // releases lists the releases, oldest first. The script regenerate records the last one.
-var releases = []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+var releases = []*release{
+	firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease,
+}
 
 // path returns the path of one of the release's records.
 func (r *release) path(name string) string { return filepath.Join("testdata", r.commit, name) }

@@ -95,6 +95,8 @@ func TestRecordFixtures(t *testing.T) {
 		"seeking-sql":    (*recorder).seeking,
 		"suspended-view": (*recorder).suspendedView,
 		"nested-go":      (*recorder).nested,
+		"deadlines-go":   (*recorder).deadlines,
+		"branches-go":    (*recorder).branches,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {
@@ -265,9 +267,7 @@ func (r *recorder) operators(program, pipeline string) {
 	}
 	r.grow("in/kinds.csv", []byte("other,100\n"))
 	r.do(runLine)
-	r.do("savepoint create PIPELINE --name stored")
-	r.do("savepoint export PIPELINE stored " + exportFile)
-	r.do("savepoint remove PIPELINE stored")
+	r.exportSavepoint()
 
 	r.also("files out/closed", "sqlite totals", "sqlite exact", "command query PIPELINE --call user u1 --format json")
 	if program == "tridentd" {
@@ -276,6 +276,13 @@ func (r *recorder) operators(program, pipeline string) {
 		r.also("sqlite by_user")
 	}
 	r.Volatile = map[string][]string{"state drawn": {"r", "u", "t"}, "state session_by_clock": {"window_end"}}
+}
+
+// exportSavepoint writes exportFile.
+func (r *recorder) exportSavepoint() {
+	r.do("savepoint create PIPELINE --name stored")
+	r.do("savepoint export PIPELINE stored " + exportFile)
+	r.do("savepoint remove PIPELINE stored")
 }
 
 // leaveRecorded appends to an input, and makes the SQLite sink fail on a table, so that the next batch stays recorded

@@ -71,12 +71,16 @@ func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row
 	})
 }
 
-// halfDelivered leaves a recorded batch that the sink audit has received and the sink board has not, as after a crash
-// between their commits.
 func (r *recorder) halfDelivered() {
 	r.start("tridentd", "board.sql", items)
 	r.do(runLine)
-	r.leaveRecorded(items, generate(1)[items], "board")
+	r.leaveHalfDelivered(items, generate(1)[items], "board")
+}
+
+// leaveHalfDelivered leaves a recorded batch that the sink audit has received and a table in SQLite has not, as after a
+// crash between their commits.
+func (r *recorder) leaveHalfDelivered(file string, content []byte, table string) {
+	r.leaveRecorded(file, content, table)
 
 	before, saved := len(r.read("files out/audit")), r.t.TempDir()
 	check(r.t, os.CopyFS(saved, os.DirFS(r.path())))
@@ -96,7 +100,7 @@ func (r *recorder) halfDelivered() {
 			r.t.Fatalf("%d batches are recorded, want 1", len(stored.Recorded))
 		}
 	})
-	r.also("files out/audit", "sqlite board")
+	r.also("files out/audit", "sqlite "+table)
 	r.allChange = true
 }
 

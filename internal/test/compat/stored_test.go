@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	t.Parallel()
 	names := []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
-		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml",
+		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml", "8657f48b/deadlines-go",
 	}
 	chosen := testenv.Share(t, 3)
 	for i, name := range names {
@@ -126,11 +127,31 @@ func (w *workspace) checkResumes() {
 			byText := func(a, b row) int { return bytes.Compare(toJSON(w.t, a), toJSON(w.t, b)) }
 			got, want = slices.SortedFunc(slices.Values(got), byText), slices.SortedFunc(slices.Values(want), byText)
 		}
+		if table == "state limited" && w.ordersByOffset() {
+			want = parseRows(w.t, []byte(limitedByOffset.Replace(string(toJSON(w.t, want)))))
+		}
 		if d := difference(got, want, ignored); d != "" {
 			w.t.Errorf("after resuming, %s: %s", table, d)
 		}
 	}
 	w.verify()
+}
+
+// limitedByOffset corrects the state limited, which collects ids after a shuffle. Within each resumed batch, the
+// releases ordered them by shard instead of by offset.
+var limitedByOffset = strings.NewReplacer(
+	`"a98","a96"`, `"a96","a98"`,
+	`"a120","a118","a116"`, `"a116","a118","a120"`,
+	`"a140","a138-late","a138"`, `"a138-late","a138","a140"`,
+	`"b118","b116"`, `"b116","b118"`,
+)
+
+// ordersByOffset reports whether the last batch had that correction. A store that awaits a migration can lack it.
+func (w *workspace) ordersByOffset() bool {
+	entries := w.read(ledgerTable)
+	semantics, err := strconv.Atoi(string(entries[len(entries)-1]["semantics"]))
+	check(w.t, err)
+	return semantics > int(seventhRelease.semantics)
 }
 
 // lasting leaves out the rows whose presence depends on the date: those of the windows that were already closed in the

@@ -323,6 +323,7 @@ var routes = []route{
 	{pattern: "POST /api/v1/pause"},
 	{pattern: "POST /api/v1/resume"},
 	{pattern: "POST /api/v1/checkpoint", query: "?dir=COPY"},
+	{pattern: "POST /api/v1/states/{name}/delete"},
 	{pattern: "POST /api/v1/resync"},
 	{pattern: "POST /api/v1/resync/dry-run"},
 	{pattern: "POST /api/v1/reload"},

@@ -76,7 +76,7 @@ func TestEditsOfAMessage(t *testing.T) {
 		holds("rows", map[int64]row[*pb.CardWithLimit]{1: {&pb.CardWithLimit{Number: "42"}}}))
 	s.deploy(table(1, zero[row[*pb.Card]]))
 	s.deploy(table(1, zero[wider[*pb.Card]], accept("uses"))) // a rewrite keeps the unknown fields
-	s.refuses(table(1, zero[wider[*pb.CardWithLimit]]), "the removed field limit")
+	s.refuses(table(1, zero[wider[*pb.CardWithLimit]]), "limit is added again", "Accept: true")
 
 	s.refuses(table(1, zero[*pb.CardSwapped]), "engine.Convert(")
 	swap := convert(func(old wider[*pb.Card]) *pb.CardSwapped { return &pb.CardSwapped{Number: old.Card.GetNumber()} })

@@ -22,10 +22,13 @@ var elsewhere = map[string]string{
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
 	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery", "engine.Call": "ExampleCall",
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
-	"Remove":           "", // package yaml has TestLatestInGoRemovesRows
-	"engine.Capture":   "", // package yaml compares it with a simulated database
-	"engine.Replicate": "", // package daemon has TestPostgresInGo
-	"Version":          "", // package deployments starts pipelines with new versions
+	"engine.UpdateInTimeOrder": "", // package backlog generates it
+	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock
+	"Maps":                     "", // package updaters has TestMapsAgainstGoMaps
+	"Remove":                   "", // package yaml has TestLatestInGoRemovesRows
+	"engine.Capture":           "", // package yaml compares it with a simulated database
+	"engine.Replicate":         "", // package daemon has TestPostgresInGo
+	"Version":                  "", // package deployments starts pipelines with new versions
 }
 
 // streamTypes are the types that make a function an operator, or a setting of one, if it takes or returns them.

@@ -156,11 +156,15 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 		}
 		more := append(slices.Clip(states), c.state)
 		planned, err := datadir.PlanMigration(m.t.Context(), target, migrate.Options{Rebuild: more})
-		if err == nil && slices.ContainsFunc(planned.Steps, func(s plandiff.Step) bool { return s.Means == "computed from stored rows" }) {
+		if err == nil && !slices.ContainsFunc(planned.Steps, needsInput) {
 			states = more
 		}
 	}
 	return states
+}
+
+func needsInput(s plandiff.Step) bool {
+	return s.Action == plandiff.ActionRebuild && s.Means != "computed from stored rows"
 }
 
 // run runs the batches that the store lacks. It compares the states with SQL before them and after each.

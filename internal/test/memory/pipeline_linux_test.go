@@ -62,6 +62,7 @@ func must[T any](v T, err error) T {
 type pipeline struct {
 	t               testing.TB
 	name, dir, text string
+	file            string
 	limit           int
 	pad             string        // makes the few rows of an ordinary run large enough to spill
 	cpu             time.Duration // of the last command
@@ -70,7 +71,7 @@ type pipeline struct {
 func newPipeline(t testing.TB, text string) *pipeline {
 	dir := must(os.MkdirTemp("", "memory")) //nolint:usetesting // t.TempDir has the test's name, which can be too long for a socket
 	t.Cleanup(func() { must(0, os.RemoveAll(dir)) })
-	p := &pipeline{t: t, name: "test", dir: dir, text: text}
+	p := &pipeline{t: t, name: "test", file: "test.yaml", dir: dir, text: text}
 	p.pad = strings.Repeat("p", p.size(20, 2000))
 	p.setLimit(p.size(256<<20, 64<<20))
 	return p
@@ -86,7 +87,7 @@ func (p *pipeline) size(full, ordinary int) int {
 func (p *pipeline) setLimit(bytes int) {
 	p.limit = bytes
 	text := fmt.Sprintf("pipeline: %s\nmemory_limit: %dMiB%s", p.name, bytes>>20, p.text)
-	must(0, os.WriteFile(filepath.Join(p.dir, "test.yaml"), []byte(text), 0o600))
+	must(0, os.WriteFile(filepath.Join(p.dir, p.file), []byte(text), 0o600))
 }
 
 // add appends n lines to a file.
@@ -101,7 +102,7 @@ func (p *pipeline) add(name string, n int, line func(i int) string) {
 }
 
 func (p *pipeline) prepare(name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(p.t.Context(), must(os.Executable()), append([]string{name, "test.yaml", "--data", "data"}, args...)...)
+	cmd := exec.CommandContext(p.t.Context(), must(os.Executable()), append([]string{name, p.file, "--data", "data"}, args...)...)
 	// Each further arena of the C library reserves 64 MiB, and each thread its stack.
 	cmd.Env = []string{fmt.Sprint(limitVar, "=", p.limit), "MALLOC_ARENA_MAX=1", "GOMAXPROCS=2", "TMPDIR=" + p.dir, "HOME=" + p.dir}
 	cmd.Dir = p.dir

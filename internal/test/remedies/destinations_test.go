@@ -59,7 +59,7 @@ func TestRemedyForSinkBehindWithARecordedBatch(t *testing.T) {
 	t.Parallel()
 	p := counting(t, fromFile, twoSinks).withRecordedBatch()
 	p.exec("two", "DROP TABLE totals")
-	p.run().fails(batch.CodeSinkBehind).says("give the sink another name")
+	p.run().fails(batch.CodeSinkBehind).says("sinks reset")
 
 	p.edit("TABLE two", "TABLE new_two")
 	refused := p.command("migrate").fails(batch.CodePlanChanged).says("with the previous version")
@@ -113,7 +113,10 @@ func TestAbandonWithoutASinkNeedsItsNameAndConsent(t *testing.T) {
 func TestRemedyForStoreDamagedInTheProgressOfATable(t *testing.T) {
 	t.Parallel()
 	for name, fix := range map[string]func(*project, outcome){
-		"another name": func(p *project, _ outcome) { p.renameSink("two") },
+		"sinks reset": func(p *project, stop outcome) {
+			p.exec("two", "DELETE FROM tridentd_sinks")
+			stop.follow("sinks reset").succeeds()
+		},
 		"remove the row": func(p *project, stop outcome) {
 			p.exec("two", "DELETE FROM tridentd_sinks; DELETE FROM totals")
 			stop.follow("run").succeeds()
@@ -135,7 +138,10 @@ func TestRemedyForStoreDamagedInTheProgressOfATable(t *testing.T) {
 func TestRemedyForStoreDamagedInTheProgressOfFiles(t *testing.T) {
 	t.Parallel()
 	for name, fix := range map[string]func(*project, outcome){
-		"another name": func(p *project, _ outcome) { p.renameSink("copied") },
+		"sinks reset": func(p *project, stop outcome) {
+			p.remove("out/.tridentd/p.copied")
+			stop.follow("sinks reset", "SINK", "copied").succeeds()
+		},
 		"move the directory away": func(p *project, stop outcome) {
 			p.remove("out")
 			stop.follow("run").succeeds()

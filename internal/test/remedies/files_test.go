@@ -28,9 +28,7 @@ func TestRemedyForUnreplayableBatchThatAllSinksHold(t *testing.T) {
 		follow("abandon").fails(batch.CodeSinkAhead).
 		follow("abandon").succeeds().says("stays in one, two").says("offsets 1 to 1")
 
-	p.run().fails(batch.CodeSinkAhead).says("give the sink another name")
-	p.exec("one", "DELETE FROM totals")
-	p.edit("TABLE one", "TABLE new_one")
+	p.run().fails(batch.CodeSinkAhead).follow("sinks reset").fails(batch.CodeSinkDiffers).follow("sinks reset").succeeds()
 	p.renameSink("two")
 	p.continuesWith("a,1 c,1")
 	p.tableHolds("one", "a,1 c,1")

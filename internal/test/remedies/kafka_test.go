@@ -69,9 +69,7 @@ func continuesAfterLosingADeliveredBatch(t *testing.T, code batch.Code, lose fun
 		follow("offsets reset").fails(batch.CodeConfiguration).
 		follow("abandon").fails(batch.CodeSinkAhead).
 		follow("abandon").succeeds()
-	p.run().fails(batch.CodeSinkAhead).says("give the sink another name")
-	p.exec("one", "DELETE FROM totals")
-	p.renameSink("one")
+	p.run().fails(batch.CodeSinkAhead).follow("sinks reset").fails(batch.CodeSinkDiffers).follow("sinks reset").succeeds()
 	p.run().fails(code).follow("offsets reset").succeeds()
 	p.continuesWith("a,1 c,1")
 	p.tableHolds("one", "a,1 c,1")

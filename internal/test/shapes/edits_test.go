@@ -111,7 +111,7 @@ var (
 	})
 )
 
-func TestNestedFieldsNeedNoDecision(t *testing.T) {
+func TestNestedFieldNeedsADecisionOnlyToReturn(t *testing.T) {
 	t.Parallel()
 	s := newService(t, 4)
 	s.run(withoutBonus)
@@ -124,8 +124,8 @@ func TestNestedFieldsNeedNoDecision(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.run(withBonus)
-	expectLines(t, s.output(), []string{"{3}", "{4}", "{7 30}", "{8 40}", "{11 30}", "{12 40}"})
+	s.run(withBonus, advised[original](t, s.refusal(withBonus)))
+	expectLines(t, s.output(), []string{"{3}", "{4}", "{7 30}", "{8 40}", "{11 70}", "{12 80}"})
 	s.verify(withBonus)
 }
 
@@ -266,7 +266,11 @@ func TestConvertedTableWithoutCopies(t *testing.T) {
 	m.Convert = append(m.Convert, engine.Convert("latest", func(p payment) (payment, error) { return p.plus(p), nil }))
 	expectText(t, s.refusal(declare, engine.PureFunctions, engine.WithMigration(m)), "cents cannot keep its rows")
 	m.Rebuild = []string{"cents"}
-	expectLines(t, s.finish(declare, engine.PureFunctions, engine.WithMigration(m)), unedited(t, 4, declare))
+	// After three new payments, the sum still has the doubled 503 cents of the fourth account.
+	want := unedited(t, 4, declare)
+	want[slices.Index(want, fmt.Sprint("cents 0 ", 504+505+506+503))] = fmt.Sprint("cents 0 ", 504+505+506+2*503)
+	slices.Sort(want)
+	expectLines(t, s.finish(declare, engine.PureFunctions, engine.WithMigration(m)), want)
 }
 
 func fields[A any](add func(*A, payment), text func(*A) string) program {

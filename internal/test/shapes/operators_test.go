@@ -320,16 +320,25 @@ func testRebuild[T version[T]](t *testing.T) {
 	s.run(retracting[original])
 	message := s.refusal(retracting[T], engine.WithMigration(engine.Migration{Name: "edit", Accept: true}))
 	got := s.finish(retracting[T], advised[T](t, message))
-	expectLines(t, got, unedited(t, round, retracting[T]))
+	want := unedited(t, round, retracting[T])
+	expectLines(t, got, want)
 	expectStates(t, retractingStates, message, got)
 
-	// Without the input, the operators can only start from what is left of it.
+	// Without the input, the operators that need it can only start from what is left of it.
 	s = newService(t, round)
 	s.run(retracting[original])
 	s.deleteInput()
-	message = s.refusal(retracting[T], advised[T](t, s.refusal(retracting[T])))
-	expectText(t, message, "FromInput: true")
+	message = s.refusal(retracting[T])
+	expectText(t, message, "FromInput: true", "would lose history")
 	before := len(s.output())
-	s.finish(retracting[T], advised[T](t, message))
-	expectStates(t, retractingStates, "", s.output()[before:])
+	got = s.finish(retracting[T], advised[T](t, message))
+	// The distinct counts are filled from the table's stored rows, so the second round does not change them.
+	expectLines(t, linesOf("distinct", got), linesOf("distinct", want))
+	changing := slices.DeleteFunc(slices.Clone(retractingStates), func(name string) bool { return name == "distinct" })
+	expectStates(t, changing, "", s.output()[before:])
+}
+
+// linesOf returns the results of one state.
+func linesOf(name string, output []string) []string {
+	return slices.DeleteFunc(slices.Clone(output), func(l string) bool { return !strings.HasPrefix(l, name+" ") })
 }

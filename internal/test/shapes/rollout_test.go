@@ -1,6 +1,8 @@
 package shapes
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate/kafkajournal"
 )
 
@@ -30,6 +33,16 @@ type fleet struct {
 	*service
 	brokers []string
 	slots   int
+	dirs    []string // the data directory of each process
+}
+
+func newFleet(t *testing.T, slots int) *fleet {
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Close)
+	return &fleet{service: newService(t, 20), brokers: broker.ListenAddrs(), slots: slots}
 }
 
 // deploy starts a process whose source has the given number of rounds. A payment waits in a join for the next round,
@@ -49,7 +62,9 @@ func deploy[T version[T]](f *fleet, rounds int64, opts ...engine.PipelineOption)
 	waited := engine.Join(in, in, time.Hour, number[T], previous, func(a, _ T) T { return a }).Name("waited")
 	engine.Aggregate(engine.GroupBy(waited, func(T) int64 { return 0 }), "all", agg.CollectOf("payments", self[T]))
 	engine.Latest(in, "latest", number[T])
-	return start(f.t, p, engine.Options{DataDir: f.t.TempDir(), Standby: f.slots == 0})
+	dir := f.t.TempDir()
+	f.dirs = append(f.dirs, dir)
+	return start(f.t, p, engine.Options{DataDir: dir, Standby: f.slots == 0})
 }
 
 // await waits until a process answers with the results of so many rounds. No earlier answer may have a wrong value.
@@ -109,12 +124,7 @@ func TestRollout(t *testing.T) {
 	for name, slots := range map[string]int{"standby": 0, "cluster": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			broker, err := kfake.NewCluster(kfake.NumBrokers(1))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(broker.Close)
-			f := &fleet{service: newService(t, 20), brokers: broker.ListenAddrs(), slots: slots}
+			f := newFleet(t, slots)
 			first := deploy[original](f, 2)
 			await[original](f, first, 2)
 
@@ -128,5 +138,47 @@ func TestRollout(t *testing.T) {
 			await[reordered](f, second, 3)
 			replace[reworked](f, second, deploy[reworked](f, 4, advised[reworked](t, refusal.Error())), 4)
 		})
+	}
+}
+
+// widened replaces original without a migration.
+type widened struct {
+	N, Cents, Fee int64
+	Wallet        wallet
+}
+
+func (widened) of(p payment) widened { return widened{p.N, p.Cents, p.Fee, wallet{p.Balance, memo}} }
+func (v widened) meaning() payment   { return payment{v.N, v.Cents, v.Fee, v.Wallet.balance(), 0} }
+
+func TestNewMasterCanReplayFromTheChange(t *testing.T) {
+	t.Run("migration", func(t *testing.T) { testReplayOfNewMaster[reordered](t, 1) })
+	t.Run("compatible", func(t *testing.T) { testReplayOfNewMaster[widened](t, 0) })
+}
+
+// testReplayOfNewMaster rolls out a change that has the given number of ledger entries, and then replaces the master.
+func testReplayOfNewMaster[T version[T]](t *testing.T, entries batch.Txid) {
+	t.Parallel()
+	f := newFleet(t, 2)
+	first := deploy[original](f, 2)
+	await[original](f, first, 2)
+	_, last, err := engine.ReadState[int64, original](t.Context(), first, "latest")
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed := last + entries
+	awaitMaster := func(h *engine.Handle) { f.poll(h, func() bool { return h.Status().Ledger != nil }) }
+	master := deploy[T](f, 3)
+	awaitMaster(master)
+	replace[T](f, first, master, 3)
+
+	worker := deploy[T](f, 3)
+	f.poll(worker, func() bool {
+		_, err := os.Stat(filepath.Join(f.dirs[2], "payments", pebblestate.BasePath(changed)))
+		return err == nil
+	})
+	master.Drain()
+	awaitMaster(worker)
+	if from := worker.Status().Ledger.ReplayFrom; from != changed+1 {
+		t.Errorf("a replay begins at txid %d, want %d", from, changed+1)
 	}
 }

@@ -88,6 +88,7 @@ func TestMigrationsOfSharedJoins(t *testing.T) {
 		"sums":   "SELECT a.s, sum(c.x) AS x FROM a JOIN c ON c.p = a.id GROUP BY 1",
 		"some":   "SELECT a.id, c.n FROM a LEFT JOIN c ON c.p = a.x AND c.x > 1",
 		"others": "SELECT a.id, c.code FROM a LEFT JOIN c ON c.p = a.x AND c.x < 3",
+		"low":    "SELECT a.id, c.q FROM a LEFT JOIN c ON c.p = a.x AND c.x < 2",
 		"stream": "SELECT e.s, count(*) AS n FROM e GROUP BY 1",
 	}
 	steps := []struct {
@@ -101,12 +102,16 @@ func TestMigrationsOfSharedJoins(t *testing.T) {
 		{"a removal needs no migration", "sums", nil, 1},
 		{"the view returns", "sums some", &admin.MigrateOptions{Rebuild: []string{"v_some"}}, 2},
 		{
-			"a fill from recorded batches leaves the index alone", "sums some others stream",
-			&admin.MigrateOptions{Backfill: []string{"v_others", "v_stream"}}, 2,
+			"a join is filled from rows while a stream is replayed", "sums some others stream",
+			&admin.MigrateOptions{Backfill: []string{"v_others", "v_stream"}}, 3,
 		},
-		{"the table is rebuilt below its readers", "sums some others", &admin.MigrateOptions{Rebuild: []string{"c"}}, 2},
-		{"a join leaves an index that has a copy", "sums others", nil, 1},
-		{"all is rebuilt", "sums some others", &admin.MigrateOptions{RebuildAll: true}, 3},
+		{
+			"a fill from recorded batches leaves the index alone", "sums some others low",
+			&admin.MigrateOptions{Backfill: []string{"v_low"}, Rebuild: []string{"a", "c"}}, 3,
+		},
+		{"the table is rebuilt below its readers", "sums some others low", &admin.MigrateOptions{Rebuild: []string{"c"}}, 3},
+		{"a join leaves an index that has a copy", "sums low", nil, 1},
+		{"all is rebuilt", "sums some low", &admin.MigrateOptions{RebuildAll: true}, 3},
 	}
 	pg := newOracle(t)
 	for seed := *first; seed < *first+max(*seeds, 1); seed++ {

@@ -9,22 +9,23 @@ import (
 )
 
 const (
-	// CommitVar holds the hash of the commit that chooses the seeds. scripts/test sets it, unless it is set already.
-	CommitVar = "TRIDENTD_TEST_COMMIT"
+	// FirstSeedVar holds the first seed of each random test. scripts/test sets it, unless it is set already.
+	FirstSeedVar = "TRIDENTD_TEST_FIRST_SEED"
 
-	// SeedsVar overrides the commit's choice. "FIRST,COUNT" selects consecutive seeds, and "SEED" selects one.
+	// SeedsVar selects exactly the given seeds: "FIRST,COUNT" or "SEED".
 	SeedsVar = "TRIDENTD_TEST_SEEDS"
 )
 
-// commitDigits is how many digits of a commit's hash make the first seed.
-const commitDigits = 7
+// failedSeeds has the seeds that have found a fault, by the name of their test. They run every time.
+var failedSeeds = map[string][]uint64{
+	"TestEditedEqualsNew": {94, 178, 170410122, 191701980},
+}
 
-// Seeds returns n consecutive seeds for a random test, and logs how to repeat them. The commit in CommitVar chooses the
-// first one, so that each commit tries other cases. Without a commit, as in a plain go test, the first seed is 1.
-// SeedsVar overrides both the first seed and n.
+// Seeds returns n consecutive seeds for a random test, followed by its failedSeeds, and logs how to repeat them. They
+// begin at FirstSeedVar, or at 1 as in a plain go test. SeedsVar overrides all of that.
 func Seeds(t testing.TB, n int) []uint64 {
 	t.Helper()
-	first, count, err := chooseSeeds(os.Getenv(CommitVar), os.Getenv(SeedsVar), n)
+	first, count, err := chooseSeeds(os.Getenv(FirstSeedVar), os.Getenv(SeedsVar), n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,6 +33,9 @@ func Seeds(t testing.TB, n int) []uint64 {
 	seeds := make([]uint64, count)
 	for i := range seeds {
 		seeds[i] = first + uint64(i)
+	}
+	if os.Getenv(SeedsVar) == "" {
+		seeds = append(seeds, failedSeeds[t.Name()]...)
 	}
 	return seeds
 }
@@ -47,16 +51,16 @@ func Share(t testing.TB, n int) (chosen func(i int) bool) {
 	return func(i int) bool { return i%n == share }
 }
 
-func chooseSeeds(commit, override string, n int) (first uint64, count int, err error) {
+func chooseSeeds(firstText, override string, n int) (first uint64, count int, err error) {
 	if override != "" {
 		return parseSeeds(override)
 	}
-	if commit == "" {
+	if firstText == "" {
 		return 1, n, nil
 	}
-	first, err = strconv.ParseUint(commit[:min(len(commit), commitDigits)], 16, 64)
+	first, err = strconv.ParseUint(firstText, 10, 64)
 	if err != nil {
-		return 0, 0, fmt.Errorf("%s=%s: want the hash of a commit, such as 7e3183f9", CommitVar, commit)
+		return 0, 0, fmt.Errorf("%s=%s: want a number, such as 1", FirstSeedVar, firstText)
 	}
 	return first, n, nil
 }

@@ -7,19 +7,18 @@ import (
 
 func TestSeeds(t *testing.T) {
 	for _, c := range []struct {
-		commit, override string
-		want             []uint64
+		first, override string
+		want            []uint64
 	}{
 		{want: []uint64{1, 2}},
-		{commit: "00000ff", want: []uint64{255, 256}},
-		{commit: "00000ff0123456789abcdef0123456789abcdef0", want: []uint64{255, 256}},
-		{commit: "00000ff", override: "0", want: []uint64{0}},
-		{commit: "00000ff", override: "7,3", want: []uint64{7, 8, 9}},
+		{first: "255", want: []uint64{255, 256}},
+		{first: "255", override: "0", want: []uint64{0}},
+		{first: "255", override: "7,3", want: []uint64{7, 8, 9}},
 	} {
-		t.Setenv(CommitVar, c.commit)
+		t.Setenv(FirstSeedVar, c.first)
 		t.Setenv(SeedsVar, c.override)
 		if got := Seeds(t, 2); !slices.Equal(got, c.want) {
-			t.Errorf("commit %q, override %q: seeds %v, want %v", c.commit, c.override, got, c.want)
+			t.Errorf("first %q, override %q: seeds %v, want %v", c.first, c.override, got, c.want)
 		}
 	}
 }
@@ -27,21 +26,21 @@ func TestSeeds(t *testing.T) {
 func TestShare(t *testing.T) {
 	t.Setenv(SeedsVar, "")
 	for _, c := range []struct {
-		commit, full string
-		want         []int
+		first, full string
+		want        []int
 	}{
 		{want: []int{1, 4}},
-		{commit: "9", want: []int{0, 3}},
-		{commit: "a", want: []int{1, 4}},
-		{commit: "b", want: []int{2}},
-		{commit: "b", full: "1", want: []int{0, 1, 2, 3, 4}},
+		{first: "9", want: []int{0, 3}},
+		{first: "10", want: []int{1, 4}},
+		{first: "11", want: []int{2}},
+		{first: "11", full: "1", want: []int{0, 1, 2, 3, 4}},
 	} {
-		t.Setenv(CommitVar, c.commit)
+		t.Setenv(FirstSeedVar, c.first)
 		t.Setenv(FullVar, c.full)
 		chosen := Share(t, 3)
 		got := slices.DeleteFunc([]int{0, 1, 2, 3, 4}, func(i int) bool { return !chosen(i) })
 		if !slices.Equal(got, c.want) {
-			t.Errorf("commit %q, full %q: cases %v, want %v", c.commit, c.full, got, c.want)
+			t.Errorf("first %q, full %q: cases %v, want %v", c.first, c.full, got, c.want)
 		}
 	}
 }
@@ -53,6 +52,16 @@ func TestInvalidSeedsAreRefused(t *testing.T) {
 		}
 	}
 	if _, _, err := chooseSeeds("HEAD", "", 2); err == nil {
-		t.Error("no error for a commit that is not a hash")
+		t.Error("no error for a first that is not a hash")
+	}
+}
+
+func TestFailedSeedsRunAgain(t *testing.T) {
+	failedSeeds[t.Name()] = []uint64{99}
+	defer delete(failedSeeds, t.Name())
+	t.Setenv(FirstSeedVar, "5")
+	t.Setenv(SeedsVar, "")
+	if got, want := Seeds(t, 2), []uint64{5, 6, 99}; !slices.Equal(got, want) {
+		t.Errorf("seeds %v, want %v", got, want)
 	}
 }

@@ -1,2 +1,2 @@
-// Package updaters tests engine.UpdateByKey. It has only tests.
+// Package updaters tests engine.UpdateByKey and engine.UpdateInTimeOrder. It has only tests.
 package updaters

@@ -37,13 +37,18 @@ func numberStream(p *engine.Pipeline, count int64) engine.Stream[int64] {
 
 // numbersAt is numberStream with other event times.
 func numbersAt(p *engine.Pipeline, count int64, timeOf func(int64) time.Time) engine.Stream[int64] {
-	source := gen.New(gen.Config{Count: count, MaxBytes: 20, Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
+	lines := engine.From(p, "in", countingSource(count), codec.String())
+	return engine.Map(lines.EventTime(func(line string) time.Time { return timeOf(parseNumber(line)) }, 0), parseNumber)
+}
+
+// countingSource has the numbers below count, as text.
+func countingSource(count int64) gen.Source {
+	return gen.New(gen.Config{Count: count, MaxBytes: 20, Make: func(_ *batch.Rand, _ int32, n int64, r *batch.Record) {
 		r.Value = strconv.AppendInt(r.Value, n, 10)
 	}})
-	parse := func(line string) int64 { return must(strconv.ParseInt(line, 10, 64)) }
-	lines := engine.From(p, "in", source, codec.String())
-	return engine.Map(lines.EventTime(func(line string) time.Time { return timeOf(parse(line)) }, 0), parse)
 }
+
+func parseNumber(line string) int64 { return must(strconv.ParseInt(line, 10, 64)) }
 
 // numbers has one record for each key below count.
 func numbers(p *engine.Pipeline, count int64) engine.Grouped[int64, int64] {

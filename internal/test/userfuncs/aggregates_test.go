@@ -203,9 +203,46 @@ func TestCombineUndoesItsChanges(t *testing.T) {
 	}
 }
 
-func TestCombineRejectsAPartialResultAsOneRow(t *testing.T) {
+// The bad record is the first of its key in its task, so all the good ones are combined with it.
+func TestCombineRejectsOnlyTheBadRecord(t *testing.T) {
+	type money struct {
+		Foreign bool
+		Cents   int64
+	}
+	oneCurrency := agg.Combine("v", func(e event) money { return money{!isGood(e), e.N} }, func(a, b money) money {
+		if a.Foreign != b.Foreign {
+			panic("different currencies")
+		}
+		return money{a.Foreign, a.Cents + b.Cents}
+	})
+	hundred := func() []event {
+		all := slices.Repeat([]event{{Key: "ann", N: 2}}, 100)
+		all[0].N = poison
+		return all
+	}
+	for name, operator := range operators {
+		if name == "count" { // the poison could start a window, for which combine is not called
+			operator = windowed(window.Count(1000))
+		}
+		for where, a := range map[string]agg.Aggregation[event]{"in the task": oneCurrency, "at the state": combine} {
+			t.Run(name+"/"+where, func(t *testing.T) {
+				input := [][]event{{{Key: "ann", N: 1}}, hundred(), hundred()}
+				leavesNoTrace(t, input, true, func(s stream) { operator(s, a) })
+			})
+		}
+	}
+	ofBatch := func(s stream) { keep(engine.BatchAggregate[money](byKey(s), "b", oneCurrency)) }
+	twoPartitions := []event{{Key: "ann", N: 1}, {Key: "ann", N: poison, Partition: 1}, {Key: "ann", N: 2, Partition: 1}}
+	leavesNoTrace(t, [][]event{twoPartitions}, true, ofBatch)
+}
+
+func TestOldBatchesRejectAPartialResultAsOneRow(t *testing.T) {
 	input := [][]event{{{Key: "ann", N: 1}}, {{Key: "ann", N: poison}, {Key: "ann", N: 2}}}
-	bad := run(t, pipeline(engine.Skip, aggregate(combine)), input).bad()
+	o := prepare(t, pipeline(engine.Skip, aggregate(combine)), input)
+	for i := range o.input.Batches {
+		o.input.Batches[i].Semantics = txstate.Semantics7
+	}
+	bad := o.run(scripted.Circumstances{}).bad()
 	if len(bad) != 1 {
 		t.Fatalf("rejected %+v", bad)
 	}
@@ -233,8 +270,11 @@ func TestAResultThatCannotBeStored(t *testing.T) {
 	folded := agg.Fold("v", func() []float64 { return nil }, func(a []float64, e event) []float64 { return join(a, lift(e)) })
 	leavesNoTrace(t, onePoison(), true, aggregate(folded))
 
-	combined := pipeline(engine.Skip, func(s stream) { plain(s.Global(), agg.Combine("v", lift, join)) })
-	mustMention(t, run(t, combined, onePoison()).err, "aggregate x", "ann", "NaN")
+	for _, operator := range operators {
+		leavesNoTrace(t, onePoison(), true, func(s stream) { operator(s, agg.Combine("v", lift, join)) })
+	}
+	combined := pipeline(engine.Stop, func(s stream) { plain(s.Global(), agg.Combine("v", lift, join)) })
+	mustMention(t, run(t, combined, onePoison()).err, "aggregate x", "offset 2", "NaN")
 }
 
 func TestATransientPanicRejectsNothing(t *testing.T) {

@@ -56,6 +56,10 @@ var onRecords = []use{
 	{"UpdateByKey after a shuffle", func(s stream) {
 		keepUpdated(engine.UpdateByKey(byKey(s.Global()), "x", badUpdate))
 	}},
+	{"UpdateInTimeOrder", func(s stream) { keepUpdated(engine.UpdateInTimeOrder(byKey(s), "x", badUpdate)) }},
+	{"UpdateInTimeOrder key", func(s stream) {
+		keepUpdated(engine.UpdateInTimeOrder(engine.GroupBy(s, badKey), "x", update))
+	}},
 	{"Table.Remove", func(s stream) { engine.Latest(s, "x", keyOf).Remove(badFalse) }},
 	{"Capture", func(s stream) { engine.Capture(changeEvents(s), "x", badKey, "key") }},
 	{"Lookup key", func(s stream) { keep(engine.Lookup(s, table(s), badKey, first[*event])) }},

@@ -144,7 +144,7 @@ func TestAPersistStopsAtItsPartition(t *testing.T) {
 func TestTheListsHaveEachFunction(t *testing.T) {
 	listed := []string{
 		"Stream.EventTime", "Static", "PartitionPersist", "PartitionPersistEmit", // tested above
-		"Apply", "Stream.Apply", "Query", "NewMetrics", "MergeAll", "Convert", // their functions do not run in batches
+		"Apply", "Stream.Apply", "Query", "NewMetrics", "MergeAll", "Convert", "ConvertKeyed", // their functions do not run in batches
 	}
 	for _, u := range slices.Concat(onRecords, onKeys) {
 		listed = append(listed, strings.Fields(u.name)[0])

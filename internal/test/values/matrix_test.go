@@ -166,6 +166,7 @@ func TestFileSink(t *testing.T) {
 		{"json", "jsonl", "", "", nullsOfJSON, nil},
 		{"csv", "csv", "", ", nulls = 'unquoted'", nullsOfLists, nil},
 		{"parquet", "parquet", ", time_unit = 'us', scale = 12", "", nil, []string{"odd", "odd_list"}},
+		{"parquet", "parquet", ", sql_types = true, scale = 12", "", nil, []string{"odd", "odd_list"}},
 	} {
 		t.Run(c.format, func(t *testing.T) {
 			r, p := newTrip(t, c.without...), newProject(t)

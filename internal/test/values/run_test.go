@@ -25,6 +25,13 @@ func check(t *testing.T, err error) {
 	}
 }
 
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
 // project is a directory with a pipeline file, its input and its data directory.
 type project struct {
 	t   *testing.T

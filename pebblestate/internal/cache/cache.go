@@ -26,6 +26,7 @@ type Cache struct {
 	// shardBytes is the average size of a shard in tables, when the state was first read.
 	shardBytes atomic.Int64
 	wanted     atomic.Bool // some shard is due to become resident
+	hasLookups atomic.Bool
 
 	// Only LoadShards uses these.
 	loadRounds   int

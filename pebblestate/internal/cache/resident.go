@@ -12,6 +12,7 @@ import (
 // ranges, then bypass Pebble, which takes several times as long even if its blocks are cached. Once the pipeline has
 // caught up, the upkeep loads the shards that are read often enough (resident_load.go), and commits keep them current.
 // A commit evicts a shard if it exceeds the memory limit, writes a large row, drops windows, or has spilled.
+// States with lookups do not wait for the end of a backlog (lookup.go).
 //
 // Invariant: a resident shard matches every version from shardCopy.asOf on, except the version in Residency.updating
 // (TestResidentShardsEqualPebble).
@@ -26,7 +27,8 @@ type Residency struct {
 	updating atomic.Uint64
 
 	wanted atomic.Bool // some cache.wanted is set
-	signal func()      // is called when wanted is set
+	urgent atomic.Bool // the same, among the caches that have lookups
+	signal func()      // is called when either is set
 }
 
 // MergeFunc applies the merge operand newer to the value older, and appends the result to dst.
@@ -49,8 +51,12 @@ func (r *Residency) CanServe(storedBytes int64) bool {
 	return (r.Used() > 0 || r.wanted.Load()) && bytesPerStored*storedBytes <= r.limit
 }
 
-// TakeWanted reports whether a shard has become due to be loaded since the last call.
-func (r *Residency) TakeWanted() bool { return r.wanted.Swap(false) }
+// TakeWanted reports whether a shard has become due to be loaded since the last call. Unless all is set, only
+// states with lookups count.
+func (r *Residency) TakeWanted(all bool) bool {
+	urgent := r.urgent.Swap(false)
+	return all && r.wanted.Swap(false) || urgent
+}
 
 // BeginCommit must precede the publication of a version. Its cursors do not use resident shards until EndCommit.
 func (r *Residency) BeginCommit(version uint64) { r.updating.Store(version) }
@@ -95,7 +101,12 @@ func (c *Cache) missed(s *cacheShard, reads int) {
 // want asks the upkeep to look at the shards that are due.
 func (c *Cache) want() {
 	c.wanted.Store(true)
-	if r := c.budget.residency; r.limit > 0 && !r.wanted.Swap(true) {
+	r := c.budget.residency
+	if r.limit == 0 {
+		return
+	}
+	newlyUrgent := c.HasLookups() && !r.urgent.Swap(true)
+	if !r.wanted.Swap(true) || newlyUrgent {
 		r.signal()
 	}
 }

@@ -55,6 +55,7 @@ type Upkeep struct {
 
 	backlogEnd atomic.Uint64 // the txid of the last batch of the latest backlog
 	reached    atomic.Uint64 // equals backlogEnd once that batch has committed
+	hasPlanner atomic.Bool   // backlogs are reported; otherwise, as in a replay, no shards are loaded
 
 	// wasted is the extra cost of reads due to the depth of level 0, since it was last compacted. A compaction is
 	// worthwhile when wasted reaches due. excess is the current shape.excess.
@@ -133,10 +134,16 @@ func (u *Upkeep) NoteCompactionBegun() {
 func (u *Upkeep) NoteCompactionEnded() { u.running.Add(-1) }
 
 // BeginBacklog notes a backlog whose end is not known.
-func (u *Upkeep) BeginBacklog() { u.backlogEnd.Store(endless) }
+func (u *Upkeep) BeginBacklog() {
+	u.hasPlanner.Store(true)
+	u.backlogEnd.Store(endless)
+}
 
 // EndBacklog notes the last batch of the current backlog, if there is one.
-func (u *Upkeep) EndBacklog(last batch.Txid) { u.backlogEnd.CompareAndSwap(endless, uint64(last)) }
+func (u *Upkeep) EndBacklog(last batch.Txid) {
+	u.hasPlanner.Store(true)
+	u.backlogEnd.CompareAndSwap(endless, uint64(last))
+}
 
 // InBacklog reports whether there is a backlog whose end is not known.
 func (u *Upkeep) InBacklog() bool { return u.backlogEnd.Load() == endless }

@@ -24,9 +24,10 @@ type Store struct {
 	HasRoom func(bytes int64) bool
 	// ShardsCanServe reports whether resident shards can take over the reads of rows with this size on disk.
 	ShardsCanServe func(bytes int64) bool
-	// ShardsWanted reports whether there has been a reason to call LoadShards since the last call.
-	ShardsWanted func() bool
-	LoadShards   func(context.Context) error
+	// ShardsWanted reports whether there has been a reason to call LoadShards since the last call. Unless all is set,
+	// both consider only the states that need resident shards even in a backlog.
+	ShardsWanted func(all bool) bool
+	LoadShards   func(_ context.Context, all bool) error
 }
 
 // worker is the goroutine of an Upkeep. It is a separate type, because an Upkeep must not refer to Pebble's types, even
@@ -69,8 +70,8 @@ func (w *worker) run(ctx context.Context) error {
 		}
 		// Compacted tables are loaded faster. The caches grow last, so that the loads do not fill them with blocks.
 		calm := caughtUp && !busy
-		if calm && pause == nil && w.store.ShardsWanted() {
-			if err := w.store.LoadShards(ctx); err != nil {
+		if w.hasPlanner.Load() && pause == nil && w.store.ShardsWanted(calm) {
+			if err := w.store.LoadShards(ctx, calm); err != nil {
 				return err
 			}
 			pause = time.After(loadPause * time.Duration(1+size/bytesPerPause))

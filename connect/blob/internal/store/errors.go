@@ -44,6 +44,9 @@ func (b *Bucket) cause(err error) Cause {
 	if errors.Is(err, context.Canceled) {
 		return Canceled
 	}
+	if errors.Is(err, errSilent) {
+		return Unknown
+	}
 	return b.driver.Cause(err)
 }
 

@@ -52,7 +52,7 @@ type Query struct {
 
 // Bucket implements bucket.Copier with a Driver.
 type Bucket struct {
-	driver Driver
+	driver watched
 	name   string
 	root   string // precedes every key
 	home   string // the prefix below root that the caller uses; the credentials may be limited to it
@@ -61,7 +61,7 @@ type Bucket struct {
 var _ bucket.Copier = (*Bucket)(nil)
 
 // New returns the bucket of a driver. Messages call it name. Close closes the driver if that is an io.Closer.
-func New(d Driver, name string) *Bucket { return &Bucket{driver: d, name: name} }
+func New(d Driver, name string) *Bucket { return &Bucket{driver: watched{d}, name: name} }
 
 // Dialer makes the driver for a URL. It rejects query parameters that it does not know.
 type Dialer func(ctx context.Context, u *url.URL) (Driver, error)
@@ -90,7 +90,7 @@ func (dial Dialer) open(ctx context.Context, u *url.URL, name, home string) (buc
 	if err != nil {
 		return nil, permanent(batch.CodeConfiguration, fmt.Errorf("%s: %w", name, err), remedyURL)
 	}
-	b := &Bucket{driver: d, name: name, root: root, home: home}
+	b := &Bucket{driver: watched{d}, name: name, root: root, home: home}
 	switch err := b.probe(ctx); {
 	case err == nil:
 		return b, nil
@@ -111,7 +111,7 @@ func (b *Bucket) String() string { return b.name }
 
 // Close implements bucket.Bucket.
 func (b *Bucket) Close() error {
-	if c, ok := b.driver.(io.Closer); ok {
+	if c, ok := b.driver.Driver.(io.Closer); ok {
 		return c.Close()
 	}
 	return nil

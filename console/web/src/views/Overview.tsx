@@ -106,6 +106,11 @@ function Problems({ status }: { status: Status }) {
           {sentence(warning)}
         </Notice>
       ))}
+      {status.histories && (
+        <Notice tone="info" title="Some results have an accepted or partial history">
+          {status.histories.map((h) => `${h.name} (${h.kind}) counts as written since ${h.since}.`).join(" ")}
+        </Notice>
+      )}
     </>
   );
 }

@@ -11,9 +11,10 @@ const (
 	windowHint = "write FROM t, tumble(at, interval '1 minute') w, or hop in the same way"
 	sourceHint = "write CREATE TABLE name (columns) WITH (connector = '…')"
 	sinkHint   = "write CREATE TABLE name WITH (connector = '…') AS SELECT …"
-	asOfHint   = "write JOIN LATERAL (SELECT … WHERE since <= at ORDER BY since DESC LIMIT 1) ON true"
-	topHint    = "write ORDER BY … LIMIT n at the end of the query"
-	arrayHint  = "write an array type as text[], and use jsonb for maps and records"
+	asOfHint   = "write JOIN LATERAL (SELECT … WHERE since <= at ORDER BY since DESC LIMIT 1) ON true; " +
+		"for a stream and a table with a history, JOIN … FOR SYSTEM_TIME AS OF at keeps a bounded state"
+	topHint   = "write ORDER BY … LIMIT n at the end of the query"
+	arrayHint = "write an array type as text[], and use jsonb for maps and records"
 )
 
 // habits are sequences of tokens from other dialects, with what to write here.
@@ -32,9 +33,9 @@ var habits = []struct{ words, hint string }{
 	{"create sink", sinkHint},
 	{"create or replace materialized", "leave out OR REPLACE: the file is the whole definition"},
 	{"emit changes", "leave out EMIT: a materialized view is always kept up to date"},
-	{"emit final", "leave out EMIT, and declare event_time on the table"},
-	{"emit on", "leave out EMIT, and declare event_time on the table"},
-	{"for system_time", asOfHint},
+	{"emit final", "leave out EMIT, and write WITH (emit = 'final') before AS"},
+	{"emit on", "leave out EMIT, and write WITH (emit = 'final') before AS"},
+	{"for system_time", SystemTimeHint},
 	{"qualify", "compute the window function in a subquery, and filter with WHERE outside it"},
 	{"group by all", "list the columns, or their positions as in GROUP BY 1, 2"},
 	{"select top", topHint},

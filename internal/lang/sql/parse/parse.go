@@ -180,6 +180,11 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 	if err := cmp.Or(s.invisible(), s.foreignJoin()); err != nil {
 		return nil, err
 	}
+	length := len(s.source())
+	s, clauses, invalid := s.withoutSystemTimes()
+	if invalid != nil {
+		return nil, invalid
+	}
 	tree, err := parser.ParseToTree(s.respelled())
 	if err != nil {
 		return nil, s.explain(s.locate(err))
@@ -192,7 +197,10 @@ func (s statement) parse(budget *int) ([]*ast.RawStmt, *Error) {
 				Hint: "split it into views, or use IN in place of a long chain of operators",
 			}
 		}
-		raw.StmtLocation, raw.StmtLen = int32(s.start()), int32(len(s.source()))
+		if err := s.attachSystemTimes(raw.Stmt, clauses); err != nil {
+			return nil, err
+		}
+		raw.StmtLocation, raw.StmtLen = int32(s.start()), int32(length)
 	}
 	return tree.Stmts, nil
 }

@@ -296,6 +296,8 @@ var intervalParameters = []string{"years", "months", "weeks", "days", "hours", "
 func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 	args := slices.Repeat([]sqlfunc.Value{sqlfunc.Constant(sqlfunc.Int4, value.IntOf(0))}, len(intervalParameters))
 	given := make([]bool, len(args))
+	var written []sqlfunc.Value
+	var params []sqlfunc.Type
 	for i, n := range call.Args {
 		if named := n.GetNamedArgExpr(); named != nil {
 			i, n = slices.Index(intervalParameters, named.Name), named.Arg
@@ -305,6 +307,15 @@ func (b *Binder) makeInterval(call *ast.FuncCall, s Scope) sqlfunc.Value {
 				"make_interval takes %s, each at most once", strings.Join(intervalParameters, ", "))
 		}
 		args[i], given[i] = b.bind(n, s), true
+		written = append(written, args[i])
+		if intervalParameters[i] == "secs" {
+			params = append(params, sqlfunc.Float8)
+		} else {
+			params = append(params, sqlfunc.Int4)
+		}
+	}
+	if !anyBad(written...) {
+		b.checkOverloadsOf(call, params, sqlfunc.Types(written))
 	}
 	return b.Call("make_interval", int(call.Location), args...)
 }

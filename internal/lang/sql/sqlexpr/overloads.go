@@ -36,6 +36,16 @@ func (b *Binder) CheckPopulateOverloads(call *ast.FuncCall, f RecordFunction, ta
 	b.checkOverloads(call, []argumentType{{anyRow, table}, {typ: f.Input}})
 }
 
+// CheckRecordOverloads is checkOverloads for any other RecordFunction. Its argument is a literal, or has the type that
+// the built-in function takes.
+func (b *Binder) CheckRecordOverloads(call *ast.FuncCall, f RecordFunction) {
+	argument := f.Input
+	if call.Args[0].GetAConst() != nil {
+		argument = sqlfunc.Unknown
+	}
+	b.checkOverloadsOf(call, []sqlfunc.Type{f.Input}, []sqlfunc.Type{argument})
+}
+
 // CheckWindowOverloads is checkOverloads for a window function that is no aggregate.
 func (b *Binder) CheckWindowOverloads(call *ast.FuncCall, s Scope) {
 	rivals := slices.DeleteFunc(b.rivalsOf(call), rival.isPlain)
@@ -109,10 +119,41 @@ func (b *Binder) rivalsOf(call *ast.FuncCall) (all []rival) {
 
 func (b *Binder) checkRivals(call *ast.FuncCall, args []argumentType, rivals []rival) {
 	i := slices.IndexFunc(rivals, func(r rival) bool { return b.mayMean(call, args, r) })
-	if i < 0 {
-		return
+	if i >= 0 {
+		b.reportRival(call, rivals[i])
 	}
-	r := rivals[i]
+}
+
+// checkOverloadsOf is checkOverloads for a built-in function whose signature only the caller knows. params has the type
+// that it takes for each argument.
+func (b *Binder) checkOverloadsOf(call *ast.FuncCall, params, args []sqlfunc.Type) {
+	for _, r := range b.rivalsOf(call) {
+		if b.mayBeat(call, r, params, args) {
+			b.reportRival(call, r)
+			return
+		}
+	}
+}
+
+// mayBeat is mayMean for a built-in function with the given parameters.
+func (b *Binder) mayBeat(call *ast.FuncCall, r rival, params, args []sqlfunc.Type) bool {
+	in := &invocation{Routine: r.Routine}
+	if !in.match(call) {
+		return false
+	}
+	b.findParameterTypes(in)
+	if slices.EqualFunc(in.types, params, sqlfunc.Type.Is) {
+		takesDomain := func(i int) bool { return b.isBoundAsBase(r.Routine, r.Inputs()[i].ArgType) }
+		return r.precedesCatalog || slices.ContainsFunc(in.positions, takesDomain)
+	}
+	if _, _, err := sqlfunc.ChooseOverload(r.name.Name, [][]sqlfunc.Type{in.types}, args); err != nil {
+		return false
+	}
+	chosen, _, err := sqlfunc.ChooseOverload(r.name.Name, [][]sqlfunc.Type{params, in.types}, args)
+	return err != nil || chosen == 1
+}
+
+func (b *Binder) reportRival(call *ast.FuncCall, r rival) {
 	own := parse.Identifier(r.name.Schema) + "." + r.name.Name
 	builtin := "pg_catalog." + r.name.Name + " if the built-in one is meant"
 	hint := "write " + builtin

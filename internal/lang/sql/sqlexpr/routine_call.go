@@ -314,6 +314,7 @@ func (b *Binder) asSignature(in *invocation, v sqlfunc.Value, n *ast.TypeName, s
 	default:
 		return b.Errorf(pgerror.InvalidFunctionDefinition, at, "add a cast", "%s is declared, but the value is %s", t, v.Type)
 	}
+	b.checkSignatureType(in, n)
 	defer b.searching(in.SearchPath)()
 	return b.asDeclared(b.Cast(v, t, sqlfunc.Assignment, at), n, s)
 }

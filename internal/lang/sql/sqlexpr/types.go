@@ -32,6 +32,11 @@ type DeclaredType struct {
 
 	Fields []Field // the fields of a composite type
 
+	// At is the offset of the declaring statement.
+	At int
+	// Misread is the Binder.MisreadType of its base type or of a field, or nil.
+	Misread *parse.Error
+
 	origin *origin // nil if it is declared in the file that is being bound
 }
 
@@ -124,6 +129,7 @@ func (b *Binder) ColumnType(n *ast.TypeName) (sqlfunc.Type, bool) {
 func (b *Binder) Type(n *ast.TypeName) (sqlfunc.Type, bool) {
 	name, at := unqualified(n.Names), int(n.Location)
 	t, ok := sqltype.BuiltIn(name)
+	b.checkTypeName(n)
 	system, isSystem := b.extendedType(name)
 	switch full, declared := b.FindType(n.Names); {
 	case isSystem:

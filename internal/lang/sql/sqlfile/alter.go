@@ -1,6 +1,7 @@
 package sqlfile
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -123,6 +124,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 		typ, ok := r.binder.ColumnType(def.TypeName)
 		if i := r.column(t.Relation, cmd.Name, at); i >= 0 && ok {
 			t.Columns[i].Type = typ
+			t.Misread = cmp.Or(t.Misread, r.binder.MisreadType(def.TypeName))
 			t.Columns[i].Collation = r.columnCollation(t, cmd.Name, def)
 		}
 	case ast.AlterTableType_AT_SetExpression, ast.AlterTableType_AT_DropExpression:

@@ -1,6 +1,7 @@
 package sqlfile
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -14,9 +15,14 @@ func (r *reader) createComposite(s *ast.CompositeTypeStmt) {
 	d := &sqlexpr.DeclaredType{Type: sqltype.Opaque(name.String())}
 	for _, n := range s.Coldeflist {
 		def := n.GetColumnDef()
-		d.Fields = append(d.Fields, r.binder.NewField(def.Colname, def.TypeName))
+		d.Fields = append(d.Fields, r.newField(d, def.Colname, def.TypeName))
 	}
 	r.declareType(name, d)
+}
+
+func (r *reader) newField(of *sqlexpr.DeclaredType, name string, n *ast.TypeName) sqlexpr.Field {
+	of.Misread = cmp.Or(of.Misread, r.binder.MisreadType(n))
+	return r.binder.NewField(name, n)
 }
 
 // findField returns a declared type or nil, and the index of one of its fields or -1.
@@ -41,9 +47,9 @@ func (r *reader) alterComposite(s *ast.AlterTableStmt) {
 		d, i := r.findField(s.Relation, cmd.Name)
 		switch def := cmd.Def.GetColumnDef(); {
 		case d != nil && cmd.Subtype == ast.AlterTableType_AT_AddColumn:
-			d.Fields = append(d.Fields, r.binder.NewField(def.Colname, def.TypeName))
+			d.Fields = append(d.Fields, r.newField(d, def.Colname, def.TypeName))
 		case i >= 0 && cmd.Subtype == ast.AlterTableType_AT_AlterColumnType:
-			d.Fields[i] = r.binder.NewField(cmd.Name, def.TypeName)
+			d.Fields[i] = r.newField(d, cmd.Name, def.TypeName)
 		case i >= 0 && cmd.Subtype == ast.AlterTableType_AT_DropColumn:
 			d.Fields = slices.Delete(d.Fields, i, i+1)
 		}

@@ -101,18 +101,22 @@ type Source struct {
 	KeepsBytes func(connector string) bool
 	Adopted    []receiver.Adoption
 	Import     *plan.Import // may be nil
+	Separate   []string     // see plan.Choices
 }
 
 // Read reads the file. If locale is not nil, it replaces the file's own.
-func (src Source) Read(locale *sqlfunc.Locale) *File {
+func (src Source) Read(locale *sqlfunc.Locale) *File { return src.read(locale, false).File }
+
+func (src Source) read(locale *sqlfunc.Locale, appliesSetConfig bool) *reader {
 	parsed, merged, errs := src.parse()
 	r := &reader{
 		File:      &File{File: parsed, Errors: errs, Skipped: map[string]int{}, Definitions: map[string]Definition{}},
-		functions: src.Functions, keepsBytes: src.KeepsBytes,
+		functions: src.Functions, keepsBytes: src.KeepsBytes, separate: src.Separate,
 		tableOf: map[*sqlquery.Relation]*Table{}, created: map[*ast.CreateStmt]*Table{},
 		plainViews: map[string][]sqlquery.Column{}, types: sqlexpr.Types{},
 		lifetimes: map[*sqlquery.Relation]lifetime{}, done: map[*ast.Node]bool{},
 		routines: sqlexpr.Routines{}, callers: map[relname.Name][]caller{},
+		appliesSetConfig: appliesSetConfig, meanings: map[int][]string{},
 	}
 	r.binder, r.incomplete = r.newBinder(), len(errs) > 0
 	r.ViewOptions = map[string][]Option{}
@@ -130,6 +134,9 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 	for _, s := range parsed.Statements {
 		r.at = r.skipBlank(int(s.StmtLocation))
 		r.firstPass(s.Stmt)
+	}
+	if r.skipsPath {
+		r.meanings = src.read(locale, true).meanings
 	}
 	r.adopt(src.Adopted)
 	r.catalog, r.binder.SearchPath = nil, nil
@@ -150,7 +157,7 @@ func (src Source) Read(locale *sqlfunc.Locale) *File {
 			}
 		}
 	}
-	return r.File
+	return r
 }
 
 type reader struct {
@@ -158,6 +165,7 @@ type reader struct {
 	plainViews map[string][]sqlquery.Column // the columns of each
 	functions  *scalar.Functions
 	keepsBytes func(connector string) bool
+	separate   []string             // see Source
 	binder     *sqlexpr.Binder      // binds everything except queries
 	catalog    []*sqlquery.Relation // what the current pass has declared so far
 	tableOf    map[*sqlquery.Relation]*Table
@@ -172,6 +180,11 @@ type reader struct {
 	routines  sqlexpr.Routines
 	overrides sqlexpr.Overrides
 	callers   map[relname.Name][]caller // as the first pass sees them
+
+	// See set_config.go.
+	appliesSetConfig bool
+	skipsPath        bool             // a skipped call would change the search path
+	meanings         map[int][]string // of the queries if those calls are applied, by offset
 }
 
 func (r *reader) newBinder() *sqlexpr.Binder {
@@ -204,6 +217,8 @@ func (r *reader) definition(n *ast.Node) (done bool) {
 		if s.VariableSetStmt.Name == searchPath {
 			r.setSearchPath(s.VariableSetStmt)
 		}
+	case *ast.Node_SelectStmt, *ast.Node_DoStmt:
+		r.setConfig(n)
 	case *ast.Node_CreateStmt:
 		r.createTable(s.CreateStmt)
 	case *ast.Node_CreateSchemaStmt:
@@ -248,6 +263,10 @@ func (r *reader) statement(n *ast.Node, at int) {
 	case *ast.Node_CreateSchemaStmt:
 		r.inSchema(s.CreateSchemaStmt, func(inner *ast.Node) { r.statement(inner, at) })
 		r.Skipped[skippedSchemas]++
+	case *ast.Node_SelectStmt, *ast.Node_DoStmt:
+		r.setConfig(n)
+		r.warnOfSetConfig(n, at)
+		r.other(n, at)
 	case *ast.Node_ViewStmt:
 		r.view(s.ViewStmt, at)
 	case *ast.Node_CreateTableAsStmt:
@@ -267,7 +286,9 @@ func (r *reader) statement(n *ast.Node, at int) {
 // view reads CREATE VIEW.
 func (r *reader) view(v *ast.ViewStmt, at int) {
 	options := r.options(v.Options)
-	if slices.ContainsFunc(options, func(o Option) bool { return o.Name() != IgnoreDrift }) {
+	if slices.ContainsFunc(options, isEmit) {
+		r.errorf(at, "move it to the materialized view or the sink that reads this view", "a plain view takes no option emit")
+	} else if slices.ContainsFunc(options, func(o Option) bool { return o.Name() != IgnoreDrift }) {
 		r.errorf(at, "remove the others", "a view takes only the option %s", IgnoreDrift)
 	}
 	rel := r.relation(v.View, v.Query, v.Aliases)
@@ -346,9 +367,14 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	b := r.newBinder()
 	uses := new(sqlexpr.Uses)
 	b.RecordUses(uses)
+	rel.Separate = slices.Contains(r.separate, rel.Name)
 	q := sqlquery.Bind(b, r.catalog, rel)
 	if q != nil {
 		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q, Calls: b.Called(), Uses: uses}
+		if m := r.compareMeaning(rel, r.Definitions[rel.Name]); m != nil {
+			rel.Misread = m
+			return r.bind(rel)
+		}
 	}
 	r.noteCalled(b)
 	for _, e := range b.Errors() {
@@ -388,13 +414,15 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
-	other := slices.IndexFunc(q.Options, func(o Option) bool { return o.Name() != "timeout" && o.Name() != IgnoreDrift })
+	rel.Final = r.isFinal(q.Options)
+	ofViews := []string{Emit, "timeout", IgnoreDrift}
+	other := slices.IndexFunc(q.Options, func(o Option) bool { return !slices.Contains(ofViews, o.Name()) })
 	switch {
 	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
 		r.errorf(rel.At, "remove it", "WITH NO DATA is not supported")
 	case rel.Materialized && other >= 0:
 		r.errorf(q.Options[other].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
-			"a materialized view takes only the options timeout and %s", IgnoreDrift)
+			"a materialized view takes only the options timeout, emit and %s", IgnoreDrift)
 	case !rel.Materialized:
 		rel.Unreadable, rel.KeepsBytes = isSink, r.writesBytes(q.Options)
 	}
@@ -405,6 +433,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 		r.ViewOptions[q.Name] = q.Options
 	} else if ok {
 		r.bindForKeys(q, rel)
+		r.warnOfOrder(q.Name, rel.Select)
 		r.Sinks = append(r.Sinks, q)
 	}
 }
@@ -429,11 +458,13 @@ func (r *reader) insert(s *ast.InsertStmt) {
 		return
 	}
 	t.written = true
+	r.warnOfOrder(t.Name, s.SelectStmt.GetSelectStmt())
 	rel := &sqlquery.Relation{
 		Name: t.Name, At: at, Select: s.SelectStmt.GetSelectStmt(), SearchPath: r.binder.SearchPath,
-		Columns: t.Columns, Key: t.Key,
+		Columns: t.Columns, Key: t.Key, Misread: t.Misread,
 	}
 	rel.KeepsBytes = r.writesBytes(t.Options)
+	rel.Final = r.isFinal(t.Options)
 	if s.WithClause != nil {
 		rel.Select = &ast.SelectStmt{
 			WithClause: s.WithClause, Op: ast.SetOperation_SETOP_NONE,

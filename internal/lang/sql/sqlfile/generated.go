@@ -12,10 +12,15 @@ import (
 )
 
 // bindGenerated lets queries compute the generated columns of a replicated table, because PostgreSQL's log lacks them. Any
-// other source sends their values. It returns the table as its source has it.
+// other source sends their values, unless it has the option ComputeGenerated.
+// It returns the table as its source has it.
 func (r *reader) bindGenerated(t *Table) *Table {
 	isPostgres := func(o Option) bool { return o.Name() == "connector" && o.Values[0].Text == "postgres" }
-	if len(t.generated) == 0 || t.Broken || !slices.ContainsFunc(t.Options, isPostgres) {
+	isReplicated := slices.ContainsFunc(t.Options, isPostgres)
+	if r.readComputeGenerated(t, isReplicated) && !t.Broken {
+		return r.computeGenerated(t)
+	}
+	if len(t.generated) == 0 || t.Broken || !isReplicated {
 		return t
 	}
 	isGenerated := func(c sqlquery.Column) bool { return t.generated[c.Name] != nil }

@@ -15,11 +15,19 @@ const searchPath = "search_path"
 // setSearchPath applies SET search_path.
 func (r *reader) setSearchPath(s *ast.VariableSetStmt) { r.binder.SearchPath = searchPathOf(s) }
 
-// searchPathOf returns the path that a SET gives. The schema public always stays in it. It lists pg_catalog only if
-// that is not the first schema.
-func searchPathOf(s *ast.VariableSetStmt) (path []string) {
+// searchPathOf returns the path that a SET gives.
+func searchPathOf(s *ast.VariableSetStmt) []string {
+	var schemas []string
 	for _, n := range s.Args {
-		schema := n.GetAConst().GetSval().GetSval()
+		schemas = append(schemas, n.GetAConst().GetSval().GetSval())
+	}
+	return pathOfSchemas(schemas)
+}
+
+// pathOfSchemas returns a search path. The schema public always stays in it. It lists pg_catalog only if that is not the
+// first schema.
+func pathOfSchemas(schemas []string) (path []string) {
+	for _, schema := range schemas {
 		isImplied := schema == "pg_catalog" && path == nil
 		if !isImplied && !slices.Contains([]string{"", "$user", "pg_temp"}, schema) {
 			path = append(path, schema)

@@ -31,6 +31,8 @@ type Table struct {
 	ComputedColumns []sqlquery.Column
 	// Uncomputed has a warning for each generated column whose expression is not supported.
 	Uncomputed []string
+	// GeneratedTime is set if the source computes its event time. Columns then lacks that column.
+	GeneratedTime *sqlquery.Generation
 
 	with      []*ast.Node // the items of WITH (...)
 	keyName   string      // the name of the primary key constraint
@@ -101,6 +103,7 @@ func (r *reader) copyColumns(t *Table, v *ast.RangeVar, withKey bool) *Table {
 		t.keyAt = from.keyAt
 	}
 	t.Broken = t.Broken || from.Broken
+	t.Misread = cmp.Or(t.Misread, from.Misread)
 	return from
 }
 
@@ -132,6 +135,7 @@ func (r *reader) addColumn(t *Table, def *ast.ColumnDef) {
 		r.errorf(c.At, "", "%s has two columns named %s", t.Name, c.Name)
 		return
 	}
+	t.Misread = cmp.Or(t.Misread, r.binder.MisreadType(def.TypeName))
 	c.Collation = r.columnCollation(t, c.Name, def)
 	t.Columns = append(t.Columns, c)
 	r.columnConstraints(t, def)
@@ -233,6 +237,7 @@ func (r *reader) declareTable(t *Table) {
 		r.checkKeyTypes(t)
 		r.eventTime(t)
 		r.takeEstimates(t)
+		t.HasHistory = slices.ContainsFunc(t.Options, func(o Option) bool { return o.Name() == "history" })
 		t.Duplicates = t.Key == nil && hasChanges(t.Options) && !slices.ContainsFunc(t.Columns, isColumn(catalog.OpField))
 	}
 	if _, ok := r.declare(t.Relation); ok && !t.sink {

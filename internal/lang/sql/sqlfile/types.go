@@ -73,6 +73,7 @@ func (r *reader) declareType(name relname.Name, d *sqlexpr.DeclaredType) {
 		r.errorf(r.at, "declare it once, before the tables that use it", "the type %s is already declared or in use", name)
 		return
 	}
+	d.At = r.at
 	r.types[name] = d
 }
 
@@ -164,7 +165,7 @@ func (r *reader) createDomain(s *ast.CreateDomainStmt) {
 	if !ok {
 		t = sqlfunc.Text // so that its columns cause no further mistakes
 	}
-	d := &sqlexpr.DeclaredType{Type: t}
+	d := &sqlexpr.DeclaredType{Type: t, Misread: r.binder.MisreadType(s.TypeName)}
 	if s.TypeName.ArrayBounds == nil {
 		_, d.Base = r.binder.FindType(s.TypeName.Names)
 	}

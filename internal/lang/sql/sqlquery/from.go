@@ -68,6 +68,10 @@ func (k *block) fromItem(n *ast.Node, before names) source {
 	case *ast.Node_JoinExpr:
 		return k.join(n.JoinExpr, before)
 	}
+	if clause := parse.AsSystemTime(n); clause != nil {
+		k.refuseSystemTime(clause)
+		return k.fromItem(clause.Table, before)
+	}
 	k.Errorf(pgerror.FeatureNotSupported, k.offset(n), "",
 		"FROM takes only tables, subqueries, functions and joins; TABLESAMPLE, XMLTABLE and JSON_TABLE are not supported")
 	sampled := n.GetRangeTableSample().GetRelation().GetRangeVar()
@@ -125,6 +129,9 @@ func (k *block) rangeVar(v *ast.RangeVar) source {
 	default:
 		r = k.table(found.WithoutGenerated(), v.Alias.GetAliasname())
 		key = r.node.Keys
+		if m := found.Misread; m != nil {
+			k.ReportMisread(m, m.Offset)
+		}
 		r = k.withGenerated(found, r)
 		for i := range r.columns {
 			r.columns[i].placedBy = found.Name
@@ -203,7 +210,8 @@ func (b *binder) firstUse(v *Relation, at int) relation {
 
 func (k *block) join(j *ast.JoinExpr, before names) source {
 	left := k.fromItem(j.Larg, before)
-	right := k.fromItem(j.Rarg, names{slices.Concat(before.items, left.items), slices.Concat(before.columns, left.columns), before.unknown || left.unknown})
+	rightSide, lookup := k.rightSide(j)
+	right := k.fromItem(rightSide, names{slices.Concat(before.items, left.items), slices.Concat(before.columns, left.columns), before.unknown || left.unknown})
 	all, at := k.both(left.names, right.names), right.at(k.at)
 	s := k.scope(all, "JOIN ... ON")
 	on, pairs := k.using(j, left.names, right.names, at)
@@ -232,6 +240,8 @@ func (k *block) join(j *ast.JoinExpr, before names) source {
 	result := source{single(), all}
 	switch {
 	case k.failed():
+	case lookup != nil:
+		result.node = lookupJoin{k, lookup, kind, first, second}.bind(on, s)
 	case (kind == algebra.Full || j.Jointype == ast.JoinType_JOIN_RIGHT) && right.node.Reads(left.node):
 		k.Errorf(pgerror.InvalidColumnReference, at, "use an inner or a left join",
 			"the right side of a right or full join cannot read its left side")
@@ -410,14 +420,15 @@ func (s *scope) elementOf(set *sqlfunc.Set, position algebra.Column) *expr {
 	return into.Ref()
 }
 
-// timeWindows binds tumble(time, size [, zone]) or hop(time, slide, size [, zone]). It returns nil after a mistake.
+// timeWindows binds tumble(time, size [, offset] [, zone]) or hop(time, slide, size [, offset] [, zone]). It returns nil
+// after a mistake.
 func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
-	at, usage := int(call.Location), "tumble(time, size [, zone])"
+	at, usage := int(call.Location), "tumble(time, size [, offset] [, zone])"
 	want := 2
 	if name == "hop" {
-		usage, want = "hop(time, slide, size [, zone])", 3
+		usage, want = "hop(time, slide, size [, offset] [, zone])", 3
 	}
-	if len(call.Args) != want && len(call.Args) != want+1 {
+	if len(call.Args) < want || len(call.Args) > want+2 {
 		s.Errorf(pgerror.UndefinedFunction, at, "as in FROM clicks, tumble(at, interval '1 minute') w",
 			"write %s", usage)
 		return nil
@@ -430,11 +441,8 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	if t.Bad() || w.Size == 0 || w.Slide == 0 {
 		return nil
 	}
-	if len(call.Args) > want {
-		w.Zone = s.windowZone(call.Args[want], t, name)
-		if w.Zone == "" {
-			return nil
-		}
+	if !s.alignWindows(&w, call.Args[want:], t, name) {
+		return nil
 	}
 	if err := window.Sliding(w.Size, w.Slide).Zone(w.Zone).Validate(); err != nil && !s.Parameters.Deferred() {
 		s.Errorf(pgerror.InvalidParameterValue, at, "write "+usage, "%v", err)
@@ -451,11 +459,34 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 	return all
 }
 
-// windowZone binds the time zone of windows over the time t. It returns "" after a mistake.
-func (s *scope) windowZone(n *ast.Node, t sqlfunc.Value, function string) string {
+// alignWindows binds the optional offset and zone of windows over the time t. It returns false after a mistake.
+func (s *scope) alignWindows(w *algebra.Windows, args []*ast.Node, t sqlfunc.Value, function string) bool {
+	for i, n := range args {
+		v, at := s.Bind(n, s), s.offset(n)
+		offset, isFixed := sqlfunc.Duration(v)
+		isOffset := i == 0 && (len(args) == 2 || isFixed || v.Type.Is(sqlfunc.Interval))
+		switch {
+		case v.Bad():
+			return false
+		case !isOffset:
+			w.Zone = s.windowZone(s.checked(s.typed(v, at)), at, t, function)
+			return w.Zone != ""
+		case s.Parameters.Defers(v):
+			s.Cast(v, sqlfunc.Interval, sqlfunc.Implicit, at) // infers the type of a parameter
+		case !isFixed:
+			s.Errorf(pgerror.InvalidParameterValue, at, "as in interval '4 days', before the time zone",
+				"the offset of %s() must be a constant interval without months", function)
+			return false
+		default:
+			w.Offset = sqlfunc.Grid{Stride: w.Slide}.Shifted(offset).Offset
+		}
+	}
+	return true
+}
+
+// windowZone returns the time zone v of windows over the time t. It returns "" after a mistake.
+func (s *scope) windowZone(v sqlfunc.Value, at int, t sqlfunc.Value, function string) string {
 	const hint = "name a zone such as 'Europe/Berlin'"
-	at := s.offset(n)
-	v := s.value(n)
 	switch {
 	case v.Bad():
 		return ""

@@ -18,6 +18,8 @@ import (
 type Generation struct {
 	value  sqlfunc.Value
 	inputs map[string]algebra.ID // the IDs that the table's columns have in value
+	table  *algebra.Node         // defines those IDs
+	result algebra.Column        // has an ID that table does not use
 
 	assumptions []sqlexpr.Assumption
 	withoutICU  *Generation // nil unless the correction sqlexpr.ICUCase applies
@@ -27,6 +29,31 @@ type Generation struct {
 func (g *Generation) Equal(o *Generation) bool {
 	normalized := func(e *expr) *expr { return e.Rewrite(pushNot) }
 	return same(mapped(g.value, normalized), mapped(o.value, normalized))
+}
+
+// OfRecord returns the expression over the fields of a record. decoded returns the ID under which a column is decoded.
+func (g *Generation) OfRecord(decoded func(column string) algebra.ID) *scalar.Expr {
+	converted := map[algebra.ID]*expr{}
+	for i, c := range g.table.Into {
+		converted[c.ID] = algebra.Renaming{c.ID: decoded(c.Name)}.Expr(g.table.Exprs[i])
+	}
+	return g.value.X.Rewrite(func(e *expr) *expr {
+		if e.Op == scalar.Column {
+			return converted[e.Column]
+		}
+		return e
+	})
+}
+
+// Tree returns a query that selects only the column. Its table has no name, so a rename does not change it.
+func (g *Generation) Tree() *algebra.Node {
+	table := g.table.Copy()
+	table.Name = ""
+	project := &algebra.Node{
+		Op: algebra.Project, In: []*algebra.Node{table}, Exprs: []*expr{g.value.X}, Into: []algebra.Column{g.result},
+	}
+	results := []algebra.ID{g.result.ID}
+	return &algebra.Node{Op: algebra.View, In: []*algebra.Node{project}, Columns: [][]algebra.ID{results, results}}
 }
 
 // pushNot moves the negation of an AND or an OR into its operands, as PostgreSQL does for NOT BETWEEN and NOT IN.
@@ -68,6 +95,8 @@ func BindGenerated(exprs *sqlexpr.Binder, table *Relation, c Column, n *ast.Node
 	for _, input := range rows.columns {
 		g.inputs[input.name] = input.X.Column
 	}
+	g.table = rows.node
+	g.result = b.ids.New(c.Name, c.Type.Column())
 	g.assumptions = exprs.Assumptions()
 	if slices.Contains(exprs.Corrections(), sqlexpr.ICUCase) {
 		earlier := exprs.WithoutCorrections([]string{sqlexpr.ICUCase})

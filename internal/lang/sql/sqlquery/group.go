@@ -24,6 +24,7 @@ type grouping struct {
 	keys    []*groupKey
 	written []writtenKey
 	calls   calls
+	owners  []*sqlfunc.Aggregate // see algebra.Call.Owner
 	// listOrder is for the aggregates that list their rows.
 	listOrder []sqlfunc.SortKey
 
@@ -419,7 +420,7 @@ func (g *grouping) aggregate(call *ast.FuncCall) sqlfunc.Value {
 			"compute it in the enclosing query, in a subquery of its FROM",
 			"an aggregate function that reads only the columns of an enclosing query is not supported")
 	}
-	return finish(a, g.call)
+	return finish(a, g.callsOf(a))
 }
 
 // mask binds GROUPING(a, b, ...), which has a bit for each argument that the row's set lacks.

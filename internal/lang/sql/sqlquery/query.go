@@ -53,12 +53,15 @@ type Relation struct {
 	// Duplicates is set for a table whose rows change although it has no Key.
 	Duplicates bool
 	Hints      algebra.TableHints
+	HasHistory bool // the table keeps the earlier versions of its rows
 
 	Select       *ast.SelectStmt // nil for a table
 	Aliases      []string        // rename the first results
 	SearchPath   []string        // for the names in Select: see sqlexpr.Binder
 	Materialized bool
 	Plain        bool // it is a view that is not materialized
+	Final        bool // see algebra.Node.Final
+	Separate     bool // see plan.Choices.Separate
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
 
@@ -66,6 +69,8 @@ type Relation struct {
 	Unreadable string
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
+	// Misread is set if a name in the declaration means something else in PostgreSQL. It becomes one of Query.Tolerated.
+	Misread *parse.Error
 
 	sinkKey        *algebra.SinkKey // see BindWithKey
 	storesSortKeys bool             // see BindWithSortKeys
@@ -305,6 +310,7 @@ func (r relation) values() (all []sqlfunc.Value) {
 
 // named binds the query of a view or a sink.
 func (b *binder) named(r *Relation) relation {
+	b.ReportMisread(r.Misread, r.At)
 	reader, path := b.defining, b.SearchPath
 	b.defining, b.SearchPath = r, r.SearchPath
 	result := b.renamed(b.query(r.Select, nil, nil), r.Aliases, r.Name, r.At)
@@ -351,6 +357,7 @@ func (b *binder) stored(r *Relation, result relation) relation {
 		shown = append(shown, b.addScales(&result)...)
 	}
 	result.node = &algebra.Node{Op: algebra.View, Name: r.Name, In: []*algebra.Node{result.node}, Columns: [][]algebra.ID{values, shown}}
+	result.node.Final = r.Final
 	return result
 }
 

@@ -29,6 +29,9 @@ func (s *scope) records(f sqlexpr.RecordFunction, call *ast.FuncCall, definition
 			"%s needs NULL with the name of a table, and the JSON", name)
 		return r
 	}
+	if !f.Populates {
+		s.CheckRecordOverloads(call, f)
+	}
 	var object sqlfunc.Value
 	object, r.order = s.objects(f, call)
 	for _, n := range definitions {

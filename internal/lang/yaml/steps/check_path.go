@@ -87,6 +87,9 @@ func (st *stepDecl) visiting() map[string]bool { return map[string]bool{st.strea
 
 // needsTime checks that the rows of a path have an event time. what names the reason.
 func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
+	if c.times[p.Start] == nil {
+		c.Builder.KeepTime(p.Node)
+	}
 	if p.Rows().Timed {
 		return
 	}

@@ -28,7 +28,7 @@ func TestPagesWithPostgres(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales", "sales-dead", "revenue"))
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "customers", "sales", "sales-dead", "revenue"))
 			if err != nil {
 				t.Fatal(err)
 			}

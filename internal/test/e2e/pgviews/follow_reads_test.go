@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // This file checks that a deployment does not interrupt the readers of followed views.
@@ -112,6 +113,29 @@ func TestPostgresMigrationsFailNoPlainRead(t *testing.T) {
 	stop()
 	f.process.InOrder()
 	f.Does("replay", "--verify")
+}
+
+// With its only table suspended, the pipeline replaces its slot, which waits for the open transaction.
+func TestPostgresRenameOfTheOnlyTableFailsNoPlainRead(t *testing.T) {
+	t.Parallel()
+	f := followReports(e2e.OwnReplicated(t, createDeployed+"DROP TABLE ticks CASCADE"), checkSoon+copyTotals)
+	f.serve()
+	f.equalOn(f.Job, "reports.totals")
+	defer f.keepReading("reports.totals")()
+	renames := []string{"amount TO price"}
+	if testenv.Full() {
+		renames = append(renames, "TO sales")
+	}
+	for _, rename := range renames {
+		release := f.BlockSnapshots()
+		f.SQL("UPDATE orders SET shop = shop + 1; ALTER TABLE orders RENAME " + rename)
+		f.answers("TABLE reports.totals", false, rewound)
+		// This is longer than a failing copy is retried.
+		f.UntilTrue("SELECT bool_or(NOT granted AND waitstart < now() - interval '8s') FROM pg_locks")
+		release()
+		f.equalOn(f.Job, "reports.totals")
+		f.copiesTotals()
+	}
 }
 
 func TestPostgresPendingChangeKeepsTheLimitsOfReads(t *testing.T) {

@@ -50,7 +50,8 @@ tests:
           changes: [{cur: X, rate: 5, at: "2025-06-02T00:00:00Z"}]
         expect:
           states: {total: [{rates: [0, 2, 3, 0]}], rates: [{cur: X, rate: 5}]}
-      - records:
-          payments: [{cur: X, at: "2025-02-01T00:00:00Z"}]
+      - records: # the history counts from the payments, which lag the table
+          payments: [{cur: X, at: "2025-02-01T00:00:00Z"}, {cur: X, at: "2024-12-01T00:00:00Z"}]
         expect:
-          rejected: [{kind: late, cause: "the table's history starts at 2025-05-23"}]
+          states: {total: [{rates: [0, 2, 3, 0, 0]}]}
+          rejected: [{kind: late, cause: "lies before the watermark 2025-01-06"}]

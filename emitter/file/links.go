@@ -1,0 +1,122 @@
+package file
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+)
+
+// listWithoutLinks applies withoutLinks to a listing. A link may have moved to a file that was created during the
+// listing, and would then be read instead of that file. So a new link must be confirmed by a second listing.
+func (e *Emitter) listWithoutLinks(list func() ([]found, error)) ([]found, error) {
+	files, err := list()
+	files = e.withoutLinks(files)
+	if err != nil || !slices.ContainsFunc(files, e.isNewLink) {
+		return files, err
+	}
+	files, err = list()
+	return e.withoutLinks(files), err
+}
+
+func (e *Emitter) isNewLink(file found) bool {
+	e.mu.Lock()
+	isNew := e.isNew(file)
+	e.mu.Unlock()
+	return isNew && linksIn(file.path) > 0
+}
+
+// withoutLinks leaves one name for each file that symbolic links give several. It prefers the file's own name, unless
+// the source already reads another. It never removes a name that has a position.
+func (e *Emitter) withoutLinks(files []found) []found {
+	paths := realPaths{}
+	names := make(map[string][]found, len(files)) // by real path
+	for _, file := range files {
+		if target, ok := paths.of(file.path); ok {
+			names[target] = append(names[target], file)
+		}
+	}
+	skipped := map[string]bool{}
+	for _, same := range names { // order: a set is made
+		if len(same) == 1 {
+			continue
+		}
+		for _, file := range same {
+			skipped[file.name] = true
+		}
+		for _, file := range e.namesToRead(same) {
+			delete(skipped, file.name)
+		}
+	}
+	return slices.DeleteFunc(files, func(file found) bool { return skipped[file.name] })
+}
+
+// namesToRead chooses among the names of one file.
+func (e *Emitter) namesToRead(same []found) []found {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	read := slices.DeleteFunc(slices.Clone(same), func(file found) bool {
+		f := e.parts[e.partitionOf(file.name)]
+		return !e.begun[file.name] && (f == nil || f.gone && f.acked == 0)
+	})
+	if len(read) == 0 {
+		return []found{slices.MinFunc(same, func(a, b found) int { return linksIn(a.path) - linksIn(b.path) })}
+	}
+	if len(read) > 1 && !e.rotates() && !e.warned.link { // rotated logs are identified by their content
+		e.warned.link = true
+		e.warn("linked file", read[0].name+" and "+read[1].name+" are the same file, and its records count twice, "+
+			"because the store has a position under each name",
+			phrase.Of("remove the link or leave it out of the paths; to correct the results, %s", cmdline.StartOver))
+	}
+	return read
+}
+
+// realPaths resolves symbolic links. It remembers the real path of each directory.
+type realPaths map[string]string
+
+// of returns the absolute path of a file without links. ok is false if the file cannot be reached.
+func (dirs realPaths) of(path string) (_ string, ok bool) {
+	if isLink(path) {
+		return realPath(path)
+	}
+	dir := filepath.Dir(path)
+	if dirs[dir] == "" {
+		if dirs[dir], ok = realPath(dir); !ok {
+			return "", false
+		}
+	}
+	return filepath.Join(dirs[dir], filepath.Base(path)), true
+}
+
+func realPath(path string) (_ string, ok bool) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	return path, err == nil
+}
+
+func isLink(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode()&fs.ModeSymlink != 0
+}
+
+// maxLinks ends the count in a loop of links.
+const maxLinks = 40
+
+// linksIn counts the symbolic links that lead to a file: the elements of its path, and the links that those point to.
+func linksIn(path string) (n int) {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		for link := path; n < maxLinks; n++ {
+			target, err := os.Readlink(link)
+			if err != nil {
+				break
+			}
+			link = resolve(filepath.Dir(link), target)
+		}
+	}
+	return n
+}

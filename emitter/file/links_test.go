@@ -1,0 +1,73 @@
+package file
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+)
+
+func TestALinkedFileIsReadOnce(t *testing.T) {
+	dir := tree(t, "logs/monday", "other/tuesday")
+	for link, target := range map[string]string{
+		"logs/current": "monday", "latest": "logs", "logs/x": "../other/tuesday", "logs/y": "x",
+		"logs/w": "x",
+	} {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ glob, stored, want string }{
+		{"logs/*", "", "logs/monday logs/x"},
+		{"*/*", "", "logs/monday other/tuesday"},
+		{"logs/c*", "", "logs/current"},
+		{"logs/*", "logs/current logs/y", "logs/current logs/y"},
+		{"logs/*", "logs/current logs/monday", "logs/current logs/monday logs/x"},
+	} {
+		saved := map[batch.Partition]batch.Position{}
+		for name := range strings.FieldsSeq(c.stored) {
+			r := mustBegin(t, open(t, dir, emitter.Lines, name), nil)
+			r.take(part(name), 1)
+			r.close()
+			saved[part(name)] = r.at[part(name)]
+		}
+		var log strings.Builder
+		em := open(t, dir, emitter.Lines, c.glob)
+		em.log = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+		r := mustBegin(t, em, saved)
+		if _, err := em.LiveEnds(t.Context()); err != nil { // it looks for files again
+			t.Fatal(err)
+		}
+		r.admit(em.Discovered())
+		var got []string
+		for _, p := range em.Partitions() {
+			got = append(got, p.Topic)
+		}
+		r.close()
+		if strings.Join(got, " ") != c.want || strings.Contains(log.String(), "count twice") != (len(got) == 3) {
+			t.Errorf("%s with positions in %q: %q, want %q; the log has %q", c.glob, c.stored, got, c.want, log.String())
+		}
+	}
+}
+
+func TestALinkThatMovesDuringAListingIsSkipped(t *testing.T) {
+	dir := tree(t, "monday")
+	link := filepath.Join(dir, "current")
+	if err := os.Symlink("monday", link); err != nil {
+		t.Fatal(err)
+	}
+	files, err := open(t, dir, emitter.Lines, "*").listWithoutLinks(func() ([]found, error) {
+		files, err := expand(dir, []string{"*"}, nil)
+		put(t, filepath.Join(dir, "tuesday"), "1\n")
+		return files, errors.Join(err, os.Remove(link), os.Symlink("tuesday", link))
+	})
+	if err != nil || len(files) != 2 || files[0].name != "monday" || files[1].name != "tuesday" {
+		t.Errorf("found %v, %v; want monday and tuesday", files, err)
+	}
+}

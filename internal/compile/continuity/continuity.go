@@ -1,0 +1,123 @@
+// Package continuity decides whether an operator of an edited pipeline in SQL can continue the rows of an earlier one.
+//
+// The name of an operator changes with any detail upstream, even with the length of a varchar. This package compares the
+// two relational plans by terms instead. A term says how a column or a set of rows follows from the fields of the
+// sources, and leaves out the declared types and constraints. Those are compared separately.
+package continuity
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// Comparer implements plan.OperatorComparer. It is safe for concurrent use.
+type Comparer struct {
+	Plan      *rel.Plan
+	Functions *scalar.Functions // those that an earlier plan may call
+
+	mu sync.Mutex // guards the fields below; a leaf
+	// One migration compares many operators of the same two plans.
+	logical json.RawMessage
+	sources map[string]string
+	last    *comparison
+}
+
+// Continue implements plan.OperatorComparer.
+func (c *Comparer) Continue(logical json.RawMessage, sources map[string]string, old, name string) (plan.Continuation, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last == nil || !bytes.Equal(logical, c.logical) || !maps.Equal(sources, c.sources) {
+		was, err := rel.Unmarshal(logical, c.Functions)
+		if err != nil {
+			return plan.Continuation{}, false
+		}
+		c.logical = logical
+		c.sources = maps.Clone(sources)
+		c.last = compare(was, c.Plan, sources)
+	}
+	return c.last.operators(c.last.was.operators[old], c.last.is.operators[name])
+}
+
+// comparison has the two versions of a pipeline.
+type comparison struct{ was, is *version }
+
+func compare(was, is *rel.Plan, sources map[string]string) *comparison {
+	c := &comparison{was: newVersion(was, sources), is: newVersion(is, nil)}
+	for _, f := range sortedFields(c.is.declared) {
+		before, isKnown := c.was.declared[f]
+		after := c.is.declared[f]
+		if isKnown && before.NotNull != after.NotNull {
+			c.was.nullsEdited[f] = true
+			c.is.nullsEdited[f] = true
+		}
+		if from, to := before.Type.Elem(), after.Type.Elem(); from.IsEnum() && to.IsEnum() && from != to {
+			c.was.editedEnums[from.Encode()] = to.Encode()
+		}
+	}
+	c.was.describe()
+	c.is.describe()
+	return c
+}
+
+func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bool) {
+	if was == nil || is == nil || settingsOf(was) != settingsOf(is) {
+		return k, false
+	}
+	switch is := is.(type) {
+	case *rel.View:
+		k, ok = c.view(was.(*rel.View), is)
+	case *rel.Aggregate:
+		k, ok = c.aggregate(was.(*rel.Aggregate), is)
+		ok = ok && c.sameKeys(was, is)
+	default:
+		ok = c.sameKeys(was, is) && slices.EqualFunc(c.was.resultsOf(was), c.is.resultsOf(is), storedAlike)
+	}
+	if c.was.rows[was].digest != c.is.rows[is].digest {
+		k.Changes = append(k.Changes, "it takes other rows")
+	}
+	k.Changes = append(k.Changes, c.declarationChanges(is)...)
+	k.RejectsLess = c.rejectsLess(was, is)
+	k.SameInput = c.sameUpdatingInput(was, is)
+	return k, ok
+}
+
+func (c *comparison) sameKeys(was, is rel.Operator) bool {
+	return slices.EqualFunc(c.was.keysOf(was), c.is.keysOf(is), storedAlike)
+}
+
+// declarationChanges describes the edits of the columns before an operator that could have changed a past result.
+func (c *comparison) declarationChanges(op rel.Operator) (all []string) {
+	for _, f := range sortedFields(combine("", append(c.is.resultsOf(op), c.is.rows[op])...).fields) {
+		was, isKnown := c.was.declared[f]
+		is := c.is.declared[f]
+		if isKnown && !sqlfunc.KeepsValues(was.Type, is.Type) {
+			all = append(all, describeRetyping(f, was.Type, is.Type))
+		}
+		if isKnown && is.NotNull && !was.NotNull {
+			all = append(all, fmt.Sprintf("%s is now NOT NULL", f))
+		}
+	}
+	return all
+}
+
+func describeRetyping(f field, was, is sqlfunc.Type) string {
+	if was.String() == is.String() {
+		return fmt.Sprintf("%s has lost or reordered labels", f)
+	}
+	return fmt.Sprintf("%s was %s and is now %s", f, was, is)
+}
+
+// sameUpdatingInput returns plan.Continuation.SameInput. A wider type makes it false: a row that the operator has skipped
+// would now be retracted.
+func (c *comparison) sameUpdatingInput(was, is rel.Operator) bool {
+	return slices.Equal(c.was.updatingSteps(was), c.is.updatingSteps(is))
+}

@@ -1,0 +1,26 @@
+package sqlquery
+
+import "sync"
+
+// AsFinal returns the query as it would be bound with Relation.Final. It is for a query that no other one reads.
+func (q *Query) AsFinal() *Query {
+	if q == nil {
+		return nil
+	}
+	final := *q
+	final.Root = q.Root.Copy()
+	final.Root.Final = true
+	final.IDs = q.IDs.Fork()
+	if q.WithCopies != nil {
+		final.WithCopies = sync.OnceValue(func() *Query { return q.WithCopies().AsFinal() })
+	}
+	if q.Uncorrected != nil {
+		final.Uncorrected = sync.OnceValue(func() (all []*Query) {
+			for _, old := range q.Uncorrected() {
+				all = append(all, old.AsFinal())
+			}
+			return all
+		})
+	}
+	return &final
+}

@@ -1,0 +1,110 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/server"
+)
+
+// deleteFlags are the settings of state delete.
+type deleteFlags struct {
+	data, keys string
+	yes        bool
+	timeout    time.Duration
+}
+
+func stateDeleteCommand(a *app) *cobra.Command {
+	var f deleteFlags
+	cmd := &cobra.Command{
+		Use:   "delete FILE NAME [KEY...]",
+		Short: "Delete keys from a table, an updater or an aggregate",
+		Long: "delete removes a key with its row and its timers. Each KEY is the value of one key column, in order, as for query.\n" +
+			"NAME is a table, an updater, or an aggregate of append-only input without windows: in SQL, the view with the\n" +
+			"GROUP BY. The views, updating states and sinks downstream follow. A later record starts the key again.\n\n" +
+			"The deletion is a batch in the ledger. If the pipeline is stopped, delete runs that batch, and reads no new input.",
+		Example: "  tridentd state delete shop.sql revenue ann\n" +
+			"  tridentd state delete shop.sql customers --keys erased.csv --yes",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return usage.IfConfiguration(f.run(cmd.Context(), a, args))
+		},
+	}
+	dataFlag(cmd, &f.data)
+	cmd.Flags().StringVar(&f.keys, "keys", "", "CSV file without a header that has a key on each line, in place of KEY")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "how long to wait for the commit")
+	return cmd
+}
+
+func (f *deleteFlags) run(ctx context.Context, a *app, args []string) (err error) {
+	var t *datadir.Target
+	if a.client == nil {
+		if t, args, err = a.resolve(args, f.data); err != nil {
+			return err
+		}
+	}
+	keys, err := f.readKeys(args)
+	if err != nil {
+		return err
+	}
+	request := func(deleteKeys datadir.DeleteKeys) error {
+		return f.request(ctx, a, deleteKeys.Within(f.timeout), args[0], keys)
+	}
+	if a.client != nil {
+		return request(a.client.DeleteKeys)
+	}
+	return datadir.Deleting(ctx, t, request)
+}
+
+// readKeys returns the keys, given the arguments after the pipeline.
+func (f *deleteFlags) readKeys(args []string) ([][]string, error) {
+	hasKey, hasFile := len(args) > 1, f.keys != ""
+	if len(args) == 0 || hasKey == hasFile {
+		return nil, usage.Errorf("expected after the pipeline: a name, and then either the values of one key or --keys")
+	}
+	if hasKey {
+		return [][]string{args[1:]}, nil
+	}
+	text, err := os.ReadFile(f.keys)
+	if err != nil {
+		return nil, usage.Errorf("--keys: %w", err)
+	}
+	const byteOrderMark = "\ufeff"
+	keys, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(text, []byte(byteOrderMark)))).ReadAll()
+	if err != nil {
+		return nil, usage.Errorf("--keys %s: %w", f.keys, err)
+	}
+	return keys, nil
+}
+
+// request shows what would be deleted, and deletes it if the user agrees.
+func (f *deleteFlags) request(ctx context.Context, a *app, deleteKeys datadir.DeleteKeys, name string, keys [][]string) error {
+	preview, err := deleteKeys(ctx, name, server.KeyDeletion{Keys: keys, DryRun: true})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.out, "keys with a row in %s: %d of %d\n", name, len(keys)-len(preview.Absent), len(keys))
+	for _, key := range preview.Absent {
+		fmt.Fprintf(a.out, "no row has the key %q\n", key)
+	}
+	if len(preview.Views) > 0 {
+		fmt.Fprintf(a.out, "the same groups are also deleted for %s\n", humanize.And(preview.Views))
+	}
+	if err := a.confirm(f.yes, "Delete?"); err != nil {
+		return err
+	}
+	result, err := deleteKeys(ctx, name, server.KeyDeletion{Keys: keys})
+	if err == nil {
+		fmt.Fprintf(a.out, "deleted as txid %d\n", result.Txid)
+	}
+	return err
+}

@@ -1,0 +1,61 @@
+package plan
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// AsOf relates a state to the watermarks on both sides of as-of lookups. The state holds either the versions of a
+// table, or the rows of one lookup.
+type AsOf struct {
+	// Table has the indices in Plan.Sources of the table's sources.
+	Table []int
+	// Readers has those of the sources whose rows look the table up. It omits sources without event time, because they
+	// have no watermark.
+	Readers []int
+	// Keep is the table's history or the lookup's retention. If it is 0, the state has no cutoff.
+	Keep time.Duration
+}
+
+// AddReader adds the source with the given index to Readers, if it has event time.
+func (a *AsOf) AddReader(index int, s *Source) {
+	if at, found := slices.BinarySearch(a.Readers, index); !found && s.Time != nil {
+		a.Readers = slices.Insert(a.Readers, at, index)
+	}
+}
+
+// Cutoffs holds, by the name of a state with an AsOf, the event time before which that state may have discarded rows.
+// A lookup or a change before it is late. A cutoff never falls, even if an edit adds a reader or extends the history.
+//
+// A state with windows can have a cutoff too, which only a migration sets: see IsIncomplete.
+type Cutoffs map[string]int64
+
+// Of returns a state's cutoff during a batch. marks are the watermarks that the previous batch left. A state that has
+// no stored cutoff has been trimmed by the table's watermark alone.
+func (c Cutoffs) Of(state string, a *AsOf, marks []int64) int64 {
+	if cutoff, stored := c[state]; stored {
+		return cutoff
+	}
+	return a.keptFrom(a.Table, marks)
+}
+
+// Next returns a state's cutoff, raised as far as the given watermarks of the table and its readers allow.
+func (c Cutoffs) Next(state string, a *AsOf, marks []int64) int64 {
+	next := a.keptFrom(a.Table, marks)
+	if len(a.Readers) > 0 {
+		next = min(next, a.keptFrom(a.Readers, marks))
+	}
+	return max(c.Of(state, a, marks), next)
+}
+
+// keptFrom returns the time that is Keep before the lowest watermark of the sources.
+func (a *AsOf) keptFrom(sources []int, marks []int64) int64 {
+	mark := int64(lowestWatermark(marks, sources))
+	if a.Keep == 0 || mark < math.MinInt64+int64(a.Keep) {
+		return txstate.NoTime
+	}
+	return mark - int64(a.Keep)
+}

@@ -1,0 +1,70 @@
+package plan
+
+import (
+	"encoding/json"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+)
+
+// OperatorComparer compares the operators of a pipeline in SQL with those of an earlier Plan.Logical.
+type OperatorComparer interface {
+	// Continue says how the operator with the state name can continue the rows of the earlier one with the state old.
+	// sources has the new names of the renamed sources. ok is false if it cannot.
+	Continue(logical json.RawMessage, sources map[string]string, old, name string) (c Continuation, ok bool)
+}
+
+// Continuation says how an edited operator continues the rows of its predecessor.
+type Continuation struct {
+	Layout
+	// Changes describes each way in which it counts differently. If there is none, all past results stay right.
+	Changes []string
+	// RejectsLess says that an expression which can fail is gone. The stored rows lack any record that it has rejected.
+	RejectsLess bool
+	// SameInput says that it takes the same rows as before from its updating inputs, if their producers stay the same.
+	SameInput bool
+	// SharesAccumulators says that aggregates with different histories could share an accumulator. The Layout is then
+	// only an estimate, and the pipeline must be compiled again with Choices.Separate.
+	SharesAccumulators bool
+}
+
+// Layout says where the columns of a rewritten state get their values.
+type Layout struct {
+	// Origins has an element for each cell of an aggregate, or for each column of a view including its key. It is nil
+	// for any other operator, whose rows stay as they are.
+	Origins []ColumnOrigin
+	// WasScales and IsScales say where a view has the scales of its numbers.
+	WasScales, IsScales Scales
+}
+
+// ColumnOrigin says where one column gets its values.
+type ColumnOrigin struct {
+	// From is the column's previous position, or Added. Several columns can have the same.
+	From int
+	// Initial is the value of an added column. An aggregate has one only if it is a minimum or a maximum.
+	Initial value.Value
+	// Convert, unless it is nil, converts each value that is not null. An integer becomes a decimal without it.
+	Convert func(value.Value) (value.Value, error)
+}
+
+// Added is the ColumnOrigin.From of a new column.
+const Added = -1
+
+// Scales says where the rows of a view have their scales. See package view.
+type Scales uint8
+
+// The locations of scales.
+const (
+	NoScales Scales = iota
+	ScalesInKey
+	ScalesInValue
+)
+
+// KeepsPositions reports whether each column stays where and as it is. Columns may still be removed from the end.
+func (l *Layout) KeepsPositions() bool {
+	for i, o := range l.Origins {
+		if o.From != i || o.Convert != nil {
+			return false
+		}
+	}
+	return l.WasScales == l.IsScales
+}

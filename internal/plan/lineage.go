@@ -1,0 +1,64 @@
+package plan
+
+import "slices"
+
+// inputsOf names states whose rows a state depends on. It includes all that it reads directly.
+func (d *Definition) inputsOf(s *StateDefinition) []string {
+	inputs := slices.Concat(s.Joins, d.Reads[s.Schema.Name])
+	if s.IndexOf != "" {
+		inputs = append(inputs, s.IndexOf)
+	}
+	return inputs
+}
+
+// Lineage returns the given states and all that they depend on, each by the name of its owner. d must be the definition
+// of a plan, because a stored one lacks Reads.
+func (d *Definition) Lineage(states []string) map[string]bool {
+	parts := map[string][]*StateDefinition{}
+	for i := range d.States {
+		owner := d.Roles.Owner(d.States[i].Schema.Name)
+		parts[owner] = append(parts[owner], &d.States[i])
+	}
+	found := map[string]bool{}
+	var visit func(names []string)
+	visit = func(names []string) {
+		for _, name := range names {
+			owner := d.Roles.Owner(name)
+			if found[owner] {
+				continue
+			}
+			found[owner] = true
+			for _, s := range parts[owner] {
+				visit(d.inputsOf(s))
+			}
+		}
+	}
+	visit(states)
+	return found
+}
+
+// SourcesFor returns, sorted, the sources whose records the given states depend on. Unlike the paths of a state, that
+// includes the sources of the tables that it looks up. d is the plan's definition.
+func (p *Plan) SourcesFor(d *Definition, states []string) (sources []string) {
+	lineage := d.Lineage(states)
+	needed, described := map[string]bool{}, map[string]bool{}
+	for i := range d.States {
+		s := &d.States[i]
+		if owner := d.Roles.Owner(s.Schema.Name); lineage[owner] {
+			described[owner] = described[owner] || len(s.Paths) > 0
+			for _, path := range s.Paths {
+				needed[path.Source] = true
+			}
+		}
+	}
+	needsAll := false
+	for _, hasPaths := range described { // order: a disjunction
+		needsAll = needsAll || !hasPaths // any source may feed it
+	}
+	for _, s := range p.Sources {
+		if needsAll || needed[s.ID] {
+			sources = append(sources, s.ID)
+		}
+	}
+	return sources
+}

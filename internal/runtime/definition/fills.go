@@ -1,0 +1,216 @@
+package definition
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// This file gathers what package fillplan needs to know about a change.
+
+// Survey returns what the replay of a draft plan would not reproduce. It may contact the sources.
+type Survey func(c *Change, r *plandiff.Resolution, d plandiff.Decisions, draft *fillplan.Plan) ([]fillplan.Loss, error)
+
+// Fills returns how the states of a resolution are filled. d are the decisions that it resolves.
+func (c *Change) Fills(r *plandiff.Resolution, d plandiff.Decisions) (*fillplan.Plan, error) {
+	q := c.request(r, d)
+	draft := fillplan.Choose(q)
+	if !draft.NeedsInput() || c.Survey == nil {
+		return draft, nil
+	}
+	losses, err := c.Survey(c, r, d, draft)
+	q.Losses = append(q.Losses, losses...)
+	return fillplan.Choose(q), err
+}
+
+// DraftFills is Fills without the survey.
+func (c *Change) DraftFills(r *plandiff.Resolution, d plandiff.Decisions) *fillplan.Plan {
+	return fillplan.Choose(c.request(r, d))
+}
+
+// expectedFills is Fills for a choice between decisions. If the survey fails, the migration itself reports that.
+func (c *Change) expectedFills(r *plandiff.Resolution, d plandiff.Decisions) *fillplan.Plan {
+	fills, _ := c.Fills(r, d)
+	return fills
+}
+
+// TrimmedLedger is the loss of a store whose ledger no longer begins at txid 1.
+var TrimmedLedger = fillplan.Loss{
+	Text: "the ledger's first entries have been trimmed, with any imports and deletions of keys that they recorded",
+}
+
+func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.Request {
+	if len(r.Filled) == 0 {
+		return fillplan.Request{}
+	}
+	is := new(Of(c.Plan)) // a remedy can be for another plan than that of c.Is
+	q := fillplan.Request{
+		Is: is, Filled: r.Filled, HasRows: c.hasRows(r), Empty: emptyOperators(is, d.StartEmpty),
+		FromInput: d.FromInput, Retimed: r.Retimed,
+	}
+	if c.Plan.RowFiller != nil {
+		q.Operators = c.Plan.RowFiller.Operators()
+	}
+	if !d.FromInput {
+		q.Corrected = c.correctableTables(r)
+	}
+	if c.Trimmed {
+		q.Losses = []fillplan.Loss{TrimmedLedger}
+	}
+	q.Unread = c.unreadSources(r)
+	q.WholeWindows = c.wholeWindows(is, r)
+	return q
+}
+
+// hasRows returns fillplan.Request.HasRows.
+func (c *Change) hasRows(r *plandiff.Resolution) func(name string) bool {
+	holds := Holds(c.Stored)
+	renames := slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return s.Action == plandiff.ActionRename })
+	return func(name string) bool {
+		old := r.OldName(name)
+		if renames && slices.Contains(c.history.unconverted, old) { // it is converted only after the fill
+			return false
+		}
+		return r.Keeps(name) || r.Unread(name) || holds(old)
+	}
+}
+
+// emptyOperators returns the states that the user has named, with their parts and the operators that hold their rows.
+func emptyOperators(is *plan.Definition, named []string) (all []string) {
+	for _, name := range slices.Concat(named, plandiff.PartsOf(is, named)) {
+		if is.State(name) == nil {
+			name = relname.Canonical(name)
+		}
+		if s := is.Sink(name); s != nil {
+			all = append(all, is.SinkOperators[name]...)
+			name = s.State
+		}
+		if s := is.State(name); s != nil {
+			all = append(append(all, is.Roles.Owner(name)), s.Joins...)
+		}
+	}
+	return all
+}
+
+func (c *Change) unreadSources(r *plandiff.Resolution) (unread []string) {
+	for _, s := range c.Plan.Sources {
+		isRenamed := slices.ContainsFunc(r.Steps, func(step plandiff.Step) bool {
+			return step.Action == plandiff.ActionRenameSource && step.Name == s.ID
+		})
+		resumes := s.Received == nil && c.history.read[s.ID]
+		if !isRenamed && !resumes && sourceIn(&c.Was, s.ID).Name == "" {
+			unread = append(unread, s.ID)
+		}
+	}
+	return unread
+}
+
+// wholeWindows names the windowed states whose retention is longer than the store has been running.
+func (c *Change) wholeWindows(is *plan.Definition, r *plandiff.Resolution) (names []string) {
+	if c.Was.RaisedRetention {
+		return nil
+	}
+	for _, s := range is.States {
+		if s.Schema.Window == nil {
+			continue
+		}
+		retention := s.Schema.Window.Retention
+		if was := c.Was.State(r.OldName(s.Schema.Name)); was != nil && was.Schema.Window != nil {
+			retention = min(retention, was.Schema.Window.Retention)
+		}
+		if c.history.isShorterThan(retention) {
+			names = append(names, s.Schema.Name)
+		}
+	}
+	return names
+}
+
+// RaisedRetention returns plan.Definition.RaisedRetention after the change. Any new state may succeed a removed one.
+func (c *Change) RaisedRetention() bool {
+	for _, was := range c.Was.States {
+		old := was.Schema
+		if old.Window == nil || !c.HasCommitted || c.history.isShorterThan(old.Window.Retention) {
+			continue
+		}
+		isRemoved := c.Is.State(old.Name) == nil
+		for _, is := range c.Is.States {
+			if is.Schema.Window == nil || is.Schema.Window.Retention <= old.Window.Retention {
+				continue
+			}
+			if is.Schema.Name == old.Name || isRemoved && c.Was.State(is.Schema.Name) == nil {
+				return true
+			}
+		}
+	}
+	return c.Was.RaisedRetention
+}
+
+// history is what a store says about its batches.
+type history struct {
+	first, last time.Time       // no batch has an earlier or a later timestamp
+	read        map[string]bool // the sources that a batch has read
+	unconverted []string        // the states that have the format of an earlier release
+}
+
+func (h *history) isShorterThan(retention int64) bool {
+	return h.last.Sub(h.first) < time.Duration(retention)
+}
+
+// readHistory sets c.history.
+func (c *Change) readHistory(ctx context.Context, db Reader, head *txstate.Snapshot) error {
+	h := &c.history
+	h.last = head.Time
+	h.read = readSources(head.Positions)
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for _, s := range c.Stored {
+		if snap.Outdated(s.Name) {
+			h.unconverted = append(h.unconverted, s.Name)
+		}
+	}
+	h.first, err = c.beginning(ctx, db)
+	return err
+}
+
+// beginning returns a time before which the store has no batch. It is zero if that is unknown.
+func (c *Change) beginning(ctx context.Context, db Reader) (time.Time, error) {
+	first, _ := db.Ledger()
+	for e, err := range db.Store().Entries(ctx, first, first) {
+		if err != nil || !c.Trimmed {
+			return e.Time, err
+		}
+		// With a journal, a data directory can be younger than its rows.
+		dir, ok := db.(interface{ Created() time.Time })
+		if ok && c.Plan.Journal == nil && c.Plan.Cluster == nil && !dir.Created().After(e.Time) {
+			return dir.Created(), nil
+		}
+	}
+	return time.Time{}, nil
+}
+
+func readSources(positions []txstate.SavedPosition) map[string]bool {
+	read := map[string]bool{}
+	for _, at := range positions {
+		if at.Topic != "" && at.Txid > 0 {
+			read[at.Source] = true
+		}
+	}
+	return read
+}
+
+// StaleReaders names the states that will hold results of the rows which a state had before its conversion or fill.
+func (c *Change) StaleReaders(r *plandiff.Resolution, converted string) []string {
+	if c.Plan.RowFiller == nil {
+		return nil
+	}
+	return fillplan.StaleReaders(c.Plan.RowFiller.Operators(), converted, r.Keeps)
+}

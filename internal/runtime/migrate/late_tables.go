@@ -1,0 +1,111 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// This file keeps a replay in SQL from looking up a table that the recorded batches had not read yet. An inner join
+// would drop those records.
+
+// checkArrivals sets r.refusal for such a replay, or r.earlyTables if the fill can read the tables first.
+func (r *resolution) checkArrivals(ctx context.Context, db *pebblestate.DB, s *surveyor) error {
+	d := r.decisions
+	isRequested := d.RebuildAll || len(d.Rebuild)+len(d.Backfill) > len(d.StartEmpty)
+	readers := r.replayedLookups()
+	for _, table := range slices.Sorted(maps.Keys(readers)) {
+		arrival, err := s.arrival(ctx, db, r, table, readers[table])
+		switch {
+		case err != nil:
+			return err
+		case arrival == replay.InTime:
+		case arrival != replay.Unread && d.FromInput:
+			r.earlyTables = append(r.earlyTables, table)
+			r.warn("all earlier records look up the present rows of table %s", table)
+		case arrival == replay.PerhapsLate && isRequested:
+			r.warn("earlier records find only what had been read of table %s at their time, which may not be all of it", table)
+		default:
+			r.refusal = r.lateTableError(table, arrival)
+			return nil
+		}
+	}
+	return nil
+}
+
+func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolution, table string, streams []string) (replay.Arrival, error) {
+	question := fmt.Sprintf("%q %q %q", table, streams, r.newSourceNames())
+	if arrival, ok := s.arrivals[question]; ok {
+		return arrival, nil
+	}
+	arrival, err := replay.ArrivalOf(ctx, r.change.Plan, replay.Options{Store: db}, r.newSourceNames(), table, streams)
+	if err != nil {
+		return arrival, err
+	}
+	if s.arrivals == nil {
+		s.arrivals = map[string]replay.Arrival{}
+	}
+	s.arrivals[question] = arrival
+	return arrival, nil
+}
+
+// replayedLookups returns, for each table whose current rows the replay looks up, the streams that do so.
+func (r *resolution) replayedLookups() map[string][]string {
+	p := r.change.Plan
+	if !p.InSQL || p.RowFiller == nil || !r.change.HasCommitted || !r.fills.NeedsInput() {
+		return nil
+	}
+	isLookedUp := map[string]bool{}
+	for _, e := range p.Exchanges {
+		if lookup, ok := e.Kind.(*plan.Lookup); ok && lookup.Call == nil {
+			isLookedUp[r.Roles.Owner(lookup.State)] = true
+		}
+	}
+	sourcesOf := func(name string) []string { return p.SourcesFor(&r.change.Is, []string{name}) }
+	isTable := func(source string) bool { return plandiff.IsTable(&r.change.Is, source) }
+	computed := slices.Concat(r.fills.Replayed, r.fills.Scratch)
+	readers := map[string][]string{}
+	for _, o := range p.RowFiller.Operators() {
+		for _, name := range o.Past {
+			if !isLookedUp[name] || !slices.Contains(computed, o.Name) {
+				continue
+			}
+			for _, source := range sourcesOf(name) {
+				if isTable(source) {
+					readers[source] = append(readers[source], slices.DeleteFunc(sourcesOf(o.Name), isTable)...)
+				}
+			}
+		}
+	}
+	return readers
+}
+
+func (r *resolution) lateTableError(table string, arrival replay.Arrival) error {
+	advice := phrase.Of("apply the edit from now on with %s, or count only new records with %s",
+		cmdline.Accept, cmdline.StartEmpty.Placeholder("NAME"))
+	fill := phrase.Of("%s (%s if it is new)", cmdline.Rebuild.Placeholder("NAME"), cmdline.Backfill)
+	switch {
+	case slices.Contains(r.change.Plan.DatabaseTables(), table): // a fill from the input has none of its rows
+	case arrival == replay.Unread:
+		advice = phrase.Of("%s; to look up its present rows for earlier records, first add only the table and let it be read, "+
+			"and then use %s with %s", advice, fill, cmdline.FromInput)
+	default:
+		advice = phrase.Of("%s; to look up its present rows for earlier records, use %s with %s", advice, fill, cmdline.FromInput)
+	}
+	if arrival == replay.PerhapsLate {
+		advice = phrase.Of("%s; to look up the rows that had been read at each record's time, use only %s", advice, fill)
+	}
+	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
+		phrase.Errorf("a lookup in table %s could miss rows during the fill, because the table was not loaded before the stream", table),
+		remedy.OrStartOver(advice))
+}

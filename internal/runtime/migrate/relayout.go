@@ -1,0 +1,70 @@
+package migrate
+
+import (
+	"context"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/op/relayout"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// addRelayouts adds the steps for the aggregates and views that keep their rows with other columns. They write to a store
+// of their own, because an earlier step may have staged their input under the same names.
+func (f *filling) addRelayouts(ctx context.Context) error {
+	if len(f.r.Rewrites) == 0 {
+		return nil
+	}
+	db, err := f.stage(ctx)
+	for i := 0; i < len(f.r.Rewrites) && err == nil; i++ {
+		err = f.addRelayout(ctx, &f.r.Rewrites[i], db)
+	}
+	return err
+}
+
+func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pebblestate.DB) error {
+	steps, err := relayout.Steps(w, f.Plan)
+	if err != nil {
+		return err
+	}
+	holds := definition.Holds(f.r.change.Stored)
+	steps = slices.DeleteFunc(steps, func(s relayout.Step) bool { // an empty copy of the input would count as a complete one
+		from := f.inputOf(s.From)
+		return from.Store == f.env.Host && !holds(from.State)
+	})
+	for _, s := range steps {
+		from, convert := f.inputOf(s.From), s.Row
+		if s.Packed {
+			convert = f.unpacking(ctx, from, s)
+		}
+		m := fill.NewMapping(&f.env, from, convert, into, s.To.Name, f.Plan.Outline.Label(w.Is.Rows.Name))
+		f.closers = append(f.closers, m)
+		f.steps = append(f.steps, func(ctx context.Context, _ bool) error { return m.Round(ctx) })
+	}
+	for _, s := range steps {
+		f.edits.Staged = slices.DeleteFunc(f.edits.Staged, func(o fill.StagedState) bool { return o.Schema.Name == s.To.Name })
+		f.provide(into, s.To)
+	}
+	return nil
+}
+
+// unpacking applies a step to each of the values that are packed into a row.
+func (f *filling) unpacking(ctx context.Context, from fill.Input, s relayout.Step) fill.MapRow {
+	r := &reshaper{stored: from.State, schema: s.To, rewrite: func(row plan.StoredRow) ([]byte, error) {
+		_, val, err := s.Row(row.Key, row.Value)
+		return val, err
+	}}
+	return func(key, row []byte) (_, _ []byte, err error) {
+		if r.snap == nil { // only now have the earlier steps written the input
+			if r.snap, err = from.Store.Snapshot(); err != nil {
+				return nil, nil, err
+			}
+			f.closers = append(f.closers, r.snap)
+		}
+		row, err = r.row(ctx, key, row)
+		return key, row, err
+	}
+}

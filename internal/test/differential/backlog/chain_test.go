@@ -1,0 +1,203 @@
+package backlog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
+)
+
+// order says what determines the order of a stream's rows.
+type order int
+
+const (
+	offsetOrder order = iota // the offsets of their records, within each partition
+	timeOrder                // the rule of the one operator that releases them by the watermark
+	lookupOrder              // as-of lookups, which release a row as soon as the table has reached its time
+	mergedOrder              // nothing: released rows have been merged with others
+)
+
+// stream is a stream in Go, in YAML and in the model.
+type stream struct {
+	name   string
+	events engine.Stream[event]
+	rows   []row
+	order  order
+	// inexact means that the values depend on an order that is fixed, but that the model does not know.
+	inexact bool
+	// mixed means that the stream has both records and results. YAML cannot forward those through an exchange.
+	mixed bool
+	// forwarded means that some rows have passed an exchange. In YAML, an as-of lookup then makes them untimed: they
+	// lose their event time.
+	forwarded, untimed bool
+}
+
+type language string
+
+const (
+	inGo   language = "Go"
+	inYAML language = "YAML"
+)
+
+// chain is a generated pipeline with its input.
+type chain struct {
+	r     *rand.Rand
+	input input
+	// portable restricts the chain to the operators that YAML has too.
+	portable bool
+	// language is the one that the model follows.
+	language language
+
+	golang                          *engine.Pipeline
+	sources, states, streams, sinks strings.Builder // in YAML; for other chains, only a description
+	names                           int
+
+	table    engine.Table[int64, record]
+	versions []record // nil until the table is used
+
+	used   []string // the names of the operators
+	checks []check
+}
+
+func generate(seed uint64, l language) *chain {
+	r := rand.New(rand.NewPCG(seed, 1))
+	c := &chain{r: r, language: l, golang: engine.New("backlog"), portable: r.IntN(3) == 0}
+	s := c.source("a")
+	if r.IntN(3) == 0 {
+		other := c.source("b")
+		s = c.merge(s, c.extend(other, r.IntN(2)))
+	}
+	for range 1 + r.IntN(3) {
+		if r.IntN(2) == 0 {
+			s = c.branch(s, 2)
+		} else {
+			s = c.extend(s, 1+r.IntN(2))
+		}
+		if r.IntN(3) == 0 {
+			c.checkOrder(s)
+		}
+	}
+	c.checkOrder(s)
+	c.checkRows(s)
+	return c
+}
+
+func (c *chain) yaml() string {
+	text := "pipeline: backlog\n"
+	section := func(name string, body *strings.Builder) {
+		if body.Len() > 0 {
+			text += name + ":\n" + body.String()
+		}
+	}
+	section("sources", &c.sources)
+	section("states", &c.states)
+	section("streams", &c.streams)
+	section("sinks", &c.sinks)
+	return text
+}
+
+func (c *chain) newName() string {
+	c.names++
+	return fmt.Sprintf("s%02d", c.names)
+}
+
+// declare adds a stream to the YAML file, and returns its name.
+func (c *chain) declare(from string, steps ...string) string {
+	name := c.newName()
+	fmt.Fprintf(&c.streams, "  %s: {from: %s, steps: [{%s}]}\n", name, from, strings.Join(steps, "}, {"))
+	return name
+}
+
+// keep is the last step of the streams that add fields.
+const keep = "keep: [lane, k, v, at]"
+
+func (c *chain) records(name string) engine.Stream[record] {
+	fmt.Fprintf(&c.sources, "  %s: {file: {paths: [%[1]s]}, decode: json, "+
+		"types: {lane: int, k: int, v: int, at: timestamp_s}, time: {field: at, lateness: %ds}}\n", name, lateness)
+	records := engine.From(c.golang, name, file.Paths(name), codec.StdJSON[record]())
+	return records.EventTime(record.time, lateness*time.Second)
+}
+
+func (c *chain) source(name string) stream {
+	s := stream{
+		name:   c.declare(name, "filter: k >= 0", keep),
+		events: engine.Map(c.records(name).Filter(record.isData), record.event),
+	}
+	c.input.addSource(c.r, name)
+	for lane, p := range c.input {
+		for offset, r := range p.records {
+			if p.Source == name && r.isData() {
+				s.rows = append(s.rows, row{event: r.event(), at: r.time(), origin: []int{lane, offset}})
+			}
+		}
+	}
+	return s
+}
+
+// extend adds n operators.
+func (c *chain) extend(s stream, n int) stream {
+	for n > 0 {
+		op := pick(c.r, operators...)
+		lacksOrder := op.needsOrder && s.order > timeOrder
+		lacksYAML := c.portable && (op.onlyGo || op.forwards && s.mixed || op.needsTime && s.untimed)
+		if lacksOrder || lacksYAML {
+			continue
+		}
+		s.inexact = s.inexact || op.needsOrder && s.order != offsetOrder
+		s = op.add(c, s)
+		if op.forwards {
+			s.forwarded = true
+			s.rows = settled(s.rows)
+		}
+		c.used = append(c.used, op.name)
+		n--
+	}
+	return s
+}
+
+// branch sends the rows along two paths, and merges those. A third of the rows take both.
+func (c *chain) branch(in stream, depth int) stream {
+	// Go passes each emission through all branches. Within a task, YAML passes all emissions through each branch.
+	if c.language == inGo {
+		in.rows = settled(in.rows)
+	}
+	var paths [2]stream
+	for i := range paths {
+		takes := func(e event) bool { return e.V%3 != int64(i) }
+		s := in
+		s.name = c.declare(in.name, fmt.Sprintf("filter: v %% 3 != %d", i))
+		s.events = in.events.Filter(takes)
+		s.rows = nil
+		for _, r := range in.rows {
+			if takes(r.event) {
+				s.rows = append(s.rows, r.through(i))
+			}
+		}
+		if depth > 1 && c.r.IntN(6) == 0 {
+			s = c.branch(s, depth-1)
+		}
+		paths[i] = c.extend(s, c.r.IntN(3))
+	}
+	return c.merge(paths[0], paths[1])
+}
+
+func (c *chain) merge(a, b stream) stream {
+	s := stream{
+		name:      c.declare("["+a.name+", "+b.name+"]", keep),
+		events:    engine.Merge(a.events, b.events),
+		rows:      sorted(slices.Concat(a.rows, b.rows), byOrigin),
+		inexact:   a.inexact || b.inexact,
+		forwarded: a.forwarded || b.forwarded,
+		untimed:   a.untimed || b.untimed,
+	}
+	if a.order != offsetOrder || b.order != offsetOrder {
+		s.order = mergedOrder
+		s.mixed = true
+	}
+	return s
+}

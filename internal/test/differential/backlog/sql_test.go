@@ -1,0 +1,124 @@
+//go:build realsql
+
+package backlog
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/spec"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+func TestBoundedSQLGivesTheRowsOfPostgreSQL(t *testing.T) {
+	pg := must(pgx.Connect(t.Context(), testenv.PostgresWithoutSlots(t).Database(t)))
+	defer pg.Close(t.Context())
+	used := map[string]bool{}
+	for i := range cases() {
+		seed := *first + i
+		c := generateSQL(seed)
+		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			want := c.rowsIn(t, pg)
+			if len(want) > 0 {
+				maps.Copy(used, c.used)
+			}
+			c.check(t, want)
+		})
+		if !passed {
+			t.Logf("seed %d:\n%s%s", seed, &c.bounded, c.input)
+		}
+	}
+	for _, spelling := range spellings {
+		if cases() >= defaultCases && !used[spelling] {
+			t.Errorf("no case with results uses the spelling %q", spelling)
+		}
+	}
+}
+
+// rowsIn returns the result of the plain SQL.
+func (c *sqlChain) rowsIn(t *testing.T, pg *pgx.Conn) []record {
+	ctx := t.Context()
+	tx := must(pg.Begin(ctx))
+	defer tx.Rollback(ctx)
+	must(tx.Exec(ctx, "SET LOCAL jit = off;"+
+		"CREATE TABLE records (source text, position int, lane bigint, k bigint, v bigint, at timestamptz);"+c.plain.String()))
+	var records [][]any
+	add := func(source string, all []record) {
+		for position, r := range all {
+			records = append(records, []any{source, position, r.Lane, r.K, r.V, r.time()})
+		}
+	}
+	add(fixed, fixedRows)
+	for _, p := range c.input {
+		add(p.Source, p.records)
+	}
+	columns := []string{"source", "position", "lane", "k", "v", "at"}
+	must(tx.CopyFrom(ctx, pgx.Identifier{"records"}, columns, pgx.CopyFromRows(records)))
+	return must(pgx.CollectRows(must(tx.Query(ctx, "SELECT * FROM result")), pgx.RowToStructByNameLax[record]))
+}
+
+// check runs the bounded SQL under each schedule, after a batch that loads the fixed table.
+func (c *sqlChain) check(t *testing.T, want []record) {
+	parsed, err := spec.Parse("backlog.sql", []byte(c.bounded.String()), spec.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl := must(released.Unwrap(parsed.Plan()))
+	var table []batch.Record
+	for _, r := range fixedRows {
+		table = append(table, r.encoded())
+	}
+	load := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: fixed, Topic: fixed}: table}}
+	for _, s := range schedules(c.r, c.input) {
+		steps := slices.Insert(s.steps(c.input), 0, load)
+		runBatches(t, c.r, pl, steps, txstate.CurrentSemantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
+			if causes := rejected(t, snap); causes != nil {
+				t.Fatalf("%s: rows are rejected by %q", s.name, causes)
+			}
+			for name, got := range map[string][]record{"view": viewRows(t, snap), "sink": sinkRows(outputs)} {
+				if !slices.Equal(texts(got), texts(want)) {
+					t.Fatalf("%s: the %s has\n%s\nbut PostgreSQL has\n%s", s.name, name, texts(got), texts(want))
+				}
+			}
+		})
+	}
+}
+
+func viewRows(t *testing.T, snap *pebblestate.Snapshot) (rows []record) {
+	must(0, query.Rows(t.Context(), snap, must(query.Schema(snap, "result")), nil, func(row []value.Value) error {
+		rows = append(rows, record{K: row[0].Int(), V: row[1].Int(), At: row[2].Int()})
+		return nil
+	}))
+	return rows
+}
+
+func sinkRows(outputs scripted.Outputs) (rows []record) {
+	for _, records := range outputs["appended"] {
+		for _, written := range records {
+			var r record
+			must(0, json.Unmarshal(written.Value, &r))
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+func texts(rows []record) (all []string) {
+	for _, r := range rows {
+		all = append(all, r.String())
+	}
+	slices.Sort(all)
+	return all
+}

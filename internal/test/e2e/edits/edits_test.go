@@ -1,0 +1,49 @@
+package edits
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }
+
+func TestAnEditLosesNoHistory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name       string
+		language   language
+		deployment deployment
+		seeds      int
+		edits      int
+	}{
+		{"sql", plainSQL, oneProcess, 3, 8},
+		{"yaml", inYAML, oneProcess, 2, 8},
+		{"sql_standby", plainSQL, standby, 1, 3},
+		{"sql_cluster", plainSQL, cluster, 1, 3},
+		{"yaml_cluster", inYAML, cluster, 1, 3},
+		{"bounded", boundedSQL, oneProcess, 1, 8},
+		{"bounded_cluster", boundedSQL, cluster, 1, 2},
+	} {
+		if testenv.Full() {
+			c.seeds *= 10
+		}
+		for _, seed := range testenv.Seeds(t, c.seeds) {
+			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				w := newWorld(t, seed, c.language, c.deployment)
+				for range c.edits {
+					w.expire()
+					w.deploy(w.nextVersion())
+					w.check()
+					if w.rand.IntN(4) == 0 {
+						w.deleteCustomer()
+						w.check()
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package httpsink
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// delivery is how far the sending of one output has come. It outlasts a transient failure, so that a retry continues
+// with the request that has failed.
+type delivery struct {
+	key      string  // the idempotency key of the whole output
+	pending  []piece // what is left to send, with the next piece last; unused with Config.PerRecord
+	answered int     // with Config.PerRecord, how many records the service has accepted or refused
+	refused  []sink.Refusal
+}
+
+// piece is a half-open range of positions in an output.
+type piece struct{ from, to int }
+
+// row is a record and its origin.
+type row struct {
+	*sink.Record
+	partition batch.Partition
+}
+
+// refuse notes that the service does not take a record.
+func (d *delivery) refuse(position int, answer *batch.Error) {
+	cause := answer.Err.Error()
+	if n := len(d.refused); n > 0 && d.refused[n-1].Cause == cause {
+		cause = d.refused[n-1].Cause // one copy, even if a whole backlog is refused
+	}
+	d.refused = append(d.refused, sink.Refusal{Index: position, Cause: cause})
+}
+
+// sendEach sends a request for each record.
+func (s *sender) sendEach(ctx context.Context, header http.Header, out *sink.Output) error {
+	d := &s.delivery
+	n := 0
+	for p, r := range out.All() {
+		n++
+		if n <= d.answered {
+			continue
+		}
+		header.Set(KeyHeader, d.key+"."+strconv.Itoa(n))
+		switch status, err := s.request(ctx, header, value(r)); {
+		case err == nil:
+		case s.skips(status):
+			d.refuse(n-1, err)
+		default:
+			return err.At(p, r.Offset)
+		}
+		d.answered = n
+	}
+	return out.Err()
+}
+
+// sendPieces sends the output in one request, and halves each request that the service refuses. It learns no limit from
+// earlier batches: a process that resends the batch after a crash must cut the same pieces.
+func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.Output) error {
+	rows := make([]row, 0, out.Count)
+	for p, r := range out.All() {
+		rows = append(rows, row{r, p})
+	}
+	d := &s.delivery
+	whole := piece{0, len(rows)}
+	if d.pending == nil {
+		d.pending = []piece{whole}
+	}
+	for len(d.pending) > 0 {
+		last := len(d.pending) - 1
+		p := d.pending[last]
+		key := d.key
+		if p != whole {
+			key = fmt.Sprintf("%s.%d-%d", d.key, p.from+1, p.to)
+		}
+		header.Set(KeyHeader, key)
+		size := p.to - p.from
+		switch status, err := s.request(ctx, header, s.body(rows[p.from:p.to])); {
+		case err == nil:
+			d.pending = d.pending[:last]
+		case size > 1 && s.halves(status):
+			middle := p.from + size/2
+			d.pending = append(d.pending[:last], piece{middle, p.to}, piece{p.from, middle})
+		case size == 1 && s.skips(status):
+			d.refuse(p.from, err)
+			d.pending = d.pending[:last]
+		case size == 1:
+			return err.At(rows[p.from].partition, rows[p.from].Offset)
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// skips reports whether sending continues after a single record was answered with a status.
+func (s *sender) skips(status int) bool { return s.skipsRefused && s.cfg.refusesRecords(status) }
+
+// halves reports whether a request with several records is halved after a status. There is no search for an invalid
+// record that would only stop the run: the service would get a part of a batch that is later sent as a whole.
+func (s *sender) halves(status int) bool {
+	return s.skips(status) || status == http.StatusRequestEntityTooLarge || slices.Contains(s.cfg.RejectOn, status)
+}

@@ -1,0 +1,211 @@
+//go:build realkafka
+
+package kafkasink
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// changing is a topic that an administrator changes.
+type changing struct {
+	*topic
+	client *kgo.Client
+	epoch  batch.Epoch
+	warned sync.Map // the texts of the warnings
+}
+
+func newChanging(p *topic) *changing {
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.addr))
+	must(p.t, err)
+	p.t.Cleanup(client.Close)
+	c := &changing{topic: p, client: client}
+	p.cfg.Logger = statuslog.Attach(hclog.NewNullLogger(), func(w statuslog.Warning) { c.warned.Store(w.Text, true) })
+	return c
+}
+
+func (c *changing) hasWarned(text string) bool {
+	for warning := range c.warned.Range {
+		if strings.Contains(warning.(string), text) {
+			return true
+		}
+	}
+	return false
+}
+
+// start returns the sink of a new run.
+func (c *changing) start() (s sink.Sink) {
+	var err error
+	if c.cfg.Plain {
+		s, err = NewPlain(c.cfg)
+	} else {
+		s, err = New(c.cfg)
+	}
+	must(c.t, err)
+	c.t.Cleanup(func() { s.Close(c.t.Context()) })
+	c.epoch++
+	return s
+}
+
+// write commits 40 keys. Like the engine, it claims the sink again after a transient failure.
+func (c *changing) write(s sink.Sink, txid batch.Txid, value []byte) error {
+	var records []sink.Record
+	for i := range 40 {
+		records = append(records, sink.Record{Key: fmt.Append(nil, i), Value: value, Timestamp: sink.NoTimestamp})
+	}
+	out := output(txid, c.epoch, records...)
+	for attempt := 1; ; attempt++ {
+		err := s.Prepare(c.t.Context(), out)
+		if err == nil {
+			err = s.Commit(c.t.Context())
+		}
+		if err == nil || batch.KindOf(err) == batch.Permanent || attempt == 4 {
+			return err
+		}
+		_, err = s.Claim(c.t.Context(), c.epoch)
+		must(c.t, err)
+	}
+}
+
+func (c *changing) awaitPartitions(n int32) {
+	for ; ; time.Sleep(maxSettleBackoff) {
+		found, err := lookUp(c.t.Context(), c.client, c.name)
+		must(c.t, err)
+		if found[c.name].partitions == n {
+			return
+		}
+	}
+}
+
+func (c *changing) recreate(k *testenv.KafkaServer, partitions int32) {
+	_, err := kadm.NewClient(c.client).DeleteTopic(c.t.Context(), c.name)
+	must(c.t, err)
+	c.awaitPartitions(0)
+	k.TopicNamed(c.t, c.name, partitions, nil)
+}
+
+func withAndWithoutTransactions(t *testing.T, test func(*testing.T, *testenv.KafkaServer, *changing)) {
+	for name, plain := range map[string]bool{"with transactions": false, "without": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := testenv.Kafka(t)
+			c := newChanging(newTopic(t, k, 2))
+			c.cfg.Plain = plain
+			test(t, k, c)
+		})
+	}
+}
+
+func TestTombstonesReachTheirRowsAfterATopicHasGrown(t *testing.T) {
+	withAndWithoutTransactions(t, func(t *testing.T, _ *testenv.KafkaServer, c *changing) {
+		c.cfg.Deletes = true
+		must(t, c.write(c.start(), 1, []byte("row")))
+		_, err := kadm.NewClient(c.client).UpdatePartitions(t.Context(), 5, c.name)
+		must(t, err)
+		c.awaitPartitions(5)
+		must(t, c.write(c.start(), 2, []byte("update")))
+		c.cfg.Sink = "renamed"
+		must(t, c.write(c.start(), 3, nil))
+
+		from := map[int32]kgo.Offset{}
+		for number := range int32(5) {
+			from[number] = kgo.NewOffset().AtStart()
+		}
+		live := map[string]bool{} // what compaction would leave
+		tombstones := 0
+		must(t, c.cfg.readLog(t.Context(), c.name, from, func(r *kgo.Record) bool {
+			switch key := fmt.Sprint(r.Partition, "/", string(r.Key)); {
+			case r.Attrs.IsControl():
+			case r.Value == nil:
+				delete(live, key)
+				tombstones++
+			default:
+				live[key] = true
+			}
+			return tombstones < 40
+		}))
+		if warned := c.hasWarned("has grown to 5 partitions"); len(live) > 0 || !warned {
+			t.Errorf("these rows are left: %v; warned: %t", live, warned)
+		}
+	})
+}
+
+func TestABatchFindsARecreatedTopic(t *testing.T) {
+	withAndWithoutTransactions(t, func(t *testing.T, k *testenv.KafkaServer, c *changing) {
+		s := c.start()
+		must(t, c.write(s, 1, []byte("row")))
+		c.recreate(k, 2)
+		if err := c.write(s, 2, []byte("row")); !errors.Is(err, sinkport.ErrRecreated) {
+			t.Errorf("got %v, want a recreated topic", err)
+		}
+	})
+}
+
+// The hourly refresh writes the progress for the new topic, which must not hide the loss from the next run.
+func TestAQuietSinkFindsARecreatedTopic(t *testing.T) {
+	k := testenv.Kafka(t)
+	c := newChanging(newTopic(t, k, 3))
+	first := c.start().(*Sink)
+	must(t, c.write(first, 1, []byte("row")))
+	c.recreate(k, 1)
+	must(t, first.watch.checkTopics(t.Context(), first.client))
+	first.refreshProgress()
+	second := c.start().(*Sink)
+	_, err := second.Claim(t.Context(), c.epoch)
+	must(t, err)
+	for i, s := range []*Sink{first, second} {
+		if err := s.watch.Loss(); !errors.Is(err, sinkport.ErrRecreated) {
+			t.Errorf("run %d: got %v, want a recreated topic", i+1, err)
+		}
+	}
+	must(t, second.Forget(t.Context()))
+	must(t, c.write(second, 1, []byte("row")))
+	must(t, c.write(c.start(), 2, []byte("row")))
+}
+
+func TestOutputPastTheRetentionIsReported(t *testing.T) {
+	for _, test := range []struct {
+		setting, value string
+		want           bool
+	}{
+		{"cleanup.policy", "delete", true},
+		{"cleanup.policy", "compact,delete", true},
+		{"cleanup.policy", "compact", false},
+		{"message.timestamp.type", "LogAppendTime", false},
+		{"retention.ms", "-1", false},
+		{"retention.ms", "10800000", false},
+	} {
+		settings := map[string]string{"retention.ms": "3600000"}
+		settings[test.setting] = test.value
+		c := newChanging(configured(t, settings))
+		c.deliver(c.claimed(1), timed(0, -2*time.Hour))
+		if got := c.hasWarned("past the topic's retention"); got != test.want {
+			t.Errorf("%v: warned is %t", settings, got)
+		}
+	}
+}
+
+func TestAnEventTimeBefore1970BecomesTheBatchTimestamp(t *testing.T) {
+	p := configured(t, nil)
+	out := timed(time.Until(time.Date(1960, 1, 1, 0, 0, 0, 0, time.UTC)))
+	p.deliver(p.claimed(1), out)
+	records, err := p.Records(t.Context())
+	must(t, err)
+	if got := time.UnixMilli(records[0].Timestamp); !got.Equal(out.Time) {
+		t.Errorf("the timestamp is %s, want %s", got, out.Time)
+	}
+}
