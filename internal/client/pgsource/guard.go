@@ -12,10 +12,10 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
-// The guard is an event trigger that gives REPLICA IDENTITY FULL to a published table that has lost its identity. An
-// administrator installs it from docs/guide/postgres.md, which has the only copy of its SQL.
+// This file checks whether an administrator has installed the guard of package pgguard, and whether it can work.
 
-const remedyGuard = "have an administrator install the guard from docs/guide/postgres.md#protect-your-migrations"
+const remedyGuard = "have an administrator install the guard, whose SQL `tridentd guard` prints " +
+	"(see docs/guide/postgres.md#protect-your-migrations)"
 
 const remedyReinstall = "remove it with DROP SCHEMA tridentd_guard CASCADE, and " + remedyGuard
 

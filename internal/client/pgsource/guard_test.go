@@ -3,13 +3,12 @@
 package pgsource
 
 import (
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/client/pgguard"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -17,21 +16,7 @@ import (
 
 func (f *fixture) installGuard() {
 	f.t.Helper()
-	f.sql(f.guardScript())
-}
-
-// guardScript returns the SQL that the guide shows.
-func (f *fixture) guardScript() string {
-	f.t.Helper()
-	guide, err := os.ReadFile("../../../docs/guide/postgres.md")
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?s)## Protect your migrations.*?```sql\n(.*?)```").FindSubmatch(guide)
-	if block == nil {
-		f.t.Fatal("the guide has no guard")
-	}
-	return string(block[1])
+	f.sql(pgguard.Script)
 }
 
 // newGuardFixture returns a fixture with published tables of several kinds. The guard is not installed yet.
@@ -242,7 +227,7 @@ func TestGuardNeedsNoSuperuser(t *testing.T) {
 	}
 
 	f.sql("DROP SCHEMA tridentd_guard CASCADE; SET ROLE " + admin)
-	f.sql(strings.Replace(f.guardScript(), "CREATE EVENT TRIGGER", "RESET ROLE; CREATE EVENT TRIGGER", 1))
+	f.sql(strings.Replace(pgguard.Script, "CREATE EVENT TRIGGER", "RESET ROLE; CREATE EVENT TRIGGER", 1))
 	if found := f.identityFindings(); found != nil {
 		t.Errorf("doctor finds %v", found)
 	}

@@ -159,7 +159,7 @@ func (p Program) root(a *app) *cobra.Command {
 		a.changes(migrateCommand(a)), a.changes(abandonCommand(a)), a.changes(keepOutputCommand(a)), repairCommand(a),
 		a.withoutSinks(a.remote(resyncCommand(a))), a.withoutSinks(detachCommand(a)), a.withoutSinks(a.remote(reclaimCommand(a))),
 		savepointCommand(a), offsetsCommand(a), sinksCommand(a), stateCommand(a),
-		a.withoutSinks(a.remote(deadLettersCommand(a), "reinject")), transactionsCommand(a),
+		a.withoutSinks(a.remote(deadLettersCommand(a), "reinject")), transactionsCommand(a), guardCommand(a),
 	)
 	groupCommands(root)
 	return root
