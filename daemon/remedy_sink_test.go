@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
@@ -25,7 +25,7 @@ const (
 // tableHolds checks the rows of the table of countsInSQLite, given as "value,n value,n".
 func tableHolds(j *e2e.Job, want string) {
 	j.T.Helper()
-	db, err := sqldb.OpenSQLite(filepath.Join(j.Dir, "counts.db"))
+	db, err := sqlitedb.Open(filepath.Join(j.Dir, "counts.db"))
 	if err != nil {
 		j.T.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/tridentd/tridentd/internal/base/invariant"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -199,7 +199,7 @@ func sqlite(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: sqlite FILE STATEMENT")
 	}
-	db, err := sqldb.OpenSQLite(ts.MkAbs(args[0]))
+	db, err := sqlitedb.Open(ts.MkAbs(args[0]))
 	ts.Check(err)
 	defer db.Close() //nolint:errcheck // the statement has told
 	rows, err := db.QueryContext(context.Background(), args[1])

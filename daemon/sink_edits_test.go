@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
 // outDBHas runs a statement in the SQLite file out.db, and checks the only column of its rows.
 func outDBHas(j *e2e.Job, statement string, want ...string) {
 	j.T.Helper()
-	db, err := sqldb.OpenSQLite(filepath.Join(j.Dir, "out.db"))
+	db, err := sqlitedb.Open(filepath.Join(j.Dir, "out.db"))
 	if err != nil {
 		j.T.Fatal(err)
 	}

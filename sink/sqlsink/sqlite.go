@@ -15,13 +15,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/state"
 )
 
 // sqlite writes each batch twice. Prepare writes it and rolls back, to check that the table accepts the rows. Commit
 // writes it again together with the progress.
-type sqlite struct{ sqldb.SQLite }
+type sqlite struct{ sqlitedb.Dialect }
 
 var (
 	_ guarded    = sqlite{}
@@ -33,9 +34,9 @@ func (sqlite) Name() string { return "sqlite" }
 
 func (sqlite) Open(cfg *Config) (*sql.DB, string, error) {
 	if cfg.readOnly {
-		return opened(sqldb.AskSQLite(cfg.Path))
+		return opened(sqlitedb.OpenForQueries(cfg.Path))
 	}
-	return opened(sqldb.OpenSQLite(cfg.Path))
+	return opened(sqlitedb.Open(cfg.Path))
 }
 
 // noFile reports whether the database is a SQLite file that does not exist. Callers check this before a query, which

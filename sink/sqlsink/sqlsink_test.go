@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
 )
@@ -421,7 +422,7 @@ func TestCheckSQLite(t *testing.T) {
 	if !strings.HasPrefix(text, want) || !strings.HasSuffix(text, "\nok sqlite table totals:  takes customer TEXT, total numeric, any; rows are identified by customer\nok sink out:  has been given nothing yet") {
 		t.Errorf("%s", text)
 	}
-	ask, err := sqldb.AskSQLite(p.path)
+	ask, err := sqlitedb.OpenForQueries(p.path)
 	must(t, err)
 	defer ask.Close() //nolint:errcheck // it was asked only
 	var mode string

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
 	"github.com/tridentd/tridentd/state"
@@ -44,7 +45,7 @@ func (p place) connect() (*sqldb.DB, error) {
 	if url := p.store.cfg.URL; url != "" {
 		return sqldb.OpenPostgres(url, "")
 	}
-	return sqldb.OpenSQLite(p.store.cfg.Path)
+	return sqlitedb.Open(p.store.cfg.Path)
 }
 
 func (p place) db() *sqldb.DB {

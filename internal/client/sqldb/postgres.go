@@ -159,7 +159,7 @@ func (Postgres) TableExists(ctx context.Context, q Queryer, table string) (there
 
 // Columns implements Dialect. A column inherits NOT NULL and the default from its domain.
 func (Postgres) Columns(ctx context.Context, q Queryer, table string) ([]Column, error) {
-	return columns(q.QueryContext(ctx, `WITH RECURSIVE t (num, type, modifier, not_null, depth) AS (
+	return ScanColumns(q.QueryContext(ctx, `WITH RECURSIVE t (num, type, modifier, not_null, depth) AS (
 	SELECT attnum, atttypid, atttypmod, attnotnull, 0 FROM pg_attribute
 	WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
 	UNION ALL
@@ -178,7 +178,7 @@ WHERE indrelid = to_regclass($1) AND indisunique AND indisvalid AND indimmediate
 	if err != nil {
 		return nil, err
 	}
-	return sets(indexes, func(index string) ([]string, error) {
+	return IndexColumns(indexes, func(index string) ([]string, error) {
 		return Texts(q.QueryContext(ctx, `SELECT a.attname FROM pg_index i CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k(num, ord)
 JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.num WHERE i.indexrelid = $1::oid AND k.ord <= i.indnkeyatts ORDER BY k.ord`, index))
 	})
@@ -191,7 +191,7 @@ func (Postgres) Failure(op string, err error) *batch.Error {
 	}
 	pe, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
-		return noAnswer(op, err, "check that PostgreSQL runs and can be reached from here")
+		return NoAnswer(op, err, "check that PostgreSQL runs and can be reached from here")
 	}
 	kind, code, remedy := explainPostgres(pe)
 	if IsUnknownParameter(err) {
@@ -297,8 +297,8 @@ func explainObjectState(pe *pgconn.PgError) (kind batch.Kind, code batch.Code, r
 	return batch.Permanent, batch.CodeConfiguration, "correct the table, view or function that the message names"
 }
 
-// noAnswer returns a transient error for a failure without an error code from the database, such as a lost connection.
-func noAnswer(op string, err error, remedy string) *batch.Error {
+// NoAnswer returns a transient error for a failure without an error code from the database, such as a lost connection.
+func NoAnswer(op string, err error, remedy string) *batch.Error {
 	code := batch.CodeUnavailable
 	if errors.Is(err, context.DeadlineExceeded) {
 		code = batch.CodeTimeout

@@ -68,8 +68,8 @@ func QuoteColumn(name string) string { return relname.Quote(name) }
 // Literal writes a string as a constant.
 func Literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// columns reads a result of one row for each column.
-func columns(rows *sql.Rows, err error) ([]Column, error) {
+// ScanColumns reads a result of one row for each column.
+func ScanColumns(rows *sql.Rows, err error) ([]Column, error) {
 	return collect(rows, err, func(c *Column) []any { return []any{&c.Name, &c.Type, &c.NotNull, &c.Required, &c.Computed, &c.Base} })
 }
 
@@ -105,8 +105,8 @@ func collect[T any](rows *sql.Rows, err error, into func(*T) []any) ([]T, error)
 	return all, rows.Err()
 }
 
-// sets lists the columns of each of some indexes.
-func sets(indexes []string, columns func(index string) ([]string, error)) ([][]string, error) {
+// IndexColumns lists the columns of each of some indexes.
+func IndexColumns(indexes []string, columns func(index string) ([]string, error)) ([][]string, error) {
 	var all [][]string
 	for _, index := range indexes {
 		names, err := columns(index)

@@ -7,11 +7,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// ColumnSender sends a table the events that a decode.Changes has put into columns.
+// ColumnSender sends a table the events that a decoder has put into columns.
 type ColumnSender struct {
 	Sender
 	Table        string
@@ -30,7 +29,17 @@ type ColumnSender struct {
 	unchanged   []int
 }
 
-// Block is what a table's step has found out about the records that a decode.Changes has taken.
+// Decoded is the output of the decoder of change events for one block. The decoder itself depends on SQL's functions,
+// which a program in Go should not have to compile.
+type Decoded struct {
+	Columns []*vec.Column    // in the order of debezium.Event.Row
+	Events  []debezium.Event // by row
+	Taken   []int32          // the rows that have been decoded
+	// SetOld stores the value that an old row has for column k in row i of c, or null if it does not fit.
+	SetOld func(k int, c *vec.Column, i int, v value.Value)
+}
+
+// Block is what a table's step has found out about the records that a decoder has taken.
 type Block struct {
 	Records []batch.Record
 	NewRows []int32     // the events with a new row that have not been rejected
@@ -47,8 +56,8 @@ func takeFirst(rows *[]int32, i int32) bool {
 	return true
 }
 
-// SendBlock sends the events that d has taken. It fails if the batch is too large.
-func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Block) error {
+// SendBlock sends the events of a block. It fails if the batch is too large.
+func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *Decoded, b Block) error {
 	for _, i := range d.Taken {
 		from := &d.Events[i]
 		e := Event{
@@ -83,7 +92,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *decode.Changes, b Bloc
 }
 
 // sendRow completes the event of row i, and sends it unless it lacks the key.
-func (s *ColumnSender) sendRow(tc *plan.TaskContext, d *decode.Changes, i int32, e *Event) error {
+func (s *ColumnSender) sendRow(tc *plan.TaskContext, d *Decoded, i int32, e *Event) error {
 	if e.Op == debezium.OpTruncate {
 		return s.Send(tc, e)
 	}
@@ -133,7 +142,7 @@ func (s *ColumnSender) sendKeyless(tc *plan.TaskContext, i int32, e *Event, k in
 }
 
 // keyAmong returns the index of the first key column that is among the given columns of the decoder, or -1.
-func (s *ColumnSender) keyAmong(d *decode.Changes, decoded []int) int {
+func (s *ColumnSender) keyAmong(d *Decoded, decoded []int) int {
 	if len(decoded) == 0 {
 		return -1
 	}
@@ -143,7 +152,7 @@ func (s *ColumnSender) keyAmong(d *decode.Changes, decoded []int) int {
 }
 
 // convertOld sets s.before to the value of a column in an old row. It returns false if that value is unknown.
-func (s *ColumnSender) convertOld(d *decode.Changes, old []value.Value, c *vec.Column) bool {
+func (s *ColumnSender) convertOld(d *Decoded, old []value.Value, c *vec.Column) bool {
 	k := slices.Index(d.Columns, c)
 	if k < 0 || old[k].IsNull() {
 		return false
@@ -155,7 +164,7 @@ func (s *ColumnSender) convertOld(d *decode.Changes, old []value.Value, c *vec.C
 }
 
 // encodeOldRow returns Event.Before.
-func (s *ColumnSender) encodeOldRow(d *decode.Changes, e *debezium.Event) []byte {
+func (s *ColumnSender) encodeOldRow(d *Decoded, e *debezium.Event) []byte {
 	old := e.Before
 	if e.Op == debezium.OpDelete {
 		old = e.Row
@@ -167,7 +176,7 @@ func (s *ColumnSender) encodeOldRow(d *decode.Changes, e *debezium.Event) []byte
 }
 
 // encodeValues encodes the Values of an old row.
-func (s *ColumnSender) encodeValues(d *decode.Changes, old []value.Value) []byte {
+func (s *ColumnSender) encodeValues(d *Decoded, old []value.Value) []byte {
 	s.oldRow = slices.Grow(s.oldRow[:0], 1) // not nil, even without columns
 	for _, c := range s.Values {
 		var converted [1]*vec.Column // nil stands for null
@@ -181,7 +190,7 @@ func (s *ColumnSender) encodeValues(d *decode.Changes, old []value.Value) []byte
 
 // readOldKey encodes the key in the image before the update in row i as s.oldKey. It returns false if that image lacks
 // the key.
-func (s *ColumnSender) readOldKey(d *decode.Changes, i int32) bool {
+func (s *ColumnSender) readOldKey(d *Decoded, i int32) bool {
 	before := d.Events[i].Before
 	if before == nil {
 		return false
@@ -201,7 +210,7 @@ func (s *ColumnSender) readOldKey(d *decode.Changes, i int32) bool {
 }
 
 // storedColumns converts indices of the decoder's columns to those of the table's.
-func (s *ColumnSender) storedColumns(d *decode.Changes, decoded []int) []int {
+func (s *ColumnSender) storedColumns(d *Decoded, decoded []int) []int {
 	s.unchanged = s.unchanged[:0]
 	for _, k := range decoded {
 		if column := slices.Index(s.Values, d.Columns[k]); column >= 0 {

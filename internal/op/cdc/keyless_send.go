@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -61,7 +60,7 @@ func runOf(r *batch.Record) uint64 {
 
 // sendCopies completes the event of row i for a table without a key. The log gets the event, with the IDs of its rows.
 // The counter gets a delete for the old row and an insert for the new one, unless they are equal.
-func (s *ColumnSender) sendCopies(tc *plan.TaskContext, d *decode.Changes, i int32, e *Event, run uint64) (err error) {
+func (s *ColumnSender) sendCopies(tc *plan.TaskContext, d *Decoded, i int32, e *Event, run uint64) (err error) {
 	from := &d.Events[i]
 	old := from.Before
 	switch {

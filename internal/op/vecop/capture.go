@@ -125,7 +125,8 @@ func (s *captureStep) take(d *decode.Changes, sel []int32, times *vec.Column) {
 		s.removed = s.match(s.remove, b.NewRows, s.removed[:0])
 		b.Removed, b.NewRows = s.removed, s.t.withoutFailed(s.f, b.NewRows)
 	}
-	if err := s.sender.SendBlock(s.t.tc, d, b); err != nil {
+	decoded := cdc.Decoded{Columns: d.Columns, Events: d.Events, Taken: d.Taken, SetOld: d.SetOld}
+	if err := s.sender.SendBlock(s.t.tc, &decoded, b); err != nil {
 		s.err = tooLarge(phrase.Plain("table "+s.sender.Table), err)
 	}
 }

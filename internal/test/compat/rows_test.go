@@ -20,7 +20,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 )
 
 // row maps columns to their values in JSON.
@@ -129,7 +129,7 @@ func parquetRows(t *testing.T, path string) (rows []row) {
 // sqlite opens the database that the fixtures' sinks and external states share.
 func (w *workspace) sqlite() *sql.DB {
 	w.t.Helper()
-	db, err := sqldb.OpenSQLite(w.path("out.db"))
+	db, err := sqlitedb.Open(w.path("out.db"))
 	check(w.t, err)
 	return db.DB
 }

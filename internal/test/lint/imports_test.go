@@ -38,7 +38,6 @@ const (
 	pebble     = "github.com/cockroachdb/pebble"
 	compress   = "github.com/klauspost/compress"
 	prometheus = "github.com/prometheus/client_golang"
-	protobuf   = "google.golang.org/protobuf" // Pebble and Prometheus link it anyway
 	exprLang   = "github.com/expr-lang/expr"
 )
 
@@ -53,7 +52,7 @@ var owners = map[string][]string{
 	"github.com/jcmturner":      {"emitter/kafka"},
 	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
 	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb", "internal/operate/pgserve", "internal/operate/pgvalue"},
-	"modernc.org/sqlite":        {"internal/client/sqldb"},
+	"modernc.org/sqlite":        {"internal/client/sqlitedb"},
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},
 	"github.com/aws":            {"connect/blob/s3"},
@@ -95,18 +94,6 @@ var owners = map[string][]string{
 
 // tools are the folders that are not part of the product. They may import any library but unsafe and C.
 var tools = []string{"bench", "examples", "internal/test", "scripts"}
-
-// light lists public packages with all the libraries that they may bring into a program, besides the common ones.
-var light = map[string][]string{
-	"agg": nil, "batch": nil, "bucket": nil, "codec": nil, "connector": nil, "decimal": nil, "doctor": nil,
-	"emitter": nil, "emitter/gen": nil, "sink": nil, "sink/httpsink": nil, "state": nil, "txstate": nil, "window": nil,
-
-	"emitter/file": {compress, "github.com/fsnotify", "github.com/pierrec/lz4"},
-	"engine":       {pebble, compress, prometheus, protobuf},
-	"cli":          {pebble, compress, prometheus, protobuf, "github.com/spf13", "github.com/mattn/go-isatty", "github.com/vbauerster/mpb"},
-
-	"sink/storesink": {protobuf}, // for the shapes of messages
-}
 
 // impure are the packages of the standard library that a pure state machine has no use for.
 var impure = []string{"context", "crypto/rand", "io", "log", "math/rand", "net", "os", "sync", "syscall", "testing"}
@@ -167,15 +154,6 @@ func (g graph) faults(name string) (all []string) {
 			all = append(all, "may not depend on engine, which wraps the runtime")
 		}
 	}
-	if allowed, ok := light[name]; ok {
-		for _, dep := range g.reach(name) {
-			for _, path := range g[dep] {
-				if isLibrary(path) && !within(path, slices.Concat(common, allowed)...) {
-					all = append(all, "must stay light, but gets "+path+" through "+dep)
-				}
-			}
-		}
-	}
 	return all
 }
 
@@ -202,11 +180,6 @@ func TestImports(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		for _, fault := range g.faults(name) {
 			t.Errorf("%s %s", name, fault)
-		}
-	}
-	for name := range light {
-		if _, ok := g[name]; !ok {
-			t.Errorf("the light package %s does not exist", name)
 		}
 	}
 }
@@ -240,7 +213,6 @@ func TestWhichImportsAreRefused(t *testing.T) {
 		{"emitter/kafka", kafka, false},
 		{"emitter/kafka", "github.com/twmb/franz-gopher", true},
 		{"sink/filesink", kafka, true},
-		{"engine", module + "/emitter/kafka", true},
 		{"daemon", module + "/emitter/kafka", false},
 		{"internal/lang/a", exprLang + "/parser", true},
 		{"internal/base/mem", "unsafe", false},

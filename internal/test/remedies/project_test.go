@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 )
 
 // project is a directory with a pipeline that has a state totals.
@@ -165,7 +165,7 @@ func (p *project) database(name string) string {
 
 func (p *project) exec(database, statement string) {
 	p.t.Helper()
-	db, err := sqldb.OpenSQLite(p.database(database))
+	db, err := sqlitedb.Open(p.database(database))
 	p.check(err)
 	defer db.Close()
 	_, err = db.ExecContext(p.t.Context(), statement)
@@ -175,7 +175,7 @@ func (p *project) exec(database, statement string) {
 // tableHolds checks the table totals of a database.
 func (p *project) tableHolds(database, want string) {
 	p.t.Helper()
-	db, err := sqldb.OpenSQLite(p.database(database))
+	db, err := sqlitedb.Open(p.database(database))
 	p.check(err)
 	defer db.Close()
 	const query = "SELECT coalesce(group_concat(k || ',' || n, ' ' ORDER BY k), '') FROM totals"

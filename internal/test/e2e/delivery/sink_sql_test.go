@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/client/sqlitedb"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -41,7 +42,7 @@ var tablesOf = map[string]func(t *testing.T) tables{
 	},
 	"sqlite": func(t *testing.T) tables {
 		at := filepath.Join(t.TempDir(), "out.db")
-		db, err := sqldb.OpenSQLite(at)
+		db, err := sqlitedb.Open(at)
 		if err != nil {
 			t.Fatal(err)
 		}
