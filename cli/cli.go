@@ -5,6 +5,7 @@
 //
 // It links no connector. The program links those that its pipelines import, and the commands work with all of them. A
 // command takes the name of a pipeline where tridentd takes a file, or no name if the program has only one pipeline.
+// The help uses the name of the executable, and lists only what the program can do.
 //
 // Pipeline files in YAML, the commands init, demo and test, and imports from Storm's ZooKeeper need package
 // [github.com/tridentd/tridentd/daemon], which links every connector. Here they are usage errors that say so.

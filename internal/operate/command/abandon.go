@@ -15,7 +15,7 @@ func abandonCommand(a *app) *cobra.Command {
 	var yes bool
 	var without []string
 	cmd := &cobra.Command{
-		Use:   "abandon FILE",
+		Use:   a.help.usage("abandon"),
 		Short: "Discard recorded batches that cannot commit; their records are reread",
 		Long: "A batch that a sink rejects is retried with the same offset ranges, and the pipeline cannot be changed until it\n" +
 			"commits. Stop the pipeline and run abandon with the unchanged definition. It checks that no sink holds the batch,\n" +
@@ -46,7 +46,7 @@ func abandonCommand(a *app) *cobra.Command {
 			return err
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation if a sink may have received the batch")
 	cmd.Flags().StringSliceVar(&without, "without", nil,
 		"do not contact the sinks or external states with these `NAMES`; they keep what they have of the batch")

@@ -23,6 +23,7 @@ import (
 
 // catalog finds the pipeline and the data directory that a command's arguments name.
 type catalog struct {
+	help      help
 	pipelines []*engine.Pipeline
 	load      func(file string) (*engine.Pipeline, error) // nil if the program cannot read pipeline files
 	loaded    map[string]*engine.Pipeline                 // by file name: a pipe can be read only once

@@ -119,6 +119,7 @@ func isSingleProcess(p *plan.Plan) bool { return p.Cluster == nil }
 
 func (p Program) newApp(c console) *app {
 	cat := &catalog{pipelines: p.Pipelines, load: p.Load, loaded: map[string]*engine.Pipeline{}}
+	cat.help = p.newHelp()
 	cat.loadWithoutSinks = p.LoadWithoutSinks
 	cat.notify = func(text string) { fmt.Fprintln(c.err, text) }
 	return &app{console: c, catalog: cat, dialZooKeeper: p.ZooKeeper, offlineLoader: p.LoadOffline}
@@ -126,10 +127,10 @@ func (p Program) newApp(c console) *app {
 
 func (p Program) root(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:               "tridentd",
-		Short:             "A transactional micro-batch engine with live SQL views",
-		Long:              rootHelp,
-		Example:           rootExample,
+		Use:               a.help.program,
+		Short:             a.help.choose("A transactional micro-batch engine with live SQL views", "Run and operate pipelines"),
+		Long:              a.help.overview(),
+		Example:           a.help.firstSteps(),
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		PersistentPreRunE: readVariables,
@@ -138,7 +139,7 @@ func (p Program) root(a *app) *cobra.Command {
 				return usage.Errorf("unknown command %q; to run this file, use `tridentd run %s`", args[0], cmdline.Quote(args[0]))
 			}
 			if len(args) > 0 {
-				return usage.Errorf("unknown command %q; tridentd --help lists them", args[0])
+				return usage.Errorf("unknown command %q; %s --help lists them", args[0], a.help.program)
 			}
 			return nil
 		},

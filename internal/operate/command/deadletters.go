@@ -55,16 +55,20 @@ func (f *letterFilter) takes(l *deadletter.Letter) bool {
 func deadLettersCommand(a *app) *cobra.Command {
 	var f letterFlags
 	cmd := &cobra.Command{
-		Use:   "deadletters FILE",
+		Use:   a.help.usage("deadletters"),
 		Short: "List a pipeline's dead letters, or reinject their records",
-		Long: "deadletters prints this pipeline's entries in its dead-letter queue (dead_letters), ordered by txid, source, topic,\n" +
+		Long: "deadletters prints this pipeline's entries in its dead-letter queue (" +
+			a.help.choose("dead_letters", "engine.DeadLetters") + "), ordered by txid, source, topic,\n" +
 			"partition and offset. It works whether or not the pipeline is running.\n\n" +
 			"--reinject produces the listed records, unchanged, to their original topics and partitions, or with --into to\n" +
 			"another topic. Delivery is at least once: after a partial failure, the next call resends them all. The dead letters\n" +
 			"are not deleted. A reinjected record passes through all streams of its source, even those that already processed it.\n\n" +
 			"The dead letter of a later step, such as an updater, has only the location of its record. --reread reads that record\n" +
 			"from the source, and names the states that may count it a second time.",
-		Example: "  tridentd deadletters orders.sql --cause timestamp --format json\n  tridentd deadletters orders.sql --from 120 --step decode --reinject --yes",
+		Example: exampleLines(
+			a.help.example("deadletters", "orders.sql", "--cause timestamp --format json"),
+			a.help.example("deadletters", "orders.sql", "--from 120 --step decode --reinject --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd.Flags().Changed("partition")); err != nil {
 				return err
@@ -82,7 +86,7 @@ func deadLettersCommand(a *app) *cobra.Command {
 			return f.run(cmd.Context(), a.console, t)
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	cmd.Flags().Uint64Var(&f.txid, "txid", 0, "only dead letters of this txid")
 	cmd.Flags().Uint64Var(&f.from, "from", 0, "only dead letters of this txid and later ones")

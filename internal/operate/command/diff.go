@@ -13,11 +13,11 @@ import (
 func diffCommand(a *app) *cobra.Command {
 	var data, format string
 	cmd := &cobra.Command{
-		Use:   "diff FILE NAME TXID [TXID]",
+		Use:   a.help.usage("diff", "NAME TXID [TXID]"),
 		Short: "Show the rows that changed between two txids",
 		Long: "diff prints the rows of a state that differ between two committed txids. The second defaults to the last committed\n" +
 			"txid. Earlier states are rebuilt from the ledger's kept changes, or else by replay.",
-		Example: "  tridentd diff orders.sql revenue 1200 1234",
+		Example: a.help.example("diff", "orders.sql", "revenue 1200 1234"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -61,7 +61,7 @@ func diffCommand(a *app) *cobra.Command {
 			return p.End()
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	return cmd
 }

@@ -26,7 +26,7 @@ func doctorCommand(a *app) *cobra.Command {
 	var data, format string
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "doctor FILE",
+		Use:   a.help.usage("doctor"),
 		Short: "Check every server that a pipeline uses, and suggest fixes",
 		Long: "doctor checks every server that the pipeline names, its data directory and its files, and prints each finding\n" +
 			"with a remedy. It changes nothing, except for a temporary probe node in ZooKeeper, and works while the\n" +
@@ -48,7 +48,7 @@ func doctorCommand(a *app) *cobra.Command {
 			return verdict(findings)
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	cmd.Flags().DurationVar(&timeout, "timeout", defaultDoctorTimeout, "time limit for all checks together; unfinished checks are reported")
 	return cmd

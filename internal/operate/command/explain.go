@@ -23,13 +23,15 @@ func explainCommand(a *app) *cobra.Command {
 	var from uint64
 	var q server.ExplainQuery
 	cmd := &cobra.Command{
-		Use:   "explain FILE NAME KEY...",
+		Use:   a.help.usage("explain", "NAME KEY..."),
 		Short: "Show the batches that changed one row",
 		Long: "explain lists the batches that changed one row of a view or a state, newest first, with the row before and after each\n" +
 			"and the offset ranges that it read. Pass one KEY for each key column. It reads the ledger's kept changes if\n" +
 			"there are any, and otherwise replays the batches since the nearest savepoint or base snapshot.",
-		Example: "  tridentd explain shop.sql revenue ann\n" +
-			"  tridentd explain --server https://orders:8642 revenue DE --limit 5",
+		Example: exampleLines(
+			a.help.example("explain", "shop.sql", "revenue ann"),
+			"  "+a.help.program+" explain --server https://orders:8642 revenue DE --limit 5",
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := CheckFormat(format); {
 			case err != nil:
@@ -47,7 +49,7 @@ func explainCommand(a *app) *cobra.Command {
 			return a.printExplanation(&x, format)
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	cmd.Flags().Uint64Var(&from, "from", 0, "first txid to examine (default: at least the last 1,000 batches)")
 	cmd.Flags().IntVar(&q.Limit, "limit", 20, "how many of the newest changes to show")

@@ -17,8 +17,9 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	return usage.Wrap(cobra.MaximumNArgs(0)(cmd, args))
 }
 
-func dataFlag(cmd *cobra.Command, data *string) {
-	cmd.Flags().StringVar(data, "data", "", "parent of the pipelines' data directories (default: TRIDENTD_DATA_DIR, or tridentd-data next to the file)")
+func (a *app) dataFlag(cmd *cobra.Command, data *string) {
+	where := a.help.choose("next to the file", "in the working directory")
+	cmd.Flags().StringVar(data, "data", "", "parent of the pipelines' data directories (default: TRIDENTD_DATA_DIR, or tridentd-data "+where+")")
 }
 
 func timeoutFlag(cmd *cobra.Command, timeout *time.Duration) {

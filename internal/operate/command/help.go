@@ -1,10 +1,118 @@
 package command
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/tridentd/tridentd/internal/runtime/query"
 )
+
+// help words the commands' help for one executable: tridentd, or a Go program that has only its own pipelines.
+type help struct {
+	program      string   // the name of the executable
+	pipelines    []string // the names of its own pipelines
+	readsFiles   bool     // it can load pipelines in SQL and YAML
+	hasSQL       bool     // it can answer a SELECT
+	hasZooKeeper bool     // it can import offsets from Storm's ZooKeeper
+}
+
+func (p Program) newHelp() help {
+	h := help{program: "tridentd", readsFiles: p.Load != nil, hasSQL: query.HasSQL(), hasZooKeeper: p.ZooKeeper != nil}
+	if !h.readsFiles && len(os.Args) > 0 {
+		h.program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
+	}
+	for _, pipeline := range p.Pipelines {
+		h.pipelines = append(h.pipelines, pipeline.Name())
+	}
+	return h
+}
+
+// choose returns the wording that suits the program's pipelines.
+func (h help) choose(forFiles, forGo string) string {
+	if h.readsFiles {
+		return forFiles
+	}
+	return forGo
+}
+
+// usage returns the usage line of a command whose first argument selects the pipeline.
+func (h help) usage(command string, arguments ...string) string {
+	pipeline := "[PIPELINE]"
+	if len(h.pipelines) > 1 {
+		pipeline = "PIPELINE"
+	}
+	words := []string{command, h.choose("FILE", pipeline)}
+	return strings.Join(append(words, arguments...), " ")
+}
+
+// example returns an indented command line. In place of the file, a Go program names its first pipeline, or nothing if
+// it has only one.
+func (h help) example(command, file string, arguments ...string) string {
+	words := []string{h.program, command}
+	switch {
+	case h.readsFiles:
+		words = append(words, file)
+	case len(h.pipelines) > 1:
+		words = append(words, h.pipelines[0])
+	}
+	return "  " + strings.Join(append(words, arguments...), " ")
+}
+
+// exampleLines joins the examples that are not empty.
+func exampleLines(examples ...string) string {
+	examples = slices.DeleteFunc(examples, func(line string) bool { return line == "" })
+	return strings.Join(examples, "\n")
+}
+
+// onlyIf returns text if it applies, and otherwise "".
+func onlyIf(applies bool, text string) string {
+	if applies {
+		return text
+	}
+	return ""
+}
+
+// hideFlags leaves flags out of the help. The command still accepts them.
+func hideFlags(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		cmd.Flags().Lookup(name).Hidden = true
+	}
+}
+
+// overview returns the text with which the program's help begins.
+func (h help) overview() string {
+	switch {
+	case h.readsFiles:
+		return rootHelp
+	case len(h.pipelines) == 0:
+		return h.program + " has no pipeline of its own. Select one with --server or --data."
+	case len(h.pipelines) == 1:
+		return h.program + " runs and operates the pipeline " + h.pipelines[0] + ".\n\n" + batchesHelp
+	}
+	return h.program + " runs and operates these pipelines: " + strings.Join(h.pipelines, ", ") + ".\n" +
+		"Pass one of these names as a command's first argument.\n\n" + batchesHelp
+}
+
+// firstSteps returns the examples of the program's help.
+func (h help) firstSteps() string {
+	if h.readsFiles {
+		return rootExample
+	}
+	return exampleLines(
+		h.example("validate", "")+"   # describe the pipeline",
+		h.example("run", "")+"        # process records until Ctrl-C",
+		h.example("status", "")+"     # see its progress",
+		h.example("query", "")+"      # list what you can read",
+		h.example("migrate", "")+"    # after you have changed its states or steps",
+	)
+}
+
+const batchesHelp = `A pipeline processes records in batches, which commit in the order of their transaction ids (txids). Each batch
+stores its results and offsets in one write, so every record counts exactly once.`
 
 const rootHelp = `tridentd is a transactional micro-batch engine in the style of Apache Storm's Trident. Batches commit in the order of
 their transaction ids (txids), each with its results and offsets in one write. So every record counts exactly once, and

@@ -30,11 +30,14 @@ type importFlags struct {
 	timeout      time.Duration
 }
 
-func (f *importFlags) add(cmd *cobra.Command) {
-	dataFlag(cmd, &f.data)
+func (f *importFlags) add(a *app, cmd *cobra.Command) {
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	timeoutFlag(cmd, &f.timeout)
 	f.origin.add(cmd)
+	if !a.help.hasZooKeeper {
+		hideFlags(cmd, "servers", "chroot", "zk-path", "spout-id", "zk-auth-file")
+	}
 	cmd.Flags().StringVar(&f.source, "source", "", "only into this source")
 	cmd.Flags().StringSliceVar(&f.topics, "topic", nil, "import offsets of these topics only; the others begin at the source's start setting")
 	cmd.Flags().BoolVar(&f.skipGone, "skip-gone", false, "if the next records have been deleted, begin at the earliest available offset")
@@ -42,24 +45,40 @@ func (f *importFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask")
 }
 
-const importOrigins = "Where from:\n" +
+const zooKeeperOrigins = "" +
 	"  storm-zk      ZooKeeper offsets of storm-kafka's KafkaSpout: --servers, --zk-path (zkRoot), --spout-id (id)\n" +
-	"  trident-zk    ZooKeeper offsets of Trident's Kafka spouts: --servers, --zk-path (transactional.zookeeper.root),\n                --spout-id (the stream's name)\n" +
+	"  trident-zk    ZooKeeper offsets of Trident's Kafka spouts: --servers, --zk-path (transactional.zookeeper.root),\n                --spout-id (the stream's name)\n"
+
+const otherOrigins = "" +
 	"  storm-client  consumer group offsets of storm-kafka-client's KafkaSpout: --group\n" +
 	"  kafka-group   consumer group offsets of any other consumer: --group\n" +
 	"  file          offsets in a JSON or CSV file: --path\n"
 
+// originNames lists the values of --from that the program supports.
+func originNames(h help) string {
+	return onlyIf(h.hasZooKeeper, "storm-zk|trident-zk|") + "storm-client|kafka-group|file"
+}
+
+// originsHelp describes the values of --from that the program supports.
+func originsHelp(h help) string {
+	return "Where from:\n" + onlyIf(h.hasZooKeeper, zooKeeperOrigins) + otherOrigins
+}
+
 func offsetsImportCommand(a *app) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
-		Use:   "import FILE --from storm-zk|trident-zk|storm-client|kafka-group|file",
+		Use:   a.help.usage("import", "--from "+originNames(a.help)),
 		Short: "Start from the offsets of a Storm topology or another consumer",
 		Long: "import reads another consumer's offsets, shows them, and writes them as the pipeline's first ledger entry,\n" +
 			"atomically with any imported state rows. The pipeline must never have run. The other consumer must be stopped, and\n" +
-			"its offsets are not changed. Partitions without an imported offset begin at the source's start setting.\n\n" + importOrigins,
-		Example: "  tridentd offsets import words.yaml --from trident-zk --servers zk1:2181,zk2:2181 --spout-id words --state counts=counts.jsonl --state-format opaque\n" +
-			"  tridentd offsets import words.yaml --from storm-zk --servers zk1:2181 --zk-path /kafka --spout-id words-spout\n" +
-			"  tridentd offsets import words.yaml --from kafka-group --group words-app --yes",
+			"its offsets are not changed. Partitions without an imported offset begin at the source's start setting.\n\n" + originsHelp(a.help),
+		Example: exampleLines(
+			onlyIf(a.help.hasZooKeeper, a.help.example("offsets import", "words.yaml",
+				"--from trident-zk --servers zk1:2181,zk2:2181 --spout-id words --state counts=counts.jsonl --state-format opaque")),
+			onlyIf(a.help.hasZooKeeper, a.help.example("offsets import", "words.yaml",
+				"--from storm-zk --servers zk1:2181 --zk-path /kafka --spout-id words-spout")),
+			a.help.example("offsets import", "words.yaml", "--from kafka-group --group words-app --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := a.target(args, f.data)
 			if err != nil {
@@ -76,7 +95,7 @@ func offsetsImportCommand(a *app) *cobra.Command {
 			return f.run(cmd.Context(), a, t, files)
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	cmd.Flags().StringArrayVar(&f.states, "state", nil, "NAME=FILE: initial rows of a state, one JSON object per line")
 	return cmd
 }
@@ -87,7 +106,7 @@ func stateCommand(a *app) *cobra.Command {
 		Short: "Import initial rows into a state, or delete keys from it",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command state %q; tridentd state --help lists them", args[0])
+				return usage.Errorf("unknown command state %q; %s state --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},
@@ -99,13 +118,16 @@ func stateCommand(a *app) *cobra.Command {
 func stateImportCommand(a *app) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
-		Use:   "import FILE STATE ROWS --from start|storm-zk|trident-zk|storm-client|kafka-group|file",
+		Use:   a.help.usage("import", "STATE ROWS --from start|"+originNames(a.help)),
 		Short: "Import a state's initial rows together with their offsets",
 		Long: "import loads one state of a pipeline that has never run. ROWS has one JSON object per line, with the columns that\n" +
 			"query shows. Rows without matching offsets would count records twice or not at all, so both are written atomically:\n" +
-			"this is offsets import with one state. --from start takes the offsets from the sources' start settings.\n\n" + importOrigins,
-		Example: "  tridentd state import words.yaml counts counts.jsonl --from trident-zk --servers zk1:2181 --spout-id words --state-format opaque\n" +
-			"  tridentd state import words.yaml counts counts.jsonl --from start",
+			"this is offsets import with one state. --from start takes the offsets from the sources' start settings.\n\n" + originsHelp(a.help),
+		Example: exampleLines(
+			onlyIf(a.help.hasZooKeeper, a.help.example("state import", "words.yaml",
+				"counts counts.jsonl --from trident-zk --servers zk1:2181 --spout-id words --state-format opaque")),
+			a.help.example("state import", "words.yaml", "counts counts.jsonl --from start"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, rest, err := a.resolve(args, f.data)
 			if err != nil {
@@ -117,7 +139,7 @@ func stateImportCommand(a *app) *cobra.Command {
 			return f.run(cmd.Context(), a, t, map[string]string{rest[0]: rest[1]})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	return cmd
 }
 

@@ -17,7 +17,7 @@ func keepOutputCommand(a *app) *cobra.Command {
 	var yes bool
 	var o exec.KeepOptions
 	cmd := &cobra.Command{
-		Use:   "keep-output FILE",
+		Use:   a.help.usage("keep-output"),
 		Short: "Continue after a batch that differs from what a sink already has",
 		Long: "If a sink has published a batch and the retry computes something else, the run stops with sink_differs.\n" +
 			"Stop all processes of the pipeline and run keep-output with the unchanged definition. Sinks that append keep\n" +
@@ -54,7 +54,7 @@ func keepOutputCommand(a *app) *cobra.Command {
 			return err
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete all rows that the pipeline does not have from sinks that upsert")
 	cmd.Flags().BoolVar(&o.NoDelete, "no-delete", false, "delete no rows from sinks that upsert, as when other programs write there too")

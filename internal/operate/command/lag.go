@@ -21,7 +21,7 @@ func lagCommand(a *app) *cobra.Command {
 	var data, format string
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "lag FILE",
+		Use:   a.help.usage("lag"),
 		Short: "Show the lag of each partition",
 		Long: "lag compares the end offset of each partition with its committed offset, whether or not the pipeline is\n" +
 			"running. Deleted records are not counted, and those behind an open transaction have their own column.\n" +
@@ -48,7 +48,7 @@ func lagCommand(a *app) *cobra.Command {
 			return errors.Join(failed, unmeasured)
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	timeoutFlag(cmd, &timeout)
 	return cmd

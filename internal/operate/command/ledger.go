@@ -21,13 +21,17 @@ func ledgerCommand(a *app) *cobra.Command {
 	var txid uint64
 	var follow, wide bool
 	cmd := &cobra.Command{
-		Use:   "ledger FILE",
+		Use:   a.help.usage("ledger"),
 		Short: "List the committed batches",
 		Long: "ledger lists the committed batches: txid, commit time, record count, offset ranges, cumulative digest and duration.\n" +
 			"--wide adds the other fields, except topic ids and per-partition times. --txid shows one complete entry. JSON and\n" +
 			"CSV always have all fields; CSV has one line per range.",
-		Example: "  tridentd ledger orders.sql --from 1200\n  tridentd ledger orders.sql --txid 1234\n" +
-			"  tridentd ledger orders.sql --offset orders-3:123456\n  tridentd ledger orders.sql -f",
+		Example: exampleLines(
+			a.help.example("ledger", "orders.sql", "--from 1200"),
+			a.help.example("ledger", "orders.sql", "--txid 1234"),
+			a.help.example("ledger", "orders.sql", "--offset orders-3:123456"),
+			a.help.example("ledger", "orders.sql", "-f"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -98,7 +102,7 @@ func ledgerCommand(a *app) *cobra.Command {
 			return p.End()
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	a.internalsFlag(cmd)
 	cmd.Flags().Uint64Var(&from, "from", 1, "first txid")

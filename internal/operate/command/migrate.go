@@ -30,16 +30,20 @@ type migrateFlags struct {
 func migrateCommand(a *app) *cobra.Command {
 	var f migrateFlags
 	cmd := &cobra.Command{
-		Use:   "migrate FILE",
-		Short: "Apply the changes in its file to a stopped pipeline",
+		Use:   a.help.usage("migrate"),
+		Short: "Apply the changes in its " + a.help.choose("file", "code") + " to a stopped pipeline",
 		Long: "migrate compares the pipeline with the definition that wrote its store. It renames, drops, rebuilds or backfills\n" +
 			"states, and accepts changed steps upstream of kept states. Compatible changes need no migration: run logs them.\n" +
 			"If the pipeline declares a migration that has not been applied, its decisions are added to those of the flags.\n" +
-			"In SQL it needs no flag to fill the views that are new or changed, and to delete the removed ones.\n" +
+			onlyIf(a.help.readsFiles, "In SQL it needs no flag to fill the views that are new or changed, and to delete the removed ones.\n") +
 			"The pipeline must be stopped. migrate creates a savepoint before it applies a decision, and is atomic even if it is\n" +
 			"killed. --dry-run changes nothing; exit status 3 means that run would refuse to start, or that a decision is missing.",
-		Example: "  tridentd migrate shop.sql --dry-run\n  tridentd migrate shop.sql\n  tridentd migrate orders.yaml --accept\n" +
-			"  tridentd migrate orders.yaml --rename revenue=revenue_hourly --backfill refunds --drop old_totals",
+		Example: exampleLines(
+			a.help.example("migrate", "shop.sql", "--dry-run"),
+			a.help.example("migrate", "shop.sql"),
+			a.help.example("migrate", "orders.yaml", "--accept"),
+			a.help.example("migrate", "orders.yaml", "--rename revenue=revenue_hourly --backfill refunds --drop old_totals"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
 				return err
@@ -52,7 +56,7 @@ func migrateCommand(a *app) *cobra.Command {
 			return usage.IfConfiguration(f.migrate(cmd.Context(), a.console, t))
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	a.internalsFlag(cmd)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")

@@ -14,7 +14,7 @@ func offsetsCommand(a *app) *cobra.Command {
 			"other tools; a mirror may lag, but never leads.",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command offsets %q; tridentd offsets --help lists them", args[0])
+				return usage.Errorf("unknown command offsets %q; %s offsets --help lists them", args[0], a.help.program)
 			}
 			return nil
 		},

@@ -23,12 +23,15 @@ func offsetsExportCommand(a *app) *cobra.Command {
 	var data, to, source string
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "export FILE --to group[:NAME]|zookeeper|file:PATH",
+		Use:   a.help.usage("export", "--to group[:NAME]|zookeeper|file:PATH"),
 		Short: "Write the committed offsets to a consumer group, ZooKeeper or a file",
 		Long: "export overwrites the destination with the committed offsets, even if that moves it backwards. Use it to hand over\n" +
 			"to another consumer, or to make a group or ZooKeeper match the store again. It refuses a destination that the\n" +
 			"running pipeline writes to. file:- is standard output.",
-		Example: "  tridentd offsets export shop.sql --to group:shop-app\n  tridentd offsets export shop.sql --to file:positions.json",
+		Example: exampleLines(
+			a.help.example("offsets export", "shop.sql", "--to group:shop-app"),
+			a.help.example("offsets export", "shop.sql", "--to file:positions.json"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind, place, _ := strings.Cut(to, ":")
 			switch {
@@ -61,7 +64,7 @@ func offsetsExportCommand(a *app) *cobra.Command {
 			return exportFile(a.console, t.Plan.Name, head, place)
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	timeoutFlag(cmd, &timeout)
 	cmd.Flags().StringVar(&source, "source", "", "when exporting to a group: only this source")
 	cmd.Flags().StringVar(&to, "to", "", "group (the pipeline's own), group:NAME, zookeeper or file:PATH")

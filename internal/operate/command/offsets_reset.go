@@ -30,14 +30,17 @@ type resetFlags struct {
 func offsetsResetCommand(a *app) *cobra.Command {
 	var f resetFlags
 	cmd := &cobra.Command{
-		Use:   "reset FILE --to earliest|latest|TIME|OFFSET|group:NAME",
+		Use:   a.help.usage("reset", "--to earliest|latest|TIME|OFFSET|group:NAME"),
 		Short: "Move the offsets to skip or reprocess records",
 		Long: "reset sets the offsets from which a stopped pipeline resumes. It first shows what each partition would skip or\n" +
 			"reread. States are not changed, so reread records count again. The reset gets its own ledger entry.\n" +
 			"Use it also when a pipeline cannot continue because retention deleted records, the log was truncated, or the topic\n" +
 			"was recreated or has moved to another cluster: the new offsets refer to the partition as it is now.",
-		Example: "  tridentd offsets reset shop.sql --to earliest\n  tridentd offsets reset shop.sql --to 2026-01-01T00:00:00Z --topic orders\n" +
-			"  tridentd offsets reset shop.sql --to 1200 --topic orders --partition 3 --yes",
+		Example: exampleLines(
+			a.help.example("offsets reset", "shop.sql", "--to earliest"),
+			a.help.example("offsets reset", "shop.sql", "--to 2026-01-01T00:00:00Z --topic orders"),
+			a.help.example("offsets reset", "shop.sql", "--to 1200 --topic orders --partition 3 --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := f.options(cmd.Flags().Changed("partition"))
 			if err != nil {
@@ -50,7 +53,7 @@ func offsetsResetCommand(a *app) *cobra.Command {
 			return f.reset(cmd.Context(), a.console, t, o)
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	timeoutFlag(cmd, &f.timeout)
 	cmd.Flags().StringVar(&f.to, "to", "", "earliest, latest, a time (RFC 3339), an offset, or group:NAME for the offsets of a consumer group")

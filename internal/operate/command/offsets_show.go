@@ -19,7 +19,7 @@ func offsetsShowCommand(a *app) *cobra.Command {
 	var data, format string
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "show FILE",
+		Use:   a.help.usage("show"),
 		Short: "Compare the committed offsets with the consumer group's and ZooKeeper's",
 		Long: "show prints each partition's next offset and the txid that last moved it: from the store, which is\n" +
 			"authoritative, from the consumer group and from ZooKeeper. It names any other client that wrote them.",
@@ -49,7 +49,7 @@ func offsetsShowCommand(a *app) *cobra.Command {
 			return errors.Join(printOffsets(a.out, o, format), err, unmeasured)
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	timeoutFlag(cmd, &timeout)
 	return cmd

@@ -17,7 +17,7 @@ func pauseCommand(a *app) *cobra.Command {
 	var data string
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "pause FILE",
+		Use:   a.help.usage("pause"),
 		Short: "Hold a running pipeline at a batch boundary",
 		Long: "pause keeps the daemon from beginning new batches, and waits until those in flight have committed.\n" +
 			"The daemon keeps its lock, stays ready and answers queries. resume, a restart or a failover ends the pause.",
@@ -31,7 +31,7 @@ func pauseCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the batches in flight")
 	return cmd
 }
@@ -70,7 +70,7 @@ func pause(ctx context.Context, client *server.Client, timeout time.Duration) (s
 func resumeCommand(a *app) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
-		Use:   "resume FILE",
+		Use:   a.help.usage("resume"),
 		Short: "Let a paused pipeline continue",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withDaemon(args, data, func(client *server.Client) error {
@@ -82,6 +82,6 @@ func resumeCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	return cmd
 }

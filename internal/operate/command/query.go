@@ -29,18 +29,10 @@ type queryFlags struct {
 func queryCommand(a *app) *cobra.Command {
 	var f queryFlags
 	cmd := &cobra.Command{
-		Use:   "query FILE [NAME [KEY...]] | query FILE --sql SELECT | query FILE --call NAME [ARGUMENT...]",
-		Short: "Print a view, a table or the result of a SELECT",
-		Long: "query prints the rows of a view or a table in key order, all as of one committed txid: from the running daemon if\n" +
-			"there is one, otherwise from the data directory. Without NAME it lists what can be read. Each KEY is the value of\n" +
-			"one key column, in order; rows whose key begins with them are printed. With --data DIR the file may be omitted.\n\n" +
-			"With --sql it prints the result of one SELECT.\n\n" +
-			"In a pipeline in YAML or Go, NAME is a state or an updating stream, and --call prints the answer to a query that\n" +
-			"the pipeline declares. Each ARGUMENT is NAME=VALUE, or the value of the first argument that has none yet.",
-		Example: "  tridentd query shop.sql\n  tridentd query shop.sql revenue\n" +
-			"  tridentd query shop.sql --sql 'SELECT * FROM revenue ORDER BY total DESC LIMIT 10'\n" +
-			"  tridentd query flights.yaml daily 2013-01-01T00:00:00Z EWR --format json\n" +
-			"  tridentd query --data tridentd-data by_carrier UA\n  reach query reach --call reach page=/a --at-least 1234",
+		Use:     queryUsage(a.help),
+		Short:   a.help.choose("Print a view, a table or the result of a SELECT", "Print a state or the answer to a query"),
+		Long:    queryHelp(a.help),
+		Example: queryExamples(a.help),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
 				return err
@@ -56,15 +48,20 @@ func queryCommand(a *app) *cobra.Command {
 			return p.End()
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	a.internalsFlag(cmd)
 	cmd.Flags().Var(&f.atTxid, "at-txid", "as of this txid, rebuilt by replay from the ledger (0: before the first batch)")
 	cmd.Flags().StringVar(&f.atTime, "at-time", "", "as of the last txid that had committed at this time (RFC 3339)")
 	cmd.Flags().StringVar(&f.call, "call", "", "run this query of the pipeline")
 	cmd.Flags().StringVar(&f.sql, "sql", "", "run this SELECT over the tables and views")
-	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, "with --sql or --call: wait until this txid has committed")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, "with --sql or --call: give up after this time")
+	condition := "with --sql or --call: "
+	if !a.help.hasSQL {
+		condition = "with --call: "
+		hideFlags(cmd, "sql")
+	}
+	cmd.Flags().Uint64Var(&f.atLeast, "at-least", 0, condition+"wait until this txid has committed")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", server.DefaultCallTimeout, condition+"give up after this time")
 	return cmd
 }
 

@@ -14,10 +14,11 @@ import (
 
 func reclaimCommand(a *app) *cobra.Command {
 	var data string
+	removed := a.help.choose("removed views", "removed states")
 	cmd := &cobra.Command{
-		Use:   "reclaim FILE",
-		Short: "Free the disk space of removed views and old base snapshots",
-		Long: "Base snapshots keep the files of removed views until the ledger's retention has passed them. reclaim frees that\n" +
+		Use:   a.help.usage("reclaim"),
+		Short: "Free the disk space of " + removed + " and old base snapshots",
+		Long: "Base snapshots keep the files of " + removed + " until the ledger's retention has passed them. reclaim frees that\n" +
 			"space now, whether the pipeline is running or stopped. It replaces the base snapshots by one of the present txid,\n" +
 			"so earlier txids may then need a savepoint to be replayed or queried. Each replica has its own base snapshots.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -32,7 +33,7 @@ func reclaimCommand(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	return cmd
 }
 

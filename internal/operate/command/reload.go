@@ -23,13 +23,14 @@ import (
 func reloadCommand(a *app) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
-		Use:   "reload FILE",
+		Use:   a.help.usage("reload"),
 		Short: "Apply the changes in its file to a running pipeline",
 		Long: "reload makes the daemon read its pipeline's file again, waits until the new version runs, and prints what has\n" +
 			"changed. In SQL, views that are new or changed are filled, and removed ones are deleted. Reads are answered\n" +
 			"throughout. A mistake in the file, or a change that needs a decision or a restart, changes nothing: the previous\n" +
 			"version keeps running, and the exit status is 2. SIGHUP and run --watch do the same.",
-		Example: "  tridentd reload shop.sql",
+		Example: a.help.example("reload", "shop.sql"),
+		Hidden:  !a.help.readsFiles, // it still works with --server
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return notReloaded(a.withDaemon(args, data, func(client *server.Client) error {
 				if len(args) > 0 && a.loaded[args[0]] != nil {
@@ -41,7 +42,7 @@ func reloadCommand(a *app) *cobra.Command {
 			}))
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	return cmd
 }
 

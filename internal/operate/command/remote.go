@@ -27,7 +27,7 @@ func (a *app) remote(cmd *cobra.Command, localFlags ...string) *cobra.Command {
 	var f remoteFlags
 	withVariables(cmd, func() {
 		flags := cmd.Flags()
-		flags.StringVar(&f.url, "server", "", "URL of a running daemon, in place of FILE (default: TRIDENTD_SERVER)")
+		flags.StringVar(&f.url, "server", "", "URL of a running daemon, in place of "+a.help.choose("FILE", "PIPELINE")+" (default: TRIDENTD_SERVER)")
 		flags.StringVar(&f.tokenFile, "token-file", "", "with --server: file whose first token is sent")
 		flags.StringVar(&f.ca, "server-ca", "", "with --server: PEM file with the CAs to trust instead of the system's")
 		flags.StringVar(&f.cert, "client-cert", "", "with --server: PEM file with a client certificate")

@@ -15,7 +15,7 @@ func repairCommand(a *app) *cobra.Command {
 	var yes bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "repair FILE",
+		Use:   a.help.usage("repair"),
 		Short: "Continue from the last intact commit after the store has lost later ones",
 		Long: "A disk that loses synced writes leaves a store that is intact as of an earlier txid, and that no command opens.\n" +
 			"repair checks the store, shows which batches are lost, and lets the pipeline continue from that txid. The next run\n" +
@@ -39,7 +39,7 @@ func repairCommand(a *app) *cobra.Command {
 			return err
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	timeoutFlag(cmd, &timeout)
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
 	return cmd

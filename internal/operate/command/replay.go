@@ -38,17 +38,21 @@ type replayFlags struct {
 func replayCommand(a *app) *cobra.Command {
 	var f replayFlags
 	cmd := &cobra.Command{
-		Use:   "replay FILE",
+		Use:   a.help.usage("replay"),
 		Short: "Rerun the recorded batches and compare the results",
 		Long: "replay reruns the ledger's batches over the same offset ranges in a separate store. It compares the input, each\n" +
 			"batch's changes, and the final states. It reads the store of a stopped pipeline, or a checkpoint of a running one.\n\n" +
 			"--until-different then follows the running pipeline until a batch differs, the pipeline stops, or Ctrl-C.\n" +
 			"--into keeps the replayed store, as a data directory with the states, offsets and ledger as of txid --to.\n" +
-			"--dump prints one batch's input records and writes. It uses the kept changes (the setting ledger.changes) if there\n" +
+			"--dump prints one batch's input records and writes. It uses the kept changes (" +
+			a.help.choose("the setting ledger.changes", "see engine.Ledger") + ") if there\n" +
 			"are any, and otherwise reruns the batches up to that one.\n\n" +
 			"The exit status is 3 if a batch differs, and 1 if the original input can no longer be read.",
-		Example: "  tridentd replay shop.sql --verify\n  tridentd replay shop.sql --dump 3 --format json\n" +
-			"  tridentd replay shop.sql --to 3 --into other-data",
+		Example: exampleLines(
+			a.help.example("replay", "shop.sql", "--verify"),
+			a.help.example("replay", "shop.sql", "--dump 3 --format json"),
+			a.help.example("replay", "shop.sql", "--to 3 --into other-data"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := a.target(args, f.data)
 			if err != nil {
@@ -61,7 +65,7 @@ func replayCommand(a *app) *cobra.Command {
 			return f.replay(cmd.Context(), a.console, t)
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	a.internalsFlag(cmd)
 	cmd.Flags().BoolVar(&f.verify, "verify", false, "compare, then discard the replayed store")
 	cmd.Flags().BoolVar(&f.follow, "until-different", false, "compare, then follow the running pipeline until a batch differs")

@@ -16,7 +16,7 @@ func resyncCommand(a *app) *cobra.Command {
 	var data string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "resync FILE [TABLE...]",
+		Use:   a.help.usage("resync", "[TABLE...]"),
 		Short: "Copy tables from PostgreSQL again, after changes were missed",
 		Long: "resync has the named tables copied again, or all of them: at once if the pipeline is running, and otherwise by its\n" +
 			"next run. One batch applies the differences. Meanwhile the views that read those tables keep their last rows, and\n" +
@@ -34,7 +34,7 @@ func resyncCommand(a *app) *cobra.Command {
 			return err
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "compare the tables with the database, and change nothing")
 	request := a.changes(cmd).RunE
 	compare := a.reads(&cobra.Command{RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,7 +77,7 @@ func (c console) resync(ctx context.Context, client *server.Client, tables []str
 func detachCommand(a *app) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
-		Use:   "detach FILE",
+		Use:   a.help.usage("detach"),
 		Short: "Drop a stopped pipeline's replication slot and publication",
 		Long: "PostgreSQL keeps its log for a replication slot until the slot is dropped. Run detach when a pipeline is retired,\n" +
 			"or stays stopped for long. The stored rows remain readable. A later run creates a new slot and copies all tables again.",
@@ -93,6 +93,6 @@ func detachCommand(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	return cmd
 }

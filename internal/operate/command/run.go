@@ -57,14 +57,18 @@ type Runner struct {
 func runCommand(a *app) *cobra.Command {
 	var r Runner
 	cmd := &cobra.Command{
-		Use:   "run FILE",
-		Short: "Run a pipeline, and keep its views up to date",
+		Use:   a.help.usage("run"),
+		Short: "Run a pipeline, and keep its " + a.help.choose("views", "states") + " up to date",
 		Long: "run processes batches until it is stopped. On Ctrl-C or SIGTERM it finishes the batches in flight and exits within\n" +
 			"20 seconds; the next run repeats whatever did not commit. A second signal ends it at once. With --until caught-up\n" +
-			"it exits once every partition has reached the end that it had at the start. SIGHUP makes it reload FILE.\n\n" +
+			"it exits once every partition has reached the end that it had at the start." +
+			onlyIf(a.help.readsFiles, " SIGHUP makes it reload FILE.") + "\n\n" +
 			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
 			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill, --skip-record and --yes, which are for one start.",
-		Example: "  tridentd run shop.sql\n  tridentd run shop.sql --until caught-up",
+		Example: exampleLines(
+			a.help.example("run", "shop.sql"),
+			a.help.example("run", "shop.sql", "--until caught-up"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, end := r.Listen(cmd.Context(), a.err)
 			defer end()
@@ -77,7 +81,7 @@ func runCommand(a *app) *cobra.Command {
 			return r.Run(cmd.Context(), t, s, a.err)
 		},
 	}
-	dataFlag(cmd, &r.data)
+	a.dataFlag(cmd, &r.data)
 	r.AddFlags(cmd, "info")
 	cmd.Flags().BoolVar(&r.startOver, "start-over", false,
 		"move the stored results aside, and compute them again from what the sources still hold; implies --fresh")
@@ -88,7 +92,9 @@ func runCommand(a *app) *cobra.Command {
 		flags.BoolVar(&r.drain, "drain", false,
 			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
-			"directory, then take over; needs zookeeper with role: lock, or a journal (ledger.kafka or ledger.postgres)")
+			"directory, then take over; needs "+a.help.choose(
+			"zookeeper with role: lock, or a journal (ledger.kafka or ledger.postgres)",
+			"a lock in ZooKeeper, or a journal (engine.Ledger.In)"))
 		flags.StringVar(&r.Worker, "worker", "",
 			"name of this worker in the status of a cluster (default: host name and process ID)")
 		flags.StringVar(&r.revision, "revision", "",
@@ -97,8 +103,15 @@ func runCommand(a *app) *cobra.Command {
 		flags.StringVar(&r.latest, "latest-revision", "",
 			"the --revision that the deployment wants now; a version never replaces one that was wanted more recently")
 		flags.StringVar(&r.onStop, "on-stop", "exit",
-			"after a failure that a restart does not fix: exit, or hold (report the cause and serve the committed data until a reload)")
+			"after a failure that a restart does not fix: exit, or hold (report the cause and serve the committed data until a "+
+				a.help.choose("reload", "restart")+")")
 	})
+	if !a.help.readsFiles {
+		hideFlags(cmd, "watch")
+	}
+	if !a.help.hasSQL {
+		hideFlags(cmd, "pg-listen")
+	}
 	return cmd
 }
 

@@ -30,7 +30,7 @@ func savepointCommand(a *app) *cobra.Command {
 			"checksum of each file. Creating one does not stop the pipeline.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command %q; tridentd savepoint --help lists them", args[0])
+				return usage.Errorf("unknown command %q; %s savepoint --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},
@@ -46,8 +46,8 @@ func savepointCommand(a *app) *cobra.Command {
 // savepointFlags are the flags that all savepoint commands share.
 type savepointFlags struct{ data, place string }
 
-func (f *savepointFlags) add(cmd *cobra.Command) {
-	dataFlag(cmd, &f.data)
+func (f *savepointFlags) add(a *app, cmd *cobra.Command) {
+	a.dataFlag(cmd, &f.data)
 	cmd.Flags().StringVar(&f.place, "place", "", "directory or bucket URL that holds savepoints (default: the pipeline's savepoints.to, or savepoints next to the data directories)")
 }
 
@@ -107,9 +107,13 @@ func savepointCreate(a *app) *cobra.Command {
 	var f savepointFlags
 	var name, format string
 	cmd := &cobra.Command{
-		Use:     "create FILE",
-		Short:   "Create a savepoint of a running or stopped pipeline",
-		Example: "  tridentd savepoint create orders.sql\n  tridentd savepoint create orders.sql --name before-upgrade --place /mnt/backup\n  tridentd savepoint create orders.sql --place 's3://backups/tridentd?region=eu-west-1'",
+		Use:   a.help.usage("create"),
+		Short: "Create a savepoint of a running or stopped pipeline",
+		Example: exampleLines(
+			a.help.example("savepoint create", "orders.sql"),
+			a.help.example("savepoint create", "orders.sql", "--name before-upgrade --place /mnt/backup"),
+			a.help.example("savepoint create", "orders.sql", "--place 's3://backups/tridentd?region=eu-west-1'"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -133,7 +137,7 @@ func savepointCreate(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	FormatFlag(cmd, &format)
 	cmd.Flags().StringVar(&name, "name", "", "its name (default: txid-<txid>)")
 	return cmd
@@ -150,7 +154,7 @@ func savepointList(a *app) *cobra.Command {
 	var f savepointFlags
 	var format string
 	cmd := &cobra.Command{
-		Use:   "list FILE",
+		Use:   a.help.usage("list"),
 		Short: "List the savepoints, the oldest first",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -165,7 +169,7 @@ func savepointList(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	FormatFlag(cmd, &format)
 	return cmd
 }
@@ -197,7 +201,7 @@ func savepointInfo(s server.Savepoint) savepoint.Info {
 func savepointVerify(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
-		Use:   "verify FILE NAME",
+		Use:   a.help.usage("verify", "NAME"),
 		Short: "Read every byte of a savepoint and compare it with its checksums",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
@@ -210,7 +214,7 @@ func savepointVerify(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	return cmd
 }
 
@@ -218,7 +222,7 @@ func savepointRemove(a *app) *cobra.Command {
 	var f savepointFlags
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "remove FILE NAME",
+		Use:   a.help.usage("remove", "NAME"),
 		Short: "Delete a savepoint",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *datadir.Target, place savepoint.Place, rest []string) error {
@@ -234,7 +238,7 @@ func savepointRemove(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation if the savepoint is the only copy of the pipeline's data")
 	return cmd
 }
@@ -242,16 +246,16 @@ func savepointRemove(a *app) *cobra.Command {
 func savepointExport(a *app) *cobra.Command {
 	var f savepointFlags
 	cmd := &cobra.Command{
-		Use:     "export FILE NAME ARCHIVE",
+		Use:     a.help.usage("export", "NAME ARCHIVE"),
 		Short:   "Export a savepoint as one archive (tar, zstd)",
-		Example: "  tridentd savepoint export orders.sql before-upgrade orders.tar.zst",
+		Example: a.help.example("savepoint export", "orders.sql", "before-upgrade orders.tar.zst"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 2, "the savepoint's name and the file to write", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
 				return exportSavepoint(cmd.Context(), a.err, place, rest[0], rest[1])
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	return cmd
 }
 
@@ -288,7 +292,7 @@ func savepointImport(a *app) *cobra.Command {
 	var f savepointFlags
 	var name, format string
 	cmd := &cobra.Command{
-		Use:   "import FILE ARCHIVE",
+		Use:   a.help.usage("import", "ARCHIVE"),
 		Short: "Import a savepoint from an exported archive",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -309,7 +313,7 @@ func savepointImport(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	FormatFlag(cmd, &format)
 	cmd.Flags().StringVar(&name, "name", "", "its name (default: its original name)")
 	return cmd

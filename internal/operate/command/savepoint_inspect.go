@@ -20,7 +20,7 @@ func savepointInspect(a *app) *cobra.Command {
 	var f savepointFlags
 	var format string
 	cmd := &cobra.Command{
-		Use:   "inspect FILE NAME",
+		Use:   a.help.usage("inspect", "NAME"),
 		Short: "Show what a savepoint holds: txid, states, positions, plan, build, size",
 		Long: "inspect shows a savepoint's metadata without reading its files; verify reads them. --format json prints\n" +
 			"savepoint.json itself, with every file and its checksum.",
@@ -42,7 +42,7 @@ func savepointInspect(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	FormatFlag(cmd, &format)
 	a.internalsFlag(cmd)
 	return cmd

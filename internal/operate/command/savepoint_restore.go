@@ -14,14 +14,17 @@ func savepointRestore(a *app) *cobra.Command {
 	var o datadir.RestoreOptions
 	var to txidFlag
 	cmd := &cobra.Command{
-		Use:   "restore FILE NAME",
+		Use:   a.help.usage("restore", "NAME"),
 		Short: "Restore the pipeline's data directory from a savepoint",
 		Long: "restore copies a savepoint into the pipeline's data directory, and run resumes from there. --replace moves an\n" +
 			"existing directory aside. --to-txid reruns the batches after the savepoint, up to that txid, from the replaced\n" +
 			"directory's ledger, and verifies them against it.\n\n" +
 			"restore first checks the sinks. If one is ahead of the restored store, or lacks output that it was sent, nothing is\n" +
 			"replaced, and the error says which --to-txid would match.",
-		Example: "  tridentd savepoint restore orders.sql before-upgrade --replace\n  tridentd savepoint restore orders.sql before-upgrade --replace --to-txid 1234",
+		Example: exampleLines(
+			a.help.example("savepoint restore", "orders.sql", "before-upgrade --replace"),
+			a.help.example("savepoint restore", "orders.sql", "before-upgrade --replace --to-txid 1234"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *datadir.Target, place savepoint.Place, rest []string) error {
 				limitMemory(t)
@@ -36,7 +39,7 @@ func savepointRestore(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd)
+	f.add(a, cmd)
 	cmd.Flags().BoolVar(&o.Replace, "replace", false, "move the present data directory aside")
 	cmd.Flags().BoolVar(&o.OtherStore, "other-store", false, "allow a savepoint that was taken from a different store of this pipeline")
 	cmd.Flags().BoolVar(&o.AnySinks, "any-sinks", false, "restore even if the sinks do not match the savepoint; run may then refuse to start")

@@ -16,7 +16,7 @@ func sinksCommand(a *app) *cobra.Command {
 		Short: "Reset the progress of sinks and dead letters",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command sinks %q; tridentd sinks --help lists them", args[0])
+				return usage.Errorf("unknown command sinks %q; %s sinks --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},
@@ -30,14 +30,17 @@ func sinksResetCommand(a *app) *cobra.Command {
 	var yes bool
 	var o datadir.SinkResetOptions
 	cmd := &cobra.Command{
-		Use:   "reset FILE [SINK...]",
+		Use:   a.help.usage("reset", "[SINK...]"),
 		Short: "Make sinks continue from the pipeline's last commit",
 		Long: "A run refuses a sink whose destination has another progress than the store: after a restore, after the progress\n" +
 			"has expired, or if the destination was replaced. reset lets the named sinks of a stopped pipeline continue, or\n" +
 			"without names all that would be refused. The dead letters are the sink dead_letters.\n\n" +
 			"A sink that upserts gets all its rows again. For any other, reset first shows what it would repeat or miss.\n" +
 			"The ledger records the reset.",
-		Example: "  tridentd sinks reset shop.sql\n  tridentd sinks reset shop.sql dead_letters --yes",
+		Example: exampleLines(
+			a.help.example("sinks reset", "shop.sql"),
+			a.help.example("sinks reset", "shop.sql", "dead_letters --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, names, err := a.resolve(args, data)
 			if err != nil {
@@ -62,7 +65,7 @@ func sinksResetCommand(a *app) *cobra.Command {
 			return err
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	timeoutFlag(cmd, &o.Timeout)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete all rows that the pipeline does not have from sinks that upsert")

@@ -26,19 +26,22 @@ type deleteFlags struct {
 func stateDeleteCommand(a *app) *cobra.Command {
 	var f deleteFlags
 	cmd := &cobra.Command{
-		Use:   "delete FILE NAME [KEY...]",
+		Use:   a.help.usage("delete", "NAME [KEY...]"),
 		Short: "Delete keys from a table, an updater or an aggregate",
 		Long: "delete removes a key with its row and its timers. Each KEY is the value of one key column, in order, as for query.\n" +
-			"NAME is a table, an updater, or an aggregate of append-only input without windows: in SQL, the view with the\n" +
-			"GROUP BY. The views, updating states and sinks downstream follow. A later record starts the key again.\n\n" +
+			"NAME is a table, an updater, or an aggregate of append-only input without windows" +
+			a.help.choose(": in SQL, the view with the\nGROUP BY. The views, ", ".\nThe ") +
+			"updating states and sinks downstream follow. A later record starts the key again.\n\n" +
 			"The deletion is a batch in the ledger. If the pipeline is stopped, delete runs that batch, and reads no new input.",
-		Example: "  tridentd state delete shop.sql revenue ann\n" +
-			"  tridentd state delete shop.sql customers --keys erased.csv --yes",
+		Example: exampleLines(
+			a.help.example("state delete", "shop.sql", "revenue ann"),
+			a.help.example("state delete", "shop.sql", "customers --keys erased.csv --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return usage.IfConfiguration(f.run(cmd.Context(), a, args))
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	cmd.Flags().StringVar(&f.keys, "keys", "", "CSV file without a header that has a key on each line, in place of KEY")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "how long to wait for the commit")

@@ -24,10 +24,10 @@ import (
 func statusCommand(a *app) *cobra.Command {
 	var data, format string
 	cmd := &cobra.Command{
-		Use:   "status FILE",
+		Use:   a.help.usage("status"),
 		Short: "Show the status of a running pipeline",
 		Long: "status shows whether the pipeline is ready, the lag of each partition, and the rows, size and time of each step\n" +
-			"of each table and view. --format csv prints only the partitions.",
+			"of " + a.help.choose("each table and view", "the pipeline") + ". --format csv prints only the partitions.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -41,7 +41,7 @@ func statusCommand(a *app) *cobra.Command {
 			})
 		},
 	}
-	dataFlag(cmd, &data)
+	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	a.internalsFlag(cmd)
 	return cmd

@@ -31,7 +31,7 @@ type transactionFlags struct {
 func transactionsCommand(a *app) *cobra.Command {
 	var f transactionFlags
 	cmd := &cobra.Command{
-		Use:   "transactions FILE",
+		Use:   a.help.usage("transactions"),
 		Short: "List the transactions of a pipeline's Kafka sinks, and settle those left open",
 		Long: "transactions lists the pipeline's transactions in the clusters of its Kafka sinks, including those of removed sinks.\n" +
 			"An open transaction blocks consumers of its partitions that use isolation.level=read_committed.\n\n" +
@@ -39,7 +39,10 @@ func transactionsCommand(a *app) *cobra.Command {
 			"--settle ends them now, for a retired pipeline or a removed sink: it aborts open transactions and completes commits\n" +
 			"in progress. Nothing is lost, because the next start resends an aborted batch. --settle is refused while a process\n" +
 			"runs the pipeline on this data directory; a process running elsewhere would only have to retry its batch.",
-		Example: "  tridentd transactions orders.sql\n  tridentd transactions orders.sql --settle --yes",
+		Example: exampleLines(
+			a.help.example("transactions", "orders.sql"),
+			a.help.example("transactions", "orders.sql", "--settle --yes"),
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(f.format); err != nil {
 				return err
@@ -51,7 +54,7 @@ func transactionsCommand(a *app) *cobra.Command {
 			return f.run(cmd.Context(), a.console, t)
 		},
 	}
-	dataFlag(cmd, &f.data)
+	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
 	timeoutFlag(cmd, &f.timeout)
 	cmd.Flags().BoolVar(&f.settle, "settle", false, "end the open transactions")

@@ -20,12 +20,13 @@ func validateCommand(a *app) *cobra.Command {
 	var format string
 	var database bool
 	cmd := &cobra.Command{
-		Use:   "validate FILE",
-		Short: "Check a pipeline's file, and describe it; nothing is started",
+		Use:   a.help.usage("validate"),
+		Short: "Check " + a.help.choose("a pipeline's file", "a pipeline") + ", and describe it; nothing is started",
 		Long: "validate checks a pipeline and prints what it declares, what it keeps for how long, and what can grow.\n" +
-			"It starts nothing and contacts no server; tridentd doctor checks the servers.\n\n" +
-			"With --database, it instead checks the views that the file follows, and exits with status 1 if one cannot be\n" +
-			"followed. That only reads the database's catalog and needs no replication, so it can run on a test database in CI.",
+			"It starts nothing and contacts no server; " + a.help.program + " doctor checks the servers." +
+			onlyIf(a.help.readsFiles, "\n\n"+
+				"With --database, it instead checks the views that the file follows, and exits with status 1 if one cannot be\n"+
+				"followed. That only reads the database's catalog and needs no replication, so it can run on a test database in CI."),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -47,6 +48,9 @@ func validateCommand(a *app) *cobra.Command {
 	}
 	FormatFlag(cmd, &format)
 	cmd.Flags().BoolVar(&database, "database", false, "check that each matching view of the file's database can be followed")
+	if !a.help.readsFiles {
+		hideFlags(cmd, "database")
+	}
 	a.internalsFlag(cmd)
 	return cmd
 }

@@ -27,6 +27,9 @@ type SQLSupport interface {
 // support is nil in a program that was built without SQL.
 var support SQLSupport
 
+// HasSQL reports whether the program was built with SQL.
+func HasSQL() bool { return support != nil }
+
 // RegisterSQL adds SQL to the program. It must be called during initialization.
 func RegisterSQL(s SQLSupport) {
 	support = s

@@ -1,0 +1,84 @@
+package command
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/tridentd/tridentd/engine"
+)
+
+// visibleCommands returns cmd and all commands below it that the help lists.
+func visibleCommands(cmd *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{cmd}
+	for _, child := range cmd.Commands() {
+		if !child.Hidden {
+			all = append(all, visibleCommands(child)...)
+		}
+	}
+	return all
+}
+
+func helpOf(cmd *cobra.Command) string { return cmd.Long + "\n" + cmd.UsageString() }
+
+// goProgram returns the commands of a Go program named shop, which was built without SQL.
+func goProgram(pipelines ...string) *cobra.Command {
+	var p Program
+	for _, name := range pipelines {
+		p.Pipelines = append(p.Pipelines, engine.New(name))
+	}
+	a := p.newApp(console{})
+	a.help.program = "shop"
+	a.help.hasSQL = false
+	return p.root(a)
+}
+
+func TestHelpOfAGoProgramNamesNothingThatItLacks(t *testing.T) {
+	lacking := regexp.MustCompile(`\b(init|demo|test|reload|SQL|YAML|SELECT)\b|tridentd | FILE|\.sql|\.yaml|-zk\b`)
+	for _, cmd := range visibleCommands(goProgram("orders")) {
+		text := helpOf(cmd)
+		if found := lacking.FindAllString(text, -1); found != nil {
+			t.Errorf("the help of %s names %q:\n%s", cmd.CommandPath(), found, text)
+		}
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden && strings.Contains(text, "--"+f.Name) {
+				t.Errorf("the help of %s names the hidden flag --%s", cmd.CommandPath(), f.Name)
+			}
+		})
+	}
+}
+
+func TestExamplesOfAGoProgramUseItsCommands(t *testing.T) {
+	root := goProgram("orders", "refunds")
+	for _, cmd := range visibleCommands(root) {
+		for line := range strings.Lines(cmd.Example) {
+			words := strings.Fields(line)
+			named, args, err := root.Find(words[1:])
+			if err != nil || words[0] != "shop" || named.Hidden || named.HasSubCommands() {
+				t.Fatalf("%q is not a command of the program", line)
+			}
+			if args[0] != "orders" && args[0] != "--server" {
+				t.Errorf("%q selects no pipeline", line)
+			}
+			if err := named.ParseFlags(args); err != nil {
+				t.Errorf("%q: %v", line, err)
+			}
+		}
+	}
+}
+
+func TestHelpOfTridentdNamesFiles(t *testing.T) {
+	p := Program{Load: func(string) (*engine.Pipeline, error) { return nil, nil }}
+	var all strings.Builder
+	for _, cmd := range visibleCommands(p.root(p.newApp(console{}))) {
+		all.WriteString(helpOf(cmd))
+	}
+	for _, want := range []string{rootHelp, "tridentd reload FILE", "tridentd run shop.sql --until caught-up", "--watch"} {
+		if !strings.Contains(all.String(), want) {
+			t.Errorf("the help lacks %q", want)
+		}
+	}
+}
