@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -153,6 +154,9 @@ func followLedger(ctx context.Context, client *server.Client, dir string, after 
 	if client != nil {
 		_, err = client.Status(ctx)
 	} else if client, err = server.Dial(dir); errors.Is(err, server.ErrNotRunning) {
+		if datadir.HasWriter(dir) {
+			return usage.Wrap(errNoSocket(dir))
+		}
 		return usage.Errorf("%s: no daemon is running there: nothing is added to the ledger", dir)
 	}
 	if err != nil {

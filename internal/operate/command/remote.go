@@ -123,6 +123,26 @@ func errStopped(dir string, advice phrase.Phrase) error {
 	return &stoppedError{phrase.Errorf("%s: no daemon is running there; %s", dir, advice), dir}
 }
 
+// errNoSocket is the error for a data directory whose writer has no control socket, as under engine.Start.
+func errNoSocket(dir string) error {
+	return fmt.Errorf("%s: a process is using this directory, but has no control socket there; "+
+		"if it runs the pipeline with engine.Start, let it serve admin.NewHandler, "+
+		"and pass that URL with --server in place of the pipeline and --data; "+
+		"if it is starting, stopping or migrating, retry later", dir)
+}
+
+// errNoDaemon explains why nothing answers on the control socket of a data directory.
+func (c *catalog) errNoDaemon(dir string) error {
+	if datadir.HasWriter(dir) {
+		return errNoSocket(dir)
+	}
+	start := cmdline.Run.By()
+	if !c.help.readsFiles {
+		start = phrase.Of("with the command run, or pass --server if it runs elsewhere")
+	}
+	return errStopped(dir, phrase.Of("start it %s; %s ledger and query also read a stopped pipeline", start, c.help.program))
+}
+
 // withDaemon calls f with a client of the daemon that --server, or else the arguments, select.
 func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) error) error {
 	if c.client != nil {
@@ -140,7 +160,7 @@ func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) 
 	}
 	client, err := server.Dial(dir)
 	if errors.Is(err, server.ErrNotRunning) {
-		return errStopped(dir, phrase.Of("start it %s; tridentd ledger and query also read a stopped pipeline", cmdline.Run.By()))
+		return c.errNoDaemon(dir)
 	}
 	if err != nil {
 		return err
