@@ -1,16 +1,10 @@
 package daemon_test
 
 import (
-	"errors"
-	"fmt"
-	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/tridentd/tridentd/internal/test/e2e"
 )
@@ -19,20 +13,8 @@ import (
 // that.
 func inTerminal(j *e2e.Job, name string, args ...string) (_ *e2e.Process, hangUp func()) {
 	j.T.Helper()
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		j.T.Fatal(err)
-	}
-	hangUp = sync.OnceFunc(func() { _ = master.Close() }) // nothing was written
-	j.T.Cleanup(hangUp)
-	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
-	if err := errors.Join(err, unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		j.T.Fatal(err)
-	}
-	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		j.T.Fatal(err)
-	}
+	master, tty := openTerminal(j.T)
+	hangUp = func() { _ = master.Close() } // nothing was written
 	defer tty.Close()
 	cmd := exec.Command(name, args...)
 	cmd.Stdin = tty

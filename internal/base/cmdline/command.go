@@ -9,6 +9,7 @@
 package cmdline
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -100,7 +101,7 @@ func (c Command) Spell(s phrase.Speller) string {
 	if s.Caller.Data != "" {
 		c = c.With(Data.Set(s.Caller.Data))
 	}
-	return "`tridentd " + c.name + " " + pipeline + c.arguments() + "`"
+	return "`" + Quote(cmp.Or(s.Caller.Executable, "tridentd")) + " " + c.name + " " + pipeline + c.arguments() + "`"
 }
 
 func (c Command) String() string { return c.Spell(phrase.Speller{}) }

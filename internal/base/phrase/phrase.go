@@ -52,6 +52,8 @@ type Caller struct {
 	IsProgram bool
 	// Pipeline is the file or the name by which a command has selected the pipeline. Data is its value of --data.
 	Pipeline, Data string
+	// Executable is the name of the program that has the commands. Empty means tridentd.
+	Executable string
 }
 
 // ForStorage returns the speller for a text that is stored or digested, which must not depend on the caller.

@@ -82,7 +82,7 @@ func (c *catalog) resolve(args []string, data string) (*datadir.Target, []string
 		t = c.accessed
 	}
 	t.Notify = c.notify
-	c.caller = phrase.Caller{Pipeline: p.Name(), Data: data}
+	c.caller = phrase.Caller{Pipeline: p.Name(), Data: data, Executable: c.help.program}
 	c.tables = t.Plan.DatabaseTables()
 	c.outline, c.language = t.Plan.Outline, t.Plan.Speller().Language
 	if len(rest) < len(args) {
@@ -248,7 +248,7 @@ func (c *catalog) store(args []string, data string) (t *datadir.Target, rest []s
 	if dir == "" {
 		return nil, nil, err
 	}
-	c.caller = phrase.Caller{Pipeline: args[0], Data: data}
+	c.caller = phrase.Caller{Pipeline: args[0], Data: data, Executable: c.help.program}
 	return &datadir.Target{Dir: dir}, args[1:], nil
 }
 

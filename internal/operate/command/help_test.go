@@ -55,12 +55,13 @@ func TestExamplesOfAGoProgramUseItsCommands(t *testing.T) {
 	root := goProgram("orders", "refunds")
 	for _, cmd := range visibleCommands(root) {
 		for line := range strings.Lines(cmd.Example) {
+			line, _, _ = strings.Cut(line, " | ")
 			words := strings.Fields(line)
 			named, args, err := root.Find(words[1:])
 			if err != nil || words[0] != "shop" || named.Hidden || named.HasSubCommands() {
 				t.Fatalf("%q is not a command of the program", line)
 			}
-			if args[0] != "orders" && args[0] != "--server" {
+			if named.Use != named.Name() && args[0] != "orders" && args[0] != "--server" {
 				t.Errorf("%q selects no pipeline", line)
 			}
 			if err := named.ParseFlags(args); err != nil {

@@ -294,6 +294,9 @@ func (r *Runner) runOnce(
 		obs.Resumed(h.Status().Txid) // a refused start has not reported it
 		printSummary(messages, bar.line(), new(h.Status()), run.PlanOf(h.Supervisor()).Outline)
 	}
+	if err == nil && r.until != "" && bar.tty {
+		printResultNames(messages, run.PlanOf(h.Supervisor()))
+	}
 	return next, runError(err)
 }
 

@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -50,6 +52,50 @@ func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Ou
 		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
 	}
 	fmt.Fprintln(w, figures)
+}
+
+// maxResultNames is how many results the end of a bounded run names.
+const maxResultNames = 10
+
+// printResultNames says what a run has computed, and how to read it.
+func printResultNames(w io.Writer, pl *plan.Plan) {
+	title, names := resultNames(pl)
+	if len(names) == 0 {
+		return
+	}
+	advice := pl.Speller().Sprintf("Read one %s", cmdline.Query.For(names[0]).By())
+	if more := len(names) - maxResultNames; more > 0 {
+		names = append(names[:maxResultNames], fmt.Sprintf("and %d more", more))
+	}
+	fmt.Fprintf(w, "\n%s: %s\n%s\n", title, strings.Join(names, ", "), advice)
+}
+
+// resultNames returns the readable views of a pipeline in SQL, or its tables if it has no view. For other pipelines it
+// returns the states that the user has named.
+func resultNames(pl *plan.Plan) (title string, names []string) {
+	if pl.Outline == nil {
+		roles := pl.Roles()
+		for _, s := range compute.SchemasOf(pl) {
+			if s.Kind != "opaque" && roles.Is(s.Name, plan.RoleNamed) {
+				names = append(names, s.Name)
+			}
+		}
+		return "States", names
+	}
+	var tables, views []string
+	for _, r := range pl.Outline.Relations {
+		switch {
+		case r.Unreadable != "":
+		case r.Kind == plan.KindTable:
+			tables = append(tables, r.Name)
+		default:
+			views = append(views, r.Name)
+		}
+	}
+	if len(views) == 0 {
+		return "Tables", tables
+	}
+	return "Views", views
 }
 
 func failedViewText(v server.FailedView) string {
