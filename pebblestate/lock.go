@@ -9,9 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/platform"
@@ -28,10 +31,11 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 	if o.Lock != nil {
 		return noLock{}, nil
 	}
+	path := lockPath(o)
 	deadline := time.Now().Add(cmp.Or(o.patience, lockPatience))
 	logged := false
 	for {
-		lock, err := o.FS.Lock(o.FS.PathJoin(o.Dir, lockName))
+		lock, err := o.FS.Lock(path)
 		switch {
 		case err == nil:
 			return lock, nil
@@ -56,6 +60,33 @@ func lockDir(ctx context.Context, o *Options) (io.Closer, error) {
 		case <-time.After(lockEvery):
 		}
 	}
+}
+
+// lockPath returns the same path of the lock file for each spelling of a directory. POSIX grants a process its own lock
+// again, and releases it when either file is closed. Pebble prevents that only by comparing paths.
+func lockPath(o *Options) string {
+	path := o.FS.PathJoin(o.Dir, lockName)
+	if vfs.Root(o.FS) != vfs.Default {
+		return path
+	}
+	dir, err := realPath(filepath.Dir(path))
+	if err != nil { // locking reports the cause, if it matters
+		return path
+	}
+	return filepath.Join(dir, lockName)
+}
+
+// realPath returns an absolute path without symbolic links. filepath.Abs would apply a leading ".." to $PWD, which may
+// itself be a link.
+func realPath(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		wd, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		path = wd + string(filepath.Separator) + path
+	}
+	return filepath.EvalSymlinks(path)
 }
 
 func inUse(o *Options, who string) error {
