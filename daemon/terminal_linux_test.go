@@ -52,9 +52,23 @@ func shownOnTerminal(t *testing.T, args ...string) string {
 
 func TestABoundedRunOnATerminalSaysHowToReadItsResults(t *testing.T) {
 	t.Parallel()
+	failing := e2e.SQLJob(t, e2e.ShopTables+e2e.Lines("SET on_bad_record = 'fail_view';",
+		"CREATE MATERIALIZED VIEW inverse AS SELECT id, 1 / amount AS x FROM orders;", e2e.RevenueView))
+	failing.Put("orders.jsonl", e2e.Lines(`{"id":1,"shop":"a","amount":0}`))
+	failing.Put("clicks.jsonl", "")
+
+	// This one has the engine's own state _rejected.
+	j := e2e.ShopJob(t)
+	j.Put("skipping.yaml", e2e.Lines("pipeline: skipping", "on_bad_record: skip",
+		"sources: {clicks: {file: {paths: [clicks.jsonl]}, decode: json}}",
+		"streams: {pages: {from: clicks, steps: [{group_by: [page]}, {aggregate: {n: count()}}]}}"))
+	skipping := j.Dir + "/skipping.yaml"
+
 	ending := regexp.MustCompile("\n(.*)\nRead one with `(.*)`\n$")
 	for _, c := range []struct{ file, names, column string }{
-		{e2e.ShopJob(t).File, "Views: revenue, pages", "total"},
+		{j.File, "Views: revenue, pages", "total"},
+		{failing.File, "Views: revenue", "total"},
+		{skipping, "States: pages", "page"},
 		{"../examples/flights/flights.yaml", "States: by_carrier, daily, routes", "mean_delay"},
 	} {
 		args := []string{"run", c.file, "--data", t.TempDir() + "/my data", "--until", "caught-up", "--listen", "off"}

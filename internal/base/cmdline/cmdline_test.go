@@ -95,3 +95,11 @@ func TestAStoredTextDoesNotDependOnTheCaller(t *testing.T) {
 		}
 	}
 }
+
+func TestAGoProgramAdvisesItsOwnCommands(t *testing.T) {
+	s := phrase.Speller{Caller: phrase.Caller{Executable: "shop", Pipeline: "orders"}}
+	const want = "`shop query orders totals`"
+	if got := Query.For("totals").Spell(s); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -295,7 +295,7 @@ func (r *Runner) runOnce(
 		printSummary(messages, bar.line(), new(h.Status()), run.PlanOf(h.Supervisor()).Outline)
 	}
 	if err == nil && r.until != "" && bar.tty {
-		printResultNames(messages, run.PlanOf(h.Supervisor()))
+		printResultNames(messages, run.PlanOf(h.Supervisor()), new(h.Status()))
 	}
 	return next, runError(err)
 }

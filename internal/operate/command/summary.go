@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/engine"
@@ -57,9 +58,12 @@ func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Ou
 // maxResultNames is how many results the end of a bounded run names.
 const maxResultNames = 10
 
-// printResultNames says what a run has computed, and how to read it.
-func printResultNames(w io.Writer, pl *plan.Plan) {
+// printResultNames says what a run has computed, and how to read it. printSummary has named the views that fail.
+func printResultNames(w io.Writer, pl *plan.Plan, st *engine.Status) {
 	title, names := resultNames(pl)
+	for _, failed := range st.FailedViews {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == failed.Name })
+	}
 	if len(names) == 0 {
 		return
 	}
@@ -67,7 +71,7 @@ func printResultNames(w io.Writer, pl *plan.Plan) {
 	if more := len(names) - maxResultNames; more > 0 {
 		names = append(names[:maxResultNames], fmt.Sprintf("and %d more", more))
 	}
-	fmt.Fprintf(w, "\n%s: %s\n%s\n", title, strings.Join(names, ", "), advice)
+	fmt.Fprintf(w, "\n%s: %s\n%s\n", title, safetext.EscapeLine(strings.Join(names, ", ")), safetext.EscapeLine(advice))
 }
 
 // resultNames returns the readable views of a pipeline in SQL, or its tables if it has no view. For other pipelines it
@@ -76,7 +80,7 @@ func resultNames(pl *plan.Plan) (title string, names []string) {
 	if pl.Outline == nil {
 		roles := pl.Roles()
 		for _, s := range compute.SchemasOf(pl) {
-			if s.Kind != "opaque" && roles.Is(s.Name, plan.RoleNamed) {
+			if s.Kind != "opaque" && roles.Is(s.Name, plan.RoleNamed) && !plan.IsEngineState(s.Name) {
 				names = append(names, s.Name)
 			}
 		}
