@@ -402,15 +402,11 @@ func TestRetryOfAFoldWritesOnlyItsRows(t *testing.T) {
 	selects(t, s.db, version, before)
 }
 
-func skipUnlessFull(t *testing.T) {
+// The standby finds the difference, the remedy runs in its directory, and the former leader finishes the batch.
+func TestRemedyForSinkDiffersOnAStandby(t *testing.T) {
 	if !testenv.Full() {
 		t.Skip("waits for several leases to expire; set " + testenv.FullVar + "=1")
 	}
-}
-
-// The standby finds the difference, the remedy runs in its directory, and the former leader finishes the batch.
-func TestRemedyForSinkDiffersOnAStandby(t *testing.T) {
-	skipUnlessFull(t)
 	s := newSite(t, service{Journal: true})
 	leader := s.deliverUntil("last-commit")
 	standby := s.start(s.runIn(t.TempDir())...)
@@ -423,7 +419,9 @@ func TestRemedyForSinkDiffersOnAStandby(t *testing.T) {
 
 // The slots deliver the sink audit after the ledger's commit, so it never sees the lost attempt.
 func TestRemedyForSinkDiffersInACluster(t *testing.T) {
-	skipUnlessFull(t)
+	if !testenv.Full() {
+		t.Skip("waits for several leases to expire; set " + testenv.FullVar + "=1")
+	}
 	s := newSite(t, service{Cluster: true})
 	s.kill(s.deliverUntil("last-commit"))
 	s.answers.Store("2", "b c")
