@@ -1,7 +1,6 @@
-# The settings that compile fastest, at the cost of slower code: no C, no inlining and no debug information.
+# The settings that compile fastest, at the cost of slower code: no C, no inlining and no debug information. The go
+# command compiles packages in parallel, so one thread for each (-c=1) saves CPU time.
+#
 # scripts/try and scripts/test --quick source this file, so that they share their compiled packages.
 export CGO_ENABLED=0
-export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false '-gcflags=all=-l -dwarf=false'"
-
-# The compiler allocates heavily on small heaps. Collecting less often saves CPU time.
-export GOGC="${GOGC:-400}"
+export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false '-gcflags=all=-l -c=1 -dwarf=false'"
