@@ -151,7 +151,7 @@ linters:
     rules:
       # These functions read the rows and check their error.
       - linters: [rowserrcheck]
-        source: sqldb\.(Texts|Pairs)\(
+        source: sqldb\.(Texts|Pairs|ScanColumns)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
         path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|runtime/(compute|definition|deliver|exchange|exec|lifecycle|query|remote|verify|watermark))/
