@@ -163,7 +163,18 @@ func scalarEffects(was, is *Shape, inJSON bool) Effect {
 	return Widens | NeedsRewrite | NeedsAccept
 }
 
+// compareOneWay notes an edit of a marshaler that has no unmarshaler.
+func (c *comparison) compareOneWay(was, is *Shape, at place) {
+	switch {
+	case GainsOneWay(was, is): // only the rewrite can show that the values stay equal
+		c.note(AddsMarshaler|Reencodes|NeedsRewrite, "%s is now stored by a marshaler", at)
+	case losesOneWay(was, is):
+		c.note(NeedsFunction|Misreads, "%s was stored by a marshaler, which may have converted its parts", at)
+	}
+}
+
 func (c *comparison) compareParts(was, is *Node, at place) {
+	c.compareOneWay(was.Shape, is.Shape, at)
 	switch is.Kind {
 	case Struct, Object:
 		c.compareFields(was, is, at)

@@ -54,6 +54,8 @@ type Shape struct {
 	// Methods is set for a type within JSON that has a marshaler and an unmarshaler. It names the method that writes an
 	// Opaque, or is UnusedMethods. Releases up to 8657f48b did not record it, and took all such types for opaque.
 	Methods string `json:"methods,omitempty"`
+	// OneWay is set for an Object, Slice, Array or Map within JSON. Releases up to 8657f48b did not record it.
+	OneWay OneWay `json:"one_way,omitempty"`
 	// Removed names the former fields of an Object, of which stored rows may still have values.
 	Removed []string `json:"removed,omitempty"`
 	// Dropped names the fields, present or former, whose values a migration is about to delete. See Drop.

@@ -98,6 +98,10 @@ func (f *JSONForm) writtenAs(s *shape.Shape) *JSONForm {
 		plain := f.position
 		plain.raw = true
 		f = formAt(plain)
+	case s.OneWay == shape.NotOneWay && f.Marshaler != "" && !f.Opaque:
+		plain := *f
+		plain.Marshaler = ""
+		f = &plain
 	}
 	return f.withPartsWrittenAs(s)
 }

@@ -245,7 +245,21 @@ func jsonParts(f *value.JSONForm, outer enclosing) *shape.Shape {
 	if s.Kind == shape.Map {
 		s.Key = jsonShape(f.Key, outer)
 	}
+	if s.Kind != shape.Nullable {
+		s.OneWay = oneWayOf(f)
+	}
 	return s
+}
+
+// oneWayOf describes a form that is not opaque.
+func oneWayOf(f *value.JSONForm) shape.OneWay {
+	switch {
+	case f.Marshaler == "":
+		return shape.NotOneWay
+	case f.Traits().Has(value.SkipsUnmarshaler):
+		return shape.ReadByMethods
+	}
+	return shape.ReadByFields
 }
 
 // jsonLeaf returns nil for a type that a JSON column encodes part by part.
@@ -269,7 +283,7 @@ func jsonLeaf(f *value.JSONForm) *shape.Shape {
 }
 
 func jsonObject(form *value.JSONForm, outer enclosing) *shape.Shape {
-	s := &shape.Shape{Kind: shape.Object}
+	s := &shape.Shape{Kind: shape.Object, OneWay: oneWayOf(form)}
 	for _, f := range form.Members {
 		of := jsonShape(f.Form, outer)
 		if f.Quoted {

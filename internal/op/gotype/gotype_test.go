@@ -160,7 +160,7 @@ func TestStoredFormOfShape(t *testing.T) {
 	typ, _ := describe(t, in[list]{}, Row)
 	const want = `{"kind":"struct","fields":[{"name":"f","kind":"json","elem":{"kind":"object","fields":[` +
 		`{"name":"n","omit":"omitempty","kind":"uint","size":8},` +
-		`{"name":"Next","kind":"nullable","elem":{"kind":"recursive","size":2}}]}}]}`
+		`{"name":"Next","kind":"nullable","elem":{"kind":"recursive","size":2}}],"one_way":"no"}}]}`
 	if got, err := json.Marshal(typ.Shape); err != nil || string(got) != want {
 		t.Errorf("got %s, %v", got, err)
 	}

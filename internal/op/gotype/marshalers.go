@@ -29,7 +29,7 @@ func (p jsonPart) check(text []byte) error {
 	switch {
 	case text == nil || p.form == nil || !p.form.Traits().Has(value.CallsMarshaler):
 		return nil
-	case shape.GainsMarshaler(p.was.Shape, p.is.Shape):
+	case shape.GainsMarshaler(p.was.Shape, p.is.Shape), shape.GainsOneWay(p.was.Shape, p.is.Shape):
 		if p.form.KeepsValue(text) {
 			return nil
 		}
