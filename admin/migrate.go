@@ -20,7 +20,7 @@ type MigrateOptions struct {
 	// that appears to be renamed as a new one.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
-	// name, prefix it with "state:" or "source:".
+	// name, prefix it with "state:" or "source:". An updater's map goes by TABLE.MAP.
 	Rename map[string]string
 	// Rebuild names existing states to recompute from the recorded batches. RebuildAll recomputes every state.
 	Rebuild    []string
@@ -30,7 +30,7 @@ type MigrateOptions struct {
 	// FromInput rebuilds and backfills from what the sources still hold, for when the ledger has been trimmed or the
 	// recorded input is gone.
 	FromInput bool
-	// Drop names states to remove, with their rows.
+	// Drop names states and maps (TABLE.MAP) to remove, with their rows.
 	Drop []string
 	// DryRun only reports what would be done. It also works while the pipeline runs.
 	DryRun bool

@@ -19,7 +19,7 @@ type Migration struct {
 	// A field that replaces another at the same position gets its values, with a warning that names both.
 	Accept bool
 	// Rename maps the stored name of a state or source to its new name. If a state and a source both have the stored
-	// name, prefix it with "state:" or "source:".
+	// name, prefix it with "state:" or "source:". A [KeyedMap] goes by TABLE.MAP.
 	Rename map[string]string
 	// Rebuild names existing states to recompute from the recorded batches. The name "all" stands for every state.
 	Rebuild []string
@@ -28,7 +28,7 @@ type Migration struct {
 	// FromInput rebuilds and backfills from what the sources still hold, for when the ledger has been trimmed or the
 	// recorded input is gone.
 	FromInput bool
-	// Drop names states that are no longer in the pipeline, and whose rows are to be deleted.
+	// Drop names states and maps (TABLE.MAP) that are no longer in the pipeline, and whose rows are to be deleted.
 	Drop []string
 	// Convert has the functions that rewrite the stored values of edited types. See [Convert].
 	Convert []Conversion

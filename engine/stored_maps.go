@@ -21,10 +21,6 @@ type storedMap struct {
 
 func (m *storedMap) fullName() string { return plan.MapName(m.table.Name, m.name) }
 
-// These return values of plan.StoredType.Name. Stores have them, so they must not change.
-func (m *storedMap) keyType() string   { return "keys of the map " + m.name }
-func (m *storedMap) valueType() string { return "map " + m.name }
-
 // storedMap returns the map with a full name, or nil.
 func (p *Pipeline) storedMap(name string) *storedMap {
 	if i := slices.IndexFunc(p.types.maps, func(m *storedMap) bool { return m.fullName() == name }); i >= 0 {
@@ -37,15 +33,15 @@ func (p *Pipeline) storedMap(name string) *storedMap {
 func (p *Pipeline) storesMap(m *storedMap, key, value reflect.Type) {
 	p.types.maps = append(p.types.maps, m)
 	s := p.storedIn(m.table.Name)
-	keys := s.add(m.keyType(), key, gotype.Row, nil)
+	keys := s.add(plan.MapKeyType(m.name), key, gotype.Row, nil)
 	keys.compared("the keys of a map decide the order of its entries")
 	keys.Map = m.name
-	s.add(m.valueType(), value, gotype.Row, nil).Map = m.name
+	s.add(plan.MapValueType(m.name), value, gotype.Row, nil).Map = m.name
 
 	rewriteOthers := s.rewrite
 	s.rewrite = func(r reshaping) rewriters {
 		all := rewriteOthers(r)
-		if _, changes := r.types[m.valueType()]; changes {
+		if _, changes := r.types[plan.MapValueType(m.name)]; changes {
 			all[plan.RoleTimers] = updater.RewriteMap(m.name, len(m.table.Key), m.rewriter(r), all[plan.RoleTimers])
 		}
 		return all
@@ -54,7 +50,7 @@ func (p *Pipeline) storesMap(m *storedMap, key, value reflect.Type) {
 
 func (m *storedMap) rewriter(r reshaping) updater.RewriteEntry {
 	r.row = new(convertedRow) // deleting an entry does not delete the updater's key
-	rewrite := r.values(m.valueType())
+	rewrite := r.values(plan.MapValueType(m.name))
 	return func(key, stored []byte) ([]byte, error) {
 		*r.row = convertedRow{key: key}
 		rewritten, err := rewrite(stored)

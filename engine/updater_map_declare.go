@@ -12,9 +12,9 @@ import (
 // Maps gives each key of an updater the given maps, which are results of [NewKeyedMap]. t must be the table of
 // [UpdateByKey] or [UpdateInTimeOrder]. Call it once, with all maps.
 //
-// The entries go by the name TABLE.MAP in queries, in [ReadRows], and in [Convert] and [ConvertKeyed]. Adding or removing
-// a map needs a [Migration]. With Accept, a new map begins empty, and a removed one keeps its entries in case it returns.
-// [Keyed.Delete] does not reach those. To discard them, delete them with ConvertKeyed before you remove the map.
+// The entries go by the name TABLE.MAP in queries, in [ReadRows], in conversions and in a [Migration]. A new map needs
+// Accept, and begins empty. A removed one needs Drop, which deletes its entries, or Rename, which gives them to a new map
+// of the same table. A rebuild of the table settles both.
 func (t Table[K, V]) Maps(maps ...anyKeyedMap) Table[K, V] {
 	p := t.p
 	switch {
@@ -66,18 +66,8 @@ func (m *KeyedMap[K, V]) declare(p *Pipeline, e *plan.Exchange) {
 		values = reflect.TypeFor[bool]() // see setMember
 	}
 	p.storesMap(stored, reflect.TypeFor[K](), values)
-	p.addLastStep(table.Name, "keep the map "+m.name)
+	p.describe("  %s: keep the map %s", table.Name, m.name)
 	p.readable = append(p.readable, func() *plan.Stream { return m.readable(stored.fullName(), e) })
-}
-
-// addLastStep adds a step to the definition of a state.
-func (p *Pipeline) addLastStep(state, step string) {
-	p.describe("  %s: %s", state, step)
-	i := slices.IndexFunc(p.defined, func(d plan.StateDefinition) bool { return d.Schema.Name == state })
-	paths := p.defined[i].Paths
-	for j := range paths {
-		paths[j].Steps = append(slices.Clip(paths[j].Steps), step)
-	}
 }
 
 // readable returns the stream through which readers get the entries of the updater with the given exchange.

@@ -79,9 +79,6 @@ func (c Conversion) Target() string {
 	return MapName(c.State, c.Map)
 }
 
-// MapName returns the name by which users query and convert the entries of an updater's map.
-func MapName(table, name string) string { return table + "." + name }
-
 // Reshaping says how a migration rewrites the values of one StoredType.
 type Reshaping struct {
 	Stored *shape.Shape

@@ -40,7 +40,7 @@ func (m mapRows) rowOf(key []byte) []byte {
 	return append(append(row, m.entries...), key...)
 }
 
-// deleteMaps deletes all maps of the selected key, including those that the updater no longer has.
+// deleteMaps deletes all maps of the selected key.
 func deleteMaps(x *index.Index) {
 	rows := x.Part(mapPart)
 	for row := range rows.Scan(nil, nil) {

@@ -21,12 +21,12 @@ import (
 // Decisions holds the user's choices for settling the differences. The zero value makes no choice.
 type Decisions struct {
 	Accept          bool              // the changes are intended: existing states keep their rows
-	Rename, Sources map[string]string // states and sources with another name, by their old one
+	Rename, Sources map[string]string // states, maps and sources with another name, by their old one
 	Rebuild         []string          // existing states to rebuild from the recorded batches
 	RebuildAll      bool              // every state that the pipeline keeps
 	Backfill        []string          // new states to be filled from the recorded batches
 	FromInput       bool              // rebuild and backfill from what the sources still hold
-	Drop            []string          // states that the pipeline no longer writes, to be removed with their rows
+	Drop            []string          // states and maps that the pipeline no longer writes, to be removed with their rows
 
 	// StartEmpty names those of Rebuild and Backfill that do without the input that has been read so far.
 	StartEmpty []string
@@ -58,6 +58,8 @@ const (
 	ActionRenameSource = "rename source"
 	ActionDrop         = "drop"
 	ActionDropField    = "drop field"
+	ActionDropMap      = "drop map"
+	ActionRenameMap    = "rename map"
 	ActionRebuild      = "rebuild"
 	ActionBackfill     = "backfill"
 	ActionReindex      = "reindex"
@@ -117,6 +119,8 @@ type Resolution struct {
 
 	// Reshaped has the Go types whose stored values are rewritten, by state and then by plan.StoredType.Name.
 	Reshaped map[string]map[string]plan.Reshaping
+	// MapEdits has the dropped and renamed maps, by the new name of their table. Unless it is filled, it is in Reshaped.
+	MapEdits map[string]plan.MapEdits
 	// Types are the Go types that the store has afterwards.
 	Types plan.GoTypes
 	// Roles has the identities of the stored states and of the new pipeline's.
@@ -135,6 +139,9 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	roles := was.Roles.With(is.Roles)
 	was.Roles = roles // its states may get the new names
 	r := &resolver{was: was, is: is, roles: roles, stored: stored, d: d, out: &Resolution{Roles: roles}}
+	if err := r.editMaps(); err != nil {
+		return nil, err
+	}
 	r.followParts()
 	r.followSinks()
 	r.replanAppendingSinks()

@@ -59,7 +59,7 @@ func (s LedgerStep) String() string {
 	switch {
 	case s.Name == "":
 		return s.Action
-	case s.Action == ActionRename:
+	case s.Action == ActionRename, s.Action == ActionRenameMap:
 		return s.Action + " " + s.Old + "=" + s.Name
 	case s.Action == ActionRenameSource:
 		return s.Action + ":" + s.Old + "=" + s.Name
@@ -95,7 +95,7 @@ func decodeStep(text string) LedgerStep {
 	action, rest := cutAction(text)
 	s := LedgerStep{Action: action}
 	switch action {
-	case ActionRename, ActionRenameSource:
+	case ActionRename, ActionRenameSource, ActionRenameMap:
 		s.Old, s.Name, _ = relname.Cut(rest, "=")
 	case ActionCorrect:
 		s.Correction, s.Name, _ = strings.Cut(rest, " in ")
@@ -119,7 +119,7 @@ func cutAction(text string) (action, rest string) {
 	if rest, ok := strings.CutPrefix(text, ActionRenameSource+":"); ok {
 		return ActionRenameSource, rest
 	}
-	for _, action := range []string{ActionDeclared, ActionDropField} {
+	for _, action := range []string{ActionDeclared, ActionDropField, ActionDropMap, ActionRenameMap} {
 		if rest, ok := strings.CutPrefix(text, action+" "); ok {
 			return action, rest
 		}

@@ -222,6 +222,7 @@ func (c *comparison) states() {
 	for _, name := range namesOf(c.was.States, c.is.States, func(s plan.StateDefinition) string { return s.Schema.Name }) {
 		w, i := c.was.State(name), c.is.State(name)
 		c.types(name)
+		c.maps(name)
 		switch {
 		case c.was.Roles.Is(name, plan.RoleFailures), c.is.Roles.Is(name, plan.RoleFailures):
 			// A failure state is added and removed with the setting on_bad_record, and otherwise follows its owner.

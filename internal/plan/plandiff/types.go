@@ -132,7 +132,9 @@ func (e *TypeEdit) isUnreadable() bool {
 func KeepsTypes(was, is *plan.Definition) bool {
 	matters := func(e *TypeEdit) bool { return e.isUnreadable() || e.Has(shape.NeedsAccept) }
 	return !slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool {
-		return slices.ContainsFunc(typeEdits(was, is, s.Schema.Name), matters)
+		name := s.Schema.Name
+		editsMaps := len(mapsOnlyIn(was, is, name))+len(mapsOnlyIn(is, was, name)) > 0
+		return editsMaps || slices.ContainsFunc(typeEdits(was, is, name), matters)
 	})
 }
 
@@ -160,9 +162,10 @@ func (r *resolver) reshape() error {
 		if err := r.checkReaders(name); err != nil {
 			return err
 		}
+		r.dropUnusedEntries(name)
 		delete(r.out.Types.States, name)
 		if types := r.is.Types.States[name]; types != nil {
-			r.out.Types.States[name] = slices.Concat(types, r.ofRemovedMaps(name))
+			r.out.Types.States[name] = slices.Clone(types)
 			r.reshapeState(name)
 		}
 	}
@@ -174,17 +177,6 @@ func (r *resolver) reshape() error {
 		errs = append(errs, r.checkConversion(i))
 	}
 	return errors.Join(errs...)
-}
-
-// ofRemovedMaps returns the types of the maps that an updater no longer has. Their entries stay in the store, so a map
-// that returns must be compared with them.
-func (r *resolver) ofRemovedMaps(name string) (types plan.StoredTypes) {
-	for _, t := range r.was.Types.States[name] {
-		if t.Map != "" && r.is.Types.States[name].Named(t.Name) == nil && !r.remade(name) {
-			types = append(types, t)
-		}
-	}
-	return types
 }
 
 // checkReaders refuses an edit that renames a field of a state, but not in a type that reads the state.
@@ -221,7 +213,7 @@ func (r *resolver) reshapeState(name string) {
 			r.out.Types.States[name].Named(e.Is.Name).Shape = e.Kept
 		}
 	}
-	if len(reshaped) == 0 {
+	if _, editsMaps := r.out.MapEdits[name]; len(reshaped) == 0 && !editsMaps {
 		return
 	}
 	r.out.Reshaped[name] = reshaped

@@ -32,6 +32,9 @@ func (c *Change) remedy(given plandiff.Decisions) phrase.Phrase {
 	if !rebuilding.settles() {
 		return phrase.Plain("undo the change, or make it in smaller steps, each with its own migration")
 	}
+	if advice := c.remedyForMaps(given, rebuilding); advice != nil {
+		return advice
+	}
 	if advice := c.remedyByDropping(given, rebuilding); advice != nil {
 		return advice
 	}

@@ -138,6 +138,23 @@ func (c *Change) remedyByDropping(given plandiff.Decisions, rebuilding route) ph
 		strings.Join(slices.Compact(lost), ", "), c.command(rebuilding))
 }
 
+// remedyForMaps is like remedyByKeeping, for updaters that have lost maps.
+func (c *Change) remedyForMaps(given plandiff.Decisions, rebuilding route) phrase.Phrase {
+	if len(c.Was.Types.States) == 0 {
+		return nil
+	}
+	editing, found := plandiff.SuggestForMaps(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
+	if !found {
+		return nil
+	}
+	r := c.suggest(editing)
+	if !r.settles() {
+		return nil
+	}
+	return phrase.Of("undo the change, or %s; a dropped map loses its entries, and a renamed one keeps them; "+
+		"to compute the rows from the input instead, %s", c.advise(r), c.command(rebuilding))
+}
+
 // convertedStates returns, sorted, the states for which a migration has functions.
 func convertedStates(m *plan.Migration) (states []string) {
 	for _, c := range m.Convert {

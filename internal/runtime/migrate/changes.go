@@ -77,7 +77,7 @@ func describeStep(s *plandiff.Step) string {
 			return "removed; what is stored of it is kept"
 		}
 		return "removed; its rows are kept until you drop them"
-	case plandiff.ActionRename, plandiff.ActionRenameSource:
+	case plandiff.ActionRename, plandiff.ActionRenameSource, plandiff.ActionRenameMap:
 		return "renamed to " + s.Name
 	case plandiff.ActionApply, plandiff.ActionAccept:
 		return strings.TrimSuffix(describeAspect(s.Difference)+"; "+s.Means, "; ")

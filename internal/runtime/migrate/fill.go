@@ -164,10 +164,10 @@ func (f *filling) filledBy(way fillplan.Way) []state.Schema {
 
 // addRewrites adds the steps for the states that keep their rows in another layout.
 func (f *filling) addRewrites(ctx context.Context) error {
-	all, err := f.reshapes(ctx)
-	if err != nil {
+	if err := f.addReshapes(ctx); err != nil {
 		return err
 	}
+	var all []rewrite
 	for _, a := range f.edits.Alter {
 		all = append(all, a.rewrites()...)
 	}

@@ -98,7 +98,7 @@ func ofKeptRows[T any](f *filling, byState map[string]T) map[string]T {
 // acceptedStates names the states that keep their rows although they count something else from now on.
 func (r *resolution) acceptedStates() (owners []string) {
 	for _, s := range r.Steps {
-		if s.Action != plandiff.ActionAccept {
+		if s.Action != plandiff.ActionAccept && s.Action != plandiff.ActionDropMap {
 			continue
 		}
 		d := s.Difference

@@ -22,7 +22,7 @@ func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
 			row.Differs = d.Aspect
 			row.Was = d.Was
 			row.Is = d.Is
-		} else if s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource {
+		} else if s.Old != "" {
 			row.Was, row.Is = s.Old, s.Name
 		}
 		rows = append(rows, row)

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/packing"
@@ -19,36 +20,53 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// reshapes lists the states whose Go values are rewritten. A pipeline in Go is not reloaded, so no batch runs meanwhile.
-func (f *filling) reshapes(ctx context.Context) (all []rewrite, _ error) {
+// addReshapes adds the steps for the states whose Go values or maps are rewritten. A pipeline in Go is not reloaded, so no
+// batch runs meanwhile.
+func (f *filling) addReshapes(ctx context.Context) error {
 	if len(f.r.Reshaped) == 0 {
-		return nil, nil
+		return nil
 	}
 	snap, err := f.env.Host.Snapshot()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	f.closers = append(f.closers, snap)
 	schemas := compute.SchemasOf(f.Plan)
 	for _, owner := range slices.Sorted(maps.Keys(f.r.Reshaped)) {
 		rewriters := f.Plan.Reshaper(owner, f.r.Reshaped[owner])
 		for _, s := range schemas {
-			if rewriters[s.Name] == nil {
-				continue
-			}
 			r := &reshaper{snap: snap, stored: f.edits.oldName(s.Name), schema: s, rewrite: rewriters[s.Name]}
 			r.owner = f.edits.oldName(owner)
-			convert := func(key, row []byte) ([]byte, error) {
-				row, err := r.row(ctx, key, row)
-				if errors.Is(err, plan.ErrRowDeleted) && !slices.Contains(f.edits.Thinned, s.Name) {
-					f.edits.Thinned = append(f.edits.Thinned, s.Name)
-				}
-				return row, err
+			if edits, editsMaps := f.r.MapEdits[owner]; editsMaps && s.Name == plan.RoleTimers.Of(owner) {
+				r.rekey = updater.EditMaps(edits, len(s.Key))
 			}
-			all = append(all, rewrite{s, convert})
+			if err := f.addReshape(ctx, r); err != nil {
+				return err
+			}
 		}
 	}
-	return all, nil
+	return nil
+}
+
+func (f *filling) addReshape(ctx context.Context, r *reshaper) error {
+	name := r.schema.Name
+	isCopied := f.edits.stagedIn(name) != nil // from its database
+	if r.rewrite == nil && r.rekey == nil || isCopied {
+		return nil
+	}
+	convert := func(key, row []byte) (_, _ []byte, err error) {
+		if r.rekey != nil {
+			key, err = r.rekey(key)
+		}
+		if r.rewrite != nil && err == nil {
+			row, err = r.row(ctx, key, row)
+		}
+		if errors.Is(err, plan.ErrRowDeleted) && !slices.Contains(f.edits.Thinned, name) {
+			f.edits.Thinned = append(f.edits.Thinned, name)
+		}
+		return key, row, err
+	}
+	return f.addMapping(ctx, name, r.schema, f.r.Roles.Owner(name), convert)
 }
 
 // reshaper rewrites the rows of one state.
@@ -57,7 +75,8 @@ type reshaper struct {
 	stored  string // the state's name in snap
 	owner   string // that of its owner
 	schema  state.Schema
-	rewrite plan.RewriteRow
+	rekey   func(key []byte) ([]byte, error) // nil unless maps are dropped or renamed
+	rewrite plan.RewriteRow                  // nil unless values change; it gets the new keys
 }
 
 func (r *reshaper) get(ctx context.Context, key []byte) ([]byte, bool, error) {

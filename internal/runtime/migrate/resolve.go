@@ -351,9 +351,10 @@ func (o Options) decisions(was, is plan.Definition, stored []state.Schema) (plan
 			slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool { return s.Schema.Name == r.New })
 		isSource := slices.ContainsFunc(was.Sources, func(p plan.Part) bool { return p.Name == r.Old }) &&
 			slices.ContainsFunc(is.Sources, func(p plan.Part) bool { return p.Name == r.New })
+		_, _, isMap := plandiff.FindMap(&was, r.Old)
 		into := d.Rename
 		switch {
-		case r.Kind == plandiff.State, r.Kind == "" && isState && !isSource:
+		case r.Kind == plandiff.State, r.Kind == "" && isMap, r.Kind == "" && isState && !isSource:
 		case r.Kind == plandiff.Source, r.Kind == "" && isSource && !isState:
 			into = d.Sources
 		case isState && isSource:

@@ -138,26 +138,19 @@ func TestConversionsOfMaps(t *testing.T) {
 	expectError(t, carts(1, "items", int64(5), converting(byUser)).Validate(), "who int, product string")
 }
 
-func TestEntriesKeepTheirShapeWhileTheirMapIsRemoved(t *testing.T) {
+func TestEditsOfTheTypeOfEntries(t *testing.T) {
 	type taxed struct{ Tax, Euros int64 }
 	type text struct{ Euros string }
-	accept := func(name string) engine.PipelineOption {
-		return engine.WithMigration(engine.Migration{Name: name, Accept: true})
-	}
 	dir := t.TempDir()
 	run(t, carts(1, "items", inEuros{5}), dir, false)
-	expectError(t, startError(t, carts(1, "renamed", inEuros{5}), dir), "keep the map items")
 
-	p := carts(2, "items", taxed{1, 6}, accept("add"))
+	p := carts(2, "items", taxed{1, 6}, accepting("add"))
 	run(t, p, dir, false)
 	expect(t, "with a new field", printed(t, p, dir, "carts.items"), "who,product,tax,euros 0,p0,0,5 1,p1,1,6")
-
-	run(t, carts(3, "", 0, accept("remove")), dir, false)
-	run(t, carts(4, "", 0), dir, false)
-	expectError(t, startError(t, carts(4, "items", text{}, accept("return")), dir), `engine.Convert("carts.items"`)
+	expectError(t, startError(t, carts(2, "items", text{}, accepting("text")), dir), `engine.Convert("carts.items"`)
 
 	toText := func(old taxed) (text, error) { return text{fmt.Sprint("EUR", old.Euros+old.Tax)}, nil }
-	p = carts(4, "items", text{}, converting(engine.Convert("carts.items", toText)))
+	p = carts(2, "items", text{}, converting(engine.Convert("carts.items", toText)))
 	run(t, p, dir, false)
 	expect(t, "converted", printed(t, p, dir, "carts.items"), "who,product,euros 0,p0,EUR5 1,p1,EUR7")
 
