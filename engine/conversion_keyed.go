@@ -25,6 +25,9 @@ import (
 // A deleted key loses its maps, timers, waiting records and earlier versions too. Only its current row decides that,
 // so f must keep the other values of the keys that stay. f may be called several times for a row.
 //
+// A key of an updater can have entries, timers or waiting records without a value. f then gets the zero value, as
+// [Keyed.Value] returns it. If f keeps such a key, it still has no value.
+//
 // For a [KeyedMap], pass TABLE.MAP as the state. K is then a struct with the columns of the updater's key, followed by
 // those of the entry's key, and false deletes only that entry.
 //
@@ -90,11 +93,15 @@ func (c Conversion) checkKey(p *Pipeline) error {
 // takesKeys reports whether a function of ConvertKeyed applies.
 func (r reshaping) takesKeys() bool {
 	for _, how := range r.types { // order: any one decides
-		if how.Conversion >= 0 && r.conversions[how.Conversion].key != nil {
+		if r.takesKey(how) {
 			return true
 		}
 	}
 	return false
+}
+
+func (r reshaping) takesKey(how plan.Reshaping) bool {
+	return how.Conversion >= 0 && r.conversions[how.Conversion].key != nil
 }
 
 // keyedRewrite passes the key of each row to the conversions of a state, and deletes keys from it and its companions.
@@ -102,14 +109,18 @@ type keyedRewrite struct {
 	row        *convertedRow
 	keyColumns int
 	current    plan.RewriteRow // for the state itself
+	ofValues   *Conversion     // nil unless a function of ConvertKeyed takes the state's own values
 }
 
 // withKeys wraps the functions that rewrite a state.
 func (r reshaping) withKeys(plain rewriters, keyColumns int) rewriters {
 	k := keyedRewrite{row: r.row, keyColumns: keyColumns, current: plain[plan.RoleNamed]}
+	if how, changes := r.types[storedValue]; changes && r.takesKey(how) {
+		k.ofValues = &r.conversions[how.Conversion]
+	}
 	all := rewriters{plan.RoleNamed: k.rewriteCurrent}
 	for _, role := range []plan.Role{plan.RoleTTL, plan.RoleHistory, plan.RoleIndex, plan.RoleTimers} {
-		all[role] = func(row plan.StoredRow) ([]byte, error) { return k.rewriteCompanion(row, plain[role]) }
+		all[role] = func(row plan.StoredRow) ([]byte, error) { return k.rewriteCompanion(role, row, plain[role]) }
 	}
 	return all
 }
@@ -123,15 +134,39 @@ func (k keyedRewrite) rewriteCurrent(row plan.StoredRow) ([]byte, error) {
 	return rewritten, err
 }
 
+// checkWithoutValue returns plan.ErrRowDeleted if the function deletes a key of an updater that has no value.
+func (k keyedRewrite) checkWithoutValue(key []byte) error {
+	if k.ofValues == nil {
+		return nil
+	}
+	call := func() (err error) {
+		defer recoverInto(&err)
+		_, err = k.ofValues.call(&convertedRow{key: key}, reflect.New(k.ofValues.from).Interface())
+		return err
+	}
+	err := call()
+	if err == nil || errors.Is(err, plan.ErrRowDeleted) {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeUserError, "migrate",
+		fmt.Errorf("the key %s has entries, timers or waiting records, but no value: %w", value.KeyText(key), err),
+		"let the function of ConvertKeyed accept the zero value, which it gets for such a key; the store is unchanged")
+}
+
 // rewriteCompanion rewrites or deletes a row of a companion. rewrite is nil if it has no values that change.
-func (k keyedRewrite) rewriteCompanion(row plan.StoredRow, rewrite plan.RewriteRow) ([]byte, error) {
+func (k keyedRewrite) rewriteCompanion(role plan.Role, row plan.StoredRow, rewrite plan.RewriteRow) ([]byte, error) {
 	key, err := k.ownerKey(row.Key)
 	if err != nil {
 		return nil, err
 	}
 	current, exists, err := row.GetOwner(key)
-	if exists && err == nil {
+	switch {
+	case err != nil:
+		return nil, err
+	case exists:
 		_, err = k.rewriteCurrent(plan.StoredRow{Key: key, Value: current})
+	case role == plan.RoleTimers:
+		err = k.checkWithoutValue(key)
 	}
 	switch {
 	case errors.Is(err, plan.ErrRowDeleted) && row.Packed:

@@ -200,6 +200,27 @@ func TestEditsOfMapsWhoseKeysHaveNoValues(t *testing.T) {
 	expect(t, "the other map", printed(t, p, dir, "users.history"), "who,position,euros 0,0,5 0,1,5 0,2,7")
 }
 
+// The last record of user 1 waits, and must not bring that user back.
+func TestAConversionDeletesKeysWithoutValues(t *testing.T) {
+	dir := t.TempDir()
+	run(t, histories[int64]("users", 4, inEuros{5}), dir, false)
+
+	divide := engine.ConvertKeyed("users", func(_, old int64) (int64, bool, error) { return 1 / old, true, nil })
+	expectError(t, startError(t, histories[int64]("users", 4, inEuros{5}, converting(divide)), dir), "but no value")
+
+	erase := engine.ConvertKeyed("users", func(who, old int64) (int64, bool, error) { return old + 1, who != 1, nil })
+	p := histories[int64]("users", 4, inEuros{5}, converting(erase))
+	expect(t, "waiting", run(t, p, dir, false), nil)
+	expect(t, "history", printed(t, p, dir, "users.history"), "who,position,euros 0,0,5 0,1,5")
+	expect(t, "seen", printed(t, p, dir, "users.seen"), "who,n 0,0 0,2")
+	expect(t, "values", printed(t, p, dir, "users"), "who,value")
+
+	p = histories[int64]("users", 6, inEuros{6})
+	run(t, p, dir, true)
+	expect(t, "a new history", printed(t, p, dir, "users.history", "1"), "who,position,euros 1,0,6")
+	verify(t, p, dir)
+}
+
 func TestMistakesWithMaps(t *testing.T) {
 	expectError(t, carts(1, "timers", 0).Validate(), "the name carts.timers is taken")
 	expectError(t, carts(1, "items", func() {}).Validate(), "Maps: carts.items")

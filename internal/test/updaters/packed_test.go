@@ -99,6 +99,15 @@ func TestPackedTimersAreCountedRenamedAndDrained(t *testing.T) {
 	verify(t, p, dir)
 }
 
+func TestAConversionDeletesKeysThatHaveOnlyTimers(t *testing.T) {
+	out := new(sinktest.Memory)
+	dir := t.TempDir()
+	run(t, packingTimers("held", out), dir, false)
+	erase := engine.ConvertKeyed("held", func(n, old int64) (int64, bool, error) { return old, n == 1 || n == packedKeys-1, nil })
+	expect(t, "open", run(t, packingTimers("held", out, converting(erase)), dir, true), nil)
+	expect(t, "results", linesIn(t, out), []string{"1", fmt.Sprint(packedKeys - 1)})
+}
+
 func TestPackedTimersFireOnAWorkerWithAnEmptyDisk(t *testing.T) {
 	out := new(sinktest.Memory)
 	cluster := inCluster(t)
