@@ -66,6 +66,7 @@ func (m *KeyedMap[K, V]) declare(p *Pipeline, e *plan.Exchange) {
 		values = reflect.TypeFor[bool]() // see setMember
 	}
 	p.storesMap(stored, reflect.TypeFor[K](), values)
+	e.Process().Maps = append(e.Process().Maps, stored.fullName())
 	p.describe("  %s: keep the map %s", table.Name, m.name)
 	p.readable = append(p.readable, func() *plan.Stream { return m.readable(stored.fullName(), e) })
 }

@@ -105,6 +105,8 @@ type Process struct {
 	// Output holds the results that users can query, which the operator writes through KeyContext.Output. It may be
 	// nil.
 	Output *State
+	// Maps has the MapName of each map that the operator can pass to KeyContext.MapChanged.
+	Maps []string
 }
 
 // Lookup holds rows back until the batch has updated a state that the next stage reads. It does not group them: each

@@ -73,6 +73,9 @@ type KeyContext struct {
 	Shared IndexVersions
 	// Output gives access to Process.Output.
 	Output Output
+	// MapChanged adds the key's change of one of Process.Maps to that map's digest. change is a hash of what the batch
+	// has changed there, so it is called at most once for a key and a map.
+	MapChanged func(name string, change uint64)
 	// Node reads a node, as earlier batches have left it. A node is a row that the operator stores in Process.State
 	// besides the values of its keys, such as a chunk of a long list; Nesting describes its key. The row stays valid
 	// until the shard is finished.

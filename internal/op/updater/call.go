@@ -22,6 +22,7 @@ type Call struct {
 	failure error  // follows the bad-record policy
 	fatal   error  // fails the batch
 
+	table    string  // the name of the updater's table
 	maps     *mapSet // nil until a function uses a map
 	buf      []byte  // holds a value that has been set
 	measured int     // the size of the effects that is known to fit in memory
@@ -54,7 +55,7 @@ func (c *Call) end(err error) {
 // Map returns the key's map with the given name.
 func (c *Call) Map(name string) *Map {
 	if c.maps == nil {
-		c.maps = new(mapSet)
+		c.maps = &mapSet{table: c.table}
 	}
 	return c.maps.get(c.Context.Index, name)
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Map is one of the ordered maps of the current key. Its keys are in the key encoding, and its values are never empty.
@@ -17,14 +18,16 @@ import (
 // the cause, and not that function's failure.
 type Map struct {
 	mapRows
-	name    string
-	number  int // its position in mapSet.all
-	undo    *undoLog
-	rows    *index.Rows // nil unless the current key has used the map
-	stepper index.Stepper
+	name     string
+	fullName string // its plan.MapName
+	number   int    // its position in mapSet.all
+	undo     *undoLog
+	rows     *index.Rows // nil unless the current key has used the map
+	stepper  index.Stepper
 
-	storedLen int64 // unread until it is needed
-	added     int64 // the change of the length since it was stored
+	storedLen int64  // unread until it is needed
+	added     int64  // the change of the length since it was stored
+	change    uint64 // the digest of the changes since then: see hashEntry
 
 	// These hold the entry that was used last, which saves a read when a Set follows a Get.
 	row   []byte
@@ -38,6 +41,7 @@ func (m *Map) open(x *index.Index) {
 	m.stepper.Reset(m.rows, m.entries)
 	m.storedLen = unread
 	m.added = 0
+	m.change = 0
 	m.row = append(m.row[:0], m.entries...)
 }
 
@@ -71,6 +75,7 @@ func (m *Map) Set(key, value []byte) {
 
 // replace gives the entry that was used last a different value.
 func (m *Map) replace(value []byte) {
+	m.change += hashEntry(m.key(), value) - hashEntry(m.key(), m.value)
 	if len(m.value) == 0 {
 		m.added++
 		m.stepper.Inserted(m.row)
@@ -154,8 +159,9 @@ func (m *Map) check(err error) {
 // mapSet holds the maps that an operator's functions have used. The calls for a key are reset, then get and endCall for
 // each call of a function, and finally save. A nil set can be reset and saved.
 type mapSet struct {
-	all  []*Map
-	undo undoLog
+	table string
+	all   []*Map
+	undo  undoLog
 }
 
 func (s *mapSet) reset() {
@@ -181,7 +187,7 @@ func (s *mapSet) named(name string) *Map {
 			return m
 		}
 	}
-	m := &Map{mapRows: rowsOfMap(name), name: name, number: len(s.all), undo: &s.undo}
+	m := &Map{mapRows: rowsOfMap(name), name: name, fullName: plan.MapName(s.table, name), number: len(s.all), undo: &s.undo}
 	s.all = append(s.all, m)
 	return m
 }
@@ -198,14 +204,20 @@ func (s *mapSet) endCall(x *index.Index, failed bool) {
 	s.undo.clear(x)
 }
 
-// save stores the lengths that have changed.
-func (s *mapSet) save() {
+// save stores the lengths that have changed, and reports the changes for the ledger.
+func (s *mapSet) save(c *plan.KeyContext) {
 	if s == nil {
 		return
 	}
 	for _, m := range s.all {
-		if m.rows != nil && m.added != 0 {
+		if m.rows == nil {
+			continue
+		}
+		if m.added != 0 {
 			m.rows.SetWeight(m.length, m.count())
+		}
+		if m.change != 0 {
+			c.MapChanged(m.fullName, m.change)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func InstallInTimeOrder(e *plan.Exchange, values state.Schema, functions func() 
 	own := Install(e, values, plan.ClockEvent, functions)
 	table := e.OutputState()
 	e.Process().NewOperator = func() plan.Operator {
-		return &timeOrdered{operator: operator{table: table, functions: functions(), inTimeOrder: true}}
+		return &timeOrdered{operator: operator{table: table, functions: functions(), call: Call{table: values.Name}, inTimeOrder: true}}
 	}
 	return own
 }
@@ -43,7 +43,7 @@ func (o *timeOrdered) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []by
 		if err := o.update(c); err != nil {
 			return nil, false, err
 		}
-		o.call.maps.save()
+		o.call.maps.save(c)
 	}
 	if o.records.count == 0 && o.timers.count == 0 {
 		return nil, false, nil

@@ -60,7 +60,9 @@ func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions 
 	e.Deletable = &plan.Deletable{State: values.Name}
 	e.Kind = &plan.Process{
 		State: own, Output: table, Changes: plan.AsArrived,
-		NewOperator: func() plan.Operator { return &operator{table: table, functions: functions()} },
+		NewOperator: func() plan.Operator {
+			return &operator{table: table, functions: functions(), call: Call{table: values.Name}}
+		},
 	}
 	return own
 }
@@ -111,7 +113,7 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	if err := o.fireDue(c); err != nil {
 		return nil, false, err
 	}
-	o.call.maps.save()
+	o.call.maps.save(c)
 	if !bytes.Equal(o.value, stored) {
 		if err := o.write(c); err != nil {
 			return nil, false, err

@@ -156,6 +156,7 @@ func (r *earlyRun) finishInTurn(ctx context.Context, turn *Step) ([]Task, error)
 // adopt adds the output of one exchange, except for its tasks.
 func (out *stateOutput) adopt(e *plan.Exchange, from *stateOutput) {
 	out.Sets = append(out.Sets, from.Sets...)
+	out.maps.add(from.maps...)
 	maps.Copy(out.Overlays, from.Overlays)
 	if out.Expired == nil {
 		out.Expired = from.Expired

@@ -60,6 +60,7 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 		Output:       &operatorOutput{keys: k, worker: w},
 		Node:         func(key []byte) ([]byte, bool, error) { return w.readNode(w.ctx, key) },
 		PutNode:      k.putNode,
+		MapChanged:   k.mapChanged,
 		Emit: func(row []byte) error {
 			if !w.sends {
 				panic("exec: " + w.exchange.Name + " sends rows on, and nothing takes them")

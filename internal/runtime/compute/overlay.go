@@ -329,6 +329,7 @@ type Writes struct {
 	Expired map[string]map[string]bool
 	// starts holds, by state, the encoded starts of the windows that the slots of a cluster write to.
 	starts map[string][]string
+	maps   mapDigests
 	summed bool // false under plan.Legacy.FoldsStateDigests
 	space  *spill.Space
 

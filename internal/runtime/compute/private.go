@@ -2,7 +2,6 @@ package compute
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -45,15 +44,16 @@ func (p *Program) stateDigests(res *Result) (all []txstate.StateDigest) {
 			all = append(all, txstate.StateDigest{State: s.State, Writes: s.Writes, Digest: s.Digest})
 		}
 	}
-	if !j.Adopts() {
-		return all
-	}
-	for _, s := range j.Record.States {
-		if !p.visible[s.State] { // the replaced operator may have had other states than the new one
-			all = append(all, s)
+	if j.Adopts() {
+		for _, s := range j.Record.States {
+			if !p.visible[s.State] { // the replaced operator may have had other states than the new one
+				all = append(all, s)
+			}
 		}
+	} else {
+		all = append(all, res.maps...)
 	}
-	slices.SortFunc(all, func(a, b txstate.StateDigest) int { return strings.Compare(a.State, b.State) })
+	slices.SortFunc(all, byDigestedState)
 	return all
 }
 

@@ -132,7 +132,7 @@ func ResultDigests(res *Result) (all []txstate.StateDigest) {
 			all = append(all, txstate.StateDigest{State: s.State, Writes: s.Writes, Digest: s.Digest})
 		}
 	}
-	return all
+	return append(all, res.maps...)
 }
 
 // OutsideName is how errors and rejected rows name the table of an external state.

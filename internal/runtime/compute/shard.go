@@ -53,6 +53,7 @@ type shardOutput struct {
 	writes  []state.Write
 	digest  digest
 	changes int64
+	maps    mapDigests
 	timers  []timerChange
 	rows    []state.Write // to the operator's output, in the order of the calls
 	expired [][]byte      // the keys among them that are deleted only because of their age

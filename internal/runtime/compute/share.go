@@ -146,6 +146,11 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 	for _, st := range StatesOf(e) {
 		add(s.out.SetOf(st.Schema.Name), st.Schema.Window != nil)
 	}
+	for _, d := range s.out.maps {
+		if hasMap(e, d.State) {
+			all = append(all, Change{Set: &state.WriteSet{State: d.State, Writes: d.Writes, Digest: d.Digest}})
+		}
+	}
 	if timers := s.out.timerSet(s.stages.Shards); timers != nil {
 		add(timers, false)
 		s.out.include(timers)

@@ -321,6 +321,7 @@ func (out *stateOutput) collectOperator(p *plan.Process, shards []shardOutput, n
 		}
 		output.adopt(n, s.shard, s.rows)
 		nodes.adopt(n, s.shard, s.nodes)
+		out.maps.add(s.maps...)
 		for _, key := range s.expired {
 			out.expire(p.Output.Schema.Name, key)
 		}

@@ -80,7 +80,8 @@ func (p *Program) operatorClock(j *Job, st *plan.State, before *watermark.Times)
 
 // Change is what a share of a batch has written to one state in one step.
 type Change struct {
-	// Set has its rows only if they are needed to deliver them or to keep them as changes.
+	// Set has its rows only if they are needed to deliver them or to keep them as changes. For a map of an updater, it
+	// has only the name and the digest.
 	Set     *state.WriteSet
 	Starts  []string // the encoded starts of the windows that it writes to
 	Expired []string // see Writes.Expired; only with the rows
@@ -102,7 +103,8 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	out, wake := step.out, shares.Wake
 	out.reads += shares.Reads
 	out.spilledOnSlots = out.spilledOnSlots || shares.Spilled
-	if e := p.plan.Exchanges[step.Number]; e.Process() != nil {
+	e := p.plan.Exchanges[step.Number]
+	if e.Process() != nil {
 		name := e.OwnState().Schema.Name
 		if step.TimersDue {
 			out.wakes.Set(name, wake)
@@ -112,6 +114,10 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 	}
 	for _, c := range shares.Changes {
 		name := c.Set.State
+		if hasMap(e, name) {
+			out.maps.add(txstate.StateDigest{State: name, Writes: c.Set.Writes, Digest: c.Set.Digest})
+			continue
+		}
 		out.include(c.Set)
 		for _, key := range c.Expired {
 			out.expire(name, []byte(key))

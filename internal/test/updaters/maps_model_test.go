@@ -182,6 +182,7 @@ func TestMapsAgainstGoMaps(t *testing.T) {
 				must(0, in.Run(t.Context(), pl, db, spilling))
 				for i, e := range must(scripted.Entries(t.Context(), db)) {
 					expect(t, "output with spilling", e.Sinks, got.Entries[i].Sinks)
+					expect(t, "digests with spilling", e.States, got.Entries[i].States)
 				}
 				expect(t, "difference on slots", must(in.OnSlots(t.Context(), pl, db, 3, spilling)), "")
 			}
