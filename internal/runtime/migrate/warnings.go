@@ -64,9 +64,9 @@ func (r *resolution) warnOfStaleReaders() {
 		if others := r.unconvertedReaders(c.State, readers); len(others) > 0 {
 			r.warn("%s: what %s computed from its earlier values is not converted, and cannot be filled from its rows; "+
 				"if the values have changed their meaning, convert or rebuild those states too",
-				phrase.State(c.State), strings.Join(others, ", "))
+				phrase.State(c.Target()), strings.Join(others, ", "))
 		}
-		if len(readers) > 0 {
+		if len(readers) > 0 && c.Map == "" { // they read the table's rows, which the conversion of a map keeps
 			r.warn("%s: a conversion emits nothing, so %s may disagree with its rows; to fill them from those rows, without "+
 				"any input, name them in the migration's Rebuild, or afterwards %s",
 				phrase.State(c.State), strings.Join(readers, ", "), remedy.Migrate(cmdline.Rebuild.Each(readers)...))

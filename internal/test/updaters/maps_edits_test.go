@@ -2,6 +2,7 @@ package updaters
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/admin"
@@ -98,6 +99,28 @@ func TestSeveralEditsOfMapsAtOnce(t *testing.T) {
 	done := must(admin.Migrate(t.Context(), admin.Target{Pipeline: p, DataDir: dir}, replace))
 	expect(t, "steps", done.Steps, []string{"drop map y.a", "rename map y.ab=y.a", "reshape y"})
 	expect(t, "replaced", printed(t, p, dir, "y.a"), "key,n,value 0,0,a")
+}
+
+func TestConvertingAMapLeavesTheReadersOfItsTableValid(t *testing.T) {
+	build := func(opts ...engine.PipelineOption) *engine.Pipeline {
+		items := engine.NewKeyedMap[int64, int64]("items")
+		p := engine.New("test", opts...)
+		table, _ := engine.UpdateByKey(numbers(p, 1), "x", func(k *ticker, n int64) error {
+			items.Of(k).Set(n, 1)
+			k.Set(1)
+			return nil
+		})
+		engine.AggregateAllRows(engine.FromTable(table.Maps(items)), "sum", engine.Sum("n", func(n int64) int64 { return n }))
+		return p
+	}
+	dir := t.TempDir()
+	run(t, build(), dir, false)
+	double := func(old int64) (int64, error) { return 2 * old, nil }
+	for state, want := range map[string]bool{"x": true, "x.items": false} {
+		target := admin.Target{Pipeline: build(converting(engine.Convert(state, double))), DataDir: dir}
+		warnings := must(admin.Migrate(t.Context(), target, admin.MigrateOptions{DryRun: true})).Warnings
+		expect(t, "converting "+state+" warns of the reader", strings.Contains(strings.Join(warnings, " "), "sum"), want)
+	}
 }
 
 func TestEntriesDoNotReturnWithTheirUpdater(t *testing.T) {
