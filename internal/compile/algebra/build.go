@@ -204,8 +204,9 @@ type Age int
 
 // The ages of plans. A new plan has the age zero.
 const (
-	// BeforeIntervalGuards is release 8657f48b, in which a list below an interval join fails for a row without a match.
-	BeforeIntervalGuards Age = iota + 1
+	// BeforeDeferredLists is release 8657f48b, in which a subquery over a list fails for a row without a match in a join,
+	// and so does a list that supplies the key of an interval join.
+	BeforeDeferredLists Age = iota + 1
 	// BeforeLists is release b338e9e1, which stores a document with each of its elements, bounds only the first of
 	// several joins within a time, and catches the limits on memory in the operands that a join seeks.
 	BeforeLists

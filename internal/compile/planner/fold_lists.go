@@ -47,7 +47,8 @@ func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
 		return n
 	}
 	l := &lister{columns: f.columns}
-	folded := l.join(n.On(belowList(n.In[0], false), n.In[1]), read)
+	isCorrelated := len(n.In[0].Free()) > 0 // unnestSubqueries joins such rows to those of the enclosing query
+	folded := l.join(n.On(belowList(n.In[0], isCorrelated), n.In[1]), read)
 	if !l.refused {
 		return folded
 	}

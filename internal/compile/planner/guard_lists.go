@@ -9,7 +9,8 @@ import (
 
 // guardLists keeps a list from failing for a row that a join would have dropped, if an earlier rule had not moved the
 // list before that join to supply its key. Each row tries its list first. If that fails, the row waits in a semi join
-// until the other side has a row that could match. The semi join stores no other documents.
+// until the other side has a row that could match. The semi join stores no other documents. A subquery over a list that
+// has become a key is guarded in the same way.
 func guardLists(n *node, columns *algebra.Columns) *node {
 	return listGuard{columns: columns}.rewrite(n)
 }
@@ -22,7 +23,6 @@ func movedEarly(steps *node) *node {
 	})
 }
 
-func mayBeGuarded(n *node) bool { return n.Early || n.OthersFail }
 func mayNeedGuard(n *node) bool { return n.Early || n.BelowList }
 
 // listGuard has what the nodes above a tree do with its rows.
@@ -53,7 +53,7 @@ func (g listGuard) rewrite(n *node) *node {
 	for i, in := range n.In {
 		rewritten.In[i] = g.below(n, i).rewrite(in)
 	}
-	if n.Op == algebra.View && !g.columns.Once && rewritten.Contains(mayBeGuarded) {
+	if n.Op == algebra.View && !g.columns.Once {
 		rewritten.In[0] = withKeys(rewritten.In[0], keysAmong(n.In[0], n.Columns[0]))
 	}
 	return rewritten
@@ -70,7 +70,7 @@ func (g listGuard) below(n *node, side int) listGuard {
 	if n.Op == algebra.Join && isInterval != g.isBelowInterval() { // the rows of an interval join must keep their event time
 		g.joins = nil
 	}
-	canWait := n.Op == algebra.Join && (!isInterval || n.Kind == algebra.Inner && g.age < algebra.BeforeIntervalGuards)
+	canWait := n.Op == algebra.Join && (!isInterval || n.Kind == algebra.Inner && g.age < algebra.BeforeDeferredLists)
 	switch {
 	case n.Op == algebra.Filter:
 		g.conditions = slices.Concat(n.Exprs, g.conditions)
@@ -90,7 +90,7 @@ func (g listGuard) guard(n *node) *node {
 		return nil
 	}
 	steps := stepsAbove(n, source)
-	joins := g.joinsToAwait(steps)
+	joins := g.joinsToAwait(steps, source)
 	if len(joins) == 0 || !steps.Contains(failsOnValues) {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues
 		if rows.Has(c) {
 			key = rows.Ref(c)
 		}
-		if key != nil && rows.Computes(key) && !(g.isBelowInterval() && hasFailingList(key)) {
+		if key != nil && rows.Computes(key) && !(g.guardsSubqueries() && hasFailingList(key)) {
 			keys = append(keys, key)
 			otherKeys = append(otherKeys, j.join.Columns[1-j.side][i])
 		}
@@ -165,13 +165,34 @@ func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues
 // beforeEarlyLists returns the rows from which the steps at the top of n compute their first early list, or nil.
 func (g listGuard) beforeEarlyLists(n *node) (source *node) {
 	for ; n.IsStep(); n = n.In[0] {
-		isEarly := n.Early || g.isBelowInterval() && hasMovedSubquery(n)
+		isEarly := n.Early || g.computesKeyBySubquery(n) && readsBelowList(n)
 		if isEarly || n == source && n.Op == algebra.Project {
 			source = n.In[0]
 		}
 	}
 	return source
 }
+
+func (g listGuard) guardsSubqueries() bool { return g.age < algebra.BeforeDeferredLists }
+
+// computesKeyBySubquery reports whether a step computes a key of a join by a subquery of foldLists that can fail.
+func (g listGuard) computesKeyBySubquery(step *node) bool {
+	if step.Op != algebra.Project || !g.guardsSubqueries() {
+		return false
+	}
+	for i, c := range step.Into {
+		hasKey := func(j joinSide) bool { return slices.Contains(j.join.Columns[j.side], c.ID) }
+		if slices.ContainsFunc(g.joins, hasKey) && hasFailingList(step.Exprs[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (g listGuard) hasSubqueryKey(steps *node) bool { return steps.Contains(g.computesKeyBySubquery) }
+
+// readsBelowList reports whether the steps at the top of n begin at an input that the query joins before a subquery.
+func readsBelowList(n *node) bool { return belowSteps(n).Contains(isBelowList) }
 
 // stepsAbove returns the steps between source and the top of n as a tree that isConstant.
 func stepsAbove(n, source *node) *node {

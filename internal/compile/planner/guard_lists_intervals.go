@@ -4,46 +4,22 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
-	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 // Below an interval join, a row whose list fails waits in another interval join, because a semi join would never forget
 // its rows. The event time of a pair differs from that of the waiting row. That is harmless, because the pair fails next.
-//
-// There, guardLists also guards the subqueries of foldLists that have become a filter or a key of one side.
-
-// belowList marks the inputs of the joins in a tree, above which the query has a subquery over a list.
-func belowList(n *node, isJoined bool) *node {
-	n = n.On(slices.Clone(n.In)...)
-	if n.IsInput() {
-		n.BelowList = n.BelowList || isJoined
-		return n
-	}
-	for i, in := range n.In {
-		n.In[i] = belowList(in, isJoined || n.Op == algebra.Join)
-	}
-	return n
-}
-
-// hasMovedSubquery reports whether a step computes a subquery that can fail, and that was written above a join.
-func hasMovedSubquery(step *node) bool {
-	input := step
-	for input.IsStep() {
-		input = input.In[0]
-	}
-	return input.BelowList && slices.ContainsFunc(step.Exprs, hasFailingList)
-}
-
-func hasFailingList(e *expr) bool { return avoidsCopiesOfList(e) && sqlfunc.CanFailOnValues(e) }
 
 // isBelowInterval reports whether the joins of the guard are interval joins. They are either all or none.
 func (g listGuard) isBelowInterval() bool { return len(g.joins) > 0 && g.joins[0].join.Between != nil }
 
-// joinsToAwait returns the joins in which a row needs a possible match before some steps may fail for it.
-func (g listGuard) joinsToAwait(steps *node) (joins []joinSide) {
+// joinsToAwait returns the joins in which a row needs a possible match before the steps after source may
+// fail for it.
+func (g listGuard) joinsToAwait(steps, source *node) (joins []joinSide) {
 	if !g.isBelowInterval() {
 		joins, _ = split(g.joins, func(j joinSide) bool {
-			return slices.ContainsFunc(j.join.Columns[j.side], steps.Has) && canRepeat(j.other())
+			keys := j.join.Columns[j.side]
+			decides := slices.ContainsFunc(keys, steps.Has) || g.hasSubqueryKey(steps) && slices.ContainsFunc(keys, source.Has)
+			return decides && canRepeat(j.other())
 		})
 		return joins
 	}

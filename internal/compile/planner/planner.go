@@ -55,6 +55,7 @@ var Rules = []Rule{
 	{"order_conditions", orderConditions},
 	{"seek_nearest", seekNearest},
 	{"complete_bounds", completeBounds},
+	{"defer_lists", deferLists},
 	{"guard_lists", guardLists},
 	{"seek_ranges", seekRanges},
 	{"narrow_elements", narrowElements},

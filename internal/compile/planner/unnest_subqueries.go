@@ -88,10 +88,14 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	default:
 		return u.joinIndependent(kind, left, right, nil, on)
 	}
+	testsLists := u.testsListsOnceSelected(kind, left, right)
+	if testsLists && kind != algebra.Inner && right.Op == algebra.Filter {
+		return newDomain(u, kind, left, right).attach(kind, left, right, on)
+	}
 	if n := u.peel(kind, left, right, on); n != nil {
 		return n
 	}
-	if independent, conditions, ok := u.lift(right, left); ok && !failsOnceSelected(right, left) {
+	if independent, conditions, ok := u.lift(right, left); ok && !testsLists && !failsOnceSelected(right, left) {
 		return u.joinIndependent(kind, left, independent, conditions, on)
 	}
 	if u.age < algebra.BeforeSeeks && !right.Contains((*node).CanFail) {
@@ -140,6 +144,16 @@ func failsOnceSelected(subquery, outer *node) bool {
 	return subquery.Contains(func(n *node) bool {
 		return n.CanFail() && slices.ContainsFunc(n.In, func(in *node) bool { return in.Reads(outer) })
 	})
+}
+
+// testsListsOnceSelected reports whether a subquery filters by a list that can fail, and whose rows depend on the outer row.
+// It is false for what may become an interval join, because a domain would never forget its rows.
+func (u unnester) testsListsOnceSelected(kind algebra.Kind, outer, subquery *node) bool {
+	mayBeInterval := kind != algebra.Semi && outer.EventTime() != 0 && subquery.EventTime() != 0
+	if u.age >= algebra.BeforeDeferredLists || mayBeInterval {
+		return false
+	}
+	return subquery.Contains(func(n *node) bool { return filtersByList(n) && n.Reads(outer) })
 }
 
 // peel unnests a join by way of the top node of its right side. It returns nil if it cannot.

@@ -146,6 +146,12 @@ func RankRows(tuples *scalar.Expr, ranking string, descending []bool) *scalar.Ex
 	return rankRows.typed(strings.Join(words, " "), rankRows.result, tuples)
 }
 
+// CombinesRows reports whether the node itself aggregates, groups or ranks the elements of a list.
+func CombinesRows(e *scalar.Expr) bool {
+	f := byFunc[e.Func]
+	return f == aggregateRows || f == aggregateNumerics || f == groupRows || f == rankRows
+}
+
 func newTuple(values ...value.Value) value.Value {
 	var encoded []byte
 	for _, v := range values {

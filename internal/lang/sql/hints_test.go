@@ -136,15 +136,18 @@ func TestPlansBeforeListsAreKept(t *testing.T) {
 	})
 }
 
-func TestPlansBeforeIntervalGuardsAreKept(t *testing.T) {
+func TestPlansBeforeDeferredListsAreKept(t *testing.T) {
 	const (
 		within = " b.at BETWEEN a.at AND a.at + interval '1 hour'"
 		visits = "CREATE TABLE visits (id int, ids text, at timestamptz) " +
 			"WITH (connector = 'file', paths = 'v', format = 'json', event_time = 'at');"
 	)
-	requirePlansOverAreKept(t, tenantTables+visits, algebra.BeforeIntervalGuards, []string{
+	requirePlansOverAreKept(t, tenantTables+visits, algebra.BeforeDeferredLists, []string{
 		"SELECT a.id FROM visits a, unnest(a.ids::int[]) i JOIN visits b ON b.id = i WHERE" + within,
 		"SELECT id FROM visits a JOIN visits b USING (id) WHERE 1 IN (SELECT unnest(a.ids::int[])) AND" + within,
+		"SELECT id FROM visits a JOIN visits b USING (id) WHERE 1 IN (SELECT unnest(a.ids::int[]))",
+		"SELECT t.id, tenant FROM tickets t JOIN people p USING (email) WHERE p.id = (SELECT min(i) FROM unnest(sku::int[]) i)",
+		"SELECT id FROM people p WHERE EXISTS (SELECT FROM visits v WHERE v.id = p.id AND 1 IN (SELECT unnest(ids::int[])))",
 	})
 }
 

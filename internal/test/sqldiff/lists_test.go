@@ -73,6 +73,47 @@ func TestBadListsFailOnlyWithPartner(t *testing.T) {
 			oracles = append(oracles, view{name: name, query: ordersWithBadLists + spellItems.Replace(oracle)})
 		}
 	}
+	compareBadLists(t, views, oracles)
+}
+
+// The same holds for a subquery that filters the join or supplies a key. The oracles test it for the pairs of a join.
+func TestBadListsInSubqueriesFailOnlyWithPartner(t *testing.T) {
+	const (
+		has    = "EXISTS (SELECT FROM ITEMS e WHERE e -> 'sku' = '1')"
+		least  = "(SELECT min(SKU) FROM ITEMS e)"
+		joined = "SELECT o.id, x FROM orders o JOIN goods g ON owner = o.id "
+	)
+	var views, oracles []view
+	add := func(query, oracle string) {
+		name := fmt.Sprint("v", len(views))
+		views = append(views, view{name: name, query: ordersWithBadLists + spellItems.Replace(query)})
+		oracles = append(oracles, view{name: name, query: ordersWithBadLists + spellItems.Replace(oracle)})
+	}
+	for _, c := range [][2]string{
+		{joined + "WHERE true", has},
+		{joined + "WHERE x < o.id", "NOT " + has},
+		{joined + "WHERE true", "coalesce(x, 0) = " + least},
+		{joined + "WHERE true", "to_timestamp(" + least + ") < now()"},
+		{joined + "JOIN (SELECT id AS k FROM goods) h ON k = x WHERE true", least + " > 0"},
+		{"SELECT o.id, x FROM orders o LEFT JOIN goods g ON owner = o.id WHERE coalesce(x, 0) > 0", has},
+		{"SELECT o.id, 0 AS x FROM orders o WHERE id IN (SELECT owner FROM goods)", least + " > 0"},
+	} {
+		pairs := strings.Replace(c[0], "o.id,", "doc, o.id,", 1)
+		add(c[0]+" AND "+c[1], "SELECT id, x FROM ("+pairs+" OFFSET 0) pairs WHERE "+c[1])
+	}
+	for _, query := range []string{
+		"SELECT id FROM goods WHERE EXISTS (SELECT %s)",
+		"SELECT id FROM goods WHERE NOT EXISTS (SELECT %s)",
+		"SELECT id, (SELECT count(*) %s) AS n FROM goods",
+	} {
+		add(fmt.Sprintf(query, "FROM orders o WHERE o.id = owner AND "+has),
+			fmt.Sprintf(query, "FROM (SELECT doc FROM orders o WHERE o.id = owner OFFSET 0) o WHERE "+has))
+	}
+	compareBadLists(t, views, oracles)
+}
+
+// compareBadLists requires that views over ordersWithBadLists fail and recover as their oracles do.
+func compareBadLists(t *testing.T, views, oracles []view) {
 	pg := newOracle(t)
 	seen := newRecoveries()
 	// With both kinds of mistakes at once, either error would be right.
