@@ -8,10 +8,12 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/platform"
 )
 
 // listWithoutLinks applies withoutLinks to a listing. A link may have moved to a file that was created during the
-// listing, and would then be read instead of that file. So a new link must be confirmed by a second listing.
+// listing, and would then be read instead of that file. A hard link may have been removed meanwhile, to publish its file
+// under the other name. So a new link must be confirmed by a second listing.
 func (e *Emitter) listWithoutLinks(list func() ([]found, error)) ([]found, error) {
 	files, err := list()
 	files = e.withoutLinks(files)
@@ -26,16 +28,19 @@ func (e *Emitter) isNewLink(file found) bool {
 	e.mu.Lock()
 	isNew := e.isNew(file)
 	e.mu.Unlock()
-	return isNew && linksIn(file.path) > 0
+	if !isNew {
+		return false
+	}
+	_, isHard := platform.HardLinked(file.info)
+	return isHard || linksIn(file.path) > 0
 }
 
-// withoutLinks leaves one name for each file that symbolic links give several. It prefers the file's own name, unless
-// the source already reads another. It never removes a name that has a position.
+// withoutLinks leaves one name for each file that links give several. It never removes a name that has a position.
 func (e *Emitter) withoutLinks(files []found) []found {
 	paths := realPaths{}
-	names := make(map[string][]found, len(files)) // by real path
+	names := make(map[linkTarget][]found, len(files))
 	for _, file := range files {
-		if target, ok := paths.of(file.path); ok {
+		if target, ok := paths.targetOf(file); ok {
 			names[target] = append(names[target], file)
 		}
 	}
@@ -63,7 +68,7 @@ func (e *Emitter) namesToRead(same []found) []found {
 		return !e.begun[file.name] && (f == nil || f.gone && f.acked == 0)
 	})
 	if len(read) == 0 {
-		return []found{slices.MinFunc(same, func(a, b found) int { return linksIn(a.path) - linksIn(b.path) })}
+		return []found{slices.MinFunc(same, func(a, b found) int { return volatility(a) - volatility(b) })}
 	}
 	if len(read) > 1 && !e.rotates() && !e.warned.link { // rotated logs are identified by their content
 		e.warned.link = true
@@ -74,8 +79,34 @@ func (e *Emitter) namesToRead(same []found) []found {
 	return read
 }
 
+// volatility ranks the names of one file by how likely they are to be removed or redirected.
+func volatility(file found) int {
+	rank := 2 * linksIn(file.path)
+	if temporary(file.path) || hidden(file.path) {
+		rank++
+	}
+	return rank
+}
+
+// linkTarget is equal for all names of a file. It has the real path, unless the file has several hard links.
+type linkTarget struct {
+	path string
+	file platform.FileID
+}
+
 // realPaths resolves symbolic links. It remembers the real path of each directory.
 type realPaths map[string]string
+
+// targetOf returns the linkTarget of a file. ok is false if the file cannot be reached.
+func (dirs realPaths) targetOf(file found) (_ linkTarget, ok bool) {
+	if file.info != nil {
+		if id, isHard := platform.HardLinked(file.info); isHard {
+			return linkTarget{file: id}, true
+		}
+	}
+	path, ok := dirs.of(file.path)
+	return linkTarget{path: path}, ok
+}
 
 // of returns the absolute path of a file without links. ok is false if the file cannot be reached.
 func (dirs realPaths) of(path string) (_ string, ok bool) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -69,5 +70,91 @@ func TestALinkThatMovesDuringAListingIsSkipped(t *testing.T) {
 	})
 	if err != nil || len(files) != 2 || files[0].name != "monday" || files[1].name != "tuesday" {
 		t.Errorf("found %v, %v; want monday and tuesday", files, err)
+	}
+}
+
+func hardLink(t *testing.T, dir, file, link string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("hard links count as separate files")
+	}
+	if err := os.Link(filepath.Join(dir, file), filepath.Join(dir, link)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// namesRead returns the partitions of a run after it has looked for files again.
+func namesRead(t *testing.T, em *Emitter, r *run) string {
+	t.Helper()
+	if _, err := em.LiveEnds(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	r.admit(em.Discovered())
+	var names []string
+	for _, p := range em.Partitions() {
+		names = append(names, p.Topic)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestAFileWithHardLinksIsReadOnce(t *testing.T) {
+	dir := tree(t, "logs/a.tmp", "logs/z")
+	hardLink(t, dir, "logs/a.tmp", "logs/b")
+	hardLink(t, dir, "logs/a.tmp", "logs/c")
+	hardLink(t, dir, "logs/z", "backup")
+	if err := os.Symlink("c", filepath.Join(dir, "logs/a")); err != nil {
+		t.Fatal(err)
+	}
+	for stored, want := range map[string]string{
+		"":              "logs/b logs/z",
+		"logs/c":        "logs/c logs/z",
+		"logs/b logs/c": "logs/b logs/c logs/z",
+	} {
+		saved := map[batch.Partition]batch.Position{}
+		for name := range strings.FieldsSeq(stored) {
+			r := mustBegin(t, open(t, dir, emitter.Lines, name), nil)
+			r.take(part(name), 1)
+			r.close()
+			saved[part(name)] = r.at[part(name)]
+		}
+		em := open(t, dir, emitter.Lines, "logs/*")
+		r := mustBegin(t, em, saved)
+		if got := namesRead(t, em, r); got != want {
+			t.Errorf("with positions in %q: %q, want %q", stored, got, want)
+		}
+		r.close()
+	}
+}
+
+func TestAHardLinkThatIsAddedLaterIsSkipped(t *testing.T) {
+	dir := tree(t, "monday")
+	em := open(t, dir, emitter.Lines, "*")
+	r := mustBegin(t, em, nil)
+	r.take(part("monday"), 1)
+	hardLink(t, dir, "monday", "latest")
+	if got := namesRead(t, em, r); got != "monday" {
+		t.Errorf("it reads %q", got)
+	}
+	r.close()
+
+	// Without its first name, the file has been renamed.
+	if err := os.Remove(filepath.Join(dir, "monday")); err != nil {
+		t.Fatal(err)
+	}
+	_, err := open(t, dir, emitter.Lines, "*").Open(t.Context(), []batch.Position{r.at[part("monday")]}, false)
+	if batch.CodeOf(err) != batch.CodeFileChanged {
+		t.Errorf("got %v, want a refusal to count the records twice", err)
+	}
+}
+
+func TestAFileThatIsPublishedDuringAListingHasItsFinalName(t *testing.T) {
+	dir := tree(t, "draft")
+	hardLink(t, dir, "draft", "final")
+	files, err := open(t, dir, emitter.Lines, "*").listWithoutLinks(func() ([]found, error) {
+		files, err := expand(dir, []string{"*"}, nil)
+		return files, errors.Join(err, os.RemoveAll(filepath.Join(dir, "draft")))
+	})
+	if err != nil || len(files) != 1 || files[0].name != "final" {
+		t.Errorf("found %v, %v; want final", files, err)
 	}
 }

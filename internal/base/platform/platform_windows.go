@@ -84,3 +84,6 @@ func TotalMemory() int64 {
 
 // OpenFileLimit returns 0, for unknown.
 func OpenFileLimit() uint64 { return 0 }
+
+// HardLinked reports no hard links, because Windows counts them only for an open file.
+func HardLinked(fs.FileInfo) (_ FileID, ok bool) { return FileID{}, false }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -50,4 +51,13 @@ func OpenFileLimit() uint64 {
 		return 0
 	}
 	return uint64(max(limit.Cur, 0)) // it is signed on some systems
+}
+
+// HardLinked identifies the file of a result of os.Stat. ok is false unless the file has several hard links.
+func HardLinked(info fs.FileInfo) (_ FileID, ok bool) {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || stat.Nlink < 2 {
+		return FileID{}, false
+	}
+	return FileID{device: uint64(stat.Dev), inode: stat.Ino}, true //nolint:unconvert // the type of Dev depends on the system
 }
