@@ -53,6 +53,9 @@ type Form struct {
 	Zone string `json:"zone,omitempty"`
 	// SQLTypes is the setting sql_types of a sink that writes Parquet.
 	SQLTypes bool `json:"sql_types,omitempty"`
+	// Parquet has the settings that decide the type of a column in Parquet, such as time_unit, by name. It lacks those
+	// that affect no column.
+	Parquet map[string]string `json:"parquet,omitempty"`
 	// Outdated says that the sink runs without the corrections SinkKeys and SinkZone.
 	Outdated bool `json:"outdated,omitempty"`
 }

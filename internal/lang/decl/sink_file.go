@@ -2,6 +2,7 @@ package decl
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -139,6 +140,23 @@ func (s *Sink) parquetType(t sqlfunc.Type) (_ filesink.Type, ok bool) {
 		return filesink.TypeLocalTimestamp, true
 	}
 	return 0, false
+}
+
+// typeSettings returns sinkport.Form.Parquet.
+func (d *Files) typeSettings() map[string]string {
+	settings := map[string]string{}
+	for _, c := range d.format.Columns {
+		has := func(t filesink.Type) bool { return c.Type == t || c.Type == filesink.TypeList && c.Elem == t }
+		switch {
+		case has(filesink.TypeTimestamp):
+			settings["time_unit"] = "ns"
+		case has(filesink.TypeTimestampMicros):
+			settings["time_unit"] = "us"
+		case has(filesink.TypeDecimal):
+			settings["scale"] = strconv.Itoa(d.scale)
+		}
+	}
+	return settings
 }
 
 // text lists the columns for a message. It includes their types only for Parquet.

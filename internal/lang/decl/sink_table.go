@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/sink/filesink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 )
 
@@ -28,6 +29,9 @@ func (s *Sink) tableTypes(fields []schemacodec.Field) {
 func (s *Sink) Form() sinkport.Form {
 	form := sinkport.Form{Types: map[string]sinkport.Type{}, WiderKey: s.WiderKey, Zone: s.Zone(), Outdated: s.Outdated}
 	form.SQLTypes = s.File != nil && s.File.sqlTypes != nil
+	if s.hasFiles(filesink.FormParquet) {
+		form.Parquet = s.File.typeSettings()
+	}
 	if s.Table {
 		form.Key = s.RemovalKey()
 	}

@@ -167,6 +167,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.left()
 	r.followViews()
 	r.compareSinks()
+	r.compareFileTypes()
 	r.followTotals()
 	r.followSharedTables()
 	if err := r.check(); err != nil {

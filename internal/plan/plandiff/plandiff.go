@@ -36,7 +36,7 @@ const (
 	Source = "source"
 	Table  = "table"
 	State  = "state"
-	Sink   = "sink" // of SQL
+	Sink   = "sink"
 )
 
 // Difference is one thing in which two definitions differ.

@@ -114,10 +114,6 @@ func (r *resolver) compareSinks() {
 		case rezoned && !s.Upserts:
 			d.Aspect = "it converts its times in another zone, and appends its rows"
 			d.Means = "those that it has written will keep their times"
-		case was != nil && r.was.SinkForms[s.Name].SQLTypes != r.is.SinkForms[s.Name].SQLTypes:
-			d.Aspect = "its option sql_types has changed"
-			d.Means = "the files that it has written will keep their types, and readers may misread the mixture; " +
-				"to avoid that, give the sink a new name and a new directory"
 		case r.rerouted(s.Name):
 			d.Aspect = "a function that chooses its topics has a new version, and it appends its rows"
 			d.Means = "those that it has written will stay in their topics"

@@ -49,6 +49,30 @@ func TestChangingSQLTypesNeedsADecision(t *testing.T) {
 	p.run(0, lake("typed", "true"))
 }
 
+func TestChangingTheTypesOfParquetNeedsADecision(t *testing.T) {
+	t.Parallel()
+	lake := func(columns, options string) string {
+		return `CREATE TABLE t (at timestamptz, price numeric) WITH (connector = 'file', paths = '*.csv', format = 'csv');
+			CREATE TABLE lake WITH (connector = 'file', dir = 'lake', format = 'parquet'` + options + `)
+			AS SELECT ` + columns + ` FROM t`
+	}
+	for _, c := range []struct{ columns, option, value string }{
+		{"at", "time_unit", "'us'"}, {"ARRAY[at] AS times", "time_unit", "'us'"}, {"price", "scale", "2"},
+	} {
+		p := newProject(t)
+		p.write("1.csv", "at,price\n2026-03-02T00:00:00Z,1.5\n")
+		p.run(0, lake(c.columns, ""))
+		edited := lake(c.columns, ", "+c.option+" = "+c.value)
+		expectText(t, p.run(exitStopped, edited), c.option+" has changed", "a new directory", "--accept")
+		p.exits(0, "migrate", "--accept")
+		p.run(0, edited)
+	}
+	p := newProject(t)
+	p.write("1.csv", "at,price\n2026-03-02T00:00:00Z,1.5\n")
+	p.run(0, lake("price", ""))
+	p.run(0, lake("price", ", time_unit = 'us'")) // it affects no column
+}
+
 func TestASinkWarnsOfAnIgnoredOrder(t *testing.T) {
 	t.Parallel()
 	const options = " WITH (connector = 'file', dir = 'out', changes.op = 'op')"
