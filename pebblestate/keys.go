@@ -38,6 +38,8 @@ var (
 	keyPlacement = []byte{kindState}
 )
 
+func sinkNoteKey(sink string) []byte { return append([]byte{kindMeta}, "sink "+sink...) }
+
 func stateKey(name string) []byte { return append([]byte{kindState}, name...) }
 
 func positionKey(p batch.Partition) []byte {

@@ -18,6 +18,8 @@ func init() {
 		NewKeyReader:  newKeyReader,
 		ReadSlots:     readSlots,
 		DiskUsage:     diskUsage,
+		SinkNote:      sinkNote,
+		SetSinkNote:   setSinkNote,
 		Reclaim:       reclaim,
 	})
 }

@@ -51,6 +51,7 @@ type Config struct {
 	// Routed declares that records name their own topics, so that Check does not require Topic to take keyless records.
 	Routed bool
 	// Deletes declares that the sink writes tombstones. Each key then stays in its partition when a topic gains partitions.
+	// Without it, that holds only for a compacted topic, and from the sink's first tombstone on.
 	Deletes bool
 	// MaxRecordBytes bounds a record, with its key and headers.
 	MaxRecordBytes int32

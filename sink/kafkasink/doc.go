@@ -14,6 +14,7 @@
 //
 // The group also holds the end of the output in each partition, by which the sink notices that a leader election has
 // removed records. It has the topic's ID and number of partitions too, in case the topic is recreated or grows.
+// The pipeline's store keeps those of the other topics.
 //
 // NewPlain uses no transactions and no group, and delivers at least once.
 package kafkasink

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,25 +10,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
 
 // This file has the part of lossWatch that notices when a topic is recreated or gains partitions.
 
-// layout is a topic as the sink has found it. That of the sink's own topic is stored with the progress.
+// layout is a topic as the sink has found it.
 type layout struct {
-	ID string `json:"id,omitempty"`
-	// KeyPartitions is the number of partitions over which a sink with Config.Deletes spreads its keys; 0 means all. It
-	// never grows, because a tombstone deletes only the rows in its own partition.
-	KeyPartitions int32 `json:"key_partitions,omitempty"`
-	// Keys is the encoding of the keys that the sink has written. Only the stored layout has it.
-	Keys keyEncoding `json:"keys,omitzero"`
+	storedLayout
 
-	written bool // the topic has committed output or progress of the sink
-	warned  bool // of the partitions beyond KeyPartitions
+	partitions int32 // as last seen; 0 if unknown
+	written    bool  // the topic has committed output or progress of the sink
+	restored   bool  // it is from the note, and this run has not written to the topic
+	warned     bool  // of the partitions beyond KeyPartitions
+}
+
+// storedLayout is the part of a layout that is stored with the progress, or else in the note.
+type storedLayout struct {
+	ID string `json:"id,omitempty"`
+	// KeyPartitions is the number of partitions over which the sink spreads its keys; 0 means all. See growth.go.
+	KeyPartitions int32 `json:"key_partitions,omitempty"`
+	// Pinned says that KeyPartitions must not grow, although the sink lacks Config.Deletes.
+	Pinned bool `json:"pinned,omitempty"`
+	// Moved says that KeyPartitions has grown.
+	Moved bool `json:"moved,omitempty"`
+	// Keys is the encoding of the keys that the sink has written. Only the progress has it.
+	Keys keyEncoding `json:"keys,omitzero"`
 }
 
 func (w *lossWatch) layoutOf(topic string) (_ layout, known bool) {
@@ -53,48 +64,52 @@ func (w *lossWatch) restore(stored layout, txid batch.Txid) {
 func (w *lossWatch) wrote(topic string) {
 	l := w.layouts[topic]
 	l.written = true
+	l.restored = false
 	w.layouts[topic] = l
 }
 
 // keyPartitions returns layout.KeyPartitions for a topic that is about to get records. The topic is watched from then on.
 func (w *lossWatch) keyPartitions(ctx context.Context, client *kgo.Client, topic string) (int32, error) {
-	if l, known := w.layoutOf(topic); known && !w.cfg.Deletes {
-		return 0, nil
-	} else if l.KeyPartitions > 0 {
+	l, known := w.layoutOf(topic)
+	if l.KeyPartitions > 0 || known && w.cfg.Keyless {
 		return l.KeyPartitions, nil
 	}
-	found, err := lookUp(ctx, client, topic)
+	found, err := kafkaconn.LookUpTopics(ctx, client, topic)
 	if err != nil {
 		return 0, err
 	}
 	info := found[topic]
 	var inUse int32
-	if w.cfg.Deletes && info.partitions > 0 { // without partitions, the client reports what is wrong
+	switch {
+	case w.cfg.Keyless, info.Partitions == 0: // without partitions, the client reports what is wrong
+	case w.cfg.keepsKeys(l):
 		if inUse, err = w.chooseKeyPartitions(ctx, client, topic, info); err != nil {
 			return 0, err
 		}
+	default:
+		inUse = info.Partitions
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.compare(topic, info)
-	l := w.layouts[topic]
+	l = w.layouts[topic]
 	l.KeyPartitions = inUse
 	w.layouts[topic] = l
-	w.warnOfGrowth(topic, info)
+	w.warnOfGrowth(topic)
 	return inUse, nil
 }
 
 // chooseKeyPartitions returns layout.KeyPartitions for a topic that gets the sink's first keys.
-func (w *lossWatch) chooseKeyPartitions(ctx context.Context, client *kgo.Client, topic string, now topicInfo) (int32, error) {
+func (w *lossWatch) chooseKeyPartitions(ctx context.Context, client *kgo.Client, topic string, now kafkaconn.TopicInfo) (int32, error) {
 	w.mu.Lock()
 	siblings := w.siblings
 	w.mu.Unlock()
 	for _, sibling := range siblings {
-		if l, _ := sibling.layoutOf(topic); l.ID == now.id && l.KeyPartitions > 0 {
+		if l, _ := sibling.layoutOf(topic); sibling.cfg.keepsKeys(l) && l.ID == now.ID && l.KeyPartitions > 0 {
 			return l.KeyPartitions, nil
 		}
 	}
-	return w.cfg.partitionsInUse(ctx, client, topic, now.partitions)
+	return w.cfg.partitionsInUse(ctx, client, topic, now.Partitions)
 }
 
 // PlaceKeysLike implements sinkport.Producer.
@@ -115,39 +130,43 @@ func (w *lossWatch) checkTopics(ctx context.Context, client *kgo.Client) error {
 	before := maps.Clone(w.layouts)
 	w.mu.Unlock()
 	topics := slices.Sorted(maps.Keys(before))
-	found, err := lookUp(ctx, client, topics...)
+	found, err := kafkaconn.LookUpTopics(ctx, client, topics...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, topic := range topics {
 		if w.layouts[topic].ID == before[topic].ID { // otherwise a later answer has been compared
 			w.compare(topic, found[topic])
-			w.warnOfGrowth(topic, found[topic])
+			w.warnOfGrowth(topic)
 		}
 	}
 	return err
 }
 
 // compare updates the layout of a topic. REQUIRES: w.mu is held.
-func (w *lossWatch) compare(topic string, now topicInfo) {
+func (w *lossWatch) compare(topic string, now kafkaconn.TopicInfo) {
 	l := w.layouts[topic]
 	switch {
-	case now.missing:
+	case now.Missing:
 		w.dropTails(topic, 0)
 		if !w.needsOutputIn(topic) { // a sink that routes its records to ever new topics must not watch them all
 			delete(w.layouts, topic)
 		}
-	case now.id == "" || now.id == l.ID:
-	case l.ID == "":
-		l.ID = now.id
+	case now.ID == "" && now.Partitions == 0: // the brokers have not answered
+	case now.ID == "" || l.ID == "" || now.ID == l.ID:
+		l.ID = cmp.Or(now.ID, l.ID)
+		l.partitions = now.Partitions
 		w.layouts[topic] = l
 	default:
-		w.dropTails(topic, now.partitions)
-		w.noteRecreated(topic, now.id)
+		w.dropTails(topic, now.Partitions)
+		w.noteRecreated(topic, now.ID)
 	}
 }
 
-// needsOutputIn reports whether the sink must stop if a topic is recreated.
-func (w *lossWatch) needsOutputIn(topic string) bool { return topic == w.cfg.Topic || w.cfg.Deletes }
+// needsOutputIn reports whether the sink must stop if a topic is recreated. A sink that only appends, and has no progress
+// in the topic, may get a new one between two runs. REQUIRES: w.mu is held.
+func (w *lossWatch) needsOutputIn(topic string) bool {
+	return w.cfg.Deletes || topic == w.cfg.Topic && !w.layouts[topic].restored
+}
 
 // dropTails ceases to watch the output in a topic that now has the given number of partitions. For those it keeps zero
 // tails, with which stored ones are overwritten. REQUIRES: w.mu is held.
@@ -179,7 +198,7 @@ func (w *lossWatch) noteRecreated(topic, id string) {
 		w.recreated = append(w.recreated, topic)
 		warning.Remedy = sinkport.RecreatedRemedy(w.cfg.Sink)
 	default:
-		w.layouts[topic] = layout{ID: id}
+		w.layouts[topic] = layout{storedLayout: storedLayout{ID: id}}
 	}
 	if written {
 		statuslog.Warn(w.cfg.Logger, warning)
@@ -203,24 +222,6 @@ func (c *Config) recreatedError(topic string) error {
 	return phrase.NewError(batch.Permanent, batch.CodeSinkBehind, "checking the output",
 		fmt.Errorf("topic %s %w, so it lacks the sink's earlier output", topic, sinkport.ErrRecreated),
 		sinkport.RecreatedRemedy(c.Sink))
-}
-
-// warnOfGrowth reports the partitions that get no keys. REQUIRES: w.mu is held.
-func (w *lossWatch) warnOfGrowth(topic string, now topicInfo) {
-	l := w.layouts[topic]
-	hasGrown := now.id == l.ID && 0 < l.KeyPartitions && l.KeyPartitions < now.partitions
-	if !w.cfg.Deletes || !hasGrown || l.warned {
-		return
-	}
-	l.warned = true
-	w.layouts[topic] = l
-	statuslog.Warn(w.cfg.Logger, statuslog.Warning{
-		Subject: w.cfg.subject(topic, "partitions"),
-		Text: fmt.Sprintf("the topic has grown to %d partitions; the sink keeps its keys in the first %d, "+
-			"so that updates and tombstones reach their rows", now.partitions, l.KeyPartitions),
-		Remedy: phrase.Of("to use all partitions, stop the pipeline, delete and recreate the topic, and %s",
-			cmdline.ResetSink(w.cfg.Sink).Run()),
-	})
 }
 
 // subject returns the subject of a warning about one aspect of a topic.

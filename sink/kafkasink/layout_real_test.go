@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
@@ -83,9 +84,9 @@ func (c *changing) write(s sink.Sink, txid batch.Txid, value []byte) error {
 
 func (c *changing) awaitPartitions(n int32) {
 	for ; ; time.Sleep(maxSettleBackoff) {
-		found, err := lookUp(c.t.Context(), c.client, c.name)
+		found, err := kafkaconn.LookUpTopics(c.t.Context(), c.client, c.name)
 		must(c.t, err)
-		if found[c.name].partitions == n {
+		if found[c.name].Partitions == n {
 			return
 		}
 	}

@@ -63,6 +63,7 @@ type lossWatch struct {
 	losses    []string          // of the first check that has found any
 	lastLost  batch.Txid        // the highest tail.Txid among them
 	layouts   map[string]layout // by topic
+	saved     note              // as the store has it
 	recreated []string          // the topics that were recreated and must not lose output
 	siblings  []*lossWatch      // see PlaceKeysLike
 

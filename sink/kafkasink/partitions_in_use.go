@@ -15,8 +15,8 @@ import (
 const sampledRecords = 50_000
 
 // partitionsInUse returns the number of partitions over which the keys in a topic were spread. A sink needs that if it has
-// not stored the number: it is new, has no transactions, or routes records there. The result is less than all only if
-// the last partitions are empty and a lower number explains the partition of each key in a sample.
+// not stored the number yet. The result is less than all only if the last partitions are empty and a lower number
+// explains the partition of each key in a sample.
 func (c *Config) partitionsInUse(ctx context.Context, client *kgo.Client, topic string, all int32) (int32, error) {
 	if all == 1 {
 		return all, nil

@@ -39,7 +39,17 @@ func (p *plain) Refusals(ctx context.Context, out *sink.Output, limit int) ([]si
 	if err := p.connect(ctx); err != nil {
 		return nil, err
 	}
-	return p.s.checkRecords(ctx, out, max(limit, 1)).report(limit)
+	if err := p.s.watch.Loss(); err != nil {
+		return nil, err
+	}
+	if refused := p.s.checkRecords(ctx, out, max(limit, 1)); len(refused) > 0 {
+		return refused.report(limit)
+	}
+	if err := p.s.settleLayouts(ctx, out); err != nil {
+		p.s.drop()
+		return nil, p.s.failure("sending the batch", err)
+	}
+	return nil, nil
 }
 
 func (p *plain) connect(ctx context.Context) error {

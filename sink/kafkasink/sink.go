@@ -272,6 +272,11 @@ func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusal
 	if refused := s.checkRecords(ctx, out, limit); len(refused) > 0 {
 		return refused, nil
 	}
+	settling, cancel := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
+	defer cancel()
+	if err := s.settleLayouts(settling, out); err != nil {
+		return nil, err
+	}
 	for {
 		cause := s.prepare(ctx, out)
 		if !refusesRecords(cause) {

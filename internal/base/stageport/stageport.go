@@ -60,6 +60,8 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	NewKeyReader  func(_ Snapshot, state string) ShardReader
 	ReadSlots     func(_ context.Context, _ Snapshot, _ SlotRead, yield func(key, value []byte) bool) error
 	DiskUsage     func(DB) (Usage, error)
+	SinkNote      func(_ DB, sink string) ([]byte, error)
+	SetSinkNote   func(_ context.Context, _ DB, sink string, note []byte) error
 	Reclaim       func(context.Context, DB) (Reclaimed, error)
 }
 

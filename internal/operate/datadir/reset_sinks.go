@@ -184,7 +184,7 @@ func (t *Target) resetSinks(
 		txid, err = reset.RecordSinks(ctx, p, db, o.Sinks, time.Now())
 		return err
 	}
-	cfg := deliver.Config{Plan: p, Store: func() deliver.Store { return db }, Logger: o.Logger}
+	cfg := deliver.Config{Plan: p, DB: func() *pebblestate.DB { return db }, Logger: o.Logger}
 	unsearched, err := deliver.Reset(ctx, cfg, expected, deliver.ResetOptions{
 		Sinks: o.Sinks, Delete: o.Delete, NoDelete: o.NoDelete, Time: time.Now(), Record: record,
 	})

@@ -73,7 +73,7 @@ func (t *target) agreesDivided(g compute.Given, snap *txstate.Snapshot, generati
 
 // marker returns the delivery that leaves an output to the slots.
 func (c *Targets) marker(t *target, out *sink.Output) delivery {
-	chain := dividedChain(generationOf(c.cfg.Store()))
+	chain := dividedChain(generationOf(c.store()))
 	return delivery{target: t, out: &sink.Output{Txid: out.Txid, Epoch: c.epoch, Chain: chain, Time: out.Time}}
 }
 

@@ -156,7 +156,7 @@ func (c *Targets) isEmptied(ctx context.Context, t *target, given compute.Given)
 	}
 	def := c.cfg.Plan.Definition.Sink(t.name)
 	table, isTable := sinkport.As[sinkport.Readable](t.Sink)
-	matchesStore := t.progress.Txid == given.Txid && given.Txid > t.inherited.Txid && generationOf(c.cfg.Store()) == 0
+	matchesStore := t.progress.Txid == given.Txid && given.Txid > t.inherited.Txid && generationOf(c.store()) == 0
 	if !t.suspected || !isTable || !def.Upserts || !matchesStore {
 		return false, nil
 	}
@@ -168,7 +168,7 @@ func (c *Targets) isEmptied(ctx context.Context, t *target, given compute.Given)
 
 // hasSettledRows reports whether the state of a sink that upserts has a row that is written and will not be sent again.
 func (c *Targets) hasSettledRows(ctx context.Context, state string) (bool, error) {
-	snap, err := c.cfg.Store().Snapshot()
+	snap, err := c.store().Snapshot()
 	if err != nil {
 		return false, err
 	}

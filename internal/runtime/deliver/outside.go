@@ -141,7 +141,7 @@ func askTable(ctx context.Context, o *plan.ExternalState, db Store, snap *txstat
 // align brings a claimed table to a committed point, or returns why it must not. pending means that the table may be
 // one batch ahead: that batch is retried, and is then compared with the table.
 func (c *Targets) align(ctx context.Context, t *table, at compute.Head, pending bool) error {
-	v, err := t.compare(ctx, c.cfg.Store(), point{at.Txid, at.Chain}, pending)
+	v, err := t.compare(ctx, c.store(), point{at.Txid, at.Chain}, pending)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func hasRows(ctx context.Context, db Store, name string) (bool, error) {
 
 // refill replaces a table's rows with those of the store, whose last commit is at.
 func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
-	snap, err := c.cfg.Store().Snapshot()
+	snap, err := c.store().Snapshot()
 	if err != nil {
 		return err
 	}
@@ -357,7 +357,7 @@ func (c *Targets) withDrops(ctx context.Context, res *compute.Result, o *plan.Ex
 // dropped passes the deletions of all rows of some windows to yield, some at a time, until that returns false.
 func (c *Targets) dropped(ctx context.Context, s state.Schema, starts [][]byte, yield func([]sink.Record) bool) error {
 	const pieceRecords = 512
-	snap, err := c.cfg.Store().Snapshot()
+	snap, err := c.store().Snapshot()
 	if err != nil {
 		return err
 	}

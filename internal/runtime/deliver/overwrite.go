@@ -61,7 +61,7 @@ func (c *Targets) overwriteOf(ctx context.Context, t *table, snap *txstate.Snaps
 	if t.progress.Txid == 0 && !slices.Contains(c.cfg.Refill, t.of.Schema.Name) {
 		return nil, nil // Fresh overwrites only rows that a run of the pipeline wrote
 	}
-	_, err := t.compare(ctx, c.cfg.Store(), point{snap.Txid, snap.Chain}, t.pending(snap))
+	_, err := t.compare(ctx, c.store(), point{snap.Txid, snap.Chain}, t.pending(snap))
 	if asked := (Asked{Err: err}); !asked.Refused() {
 		return nil, err
 	}

@@ -164,7 +164,7 @@ const concurrentChecks = 8
 
 // checkReceipts fails unless the master's destination for a sink holds what each slot has delivered.
 func (c *Targets) checkReceipts(ctx context.Context, of *plan.Sink, bySlot []Receipts) error {
-	generation, permits := generationOf(c.cfg.Store()), make(pool.Permits, concurrentChecks)
+	generation, permits := generationOf(c.store()), make(pool.Permits, concurrentChecks)
 	check := func(slot int, delivered batch.Txid) error {
 		if err := permits.Acquire(ctx); err != nil {
 			return err

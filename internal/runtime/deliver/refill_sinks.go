@@ -68,7 +68,7 @@ func adviseNoDelete(err error) error {
 func (c *Targets) writtenRows(ctx context.Context, s *plan.Sink) source {
 	state := c.cfg.Plan.SinkTraits[s.Name].Rows
 	return func(yield func(sink.Part) bool) error {
-		snap, err := c.cfg.Store().Snapshot()
+		snap, err := c.store().Snapshot()
 		if err != nil {
 			return err
 		}

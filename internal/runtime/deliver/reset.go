@@ -50,7 +50,10 @@ func Reset(ctx context.Context, cfg Config, expected *Expected, o ResetOptions) 
 	if err := o.Record(); err != nil {
 		return nil, err
 	}
-	return r.unsearched, r.write(ctx)
+	if err := r.write(ctx); err != nil {
+		return nil, err
+	}
+	return r.unsearched, r.saveNotes(ctx)
 }
 
 // resetter is a reset in progress.
@@ -78,12 +81,15 @@ func (r *resetter) claim(ctx context.Context) error {
 		return err
 	}
 	r.epoch = max(highest, r.expected.snap.Epoch) + 1
-	if err := r.cfg.Store().Store().Claim(ctx, r.epoch); err != nil {
+	if err := r.store().Store().Claim(ctx, r.epoch); err != nil {
 		return err
 	}
 	for i, t := range r.sinks {
 		if !slices.Contains(r.Sinks, t.name) {
 			continue
+		}
+		if err := r.restoreNote(t, false); err != nil {
+			return err
 		}
 		if err := t.claim(ctx, r.epoch); err != nil {
 			return err

@@ -53,7 +53,7 @@ func (c *Targets) addSharedRows(ctx context.Context, tx *transaction, res *compu
 func (c *Targets) keptOutput(ctx context.Context, res *compute.Result, deleter string, keeper *plan.Sink) (*sink.Output, error) {
 	p := c.cfg.Plan
 	read := func(yield func(sink.Part) bool) error {
-		snap, err := c.cfg.Store().Snapshot()
+		snap, err := c.store().Snapshot()
 		if err != nil {
 			return err
 		}

@@ -116,7 +116,7 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 	if len(c.sinks) == 0 {
 		return nil
 	}
-	histories, err := definition.SinkHistories(ctx, c.cfg.Store())
+	histories, err := definition.SinkHistories(ctx, c.store())
 	if err != nil {
 		return err
 	}
@@ -126,6 +126,10 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			c.rekeys = true
 		}
 		t.recall(head.Given[i], c.epoch)
+		hasOutput := head.Given[i].Txid > 0 && head.Given[i].Txid >= histories[t.name].MovedAt
+		if err := c.restoreNote(t, hasOutput); err != nil {
+			return err
+		}
 		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.
 		canWait := c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) && head.Txid > 0 && t.progress.Epoch > 0
 		if canWait { // any other sink needs this claim, however long it takes
@@ -154,7 +158,7 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 		if c.cfg.Abandons && t.hasLostBatches(head.Given[i]) {
 			continue
 		}
-		if err := t.agrees(head.Given[i], snap, generationOf(c.cfg.Store())); err != nil {
+		if err := t.agrees(head.Given[i], snap, generationOf(c.store())); err != nil {
 			return err
 		}
 	}
@@ -301,6 +305,10 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 			return err
 		}
 	}
+	if err := c.saveNotes(ctx); err != nil {
+		c.abort(ctx, transactions)
+		return err
+	}
 	for i, tx := range transactions {
 		if err := tx.commit(ctx); err != nil {
 			c.failed = tx.deliveries[0].name
@@ -311,7 +319,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 			return err
 		}
 	}
-	return nil
+	return c.saveNotes(ctx)
 }
 
 // outputs returns the deliveries for the sinks that the batch has output for and that do not hold it yet.

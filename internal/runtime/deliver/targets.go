@@ -50,8 +50,8 @@ type Config struct {
 	Options
 	Plan    *plan.Plan
 	Program *compute.Program
-	// Store returns the local store. It is called for each use, because a store can be reopened.
-	Store  func() Store
+	// DB returns the local store. It is called for each use, because a store can be reopened.
+	DB     func() *pebblestate.DB
 	Logger hclog.Logger
 	// HoldsBroken says that the run holds a sink whose destination needs repair or is locked, and so
 	// can start without it.
@@ -79,11 +79,15 @@ type Targets struct {
 
 // New returns targets that are not open yet.
 func New(cfg Config) *Targets {
-	if cfg.Gathered != nil {
-		own := cfg.Store
-		cfg.Store = func() Store { return gatheredStore{cfg.Gathered, own().Placement()} }
-	}
 	return &Targets{cfg: cfg}
+}
+
+// store returns the store that targets are compared with and refilled from.
+func (c *Targets) store() Store {
+	if c.cfg.Gathered != nil {
+		return gatheredStore{c.cfg.Gathered, c.cfg.DB().Placement()}
+	}
+	return c.cfg.DB()
 }
 
 // gatheredStore is Options.Gathered with the placement of the original, to which the progress of sinks refers.

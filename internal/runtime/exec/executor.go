@@ -98,7 +98,7 @@ func New(cfg Config) *Executor {
 	line, sources := newTimeline(), newSources(len(cfg.Plan.Sources))
 	all := deliver.New(deliver.Config{
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
-		Store:       func() deliver.Store { return e.db() },
+		DB:          e.db,
 		HoldsBroken: trialsOf(&cfg) == lifecycle.EveryBatch,
 	})
 	planner := newPlanner(e, line, sources)

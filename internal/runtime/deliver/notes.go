@@ -1,0 +1,42 @@
+package deliver
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
+
+// restoreNote gives a sink the note that it has left in the store. See sinkport.Noter for hasOutput.
+func (c *Targets) restoreNote(t *target, hasOutput bool) error {
+	noter, ok := sinkport.As[sinkport.Noter](t.Sink)
+	if !ok {
+		return nil
+	}
+	note, err := stores.SinkNote(c.cfg.DB(), t.name)
+	if err != nil || note == nil {
+		return err
+	}
+	if err := noter.RestoreNote(note, hasOutput); err != nil {
+		return t.blame(err)
+	}
+	return nil
+}
+
+// saveNotes stores the notes that have changed.
+func (c *Targets) saveNotes(ctx context.Context) error {
+	for _, t := range c.sinks {
+		noter, ok := sinkport.As[sinkport.Noter](t.Sink)
+		if !ok {
+			continue
+		}
+		save := func(note []byte) error { return stores.SetSinkNote(ctx, c.cfg.DB(), t.name, note) }
+		if err := noter.SaveNote(save); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package kafkasink
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// A tombstone deletes only the rows in its own partition, so the keys of a sink with Config.Deletes stay where they are
+// when a topic grows. Any other sink may forward tombstones from its input. It uses added partitions unless it has
+// written a tombstone to the topic, or the topic is compacted.
+
+// keepsKeys reports whether the keys in a topic must stay in their partitions.
+func (c *Config) keepsKeys(l layout) bool { return c.Deletes || l.Pinned }
+
+// settleLayouts completes the layouts of a batch's topics. That happens before any record is sent, so that they can be
+// stored first.
+func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
+	for topic, hasTombstone := range s.topicsIn(out) {
+		if hasTombstone {
+			s.watch.pin(topic)
+		}
+		if _, err := s.watch.keyPartitions(ctx, s.client, topic); err != nil {
+			return s.topicFailure("sending to topic "+topic, topic, err)
+		}
+		l, _ := s.watch.layoutOf(topic)
+		switch {
+		case !l.hasGrown() || s.cfg.keepsKeys(l):
+		case s.rulesOf(ctx, topic).compacted:
+			s.watch.pin(topic)
+		default:
+			s.watch.spread(topic)
+			s.client.ForceMetadataRefresh()
+		}
+	}
+	return out.Err()
+}
+
+// topicsIn returns the topics to which a batch writes keys, and whether it has a tombstone for each. It does not read
+// the records if those cannot change a layout.
+func (s *Sink) topicsIn(out *sink.Output) map[string]bool {
+	if s.cfg.Keyless {
+		return nil
+	}
+	if l, _ := s.watch.layoutOf(s.cfg.Topic); !s.cfg.Routed && s.cfg.keepsKeys(l) && l.KeyPartitions > 0 {
+		return nil
+	}
+	topics := map[string]bool{}
+	last := ""
+	for _, r := range out.All() {
+		topic := s.topicOf(r)
+		if r.Key != nil && (topic != last || r.Value == nil) {
+			topics[topic] = topics[topic] || r.Value == nil
+			last = topic
+		}
+	}
+	return topics
+}
+
+// pin keeps the keys of a topic in their partitions from now on.
+func (w *lossWatch) pin(topic string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l := w.layouts[topic]
+	if w.cfg.keepsKeys(l) {
+		return
+	}
+	l.Pinned = true
+	w.layouts[topic] = l
+	w.warnOfGrowth(topic)
+	if l.Moved {
+		statuslog.Warn(w.cfg.Logger, statuslog.Warning{
+			Subject: w.cfg.subject(topic, "tombstones"),
+			Text: "the topic gained partitions before the sink's first tombstone, so its tombstones can miss the rows " +
+				"from before that",
+			Remedy: phrase.Plain("check whether its consumers depend on those tombstones"),
+		})
+	}
+}
+
+// spread makes the keys use all partitions of a topic.
+func (w *lossWatch) spread(topic string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if l := w.layouts[topic]; l.hasGrown() {
+		l.KeyPartitions = l.partitions
+		l.Moved = true
+		w.layouts[topic] = l
+	}
+}
+
+func (l layout) hasGrown() bool { return 0 < l.KeyPartitions && l.KeyPartitions < l.partitions }
+
+// warnOfGrowth reports the partitions that get no keys. REQUIRES: w.mu is held.
+func (w *lossWatch) warnOfGrowth(topic string) {
+	l := w.layouts[topic]
+	if !w.cfg.keepsKeys(l) || !l.hasGrown() || l.warned {
+		return
+	}
+	l.warned = true
+	w.layouts[topic] = l
+	statuslog.Warn(w.cfg.Logger, statuslog.Warning{
+		Subject: w.cfg.subject(topic, "partitions"),
+		Text: fmt.Sprintf("the topic has grown to %d partitions; the sink keeps its keys in the first %d, "+
+			"so that updates and tombstones reach their rows", l.partitions, l.KeyPartitions),
+		Remedy: phrase.Of("to use all partitions, stop the pipeline, delete and recreate the topic, and %s",
+			cmdline.ResetSink(w.cfg.Sink).Run()),
+	})
+}
