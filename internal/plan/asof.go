@@ -30,7 +30,7 @@ func (a *AsOf) AddReader(index int, s *Source) {
 // Cutoffs holds, by the name of a state with an AsOf, the event time before which that state may have discarded rows.
 // A lookup or a change before it is late. A cutoff never falls, even if an edit adds a reader or extends the history.
 //
-// A state with windows can have a cutoff too, which only a migration sets: see IsIncomplete.
+// A state with windows or with State.Withholds can have a cutoff too, which only a migration sets: see IsIncomplete.
 type Cutoffs map[string]int64
 
 // Of returns a state's cutoff during a batch. marks are the watermarks that the previous batch left. A state that has

@@ -38,6 +38,12 @@ type State struct {
 	// AwaitedSources are the IDs of the sources whose records can cancel the operator's timers in batch time. Its clock
 	// stands while one of them catches up: see BatchClock.
 	AwaitedSources []string
+	// Reach is how long before the event time of a result the rows may lie that it is computed from, in nanoseconds. With
+	// windows it counts from their start, and is 0 unless they only mark the times at which groups are complete.
+	Reach int64
+	// Withholds says that the operator has no windows, but leaves out the results before KeyContext.Cutoff that missing
+	// rows would make wrong.
+	Withholds bool
 
 	// The remaining fields describe the rows of an aggregate, whose values are cells (package agg).
 
@@ -54,9 +60,6 @@ type State struct {
 	Appends bool
 	// Gap is the gap of session windows in nanoseconds, if the rows are those of sessions, and otherwise 0.
 	Gap int64
-	// Reach is how long before the start of a window its records may lie, in nanoseconds. It is 0 unless the windows only
-	// mark the times at which groups are complete.
-	Reach int64
 	// Derived says that the cells are valid only together with a companion state, so rows cannot be imported.
 	Derived bool
 }

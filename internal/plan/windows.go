@@ -92,6 +92,12 @@ func (e *Exchange) HasTimeWindows() bool {
 	return st != nil && (st.Schema.Window != nil || st.Gap > 0)
 }
 
+// CanWithhold reports whether a cutoff keeps the exchange from emitting incomplete results as final.
+func (e *Exchange) CanWithhold() bool {
+	st := e.Rows()
+	return e.HasTimeWindows() || st != nil && st.Withholds
+}
+
 // IsIncomplete reports whether the window of a state with the given start lacks records, because the state was filled
 // from partial input or started empty. Such a window has no final results.
 func (c Cutoffs) IsIncomplete(state string, start int64) bool {

@@ -5,10 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
@@ -129,7 +131,8 @@ type class struct {
 	defs   map[label]definition // the columns that do not simply pass through from the input
 	needed map[label]bool
 
-	keepsTime bool // it is an as-of lookup whose results have an event time
+	keepsTime bool          // it is an as-of lookup whose results have an event time
+	spread    time.Duration // see planner.Spread
 
 	physical digest // see Lowerer.physical
 	paths    []path // nil until it has been lowered
@@ -432,6 +435,9 @@ func (k *classifier) other(n *algebra.Node) *class {
 	}
 	if len(in) > 0 {
 		in[0].need(slices.Concat(own.Keys, sorted, own.Ties, algebra.ColumnsOf(own.Exprs...))...)
+	}
+	if n.Closes != nil && n.Op != algebra.Aggregate {
+		c.spread = max(c.spread, planner.Spread(n))
 	}
 	if n.Op == algebra.Rank {
 		c.need(own.Ties...)

@@ -266,6 +266,7 @@ func (o *building) topN() rel.Operator {
 	t := &rel.TopN{
 		Shuffle: rel.Shuffle{Exchange: o.exchange(o.n.Keys)},
 		Order:   o.ordering(o.n.Order), Rows: int(o.n.Limit), Ranking: rankings[o.n.Ranking], Closes: o.n.Closes,
+		Spread: o.c.spread,
 	}
 	carried := algebra.Distinct(slices.Concat(o.n.Ties, o.carried(o.c))...) // the operator breaks ties by its fields
 	o.carry(&t.Shuffle, carried)
@@ -288,6 +289,7 @@ func (o *building) over() rel.Operator {
 	w := &rel.Over{
 		Shuffle: rel.Shuffle{Exchange: o.exchange(o.n.Keys)},
 		Order:   o.ordering(order), Rows: o.n.Rows, Range: o.n.Range, Closes: o.n.Closes,
+		Spread: o.c.spread,
 	}
 	w.ClosesKeys = w.Closes != nil && w.Range == 0 && slices.Contains(o.n.Keys, o.n.ClosingTime())
 	o.carry(&w.Shuffle, carried)

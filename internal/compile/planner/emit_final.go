@@ -108,7 +108,7 @@ func (f finalizer) aggregate(n *node) {
 	} else {
 		n.Closes = new(whole)
 	}
-	n.Reach = max(*n.Closes-time.Microsecond-t.least+f.timings.of(n.In[0]).delay, 0)
+	n.Reach = max(*n.Closes-time.Microsecond-t.least, 0)
 	addInstantWindows(n, n.Keys[0], f.columns)
 }
 

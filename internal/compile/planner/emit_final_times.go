@@ -81,8 +81,6 @@ func oneOf(n int, timingAt func(int) (timing, bool)) (all timing, ok bool) {
 // timedRows describes the rows of a node. It has no columns unless they are append-only and have an event time.
 type timedRows struct {
 	columns map[id]timing
-	// delay is the most by which the event time of a row exceeds those of the records or closed windows that it is made of.
-	delay time.Duration
 }
 
 func (r timedRows) set(c id, t timing) {
@@ -118,6 +116,16 @@ func (r timedRows) of(e *expr) (t timing, ok bool) {
 	}
 	t, ok = r.columns[e.Column]
 	return t, ok
+}
+
+// Spread returns the most by which the event times of a node's input can differ among rows with the same ClosingTime. It
+// is not a setting of the node, because those are part of the names of stored states.
+func Spread(n *algebra.Node) time.Duration {
+	l, ok := lagOf(n.In[0], n.ClosingTime())
+	if !ok {
+		l = timings{}.of(n.In[0]).columns[n.ClosingTime()].lag
+	}
+	return l.most - l.least
 }
 
 // timings remembers the timedRows of nodes.
@@ -161,14 +169,10 @@ func (ts timings) derive(n *node, r *timedRows) {
 	case n.Op == algebra.Aggregate && n.Windows.Size > 0:
 		r.addBounds(n)
 	}
-	if n.Op == algebra.Aggregate {
-		r.delay = 0
-	}
 }
 
 // pass adds the columns that a node takes from its input.
 func (r *timedRows) pass(n *node, in timedRows) {
-	r.delay = in.delay
 	for c, t := range in.columns { // order: a map is made
 		if n.Has(c) {
 			r.columns[c] = t
@@ -177,7 +181,6 @@ func (r *timedRows) pass(n *node, in timedRows) {
 }
 
 func (r *timedRows) refer(n *node, layer timedRows) {
-	r.delay = layer.delay
 	for i, from := range n.From {
 		if t, ok := layer.columns[from]; ok {
 			t.anchor = fmt.Sprint(n.Into[0].ID, "/", t.anchor)
@@ -195,7 +198,6 @@ func (r *timedRows) release(closing id, after time.Duration) {
 		return
 	}
 	waits := lag{after - 1 - key.most, after - 1 - key.least}
-	r.delay += waits.most
 	for c, t := range before { // order: a map is made
 		t.lag = lag{t.least + waits.least, t.most + waits.most}
 		if t.anchor == key.anchor {
@@ -226,9 +228,6 @@ func (ts timings) unite(n *node, r *timedRows) {
 	if n.OthersFail {
 		inputs = inputs[:1]
 	}
-	for _, in := range inputs {
-		r.delay = max(r.delay, ts.of(in).delay)
-	}
 	for i, c := range n.Into {
 		inPart := func(part int) (timing, bool) { return ts.of(inputs[part]).of(inputs[part].Ref(n.Columns[part][i])) }
 		if t, ok := oneOf(len(inputs), inPart); ok {
@@ -238,9 +237,7 @@ func (ts timings) unite(n *node, r *timedRows) {
 }
 
 func (ts timings) join(n *node, r *timedRows) {
-	earliest, latest := min(n.Between[0], 0), max(n.Between[1], 0)
 	for side, in := range n.In {
-		r.delay = max(r.delay, ts.of(in).delay+latest-earliest)
 		for c, t := range ts.of(in).columns { // order: a map is made
 			t.lag = t.after(n, side)
 			t.nullable = t.nullable || n.Kind == algebra.Full || n.Kind == algebra.Left && side == 1

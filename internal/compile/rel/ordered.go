@@ -39,6 +39,8 @@ type TopN struct {
 	// Closes, if set, is for append-only rows whose first key is a bound of their window. The results of a key are then
 	// emitted once, when the watermark is that far past the bound, and later rows are late.
 	Closes *time.Duration `json:",omitempty"`
+	// Spread is the most by which the event times of rows with the same bound can differ.
+	Spread time.Duration `json:"-"`
 }
 
 func (t *TopN) derive(d *Deriver) Properties {
@@ -90,6 +92,8 @@ type Over struct {
 	// watermark is that far past its time. ClosesKeys says that the time is also part of the key, which is then forgotten.
 	Closes     *time.Duration `json:",omitempty"`
 	ClosesKeys bool           `json:",omitempty"`
+	// Spread is the most by which the event times of rows with the same time can differ.
+	Spread time.Duration `json:"-"`
 }
 
 // ByEventTime reports whether rows wait for the watermark and are emitted once.

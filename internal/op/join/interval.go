@@ -228,7 +228,7 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 			continue
 		}
 		drop(r)
-		if o.unmatched(r) {
+		if o.unmatched(r) && deadline >= c.Cutoff { // the match of an earlier row may be among the missing input
 			j := Match{Time: deadline}
 			j.Has[r.side], j.Rows[r.side] = true, r.wire
 			if err := o.send(c, &j); err != nil {
@@ -434,6 +434,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		j.segments = &segments{keys: keys}
 		return innerJoin{j}
 	}
-	e.Kind = &plan.Process{State: &plan.State{Schema: waiting}, NewOperator: newOperator}
-	return e.OwnState()
+	st := &plan.State{Schema: waiting, Reach: op.longestReach(), Withholds: op.Alone != [2]bool{}}
+	e.Kind = &plan.Process{State: st, NewOperator: newOperator}
+	return st
 }

@@ -2,6 +2,7 @@ package join
 
 import (
 	"math"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/op/opstate"
 )
@@ -36,6 +37,27 @@ func (o *Interval) reach(side int, t int64) (from, to int64) {
 func (o *Interval) deadline(side int, t int64) int64 {
 	_, to := o.reach(side, t)
 	return max(t, to)
+}
+
+// clockChange is the most by which a change of the clocks lengthens a window in a time zone.
+const clockChange = int64(3 * time.Hour)
+
+// longestReach returns plan.State.Reach. An unmatched row has its deadline as its time, and depends on all that it could match.
+func (o *Interval) longestReach() (longest int64) {
+	switch {
+	case o.Window != nil && o.Window.ZoneName() != "":
+		return opstate.Plus(o.Window.Size(), clockChange)
+	case o.Window != nil:
+		return o.Window.Size() - 1
+	}
+	for side, alone := range o.Alone {
+		deadline := o.deadline(side, 0)
+		longest = max(longest, deadline)
+		if from, _ := o.reach(side, 0); alone && from < 0 {
+			longest = max(longest, opstate.Plus(deadline, -max(from, -math.MaxInt64)))
+		}
+	}
+	return longest
 }
 
 // shift returns t + d, limited to the range of int64.

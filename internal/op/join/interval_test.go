@@ -29,7 +29,7 @@ func (w *joinWorld) run(now int64, deltas ...[]byte) {
 	if len(deltas) == 0 && (w.kept == nil || op.Wake(w.kept) > now) {
 		return
 	}
-	c := &plan.KeyContext{Index: new(index.Index), Batch: &batch.Batch{}, Now: now, Emit: func(b []byte) error {
+	c := &plan.KeyContext{Index: new(index.Index), Batch: &batch.Batch{}, Now: now, Cutoff: math.MinInt64, Emit: func(b []byte) error {
 		j, err := ReadMatch(b)
 		if err != nil {
 			return err

@@ -39,7 +39,7 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	}
 	var written [][2][]byte
 	c := &plan.KeyContext{
-		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Index: k.Indexed.Index(),
+		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Cutoff: txstate.NoTime, Index: k.Indexed.Index(),
 		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
 		Pairs:  k.Pairs,
 		Output: loggedOutput{&out},

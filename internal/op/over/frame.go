@@ -54,7 +54,7 @@ func (f Frame) sums() bool {
 
 // InstallTimed makes e the exchange of a Timed. It returns the state of the rows; the caller sets its TimeSources.
 func InstallTimed(e *plan.Exchange, rows state.Schema, f Frame) *plan.State {
-	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f)} })
+	return InstallSorted(e, rows, f, Sorting{})
 }
 
 // Sorting makes a Timed independent of the order in which its rows arrive.
@@ -63,6 +63,8 @@ type Sorting struct {
 	Descending []bool
 	// Closes is how far the watermark must be past the time of a row to release it.
 	Closes time.Duration
+	// Spread is the most by which the event times of rows with the same time can differ.
+	Spread time.Duration
 	// ClosesKeys says that all rows of a key have the same time, so that it is forgotten once they are released. All
 	// aggregates must then retract.
 	ClosesKeys bool
@@ -73,7 +75,11 @@ func InstallSorted(e *plan.Exchange, rows state.Schema, f Frame, s Sorting) *pla
 	if s.ClosesKeys && f.Cumulative() {
 		f.Rows = math.MaxInt64 // the rows are kept, so that they can leave the accumulators
 	}
-	return opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f), sorting: s} })
+	st := opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f), sorting: s} })
+	st.Reach = opstate.Plus(f.Range, int64(s.Spread))
+	// Any other frame can reach back indefinitely, so no time separates the complete ones from the others.
+	st.Withholds = f.Range > 0 || s.ClosesKeys
+	return st
 }
 
 // InstallOrdered makes e the exchange of an Ordered. descending has the direction of each sort value. It returns the

@@ -176,6 +176,9 @@ func (o *Timed) emit(c *plan.KeyContext, at int64, row []byte) (err error) {
 	if err := o.evict(at); err != nil {
 		return err
 	}
+	if at < c.Cutoff { // its frame is incomplete
+		return nil
+	}
 	o.cells, err = o.values.appendCells(o.cells[:0], func(n int64) []byte {
 		if b, ok := o.past.Get(numberKey(h.emitted - 1 - uint64(n))); ok { // a negative number wraps around
 			return b[opstate.TimeSize:]

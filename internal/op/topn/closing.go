@@ -32,7 +32,8 @@ func ClosingTime(bound int64, after time.Duration) int64 {
 	return opstate.Plus(bound, int64(after))
 }
 
-// closing ranks the rows of windows. It emits the results of a key once, when its window closes.
+// closing ranks the rows of windows. It emits the results of a key once, when its window closes, unless that
+// window is incomplete.
 type closing struct {
 	ranking ranking
 	after   time.Duration
@@ -62,11 +63,14 @@ func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	if err != nil || !keep {
 		return nil, false, err
 	}
-	if at := ClosingTime(bound.Nanos(), o.after); at > c.Now {
+	at := ClosingTime(bound.Nanos(), o.after)
+	if at > c.Now {
 		o.val = append(enc.AppendVarint(o.val[:0], at), rows...)
 		return o.val, true, nil
 	}
-	err = o.ranking.Results(c, key, rows)
+	if at > c.Cutoff { // the results have the last instant before at as their event time
+		err = o.ranking.Results(c, key, rows)
+	}
 	o.ranking.forget()
 	return nil, false, err
 }

@@ -164,7 +164,10 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	case *rel.TopN:
 		topn.Install(e, rows, stored.TopN(x, op))
 		if op.Closes != nil {
-			e.OwnState().TimeSources = x.TimeSources
+			st := e.OwnState()
+			st.TimeSources = x.TimeSources
+			st.Reach = int64(op.Spread)
+			st.Withholds = true
 		}
 		e.Next = func() plan.StageTask {
 			return &topStage{shuffleStage: c.newShuffleStage(x), sortValues: len(op.Order.Descending), closes: op.Closes}

@@ -20,7 +20,7 @@ func (c compiler) over(e *plan.Exchange, x *stages.Operator, o *rel.Over, rows s
 	frame := over.Frame{Functions: o.Calls(), Rows: o.Rows, Range: int64(o.Range)}
 	switch {
 	case o.Closes != nil:
-		sorting := over.Sorting{Descending: o.Order.Descending, Closes: *o.Closes, ClosesKeys: o.ClosesKeys}
+		sorting := over.Sorting{Descending: o.Order.Descending, Closes: *o.Closes, Spread: o.Spread, ClosesKeys: o.ClosesKeys}
 		over.InstallSorted(e, rows, frame, sorting).TimeSources = x.TimeSources
 	case o.ByEventTime():
 		over.InstallTimed(e, rows, frame).TimeSources = x.TimeSources

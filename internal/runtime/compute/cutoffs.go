@@ -68,14 +68,14 @@ func hasDelayedReader(p *plan.Plan, table []int) bool {
 	return false
 }
 
-// loadCutoffs returns the cutoffs of the program's trimmed and windowed states.
+// loadCutoffs returns the cutoffs of the program's trimmed states, and of those that withhold incomplete results.
 func (p *Program) loadCutoffs(ctx context.Context, db Store) (plan.Cutoffs, error) {
 	used := map[string]bool{}
 	for _, st := range p.Trimmed {
 		used[st.Schema.Name] = true
 	}
 	for _, e := range p.plan.Exchanges {
-		if e.HasTimeWindows() {
+		if e.CanWithhold() {
 			used[e.Rows().Schema.Name] = true
 		}
 	}
@@ -127,7 +127,7 @@ func (p *Program) cutoffsIn(legacy plan.Legacy, before *watermark.Times) plan.Cu
 		return before.Cutoffs
 	}
 	if legacy.TablesIgnoreReaders {
-		return nil
+		return p.withoutTrimmed(before.Cutoffs)
 	}
 	cutoffs := maps.Clone(before.Cutoffs)
 	for _, st := range p.Trimmed {
@@ -138,8 +138,23 @@ func (p *Program) cutoffsIn(legacy plan.Legacy, before *watermark.Times) plan.Cu
 	return cutoffs
 }
 
+// withoutTrimmed returns a copy of the cutoffs that only a migration changes.
+func (p *Program) withoutTrimmed(all plan.Cutoffs) plan.Cutoffs {
+	rest := plan.Cutoffs{}
+	maps.Copy(rest, all)
+	for _, st := range p.Trimmed {
+		delete(rest, st.Schema.Name)
+	}
+	return rest
+}
+
 // cutoffsOf returns the cutoff of a state during a batch, and the one that the batch leaves.
 func (p *Program) cutoffsOf(st *plan.State, legacy plan.Legacy, before *watermark.Times) (during, after int64) {
+	if st.Withholds {
+		if cutoff, isCut := before.Cutoffs[st.Schema.Name]; isCut {
+			return cutoff, cutoff
+		}
+	}
 	if st.AsOf == nil {
 		return txstate.NoTime, txstate.NoTime
 	}
@@ -157,9 +172,8 @@ func (p *Program) withCutoffs(j *Job, before, after *watermark.Times) *watermark
 		return after
 	}
 	complete := *after
-	complete.Cutoffs = plan.Cutoffs{}
+	complete.Cutoffs = p.withoutTrimmed(before.Cutoffs)
 	if !j.Legacy().TablesIgnoreReaders {
-		maps.Copy(complete.Cutoffs, before.Cutoffs) // those of windows stay
 		for _, st := range p.Trimmed {
 			complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
 		}

@@ -54,7 +54,7 @@ type Edits struct {
 	Begin []state.Schema
 	// Staged has the new rows for Filled, Alter, Reindex and the rewritten states, as of the last txid.
 	Staged []fill.StagedState
-	// Cutoffs has those of the filled states with incomplete windows.
+	// Cutoffs has the new ones of the states with incomplete windows.
 	Cutoffs plan.Cutoffs
 	// Suspended replaces the rows of runaway.State, unless it is nil.
 	Suspended runaway.Record

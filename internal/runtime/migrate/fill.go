@@ -242,6 +242,9 @@ func (f *filling) finish(ctx context.Context) error {
 	if err := f.markHistories(ctx); err != nil {
 		return err
 	}
+	if err := f.cutKeptReaders(ctx); err != nil {
+		return err
+	}
 	f.edits.Cutoffs = f.cutoffs
 	f.edits.Now = f.now
 	f.edits.Digests = !f.o.reloading

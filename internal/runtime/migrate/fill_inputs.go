@@ -102,21 +102,24 @@ func (f *filling) closingWatermarks(ctx context.Context, states []string) (map[s
 	}
 	all := map[string]int64{}
 	for _, e := range f.Plan.Exchanges {
-		st := e.OwnState()
-		if st == nil || !slices.Contains(states, st.Schema.Name) {
-			continue
+		if st := e.OwnState(); st != nil && slices.Contains(states, st.Schema.Name) {
+			all[st.Schema.Name] = f.leastWatermark(st, before)
 		}
-		least := int64(math.MaxInt64)
-		for _, i := range st.TimeSources {
-			at, known := before[f.Plan.Sources[i].ID]
-			if !known {
-				at = txstate.NoTime
-			}
-			least = min(least, at)
-		}
-		all[st.Schema.Name] = least
 	}
 	return all, nil
+}
+
+// leastWatermark returns the event time of a state, given the watermark of each source that has one.
+func (f *filling) leastWatermark(st *plan.State, bySource map[string]int64) int64 {
+	least := int64(math.MaxInt64)
+	for _, i := range st.TimeSources {
+		at, known := bySource[f.Plan.Sources[i].ID]
+		if !known {
+			at = txstate.NoTime
+		}
+		least = min(least, at)
+	}
+	return least
 }
 
 // watermarksBeforeLastBatch returns those of each source, by its new name.

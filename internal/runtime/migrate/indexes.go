@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -40,7 +41,7 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 		}
 	}
 	var leaving, renamed []rows
-	for _, name := range f.leaving() {
+	for _, name := range f.leaving(index.Name) {
 		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Duplicates)) {
@@ -55,6 +56,9 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 		}
 	}
 	entering := concat(concat(renamed...), f.filledIndexRows(index.Name), f.thinnedIndexRows(index.Name))
+	if index.Name == compute.CutoffsSchema().Name {
+		entering = concat(withoutStates(entering, slices.Sorted(maps.Keys(f.Cutoffs))), cutoffRows(f.Cutoffs))
+	}
 	err = eachRow(concat(leaving...), add(state.Delete))
 	if err == nil {
 		err = eachRow(entering, add(state.Set))
@@ -62,15 +66,19 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	if !errors.Is(err, errMany) {
 		return writes, err
 	}
-	f.fill(index, concat(f.stayingIndexRows(index.Name), entering))
+	f.fill(index, concat(withoutStates(f.scan(f.was, index.Name), f.leaving(index.Name)), entering))
 	return nil, nil
 }
 
-// leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones.
-func (f *switchRows) leaving() []string {
+// leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones,
+// and those whose cutoff is replaced.
+func (f *switchRows) leaving(index string) []string {
 	names := slices.Concat(f.Drop, f.Thinned, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Filled {
 		names = append(names, s.Name)
+	}
+	if index == compute.CutoffsSchema().Name {
+		names = append(names, slices.Sorted(maps.Keys(f.Cutoffs))...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
@@ -94,15 +102,22 @@ func (f *switchRows) filledIndexRows(index string) rows {
 	var parts []rows
 	for _, s := range f.Filled {
 		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
-		if cutoff, isCut := f.Cutoffs[s.Name]; isCut && index == compute.CutoffsSchema().Name {
-			key, row := compute.CutoffRow(s.Name, cutoff)
-			parts = append(parts, func(yield func(pebblestate.Row, error) bool) { yield(pebblestate.Row{Key: key, Value: row}, nil) })
-		}
 		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
 			parts = append(parts, timersAtOnce(s.Name, f.filledRows(s.Name)))
 		}
 	}
 	return concat(parts...)
+}
+
+func cutoffRows(cutoffs plan.Cutoffs) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, name := range slices.Sorted(maps.Keys(cutoffs)) {
+			key, row := compute.CutoffRow(name, cutoffs[name])
+			if !yield(pebblestate.Row{Key: key, Value: row}, nil) {
+				return
+			}
+		}
+	}
 }
 
 // thinnedIndexRows yields the rows that an index has for the thinned states, without the timers of deleted keys.
@@ -133,16 +148,15 @@ func (f *switchRows) hasKeyOfTimer(name string, timer []byte) (bool, error) {
 	return exists, err
 }
 
-// stayingIndexRows yields the rows of an index that the migration does not change.
-func (f *switchRows) stayingIndexRows(index string) rows {
-	leaving := f.leaving()
+// withoutStates yields the rows of an index that belong to none of the given states.
+func withoutStates(index rows, states []string) rows {
 	return func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range f.scan(f.was, index) {
+		for row, err := range index {
 			var name value.Value
 			if err == nil {
 				name, _, err = value.ViewKey(row.Key)
 			}
-			if err == nil && slices.Contains(leaving, name.Str()) {
+			if err == nil && slices.Contains(states, name.Str()) {
 				continue
 			}
 			if !yield(row, err) {

@@ -30,7 +30,7 @@ func (f *filling) findLosses(ctx context.Context, filler *replay.Filler, scope *
 	if lost.gaps, err = f.findGaps(ctx, scope.sources); err != nil {
 		return lost, err
 	}
-	if len(lost.gaps) == 0 || !slices.ContainsFunc(f.Plan.Exchanges, (*plan.Exchange).HasTimeWindows) {
+	if len(lost.gaps) == 0 || !slices.ContainsFunc(f.Plan.Exchanges, (*plan.Exchange).CanWithhold) {
 		return lost, nil
 	}
 	bySource, err := f.missingIn(ctx, filler, lost.gaps)

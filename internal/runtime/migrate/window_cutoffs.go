@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -19,36 +20,108 @@ import (
 )
 
 // A window that began before the available input is incomplete. It keeps its stored rows if its state still has the same
-// form. Otherwise the state gets a cutoff, and does not emit that window when it closes: see plan.Cutoffs.
+// form. Otherwise the state gets a cutoff, and does not emit that window when it closes: see plan.Cutoffs. The
+// same holds for a ranking of windows, the frame of an OVER window and the interval in which a join looks for a match.
 
 // missing bounds the times of the records that a fill lacks from one source. Each is txstate.NoTime if it lacks none.
 type missing struct{ eventTime, batchTime int64 }
 
-// windowCutoffs returns the known cutoffs, and those of the windowed states whose owners are among the given ones.
+// windowCutoffs returns the known cutoffs, and those of the states whose owners are among the given ones. bySource has
+// what those owners lack.
 func (f *filling) windowCutoffs(owners map[string]bool, bySource map[string]missing, known plan.Cutoffs) plan.Cutoffs {
 	cutoffs := plan.Cutoffs{}
 	withheld := map[string]int64{} // by state, the latest event time of a result that it does not emit
 	for _, e := range f.Plan.Exchanges {
-		if !e.HasTimeWindows() {
+		st := e.Rows()
+		if st == nil || !e.CanWithhold() && st.Reach == 0 {
 			continue
 		}
-		st := e.Rows()
 		name := st.Schema.Name
 		cutoff, isCut := known[name]
-		if !isCut && owners[f.r.Roles.Owner(name)] {
-			latest := f.latestMissing(e, bySource, withheld)
-			cutoff = latest + st.Reach + max(st.Gap, 1) // a session that begins within the gap may continue a lost one
-			isCut = latest != txstate.NoTime
+		switch {
+		case isCut:
+		case owners[f.r.Roles.Owner(name)]:
+			cutoff, isCut = cutoffAfter(st, f.latestMissing(e, bySource, withheld))
+		case !e.CanWithhold(): // it delays the gap that a state upstream leaves
+			cutoff, isCut = cutoffAfter(st, f.latestMissing(e, nil, withheld))
 		}
 		if !isCut {
 			continue
 		}
-		cutoffs[name] = cutoff
-		if w := st.Schema.Window; w != nil && !w.ByBatch {
-			withheld[name] = lastEnd(w, cutoff-1) - 1
+		withheld[name] = latestWithheld(e, cutoff)
+		if e.CanWithhold() {
+			cutoffs[name] = cutoff
 		}
 	}
 	return cutoffs
+}
+
+// cutoffAfter returns the cutoff of a state whose input lacks rows up to a time, which may be txstate.NoTime.
+func cutoffAfter(st *plan.State, latest int64) (cutoff int64, isCut bool) {
+	gap := max(st.Gap, 1) // a session that begins within the gap may continue a lost one
+	return opstate.Plus(opstate.Plus(latest, st.Reach), gap), latest != txstate.NoTime
+}
+
+// latestWithheld returns the latest event time of a result that an exchange with a cutoff lacks, or txstate.NoTime if its
+// results have none. A session can last indefinitely, so it is taken to end with the gap after the cutoff.
+func latestWithheld(e *plan.Exchange, cutoff int64) int64 {
+	st := e.Rows()
+	switch {
+	case e.OwnState().Clock == plan.ClockBatch:
+		return txstate.NoTime
+	case st.Schema.Window != nil:
+		return lastEnd(st.Schema.Window, cutoff-1) - 1
+	}
+	return opstate.Plus(cutoff-1, st.Gap)
+}
+
+// cutKeptReaders cuts the windows of kept states that would have got results which a filled state now withholds. No
+// batch may run.
+func (f *filling) cutKeptReaders(ctx context.Context) error {
+	if len(f.cutoffs) == 0 {
+		return nil
+	}
+	pending, err := f.pendingCutoffs(ctx)
+	if err != nil {
+		return err
+	}
+	stored, err := compute.StoredCutoffs(ctx, f.env.Host)
+	if err != nil {
+		return err
+	}
+	earlier := ofKeptRows(f, stored)
+	kept := map[string]bool{}
+	for _, s := range f.r.change.Is.States {
+		kept[s.Schema.Name] = !f.edits.fills(s.Schema.Name)
+	}
+	cutoffs := f.windowCutoffs(kept, nil, pending)
+	for _, name := range slices.Sorted(maps.Keys(cutoffs)) {
+		if was, wasCut := earlier[name]; kept[name] && (!wasCut || was < cutoffs[name]) {
+			f.cutWindows(name, cutoffs[name])
+		}
+	}
+	return nil
+}
+
+// pendingCutoffs returns those of the fill's cutoffs that withhold results which no batch has emitted yet.
+func (f *filling) pendingCutoffs(ctx context.Context) (plan.Cutoffs, error) {
+	watermarks, err := f.watermarksBeforeLastBatch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pending := plan.Cutoffs{}
+	for _, e := range f.Plan.Exchanges {
+		if !e.CanWithhold() {
+			continue
+		}
+		st := e.Rows()
+		cutoff, isCut := f.cutoffs[st.Schema.Name]
+		emitsFinal := st.Withholds || st.Emit&plan.EmitCloses != 0
+		if isCut && emitsFinal && latestWithheld(e, cutoff) >= f.leastWatermark(e.OwnState(), watermarks) {
+			pending[st.Schema.Name] = cutoff
+		}
+	}
+	return pending, nil
 }
 
 // inheritCutoffs cuts the windows of states that are computed from the rows of incomplete ones. It returns the cutoffs
@@ -213,7 +286,7 @@ func (f *filling) cutWindows(name string, cutoff int64) {
 // lastIncompleteStart words a state's cutoff in the time of the records.
 func (f *filling) lastIncompleteStart(name string, cutoff int64) string {
 	for _, e := range f.Plan.Exchanges {
-		if e.HasTimeWindows() && e.Rows().Schema.Name == name {
+		if e.CanWithhold() && e.Rows().Schema.Name == name {
 			cutoff -= e.Rows().Reach
 		}
 	}
@@ -243,7 +316,7 @@ func (f *filling) cutBegunWindows(ctx context.Context, owners map[string]bool) e
 	}
 	cutoffs := f.windowCutoffs(owners, bySource, nil)
 	for _, e := range f.Plan.Exchanges {
-		if !e.HasTimeWindows() {
+		if !e.CanWithhold() {
 			continue
 		}
 		name := e.Rows().Schema.Name
