@@ -12,6 +12,10 @@ type Request struct {
 	// Is defines the new pipeline, and Operators describes it.
 	Is        *plan.Definition
 	Operators []plan.FillOperator
+	// LookedUp names the states whose current rows are looked up.
+	LookedUp []string
+	// Tables names the sources whose first content a lookup must find: the tables in SQL, and those that are loaded first.
+	Tables []string
 	// Filled names the states that get new rows.
 	Filled []string
 	// HasRows reports whether a state that is not filled has all its rows after the migration.
@@ -54,6 +58,9 @@ func Choose(q Request) *Plan {
 	}
 	if p.NeedsInput() || len(q.Corrected) > 0 {
 		c.describeReplay(p)
+	}
+	if p.NeedsInput() {
+		p.Lookups = c.lookups(slices.Concat(p.Replayed, p.Scratch))
 	}
 	return p
 }

@@ -46,6 +46,8 @@ type Plan struct {
 	Emptied []string
 	// Sources names the sources that the replay must read.
 	Sources []string
+	// Lookups lists what the replay looks up, sorted by table.
+	Lookups []Lookup
 	// Steps follow the replay and any rewriting of rows. Each can read the results of the earlier ones.
 	Steps []Step
 	// Losses lists what the replay does not reproduce.

@@ -57,6 +57,16 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 	if c.Plan.RowFiller != nil {
 		q.Operators = c.Plan.RowFiller.Operators()
 	}
+	for _, e := range c.Plan.Exchanges {
+		if lookup, ok := e.Kind.(*plan.Lookup); ok && lookup.Call == nil {
+			q.LookedUp = append(q.LookedUp, is.Roles.Owner(lookup.State))
+		}
+	}
+	for _, s := range c.Plan.Sources {
+		if s.LoadFirst || plandiff.IsTable(is, s.ID) {
+			q.Tables = append(q.Tables, s.ID)
+		}
+	}
 	if !d.FromInput {
 		q.Corrected = c.correctableTables(r)
 	}

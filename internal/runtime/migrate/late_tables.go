@@ -3,29 +3,30 @@ package migrate
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// This file keeps a replay in SQL from looking up a table that the recorded batches had not read yet. An inner join
-// would drop those records.
+// This file keeps a replay from looking up a table that the recorded batches had not read yet. Those records would find
+// no row.
 
 // checkArrivals sets r.refusal for such a replay, or r.earlyTables if the fill can read the tables first.
 func (r *resolution) checkArrivals(ctx context.Context, db *pebblestate.DB, s *surveyor) error {
+	if !r.change.HasCommitted {
+		return nil
+	}
 	d := r.decisions
 	isRequested := d.RebuildAll || len(d.Rebuild)+len(d.Backfill) > len(d.StartEmpty)
-	readers := r.replayedLookups()
-	for _, table := range slices.Sorted(maps.Keys(readers)) {
-		arrival, err := s.arrival(ctx, db, r, table, readers[table])
+	for _, lookup := range r.fills.Lookups {
+		table := lookup.Table
+		arrival, err := s.arrival(ctx, db, r, lookup)
 		switch {
 		case err != nil:
 			return err
@@ -43,12 +44,12 @@ func (r *resolution) checkArrivals(ctx context.Context, db *pebblestate.DB, s *s
 	return nil
 }
 
-func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolution, table string, streams []string) (replay.Arrival, error) {
-	question := fmt.Sprintf("%q %q %q", table, streams, r.newSourceNames())
+func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolution, lookup fillplan.Lookup) (replay.Arrival, error) {
+	question := fmt.Sprintf("%#v %q", lookup, r.newSourceNames())
 	if arrival, ok := s.arrivals[question]; ok {
 		return arrival, nil
 	}
-	arrival, err := replay.ArrivalOf(ctx, r.change.Plan, replay.Options{Store: db}, r.newSourceNames(), table, streams)
+	arrival, err := replay.ArrivalOf(ctx, r.change.Plan, replay.Options{Store: db}, r.newSourceNames(), lookup)
 	if err != nil {
 		return arrival, err
 	}
@@ -57,37 +58,6 @@ func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolutio
 	}
 	s.arrivals[question] = arrival
 	return arrival, nil
-}
-
-// replayedLookups returns, for each table whose current rows the replay looks up, the streams that do so.
-func (r *resolution) replayedLookups() map[string][]string {
-	p := r.change.Plan
-	if !p.InSQL || p.RowFiller == nil || !r.change.HasCommitted || !r.fills.NeedsInput() {
-		return nil
-	}
-	isLookedUp := map[string]bool{}
-	for _, e := range p.Exchanges {
-		if lookup, ok := e.Kind.(*plan.Lookup); ok && lookup.Call == nil {
-			isLookedUp[r.Roles.Owner(lookup.State)] = true
-		}
-	}
-	sourcesOf := func(name string) []string { return p.SourcesFor(&r.change.Is, []string{name}) }
-	isTable := func(source string) bool { return plandiff.IsTable(&r.change.Is, source) }
-	computed := slices.Concat(r.fills.Replayed, r.fills.Scratch)
-	readers := map[string][]string{}
-	for _, o := range p.RowFiller.Operators() {
-		for _, name := range o.Past {
-			if !isLookedUp[name] || !slices.Contains(computed, o.Name) {
-				continue
-			}
-			for _, source := range sourcesOf(name) {
-				if isTable(source) {
-					readers[source] = append(readers[source], slices.DeleteFunc(sourcesOf(o.Name), isTable)...)
-				}
-			}
-		}
-	}
-	return readers
 }
 
 func (r *resolution) lateTableError(table string, arrival replay.Arrival) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/txstate"
@@ -27,10 +28,8 @@ const (
 	Unread                     // no run has opened it
 )
 
-// ArrivalOf compares a table with some streams. renamed is as Filling.Sources.
-func ArrivalOf(
-	ctx context.Context, p *plan.Plan, o Options, renamed map[string]string, table string, streams []string,
-) (Arrival, error) {
+// ArrivalOf compares the table of a lookup with its streams. renamed is as Filling.Sources.
+func ArrivalOf(ctx context.Context, p *plan.Plan, o Options, renamed map[string]string, l fillplan.Lookup) (Arrival, error) {
 	r := newRun(p, o)
 	if err := r.chooseRange(ctx); err != nil {
 		return InTime, err
@@ -41,14 +40,50 @@ func ArrivalOf(
 		return InTime, err
 	}
 	hasMoved := func(at txstate.SavedPosition) bool { return at.Topic != "" && at.Txid > 0 }
-	saved := r.positionsOf(renamed, table)
+	saved := r.positionsOf(renamed, l.Table)
 	switch {
-	case !slices.ContainsFunc(r.positionsOf(renamed, streams...), hasMoved):
+	case !slices.ContainsFunc(r.positionsOf(renamed, l.Streams...), hasMoved):
 		return InTime, nil
+	case !l.ComesFirst:
+		return r.arrivalAlongside(ctx, l, saved)
 	case len(saved) == 0:
 		return Unread, nil
 	}
-	return r.arrivalInLedger(ctx, table, streams, exec.MayBeLoading(saved))
+	return r.arrivalInLedger(ctx, l.Table, l.Streams, exec.MayBeLoading(saved))
+}
+
+// arrivalAlongside is for a table that is read alongside its streams. A running lookup would have found the same rows as
+// the replay does, unless the table was added to the pipeline later. saved has the table's positions.
+func (r *run) arrivalAlongside(ctx context.Context, l fillplan.Lookup, saved []txstate.SavedPosition) (Arrival, error) {
+	late := Late
+	if len(saved) == 0 {
+		late = Unread
+	}
+	hasRecords := r.first > 1
+	precedesLedger := func(at txstate.SavedPosition) bool { return at.Joined != 0 && at.Joined < r.first }
+	if hasRecords && len(saved) > 0 && !slices.ContainsFunc(saved, precedesLedger) {
+		return late, nil
+	}
+	checked := map[uint64]bool{} // the plans that have the table
+	for e, err := range r.entries(ctx, r.first, r.last) {
+		if err != nil {
+			return InTime, err
+		}
+		isOfStream := func(g txstate.RangeEntry) bool { return slices.Contains(l.Streams, r.sourceName(e.Txid, g.Source)) }
+		if e.Reset || checked[e.Plan] || !hasRecords && !slices.ContainsFunc(e.Ranges, isOfStream) {
+			continue
+		}
+		was, known := r.definition(ctx, e.Plan)
+		isTable := func(s plan.Part) bool { return r.sourceName(e.Txid, s.Name) == l.Table }
+		if known && !slices.ContainsFunc(was.Sources, isTable) {
+			return late, nil
+		}
+		checked[e.Plan] = true
+	}
+	if len(saved)+len(checked) == 0 { // the ledger has no batch that could show an earlier plan
+		return Unread, nil
+	}
+	return InTime, nil
 }
 
 func (r *run) arrivalInLedger(ctx context.Context, table string, streams []string, mayLoad func(batch.Range) bool) (Arrival, error) {

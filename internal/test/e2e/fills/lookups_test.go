@@ -1,0 +1,109 @@
+package fills_test
+
+import (
+	"testing"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/e2e"
+)
+
+// A version of a pipeline counts all orders. It may have the table people, and count the orders that find their row in it.
+type version struct{ hasTable, looksUp, loadsFirst bool }
+
+func (s *shop) lookupInYAML(j *e2e.Job, v version) {
+	text := `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+streams:
+  sold: {from: orders, steps: [{aggregate: {n: count()}}]}
+`
+	if v.looksUp {
+		text += "  known: {from: orders, steps: [{lookup: {state: people, key: customer, as: c}}, {set: {found: c.city != nil}}, " +
+			"{filter: found}, {group_by: found}, {aggregate: {n: count()}}]}\n"
+	}
+	text += "sources:\n  orders: {kafka: {topics: [orders], group: off}, decode: json, types: {customer: string}}\n"
+	if v.hasTable {
+		text += "  customers: {kafka: {topics: [customers], group: off}, decode: json, types: {id: string, city: string}"
+		if v.loadsFirst {
+			text += ", load: first"
+		}
+		text += "}\nstates:\n  people: {latest: {from: customers, key: id}}\n"
+	}
+	j.Rewrite(s.Brokers, text)
+}
+
+type customer struct {
+	ID string `json:"id"`
+}
+
+func (s *shop) lookupInGo(j *e2e.Job, v version) {
+	p := engine.New("shop")
+	j.File = "shop"
+	j.Pipelines = []*engine.Pipeline{p}
+	orders := engine.From(p, "orders", kafka.New(s.Addrs...).Topics("orders"), codec.JSON[order]())
+	engine.AggregateAll(orders, "sold", agg.Count[order]("n"))
+	if !v.hasTable {
+		return
+	}
+	var options []engine.SourceOption
+	if v.loadsFirst {
+		options = append(options, engine.LoadFirst)
+	}
+	customers := engine.From(p, "customers", kafka.New(s.Addrs...).Topics("customers"), codec.JSON[customer](), options...)
+	people := engine.Latest(customers, "people", func(c customer) string { return c.ID })
+	if v.looksUp {
+		isFound := func(_ order, c *customer) bool { return c != nil }
+		found := engine.Lookup(orders, people, func(o order) string { return o.Customer }, isFound).Filter(e2e.Unchanged)
+		engine.Aggregate(engine.GroupBy(found, e2e.Unchanged, "found"), "known", agg.Count[bool]("n"))
+	}
+}
+
+func inYAMLAndGo(t *testing.T, test func(s *shop, j *e2e.Job, edit func(version))) {
+	for name, write := range map[string]func(*shop, *e2e.Job, version){"YAML": (*shop).lookupInYAML, "Go": (*shop).lookupInGo} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t)
+			j := s.yaml(t, "")
+			test(s, j, func(v version) { write(s, j, v) })
+		})
+	}
+}
+
+func TestAFillDoesNotLookUpATableBeforeItHasBeenRead(t *testing.T) {
+	t.Parallel()
+	for name, loadsFirst := range map[string]bool{"loaded first": true, "read alongside": false} {
+		t.Run(name, func(t *testing.T) {
+			inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
+				edit(version{})
+				s.trade(j)
+				edit(version{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
+				j.Tells(j.ExitsWith(2, "migrate", "--backfill", "known"), "could miss rows", "first add only the table")
+
+				edit(version{hasTable: true, loadsFirst: loadsFirst})
+				j.Run(0)
+				edit(version{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
+				j.Tells(j.ExitsWith(2, "migrate", "--backfill", "known"), "could miss rows", "--from-input")
+				j.Succeeds("migrate", "--backfill", "known", "--from-input")
+				j.Holds("known", "true,8")
+			})
+		})
+	}
+}
+
+// Nothing has promised that the table comes first, so a fill finds what a running lookup has found.
+func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
+	t.Parallel()
+	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
+		edit(version{hasTable: true, looksUp: true})
+		s.Produce("orders", `{"customer":"c0","amount":1}`)
+		j.Run(0)
+		s.trade(j)
+		j.Holds("known", "true,8")
+		j.Lacks(j.Succeeds("migrate", "--rebuild", "known"), "warning")
+		j.Holds("known", "true,8")
+		j.Succeeds("migrate", "--rebuild", "known", "--from-input")
+		j.Holds("known", "true,8")
+	})
+}
