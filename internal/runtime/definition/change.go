@@ -35,6 +35,8 @@ type Change struct {
 	history     history
 	hasRecorded bool // a batch is recorded but not committed; it is set only in SQL
 	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be replaced
+
+	listedLosses []string // those that the cause of a refusal lists, so that its remedy need not
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -211,8 +213,10 @@ func (c *Change) Refusal(open []plandiff.Difference, given plandiff.Decisions) e
 
 // Unreplayable returns the error for decisions whose fill has losses that the user has not accepted.
 func (c *Change) Unreplayable(fills *fillplan.Plan, given plandiff.Decisions) error {
-	lines := append([]string{"the change needs earlier input, which cannot be replayed as it was:"}, c.DescribeLosses(fills)...)
-	return c.refuse(errors.New(strings.Join(lines, "\n  ")), given)
+	refused := *c
+	refused.listedLosses = c.DescribeLosses(fills)
+	lines := append([]string{"the change needs earlier input, which cannot be replayed as it was:"}, refused.listedLosses...)
+	return refused.refuse(errors.New(strings.Join(lines, "\n  ")), given)
 }
 
 // storedDecisions returns the text by which a store recognizes a migration that it has applied: its flags, each after a

@@ -115,7 +115,8 @@ func (c *Change) cost(r route) (clause string) {
 	case r.fills.NeedsInput():
 		clause = ", which reads all recorded input again"
 	}
-	if losses := c.DescribeLosses(r.fills); losses != nil {
+	losses := slices.DeleteFunc(c.DescribeLosses(r.fills), func(text string) bool { return slices.Contains(c.listedLosses, text) })
+	if len(losses) > 0 {
 		clause += " (" + strings.Join(losses, "; ") + ")"
 	}
 	return clause

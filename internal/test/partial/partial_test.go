@@ -61,6 +61,15 @@ func TestACompactedTableIsPartialInput(t *testing.T) {
 	s.expectMarks("revenue,partial")
 }
 
+func TestARefusalListsEachLossOnce(t *testing.T) {
+	s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+	s.loseHalfAWindow()
+	_, refusal, _ := s.execute("migrate", "--rebuild", "counted")
+	if n := strings.Count(refusal, "now begins at offset 1"); n != 1 {
+		t.Errorf("the loss is listed %d times:\n%s", n, refusal)
+	}
+}
+
 func TestARecreatedTopicConcernsOnlyItsReaders(t *testing.T) {
 	s := sellAtTwoPrices(t)
 	must(0, s.kafka.DeleteTopic("prices"))
