@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -117,8 +118,11 @@ type Definition struct {
 	Marks map[string]Mark `json:"marks,omitempty"`
 	// Unrepeatable has the last change of each kind that a rebuild of a state would undo. It belongs to the store too.
 	Unrepeatable map[string][]Undone `json:"unrepeatable,omitempty"`
-	// RaisedRetention says that windows may have expired under a shorter retention. It belongs to the store too.
-	RaisedRetention bool `json:"raised_retention,omitempty"`
+	// Deletions lists the states from which keys have been deleted on request. It belongs to the store too.
+	Deletions []FirstDeletion `json:"deletions,omitempty"`
+	// WindowsSince has a time before which no window has closed, for each state that had dropped none when the definition
+	// was stored. It belongs to the store too. Nothing is known about the states of release 8657f48b and earlier ones.
+	WindowsSince map[string]time.Time `json:"windows_since,omitempty"`
 	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
 }

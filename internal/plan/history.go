@@ -115,6 +115,12 @@ func (g Gap) String() string {
 	return fmt.Sprintf("%s may have been compacted below offset %d, which the trimmed ledger cannot rule out", g.Partition, g.End)
 }
 
+// FirstDeletion is the first deletion of keys from a state.
+type FirstDeletion struct {
+	Txid  batch.Txid `json:"txid"`
+	Names []string   `json:"names"` // the state, and then the views that used it
+}
+
 // UndoneKind is a kind of change to a state's rows that a rebuild does not repeat. Stores have these texts.
 type UndoneKind string
 

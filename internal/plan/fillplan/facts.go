@@ -5,7 +5,7 @@ type Facts struct {
 	Losses []Loss
 	// Unread names the sources that no batch has read.
 	Unread []string
-	// WholeWindows names the windowed states that have not dropped any window yet.
+	// WholeWindows names the windowed states that are known not to have dropped any window.
 	WholeWindows []string
 }
 

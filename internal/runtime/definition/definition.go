@@ -86,7 +86,8 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.IncompleteViews = was.IncompleteViews
 	d.Marks = was.Marks
 	d.Unrepeatable = was.Unrepeatable
-	d.RaisedRetention = was.RaisedRetention
+	d.Deletions = was.Deletions
+	d.WindowsSince = was.WindowsSince
 	d.Split = was.Split
 	d.MixedFrames = was.MixedFrames
 	d.MisreadValues = was.MisreadValues
@@ -218,7 +219,8 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c.Is.Marks = maps.Clone(c.Was.Marks)
 	c.Is.PassMarks()
 	c.Is.Unrepeatable = c.Was.Unrepeatable
-	c.Is.RaisedRetention = c.RaisedRetention()
+	c.Is.Deletions = c.Was.Deletions
+	c.Is.WindowsSince = c.WindowsSince(new(plandiff.Resolution), a.Now())
 	c.Is.Split = c.Was.Split
 	c.Is.MixedFrames = c.Was.MixedFrames
 	c.Is.MisreadValues = c.Was.MisreadValues

@@ -121,55 +121,11 @@ func (c *Change) unreadSources(r *plandiff.Resolution) (unread []string) {
 	return unread
 }
 
-// wholeWindows names the windowed states whose retention is longer than the store has been running.
-func (c *Change) wholeWindows(is *plan.Definition, r *plandiff.Resolution) (names []string) {
-	if c.Was.RaisedRetention {
-		return nil
-	}
-	for _, s := range is.States {
-		if s.Schema.Window == nil {
-			continue
-		}
-		retention := s.Schema.Window.Retention
-		if was := c.Was.State(r.OldName(s.Schema.Name)); was != nil && was.Schema.Window != nil {
-			retention = min(retention, was.Schema.Window.Retention)
-		}
-		if c.history.isShorterThan(retention) {
-			names = append(names, s.Schema.Name)
-		}
-	}
-	return names
-}
-
-// RaisedRetention returns plan.Definition.RaisedRetention after the change. Any new state may succeed a removed one.
-func (c *Change) RaisedRetention() bool {
-	for _, was := range c.Was.States {
-		old := was.Schema
-		if old.Window == nil || !c.HasCommitted || c.history.isShorterThan(old.Window.Retention) {
-			continue
-		}
-		isRemoved := c.Is.State(old.Name) == nil
-		for _, is := range c.Is.States {
-			if is.Schema.Window == nil || is.Schema.Window.Retention <= old.Window.Retention {
-				continue
-			}
-			if is.Schema.Name == old.Name || isRemoved && c.Was.State(is.Schema.Name) == nil {
-				return true
-			}
-		}
-	}
-	return c.Was.RaisedRetention
-}
-
 // history is what a store says about its batches.
 type history struct {
-	first, last time.Time       // no batch has an earlier or a later timestamp
+	first, last time.Time       // the timestamps of the ledger's first entry and of its last
 	read        map[string]bool // the sources that a batch has read
 	unconverted []string        // the states that have the format of an earlier release
-}
-
-func (h *history) isShorterThan(retention int64) bool {
-	return h.last.Sub(h.first) < time.Duration(retention)
 }
 
 // readHistory sets c.history.
@@ -187,24 +143,12 @@ func (c *Change) readHistory(ctx context.Context, db Reader, head *txstate.Snaps
 			h.unconverted = append(h.unconverted, s.Name)
 		}
 	}
-	h.first, err = c.beginning(ctx, db)
-	return err
-}
-
-// beginning returns a time before which the store has no batch. It is zero if that is unknown.
-func (c *Change) beginning(ctx context.Context, db Reader) (time.Time, error) {
 	first, _ := db.Ledger()
 	for e, err := range db.Store().Entries(ctx, first, first) {
-		if err != nil || !c.Trimmed {
-			return e.Time, err
-		}
-		// With a journal, a data directory can be younger than its rows.
-		dir, ok := db.(interface{ Created() time.Time })
-		if ok && c.Plan.Journal == nil && c.Plan.Cluster == nil && !dir.Created().After(e.Time) {
-			return dir.Created(), nil
-		}
+		h.first = e.Time
+		return err
 	}
-	return time.Time{}, nil
+	return nil
 }
 
 func readSources(positions []txstate.SavedPosition) map[string]bool {

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -312,11 +313,13 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 // choose fills in the ranges and idle partitions of a new batch, and reports whether the batch should run now.
 func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	if requested, chosen := p.chooseDeletion(b.Txid); requested {
-		if chosen {
-			p.chooseHeldClocks(b)
-			p.decideHolds(nil)
+		if !chosen {
+			return false, nil
 		}
-		return chosen, nil
+		p.chooseHeldClocks(b)
+		p.decideHolds(nil)
+		err := definition.NoteDeletion(ctx, p.db(), p.deletedBy(b.Txid)[0], b.Txid)
+		return err == nil, err
 	}
 	if p.draining.Load() {
 		p.decideHolds(nil)

@@ -9,10 +9,24 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // The input may still have the records of a key that was deleted on request. This file finds where a replay brings them
 // back. That is a loss for a state from which the key was deleted. Any other state only gets a warning.
+
+// trimmedDeletions lists the deletions that no fill can repeat, because their ledger entries have been trimmed.
+func (r *resolution) trimmedDeletions(db *pebblestate.DB) (all []replay.Deletion) {
+	first, _ := db.Ledger()
+	isGone := func(name string) bool { return r.change.Is.State(name) == nil }
+	for _, d := range r.change.Deletions(r.Resolution) {
+		if d.Txid < first {
+			lost := slices.DeleteFunc(slices.Clone(d.Names), isGone)
+			all = append(all, replay.Deletion{Txid: d.Txid, Names: d.Names, Lost: lost, IsTrimmed: true})
+		}
+	}
+	return all
+}
 
 // lostDeletions lists the deletions that a replay would undo, or would apply to keys with another meaning.
 func (r *resolution) lostDeletions(all []replay.Deletion, draft *fillplan.Plan) (losses []fillplan.Loss) {
@@ -20,6 +34,10 @@ func (r *resolution) lostDeletions(all []replay.Deletion, draft *fillplan.Plan) 
 		exposed := r.exposedOperators(d, draft)
 		for _, name := range slices.Concat(d.Lost, r.detachedViews(d)) {
 			text := r.unreproduced(name, plan.Undone{Kind: plan.UndoneDeletion, Txid: d.Txid}.String())
+			if d.IsTrimmed {
+				text = fmt.Sprintf("for %s, the keys that were deleted from it (first at txid %d) return if the input still has "+
+					"their records, because the trimmed ledger no longer lists them: delete them again afterwards", r.shown(name), d.Txid)
+			}
 			lineage := r.change.Is.Lineage(append([]string{name}, r.change.Is.SinkOperators[name]...))
 			for _, operator := range exposed {
 				if lineage[operator] {
@@ -89,9 +107,30 @@ func (r *resolution) warnOfDeletedKeys(all []replay.Deletion) {
 		filled := slices.DeleteFunc(r.exposedOperators(d, r.fills), func(name string) bool {
 			return !slices.Contains(r.fills.Replayed, name)
 		})
+		which := "last"
+		if d.IsTrimmed {
+			which = "first"
+		}
 		if len(filled) > 0 {
-			r.warn("the keys that were deleted from %s (last at txid %d) may appear in %s, if the input still has their "+
-				"records; check for them afterwards", d.Names[min(1, len(d.Names)-1)], d.Txid, r.shown(filled...))
+			r.warn("the keys that were deleted from %s (%s at txid %d) may appear in %s, if the input still has their "+
+				"records; check for them afterwards", d.Names[min(1, len(d.Names)-1)], which, d.Txid, r.shown(filled...))
+		}
+		r.warnOfComputedKeys(d)
+	}
+}
+
+// warnOfComputedKeys is for a deletion in YAML or Go that the replay repeats. Their definitions do not say which steps
+// compute a key, and a function in Go can change without any trace. For SQL, see hasNewKey.
+func (r *resolution) warnOfComputedKeys(d replay.Deletion) {
+	p := r.change.Plan
+	isInGo := p.Logical == nil
+	if p.InSQL || !isInGo && !d.IsEdited {
+		return
+	}
+	for _, name := range d.Repeated {
+		if slices.Contains(r.fills.Replayed, name) || slices.Contains(r.fills.Scratch, name) {
+			r.warn("the deletion of keys from %s at txid %d is repeated with the same values; if its key is computed differently "+
+				"now, that deletes other rows, and the deleted ones return: check for them afterwards", r.shown(name), d.Txid)
 		}
 	}
 }

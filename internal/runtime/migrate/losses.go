@@ -74,6 +74,7 @@ func (s *surveyor) deletions(ctx context.Context, db *pebblestate.DB, r *resolut
 	if err != nil {
 		return nil, err
 	}
+	all = append(r.trimmedDeletions(db), all...)
 	if s.deleted == nil {
 		s.deleted = map[string][]replay.Deletion{}
 	}

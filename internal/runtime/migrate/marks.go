@@ -20,7 +20,7 @@ func (f *filling) notePartial(name string, until time.Time) {
 	f.partial[f.r.Roles.Owner(name)] = until
 }
 
-// markHistories adds plan.Definition.Marks, Unrepeatable and RaisedRetention to the definition that the switch stores.
+// markHistories adds plan.Definition.Marks and Unrepeatable to the definition that the switch stores.
 func (f *filling) markHistories(ctx context.Context) error {
 	head, err := f.env.Host.Store().Load(ctx)
 	if err != nil {
@@ -30,8 +30,7 @@ func (f *filling) markHistories(ctx context.Context) error {
 	d.Marks = f.marks(head.Txid+1, entryTime(f.now, &head))
 	d.PassMarks()
 	d.Unrepeatable = f.unrepeatable(head.Txid + 1)
-	d.RaisedRetention = f.r.change.RaisedRetention()
-	if len(d.Marks)+len(d.Unrepeatable) > 0 || d.RaisedRetention { // batches wait for the encoding
+	if len(d.Marks)+len(d.Unrepeatable) > 0 { // batches wait for the encoding
 		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, d)
 	}
 	return nil

@@ -344,6 +344,8 @@ func (m *migration) edits(r *resolution) Edits {
 	is.Types = r.Types
 	is.Script = m.Plan.Script()
 	is.Split = r.change.SplitAfter(r.Resolution)
+	is.Deletions = r.change.Deletions(r.Resolution)
+	is.WindowsSince = r.change.WindowsSince(r.Resolution, m.now)
 	r.change.KeepFaults(&is, r.Resolution)
 	r.after = is
 	e := Edits{

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/deletion"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -61,6 +62,10 @@ type Deletion struct {
 	Names    []string   // the state, and then the views that used it
 	Repeated []string   // the states from which the fill deletes the keys
 	Lost     []string   // those of Names that the deletion no longer reaches
+	// IsEdited says that the sources or the steps that lead to the state have changed since.
+	IsEdited bool
+	// IsTrimmed says that the ledger no longer has the keys. Txid is then that of the first deletion.
+	IsTrimmed bool
 }
 
 // Deletions describes the deletions in the ledger for a fill with p. renamed is as Filling.States.
@@ -75,12 +80,20 @@ func Deletions(ctx context.Context, p *plan.Plan, db *pebblestate.DB, renamed ma
 		renames.follow(&e)
 		for _, d := range e.Deleted {
 			d.Keys = nil // they would only take memory
-			deleting = append(deleting, txstate.Entry{Txid: e.Txid, Deleted: []txstate.Deletion{d}})
+			deleting = append(deleting, txstate.Entry{Txid: e.Txid, Plan: e.Plan, Deleted: []txstate.Deletion{d}})
 		}
 	}
+	if len(deleting) == 0 {
+		return nil, nil
+	}
 	renames.finish(renamed)
+	r := newRun(p, Options{Store: db})
+	is := definition.Of(p)
 	for i := range deleting {
-		d := renames.describe(p, &deleting[i])
+		e := &deleting[i]
+		d := renames.describe(p, e)
+		was, known := r.definition(ctx, e.Plan)
+		d.IsEdited = !known || !hasSameInput(&was, e.Deleted[0].State, &is, d.Names[0])
 		all = append(slices.DeleteFunc(all, d.hasEffectOf), d)
 	}
 	return all, nil
@@ -100,6 +113,31 @@ func (all *stateRenames) describe(p *plan.Plan, e *txstate.Entry) Deletion {
 	return d
 }
 
+// hasSameInput reports whether two definitions declare the same decoding and steps for a state, under its name in each.
+func hasSameInput(was *plan.Definition, old string, is *plan.Definition, name string) bool {
+	before := was.State(old)
+	after := is.State(name)
+	if before == nil || after == nil || !slices.Equal(before.Versions, after.Versions) {
+		return false
+	}
+	return slices.EqualFunc(before.Paths, after.Paths, func(a, b plan.Path) bool {
+		return slices.Equal(a.Steps, b.Steps) && slices.Equal(decodingOf(was, a.Source), decodingOf(is, b.Source))
+	})
+}
+
+// decodingOf returns the settings of a source that can change the values of its records.
+func decodingOf(d *plan.Definition, source string) (values []string) {
+	for _, part := range d.Sources {
+		for _, s := range part.Settings {
+			if part.Name == source && !s.Policy && s.Items == nil {
+				values = append(values, s.Value)
+			}
+		}
+	}
+	return values
+}
+
 func (d Deletion) hasEffectOf(o Deletion) bool {
-	return slices.Equal(d.Names, o.Names) && slices.Equal(d.Repeated, o.Repeated) && slices.Equal(d.Lost, o.Lost)
+	hasSameStates := slices.Equal(d.Names, o.Names) && slices.Equal(d.Repeated, o.Repeated) && slices.Equal(d.Lost, o.Lost)
+	return hasSameStates && d.IsEdited == o.IsEdited
 }

@@ -30,6 +30,12 @@ const OldWay = "keeps computing them the old way"
 // PredateSinkCorrections makes the stored definition look like one of d8447103.
 func (j *Job) PredateSinkCorrections() {
 	j.T.Helper()
+	j.RemoveFromDefinition("sink_forms")
+}
+
+// RemoveFromDefinition deletes a member of the stored definition, as if an earlier release had written that.
+func (j *Job) RemoveFromDefinition(member string) {
+	j.T.Helper()
 	ctx := j.T.Context()
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: j.Store(), Pipeline: j.Name})
 	if err != nil {
@@ -40,7 +46,7 @@ func (j *Job) PredateSinkCorrections() {
 	if err := errors.Join(err, json.Unmarshal(stored.Definition, &members)); err != nil {
 		j.T.Fatal(err)
 	}
-	delete(members, "sink_forms")
+	delete(members, member)
 	stored.Definition, err = json.Marshal(members)
 	if err := errors.Join(err, db.SetPlan(ctx, stored), db.Close()); err != nil {
 		j.T.Fatal(err)

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
@@ -106,11 +108,51 @@ func TestARebuildRepeatsADeletionOrSaysThatItCannot(t *testing.T) {
 		j.Tells(j.Succeeds("migrate", "--rebuild", "revenue", "--dry-run"), lost)
 		j.Tells(j.Succeeds("migrate", "--rebuild", "revenue"), lost)
 	})
+	const returns = "the keys that were deleted from it (first at txid 2) return"
 	t.Run("trimmed ledger", func(t *testing.T) {
 		j := withOrders(e2e.NewJob(t, nil, shopInYAML+"ledger: {retention: {batches: 1}}\n"))
 		stateDelete(j, 0, "counts", "ann")
 		withOrders(withOrders(j))
-		j.Tells(j.Succeeds("migrate", "--rebuild", "counts", "--from-input"), "deletions of keys")
+		j.Replace("  counts:", "  tallies:")
+		j.Succeeds("migrate", "--rename", "counts=tallies")
+		j.Tells(j.ExitsWith(2, "migrate", "--rebuild", "tallies"), "for tallies, "+returns)
+		j.Tells(j.Succeeds("migrate", "--rebuild", "tallies", "--from-input", "--dry-run"), "for tallies, "+returns)
+		j.Tells(j.Succeeds("migrate", "--rebuild", "tallies", "--from-input"), "deletions of keys", "for tallies, "+returns)
+		other := j.Succeeds("migrate", "--rebuild", "lists", "--from-input")
+		j.Lacks(other, returns)
+		j.Tells(other, "deleted from tallies (first at txid 2) may appear in lists")
+	})
+	t.Run("trimmed ledger in SQL", func(t *testing.T) {
+		j := withOrders(e2e.SQLJob(t, "SET ledger.retention.batches = 1;\n"+ordersInSQL+revenue))
+		stateDelete(j, 0, "revenue", "ann")
+		withOrders(withOrders(j))
+		j.Replace("VIEW revenue", "VIEW income")
+		j.Succeeds("migrate")
+		j.Replace("sum(amount)", "sum(amount * 2)")
+		j.Tells(j.Succeeds("migrate", "--rebuild", "income", "--from-input"), "for income, "+returns)
+	})
+	const sameValues = "at txid 2 is repeated with the same values"
+	t.Run("computed key in YAML", func(t *testing.T) {
+		j := withOrders(e2e.NewJob(t, nil, strings.Replace(shopInYAML, "{item: string", "{customer: string, item: string", 1)))
+		stateDelete(j, 0, "counts", "ann")
+		j.Lacks(j.Succeeds("migrate", "--rebuild", "counts"), sameValues)
+		j.Replace("[{group_by: customer}", "[{set: {customer: upper(customer)}}, {group_by: customer}")
+		j.Tells(j.Succeeds("migrate", "--rebuild", "counts", "--dry-run"), sameValues)
+		j.Succeeds("migrate", "--accept")
+		j.Tells(j.Succeeds("migrate", "--rebuild", "counts"), sameValues)
+		j.Holds("counts", "ANN,1", "BOB,1")
+	})
+	t.Run("computed key in Go", func(t *testing.T) {
+		j, edit := goJob(t, 0)
+		groupBy := func(key func(order) string) {
+			edit(func(orders engine.Stream[order]) {
+				engine.Aggregate(engine.GroupBy(orders, key, "customer"), "sums", folded)
+			})
+		}
+		groupBy(customerOf)
+		stateDelete(withOrders(j), 0, "sums", "ann")
+		groupBy(func(o order) string { return strings.ToUpper(o.Customer) })
+		j.Tells(j.Succeeds("migrate", "--rebuild", "sums"), sameValues)
 	})
 	t.Run("YAML", func(t *testing.T) {
 		j := withOrders(e2e.NewJob(t, nil, shopInYAML))

@@ -182,18 +182,3 @@ func TestAFillReadsRenamedAndRewrittenRowsAndStoredWindows(t *testing.T) {
 	s.trade(edited, fresh)
 	agree(edited, fresh, "a", "b", "c")
 }
-
-func TestALongerRetentionDoesNotHideExpiredWindows(t *testing.T) {
-	t.Parallel()
-	s := newShop(t)
-	j := s.yaml(t, "  hours: {from: orders, steps: [{group_by: [customer]}, {window: {tumbling: 1h, retention: 1ms}}, "+
-		"{aggregate: {total: sum(amount)}}]}\n")
-	for range 3 {
-		s.trade(j)
-	}
-	j.Replace("retention: 1ms", "retention: 30d")
-	s.trade(j)
-	s.DeleteBelow("orders", 10)
-	j.Add("  overall: {from: hours, steps: [{group_by: [customer]}, {aggregate: {total: sum(total)}}]}\n")
-	j.Tells(j.ExitsWith(2, "migrate", "--backfill", "overall"), "overall would lose history")
-}
