@@ -70,6 +70,10 @@ type JSONForm struct {
 	origin      []int        // the embedded field from which an opaque struct inherits its marshaler, or nil
 	texts       reflect.Type // a struct with a json.RawMessage for each member, under its name
 	traits      Traits       // of the form and all its parts
+
+	// lacksMarshaler says that another type has written the text with a marshaler, without which it is unknown whether
+	// the text is meant for the unmarshalers of the parts.
+	lacksMarshaler bool
 }
 
 // JSONMember is a stored field of a struct. Its Struct has the json tag that applies.

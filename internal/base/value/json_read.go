@@ -33,6 +33,9 @@ func unquoted(text []byte) ([]byte, error) {
 func (r jsonReader) value(f *JSONForm, text []byte, target reflect.Value) error {
 	isStandard := !f.traits.Has(extendsJSON) && (r.use == Foreign || !f.traits.Has(SkipsUnmarshaler))
 	switch {
+	case f.lacksMarshaler:
+		return fmt.Errorf("%s lacks the marshaler that has written the value, and could misread its parts; "+
+			"read it with the stored type", f.Type)
 	case r.use == Foreign && f.unmarshaler && !f.raw:
 		return f.unmarshal(text, target)
 	case isStandard && !f.quoted && !f.isKey, isBuiltIn(f.Type):

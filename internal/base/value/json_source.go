@@ -87,6 +87,7 @@ func (f *field) storeCells(target reflect.Value, list []Value) bool {
 
 // writtenAs returns the form that reads a text of the given shape. It returns f itself if that does.
 func (f *JSONForm) writtenAs(s *shape.Shape) *JSONForm {
+	isPointer := f != nil && f.Type.Kind() == reflect.Pointer
 	switch {
 	case f == nil || s == nil || !f.traits.Has(usesMethods):
 		return f
@@ -102,6 +103,10 @@ func (f *JSONForm) writtenAs(s *shape.Shape) *JSONForm {
 		plain := *f
 		plain.Marshaler = ""
 		f = &plain
+	case s.OneWay == shape.ReadByMethods && f.Marshaler == "" && f.traits.Has(SkipsUnmarshaler) && !isPointer:
+		other := *f
+		other.lacksMarshaler = true
+		return &other
 	}
 	return f.withPartsWrittenAs(s)
 }

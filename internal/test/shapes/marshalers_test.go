@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 )
 
@@ -137,5 +138,17 @@ func TestOneWayMarshalerOfAnEarlierReleaseIsNoEdit(t *testing.T) {
 	is := succeeded(gotype.Of(reflect.TypeFor[eurosPurse](), gotype.Cell)).Shape
 	if edit := shape.Compare(is.Hashed(), is); edit.Effects != 0 {
 		t.Errorf("an upgrade is the edit %s", edit)
+	}
+}
+
+func TestReaderWithoutTheOneWayMarshalerGetsAnError(t *testing.T) {
+	t.Parallel()
+	stored := succeeded(gotype.Of(reflect.TypeFor[eurosPurse](), gotype.Cell))
+	row := succeeded(stored.Encode(&eurosPurse{1200}))
+	from := value.Source{Shape: stored.Shape}
+	_, err := succeeded(value.CellOf[purse[pointerMoney]]()).From(from).Decode(row)
+	expectText(t, fmt.Sprint(err), "lacks the marshaler", "read it with the stored type")
+	if got := succeeded(succeeded(value.CellOf[*eurosPurse]()).From(from).Decode(row)); got.N != 1200 {
+		t.Errorf("a pointer to the stored type reads %d cents, want 1200", got.N)
 	}
 }
