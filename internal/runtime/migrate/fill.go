@@ -239,10 +239,10 @@ func (f *filling) finish(ctx context.Context) error {
 	for _, t := range f.r.copied {
 		f.edits.Did = append(slices.Clip(f.edits.Did), plandiff.LedgerStep{Action: plandiff.ActionFetch, Name: t.State})
 	}
-	if err := f.markHistories(ctx); err != nil {
+	if err := f.cutKeptReaders(ctx); err != nil {
 		return err
 	}
-	if err := f.cutKeptReaders(ctx); err != nil {
+	if err := f.markHistories(ctx); err != nil {
 		return err
 	}
 	f.edits.Cutoffs = f.cutoffs

@@ -30,7 +30,7 @@ func (f *filling) markHistories(ctx context.Context) error {
 	d.Marks = f.marks(head.Txid+1, entryTime(f.now, &head))
 	d.PassMarks()
 	d.Unrepeatable = f.unrepeatable(head.Txid + 1)
-	if len(d.Marks)+len(d.Unrepeatable) > 0 { // batches wait for the encoding
+	if len(d.Marks)+len(d.Unrepeatable)+len(f.cutoffs) > 0 { // batches wait for the encoding
 		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, d)
 	}
 	return nil

@@ -98,6 +98,8 @@ func (f *filling) cutKeptReaders(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(cutoffs)) {
 		if was, wasCut := earlier[name]; kept[name] && (!wasCut || was < cutoffs[name]) {
 			f.cutWindows(name, cutoffs[name])
+			// The cutoff also covers the complete windows that it has emitted, so a fill cannot take those from its rows.
+			delete(f.r.after.WindowsSince, name)
 		}
 	}
 	return nil

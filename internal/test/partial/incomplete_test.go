@@ -112,3 +112,19 @@ sinks:
 	s.closeLaterWindows()
 	s.expectPublished(12)
 }
+
+func TestAFillFromAKeptWindowHasItsEarlierResults(t *testing.T) {
+	text := ordersInYAML + `streams:
+  hourly: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {total: sum(units)}}]}
+  shifts: {from: hourly, steps: [{window: {tumbling: 2h, offset: 1h}}, {aggregate: {total: sum(total)}}]}
+`
+	s := newShop(t, "shop.yaml", text)
+	for _, at := range []string{"05:10", "09:10", "09:20"} {
+		s.order(at, 100)
+		s.run()
+	}
+	s.do("migrate", "--start-empty", "hourly")
+	s.write(text + "  overall: {from: shifts, steps: [{aggregate: {total: sum(total)}}]}\n")
+	s.do("migrate", "--backfill", "overall", "--from-input")
+	s.expect("SELECT total FROM overall", "100")
+}
