@@ -32,6 +32,9 @@ type State struct {
 	// FollowsClock says that the operator's results must be those for the present time. A run is then not caught up while
 	// one of its timers is overdue. It requires ClockBatch.
 	FollowsClock bool
+	// HasTTL says that the operator's timers expire the rows of a table of change events. Other states leave that to a
+	// companion with RoleTTL.
+	HasTTL bool
 	// UserTimers says that the user's functions set the operator's timers. They can be any distance apart, and can set
 	// further timers without end. A run is not caught up while one of them is overdue.
 	UserTimers bool

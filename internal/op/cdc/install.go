@@ -119,7 +119,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 	}
 	l.rows = e.OwnState()
 	e.Kind = &plan.Process{
-		State: &plan.State{Schema: l.Positions, Clock: clock}, Output: l.rows,
+		State: &plan.State{Schema: l.Positions, Clock: clock, HasTTL: o.TTL != nil}, Output: l.rows,
 		NewOperator: func() plan.Operator { return &table{shard: shard{layout: l}, rules: l.newRules()} },
 	}
 	return all

@@ -9,7 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -31,10 +33,10 @@ func (r *resolution) checkArrivals(ctx context.Context, db *pebblestate.DB, s *s
 		case err != nil:
 			return err
 		case arrival == replay.InTime:
-		case arrival != replay.Unread && d.FromInput:
+		case arrival != replay.Unread && d.FromInput && r.canReadEarly(table):
 			r.earlyTables = append(r.earlyTables, table)
 			r.warn("all earlier records look up the present rows of table %s", table)
-		case arrival == replay.PerhapsLate && isRequested:
+		case arrival != replay.Unread && d.FromInput, arrival == replay.PerhapsLate && isRequested:
 			r.warn("earlier records find only what had been read of table %s at their time, which may not be all of it", table)
 		default:
 			r.refusal = r.lateTableError(table, arrival)
@@ -42,6 +44,28 @@ func (r *resolution) checkArrivals(ctx context.Context, db *pebblestate.DB, s *s
 		}
 	}
 	return nil
+}
+
+// canReadEarly reports whether the replay may move all records of a source into its first batches. That gives them an
+// old batch timestamp, and puts them before every recorded deletion.
+func (r *resolution) canReadEarly(source string) bool {
+	computed := slices.Concat(r.fills.Replayed, r.fills.Scratch)
+	isFed := func(name string) bool {
+		owner := r.Roles.Owner(name)
+		s := r.change.Is.State(owner)
+		return s != nil && slices.Contains(computed, owner) && slices.Contains(plan.SourcesOf(s.Paths), source)
+	}
+	repeatsDeletion := func(d plan.FirstDeletion) bool { return isFed(d.Names[0]) }
+	needsBatchTime := func(e *plan.Exchange) bool {
+		st := e.OwnState()
+		if st == nil || st.Clock != plan.ClockBatch || !isFed(st.Schema.Name) {
+			return false
+		}
+		// The other operators that follow a table in SQL use that clock only for their own bookkeeping.
+		return !plandiff.IsTable(&r.change.Is, source) || st.HasTTL || r.Roles.Is(st.Schema.Name, plan.RoleTTL)
+	}
+	return !slices.ContainsFunc(r.change.Deletions(r.Resolution), repeatsDeletion) &&
+		!slices.ContainsFunc(r.change.Plan.Exchanges, needsBatchTime)
 }
 
 func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolution, lookup fillplan.Lookup) (replay.Arrival, error) {
@@ -66,6 +90,7 @@ func (r *resolution) lateTableError(table string, arrival replay.Arrival) error 
 	fill := phrase.Of("%s (%s if it is new)", cmdline.Rebuild.Placeholder("NAME"), cmdline.Backfill)
 	switch {
 	case slices.Contains(r.change.Plan.DatabaseTables(), table): // a fill from the input has none of its rows
+	case !r.canReadEarly(table):
 	case arrival == replay.Unread:
 		advice = phrase.Of("%s; to look up its present rows for earlier records, first add only the table and let it be read, "+
 			"and then use %s with %s", advice, fill, cmdline.FromInput)

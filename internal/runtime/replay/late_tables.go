@@ -41,27 +41,34 @@ func ArrivalOf(ctx context.Context, p *plan.Plan, o Options, renamed map[string]
 	}
 	hasMoved := func(at txstate.SavedPosition) bool { return at.Topic != "" && at.Txid > 0 }
 	saved := r.positionsOf(renamed, l.Table)
+	ofStreams := r.positionsOf(renamed, l.Streams...)
 	switch {
-	case !slices.ContainsFunc(r.positionsOf(renamed, l.Streams...), hasMoved):
+	case !slices.ContainsFunc(ofStreams, hasMoved):
 		return InTime, nil
 	case !l.ComesFirst:
-		return r.arrivalAlongside(ctx, l, saved)
+		return r.arrivalAlongside(ctx, l, saved, r.precedesLedger(ofStreams))
 	case len(saved) == 0:
 		return Unread, nil
 	}
-	return r.arrivalInLedger(ctx, l.Table, l.Streams, exec.MayBeLoading(saved))
+	return r.arrivalInLedger(ctx, l, saved, r.precedesLedger(ofStreams))
+}
+
+// precedesLedger reports whether batches that have been trimmed may have read from any of the positions.
+func (r *run) precedesLedger(positions []txstate.SavedPosition) bool {
+	return slices.ContainsFunc(positions, func(at txstate.SavedPosition) bool { return at.Joined != 0 && at.Joined < r.first })
 }
 
 // arrivalAlongside is for a table that is read alongside its streams. A running lookup would have found the same rows as
-// the replay does, unless the table was added to the pipeline later. saved has the table's positions.
-func (r *run) arrivalAlongside(ctx context.Context, l fillplan.Lookup, saved []txstate.SavedPosition) (Arrival, error) {
+// the replay does, unless the table was added to the pipeline later. saved has the table's positions, and
+// hasRecords says that the streams precede the ledger.
+func (r *run) arrivalAlongside(
+	ctx context.Context, l fillplan.Lookup, saved []txstate.SavedPosition, hasRecords bool,
+) (Arrival, error) {
 	late := Late
 	if len(saved) == 0 {
 		late = Unread
 	}
-	hasRecords := r.first > 1
-	precedesLedger := func(at txstate.SavedPosition) bool { return at.Joined != 0 && at.Joined < r.first }
-	if hasRecords && len(saved) > 0 && !slices.ContainsFunc(saved, precedesLedger) {
+	if hasRecords && len(saved) > 0 && !r.precedesLedger(saved) {
 		return late, nil
 	}
 	checked := map[uint64]bool{} // the plans that have the table
@@ -86,12 +93,16 @@ func (r *run) arrivalAlongside(ctx context.Context, l fillplan.Lookup, saved []t
 	return InTime, nil
 }
 
-func (r *run) arrivalInLedger(ctx context.Context, table string, streams []string, mayLoad func(batch.Range) bool) (Arrival, error) {
+// arrivalInLedger is for a table that must come first. Its arguments are those of arrivalAlongside.
+func (r *run) arrivalInLedger(
+	ctx context.Context, l fillplan.Lookup, saved []txstate.SavedPosition, hasRecords bool,
+) (Arrival, error) {
+	table := l.Table
+	mayLoad := exec.MayBeLoading(saved)
 	isCopied := slices.Contains(r.plan.DatabaseTables(), table) // its first batch has all rows
 	// The rows of a database's table from before an alteration lack the new columns.
 	alters := func(s plandiff.LedgerStep) bool { return s.Action == plandiff.ActionAlter && s.Name == table }
-	hasRows := r.first > 1
-	hasRecords := r.first > 1
+	hasRows := r.precedesLedger(saved)
 	for e, err := range r.entries(ctx, r.first, r.last) {
 		if err != nil {
 			return InTime, err
@@ -103,7 +114,7 @@ func (r *run) arrivalInLedger(ctx context.Context, table string, streams []strin
 			switch {
 			case e.Reset, g.Start == g.End:
 			case source != table:
-				readsStream = readsStream || slices.Contains(streams, source)
+				readsStream = readsStream || slices.Contains(l.Streams, source)
 			case !isCopied || !hasRows:
 				loads = loads || mayLoad(g.Range)
 			}

@@ -107,3 +107,76 @@ func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
 		j.Holds("known", "true,8")
 	})
 }
+
+// Reading the table first would put the deletion after the row that has replaced the deleted one.
+func TestAFillKeepsTheOrderOfALateTableWithDeletedKeys(t *testing.T) {
+	t.Parallel()
+	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
+		edit(version{})
+		s.trade(j)
+		edit(version{hasTable: true})
+		j.Run(0)
+		j.Must(0, "state", "delete", "people", "c0", "--yes")
+		s.Produce("customers", `{"id":"c0","city":"again"}`)
+		j.Run(0)
+		people := j.Rows("people")
+
+		edit(version{hasTable: true, looksUp: true})
+		log := j.Succeeds("migrate", "--rebuild", "people", "--backfill", "known", "--from-input")
+		j.Tells(log, "earlier records find only what had been read of table customers")
+		j.Holds("people", people...)
+	})
+}
+
+func TestAFillKeepsTheBatchTimesOfALateTableThatExpires(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	j := s.yaml(t, "")
+	edit := func(v version) {
+		s.lookupInYAML(j, v)
+		j.Replace("key: id}", "key: id, ttl: 1h, ttl_by: batch}")
+	}
+	s.lookupInYAML(j, version{})
+	s.trade(j)
+	edit(version{hasTable: true})
+	j.Run(0)
+	edit(version{hasTable: true, looksUp: true})
+	j.Lacks(j.ExitsWith(2, "migrate", "--backfill", "known"), "present rows")
+	log := j.Succeeds("migrate", "--backfill", "known", "--from-input")
+	j.Tells(log, "earlier records find only what had been read of table customers")
+	j.Holds("known")
+}
+
+func TestATableThatCameWithItsStreamIsNotLateInATrimmedLedger(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	const before = `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+ledger: {retention: {batches: 8}}
+sources:
+  ticks: {kafka: {topics: [ticks], group: off}, decode: json}
+`
+	const ticked = "streams:\n  ticked: {from: ticks, steps: [{aggregate: {n: count()}}]}\n"
+	s.Topic("ticks", 1)
+	j := e2e.NewJob(t, s.Brokers, before+ticked)
+	for range 12 {
+		s.Produce("ticks", "{}")
+		j.Run(0)
+	}
+	j.Rewrite(s.Brokers, before+`  orders: {kafka: {topics: [orders], group: off}, decode: json, types: {customer: string}}
+  customers: {kafka: {topics: [customers], group: off}, decode: json, types: {id: string, city: string}}
+states:
+  people: {latest: {from: customers, key: id}}
+`+ticked+`  known: {from: orders, steps: [{lookup: {state: people, key: customer, as: c}}, {set: {city: c.city}},
+    {group_by: city}, {aggregate: {n: count()}}]}
+`)
+	for _, city := range []string{"Oslo", "Rome"} {
+		s.Produce("customers", `{"id":"c0","city":"`+city+`"}`)
+		j.Run(0)
+		s.Produce("orders", `{"customer":"c0"}`)
+		j.Run(0)
+	}
+	j.ExitsWith(2, "migrate", "--rebuild", "ticked") // the ledger has been trimmed
+	j.Succeeds("migrate", "--rebuild", "known", "--from-input")
+	j.Holds("known", "Oslo,1", "Rome,1")
+}
