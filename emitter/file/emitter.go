@@ -64,7 +64,7 @@ type Emitter struct {
 	err      error
 	closed   bool
 
-	warned struct{ header, crowded, link bool }
+	warned struct{ header, crowded, link, hardLink bool }
 
 	// refused is a permanent error that occurred while looking for files. Err does not report it during a replay, which
 	// reads only recorded ranges.

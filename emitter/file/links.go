@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
 // listWithoutLinks applies withoutLinks to a listing. A link may have moved to a file that was created during the
@@ -16,12 +18,43 @@ import (
 // under the other name. So a new link must be confirmed by a second listing.
 func (e *Emitter) listWithoutLinks(list func() ([]found, error)) ([]found, error) {
 	files, err := list()
-	files = e.withoutLinks(files)
-	if err != nil || !slices.ContainsFunc(files, e.isNewLink) {
-		return files, err
+	files, skipped := e.withoutLinks(files)
+	if err == nil && slices.ContainsFunc(files, e.isNewLink) {
+		files, err = list()
+		files, skipped = e.withoutLinks(files)
 	}
-	files, err = list()
-	return e.withoutLinks(files), err
+	e.warnOfHardLinks(skipped)
+	return files, err
+}
+
+// alias is a name that is skipped, because its file is read under another.
+type alias struct{ skipped, read found }
+
+// isHardLink reports whether the names may be meant as two files. A temporary one only serves to publish the other.
+func (a *alias) isHardLink() bool {
+	if a.skipped.info == nil || temporary(a.skipped.path) {
+		return false
+	}
+	if _, isHard := platform.HardLinked(a.skipped.info); !isHard {
+		return false
+	}
+	skipped, _ := realPath(a.skipped.path)
+	read, _ := realPath(a.read.path)
+	return skipped != read
+}
+
+// warnOfHardLinks warns once, because tools that save space link distinct files whose bytes are equal.
+func (e *Emitter) warnOfHardLinks(aliases []alias) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, a := range aliases {
+		if !e.warned.hardLink && a.isHardLink() {
+			e.warned.hardLink = true
+			e.warn("hard link", a.skipped.name+" is skipped, because it is a hard link to "+a.read.name+
+				"; so is any other hard link to a file that is read",
+				phrase.Plain("if its records must count too, replace the link with a copy"))
+		}
+	}
 }
 
 func (e *Emitter) isNewLink(file found) bool {
@@ -36,7 +69,7 @@ func (e *Emitter) isNewLink(file found) bool {
 }
 
 // withoutLinks leaves one name for each file that links give several. It never removes a name that has a position.
-func (e *Emitter) withoutLinks(files []found) []found {
+func (e *Emitter) withoutLinks(files []found) (_ []found, skipped []alias) {
 	paths := realPaths{}
 	names := make(map[linkTarget][]found, len(files))
 	for _, file := range files {
@@ -44,19 +77,28 @@ func (e *Emitter) withoutLinks(files []found) []found {
 			names[target] = append(names[target], file)
 		}
 	}
-	skipped := map[string]bool{}
-	for _, same := range names { // order: a set is made
+	readAs := map[string]found{} // by skipped name
+	for _, same := range names { // order: a map is made
 		if len(same) == 1 {
 			continue
 		}
+		read := e.namesToRead(same)
 		for _, file := range same {
-			skipped[file.name] = true
+			readAs[file.name] = read[0]
 		}
-		for _, file := range e.namesToRead(same) {
-			delete(skipped, file.name)
+		for _, file := range read {
+			delete(readAs, file.name)
 		}
 	}
-	return slices.DeleteFunc(files, func(file found) bool { return skipped[file.name] })
+	kept := files[:0]
+	for _, file := range files {
+		if read, isSkipped := readAs[file.name]; isSkipped {
+			skipped = append(skipped, alias{skipped: file, read: read})
+		} else {
+			kept = append(kept, file)
+		}
+	}
+	return kept, skipped
 }
 
 // namesToRead chooses among the names of one file.
@@ -88,24 +130,29 @@ func volatility(file found) int {
 	return rank
 }
 
-// linkTarget is equal for all names of a file. It has the real path, unless the file has several hard links.
+// linkTarget is equal for the names of a file that give the same records. It has the real path, unless the file has
+// several hard links.
 type linkTarget struct {
-	path string
-	file platform.FileID
+	path    string
+	file    platform.FileID
+	columns string // the directories NAME=VALUE in the name, which add to the records
 }
 
 // realPaths resolves symbolic links. It remembers the real path of each directory.
 type realPaths map[string]string
 
 // targetOf returns the linkTarget of a file. ok is false if the file cannot be reached.
-func (dirs realPaths) targetOf(file found) (_ linkTarget, ok bool) {
+func (dirs realPaths) targetOf(file found) (target linkTarget, ok bool) {
+	if columns := hive.ColumnsOf(file.name); columns != nil {
+		target.columns = fmt.Sprintf("%q", columns)
+	}
 	if file.info != nil {
-		if id, isHard := platform.HardLinked(file.info); isHard {
-			return linkTarget{file: id}, true
+		if target.file, ok = platform.HardLinked(file.info); ok {
+			return target, true
 		}
 	}
-	path, ok := dirs.of(file.path)
-	return linkTarget{path: path}, ok
+	target.path, ok = dirs.of(file.path)
+	return target, ok
 }
 
 // of returns the absolute path of a file without links. ok is false if the file cannot be reached.

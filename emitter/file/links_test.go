@@ -158,3 +158,35 @@ func TestAFileThatIsPublishedDuringAListingHasItsFinalName(t *testing.T) {
 		t.Errorf("found %v, %v; want final", files, err)
 	}
 }
+
+func TestALinkedFileIsReadInEachPartitionDirectory(t *testing.T) {
+	dir := tree(t, "day=1/hard", "day=1/soft", "day=2/other")
+	hardLink(t, dir, "day=1/hard", "day=2/hard")
+	hardLink(t, dir, "day=1/hard", "day=2/twice")
+	if err := os.Symlink("../day=1/soft", filepath.Join(dir, "day=2/soft")); err != nil {
+		t.Fatal(err)
+	}
+	em := open(t, dir, emitter.Lines, "*/*")
+	const want = "day=1/hard day=1/soft day=2/hard day=2/other day=2/soft"
+	if got := namesRead(t, em, mustBegin(t, em, nil)); got != want {
+		t.Errorf("it reads %q, want %q", got, want)
+	}
+}
+
+func TestASkippedHardLinkIsReportedOnce(t *testing.T) {
+	dir := tree(t, "monday")
+	hardLink(t, dir, "monday", "draft.tmp")
+	hardLink(t, dir, "monday", "tuesday")
+	hardLink(t, dir, "monday", "wednesday")
+	if err := os.Symlink("monday", filepath.Join(dir, "current")); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	em := open(t, dir, emitter.Lines, "*")
+	em.log = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+	namesRead(t, em, mustBegin(t, em, nil))
+	got := log.String()
+	if strings.Count(got, "is skipped") != 1 || !strings.Contains(got, "tuesday is skipped, because it is a hard link to monday") {
+		t.Errorf("the log has %q", got)
+	}
+}
