@@ -149,11 +149,21 @@ func failsOnceSelected(subquery, outer *node) bool {
 // testsListsOnceSelected reports whether a subquery filters by a list that can fail, and whose rows depend on the outer row.
 // It is false for what may become an interval join, because a domain would never forget its rows.
 func (u unnester) testsListsOnceSelected(kind algebra.Kind, outer, subquery *node) bool {
-	mayBeInterval := kind != algebra.Semi && outer.EventTime() != 0 && subquery.EventTime() != 0
+	mayBeInterval := kind != algebra.Semi && outer.Contains(suppliesEventTime) && subquery.Contains(suppliesEventTime)
 	if u.age >= algebra.BeforeDeferredLists || mayBeInterval {
 		return false
 	}
 	return subquery.Contains(func(n *node) bool { return filtersByList(n) && n.Reads(outer) })
+}
+
+// suppliesEventTime reports whether n is a table with an event time, or a layer that passes one on. A join has no event
+// time itself, but chainIntervals can bound a later join by those of its inputs.
+func suppliesEventTime(n *node) bool {
+	isTime := func(c id) bool {
+		_, ok := lagOfTime(n, c)
+		return ok
+	}
+	return n.EventTime() != 0 || n.Op == algebra.Reference && slices.ContainsFunc(algebra.IDs(n.Into), isTime)
 }
 
 // peel unnests a join by way of the top node of its right side. It returns nil if it cannot.
