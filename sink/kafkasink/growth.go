@@ -27,17 +27,33 @@ func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
 		if _, err := s.watch.keyPartitions(ctx, s.client, topic); err != nil {
 			return s.topicFailure("sending to topic "+topic, topic, err)
 		}
-		l, _ := s.watch.layoutOf(topic)
-		switch {
-		case !l.hasGrown() || s.cfg.keepsKeys(l):
-		case s.rulesOf(ctx, topic).compacted:
-			s.watch.pin(topic)
-		default:
-			s.watch.spread(topic)
-			s.client.ForceMetadataRefresh()
+		if l, _ := s.watch.layoutOf(topic); l.hasGrown() && !s.cfg.keepsKeys(l) {
+			s.followGrowth(ctx, topic)
 		}
 	}
 	return out.Err()
+}
+
+// followGrowth decides whether keys use the partitions that a topic has gained.
+func (s *Sink) followGrowth(ctx context.Context, topic string) {
+	switch rules := s.rulesOf(ctx, topic); {
+	case rules.compacted:
+		s.watch.pin(topic)
+		return
+	case rules.denied:
+		statuslog.Warn(s.log, statuslog.Warning{
+			Subject: s.cfg.subject(topic, "partitions"),
+			Text: "the topic has gained partitions, and the sink may not read whether it is compacted; it uses them, " +
+				"so a compacted topic keeps the earlier record of each key that moves",
+			Remedy: phrase.Plain("if the topic is compacted, check whether its consumers depend on that, " +
+				"and grant DescribeConfigs on it before it grows again"),
+		})
+	case !rules.known: // spreading cannot be undone, so the next batch asks again
+		delete(s.rules, topic)
+		return
+	}
+	s.watch.spread(topic)
+	s.client.ForceMetadataRefresh()
 }
 
 // topicsIn returns the topics to which a batch writes keys, and whether it has a tombstone for each. It does not read

@@ -2,18 +2,21 @@ package kafkasink
 
 import (
 	"context"
+	"errors"
 	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // topicRules are the settings by which a topic refuses or deletes records.
 type topicRules struct {
 	known     bool // the brokers have reported them
+	denied    bool // the user may not read them
 	compacted bool // records need a key
 	// maxAhead and maxBehind are how far a timestamp may be from the broker's clock, in milliseconds.
 	maxAhead, maxBehind int64
@@ -33,10 +36,11 @@ func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicR
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	rs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, topic)
-	if err != nil || len(rs) != 1 || rs[0].Err != nil {
-		return defaultRules
-	}
 	rules := defaultRules
+	if err != nil || len(rs) != 1 || rs[0].Err != nil {
+		rules.denied = errors.Is(err, kerr.TopicAuthorizationFailed)
+		return rules
+	}
 	rules.known = true
 	settings := map[string]string{}
 	for _, c := range rs[0].Configs {
