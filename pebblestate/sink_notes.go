@@ -13,8 +13,8 @@ func sinkNote(db *DB, sink string) ([]byte, error) {
 	return note, err
 }
 
-// setSinkNote stores what a sink knows about its destination and cannot store there, in one synced write. No state
-// depends on it.
+// setSinkNote stores what a sink knows about its destination and cannot store there, in one synced write. A journal
+// gets it too, so standbys have it. No state depends on it.
 func setSinkNote(ctx context.Context, db *DB, sink string, note []byte) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) { return func() {}, w.set(sinkNoteKey(sink), note) })
 }

@@ -86,7 +86,7 @@ func (w *lossWatch) pin(topic string) {
 		return
 	}
 	l.Pinned = true
-	w.layouts[topic] = l
+	w.setLayout(topic, l)
 	w.warnOfGrowth(topic)
 	if l.Moved {
 		statuslog.Warn(w.cfg.Logger, statuslog.Warning{
@@ -105,7 +105,7 @@ func (w *lossWatch) spread(topic string) {
 	if l := w.layouts[topic]; l.hasGrown() {
 		l.KeyPartitions = l.partitions
 		l.Moved = true
-		w.layouts[topic] = l
+		w.setLayout(topic, l)
 	}
 }
 
@@ -118,7 +118,7 @@ func (w *lossWatch) warnOfGrowth(topic string) {
 		return
 	}
 	l.warned = true
-	w.layouts[topic] = l
+	w.setLayout(topic, l)
 	statuslog.Warn(w.cfg.Logger, statuslog.Warning{
 		Subject: w.cfg.subject(topic, "partitions"),
 		Text: fmt.Sprintf("the topic has grown to %d partitions; the sink keeps its keys in the first %d, "+

@@ -26,6 +26,8 @@ type layout struct {
 	written    bool  // the topic has committed output or progress of the sink
 	restored   bool  // it is from the note, and this run has not written to the topic
 	warned     bool  // of the partitions beyond KeyPartitions
+
+	offered batchID // the prepared batch that is the first to write to the topic; see lossWatch.offer
 }
 
 // storedLayout is the part of a layout that is stored with the progress, or else in the note.
@@ -48,6 +50,20 @@ func (w *lossWatch) layoutOf(topic string) (_ layout, known bool) {
 	return l, known
 }
 
+// setLayout replaces the layout of a topic. REQUIRES: w.mu is held.
+func (w *lossWatch) setLayout(topic string, l layout) {
+	if w.cfg.needsNote(topic) && l.noted() != w.layouts[topic].noted() {
+		w.unsaved = true
+	}
+	w.layouts[topic] = l
+}
+
+// dropLayout ceases to watch a topic. REQUIRES: w.mu is held.
+func (w *lossWatch) dropLayout(topic string) {
+	w.setLayout(topic, layout{})
+	delete(w.layouts, topic)
+}
+
 // restore takes the stored layout of the sink's own topic, unless that topic is known already.
 func (w *lossWatch) restore(stored layout, txid batch.Txid) {
 	w.mu.Lock()
@@ -57,15 +73,16 @@ func (w *lossWatch) restore(stored layout, txid batch.Txid) {
 		l = stored
 	}
 	l.written = l.written || txid > 0
-	w.layouts[w.cfg.Topic] = l
+	w.setLayout(w.cfg.Topic, l)
 }
 
 // wrote notes that a topic has committed output or progress. REQUIRES: w.mu is held.
 func (w *lossWatch) wrote(topic string) {
 	l := w.layouts[topic]
 	l.written = true
+	l.offered = batchID{}
 	l.restored = false
-	w.layouts[topic] = l
+	w.setLayout(topic, l)
 }
 
 // keyPartitions returns layout.KeyPartitions for a topic that is about to get records. The topic is watched from then on.
@@ -94,7 +111,7 @@ func (w *lossWatch) keyPartitions(ctx context.Context, client *kgo.Client, topic
 	w.compare(topic, info)
 	l = w.layouts[topic]
 	l.KeyPartitions = inUse
-	w.layouts[topic] = l
+	w.setLayout(topic, l)
 	w.warnOfGrowth(topic)
 	return inUse, nil
 }
@@ -148,14 +165,15 @@ func (w *lossWatch) compare(topic string, now kafkaconn.TopicInfo) {
 	switch {
 	case now.Missing:
 		w.dropTails(topic, 0)
-		if !w.needsOutputIn(topic) { // a sink that routes its records to ever new topics must not watch them all
-			delete(w.layouts, topic)
+		mayHaveOutput := l.written || l.offered != batchID{} || topic == w.cfg.Topic
+		if !mayHaveOutput || !w.needsOutputIn(topic) { // a sink that routes its records to ever new topics must not watch them all
+			w.dropLayout(topic)
 		}
 	case now.ID == "" && now.Partitions == 0: // the brokers have not answered
 	case now.ID == "" || l.ID == "" || now.ID == l.ID:
 		l.ID = cmp.Or(now.ID, l.ID)
 		l.partitions = now.Partitions
-		w.layouts[topic] = l
+		w.setLayout(topic, l)
 	default:
 		w.dropTails(topic, now.Partitions)
 		w.noteRecreated(topic, now.ID)
@@ -198,7 +216,7 @@ func (w *lossWatch) noteRecreated(topic, id string) {
 		w.recreated = append(w.recreated, topic)
 		warning.Remedy = sinkport.RecreatedRemedy(w.cfg.Sink)
 	default:
-		w.layouts[topic] = layout{storedLayout: storedLayout{ID: id}}
+		w.setLayout(topic, layout{storedLayout: storedLayout{ID: id}})
 	}
 	if written {
 		statuslog.Warn(w.cfg.Logger, warning)

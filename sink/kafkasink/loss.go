@@ -63,7 +63,7 @@ type lossWatch struct {
 	losses    []string          // of the first check that has found any
 	lastLost  batch.Txid        // the highest tail.Txid among them
 	layouts   map[string]layout // by topic
-	saved     note              // as the store has it
+	unsaved   bool              // the note differs from the one in the store
 	recreated []string          // the topics that were recreated and must not lose output
 	siblings  []*lossWatch      // see PlaceKeysLike
 
@@ -139,10 +139,11 @@ func (w *lossWatch) forget() {
 	w.writtenKeys = w.currentKeys
 	for topic, l := range w.layouts { // the keys stay in their partitions, because the topic keeps the output
 		l.written = false
-		w.layouts[topic] = l
+		l.offered = batchID{}
+		w.setLayout(topic, l)
 	}
 	for _, topic := range w.recreated {
-		delete(w.layouts, topic)
+		w.dropLayout(topic)
 	}
 	w.recreated = nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/sink"
 )
 
 // The pipeline's store keeps the layouts that the sink's group cannot: those of the topics that records choose, and all
@@ -17,7 +18,16 @@ type note map[string]notedLayout
 
 type notedLayout struct {
 	storedLayout
-	Written bool `json:"written,omitempty"`
+	Written bool    `json:"written,omitempty"`
+	Offered batchID `json:"offered,omitzero"`
+}
+
+func (l layout) noted() notedLayout { return notedLayout{l.storedLayout, l.written, l.offered} }
+
+// batchID identifies the output of a batch, as the sink's progress does.
+type batchID struct {
+	Txid  batch.Txid `json:"txid"`
+	Chain uint64     `json:"chain"`
 }
 
 var _ sinkport.Noter = producer{}
@@ -40,43 +50,77 @@ func (s producer) RestoreNote(encoded []byte, hasOutput bool) error {
 	w := s.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.saved = saved
 	for topic, l := range saved {
 		if s.cfg.needsNote(topic) {
-			w.layouts[topic] = layout{storedLayout: l.storedLayout, written: l.Written && hasOutput, restored: true}
+			w.layouts[topic] = layout{storedLayout: l.storedLayout, written: l.Written && hasOutput, offered: l.Offered, restored: true}
 		}
 	}
+	w.unsaved = !maps.Equal(w.note(), saved)
 	return nil
 }
 
 // SaveNote implements sinkport.Noter.
 func (s producer) SaveNote(save func([]byte) error) error {
-	current, changed := s.watch.note()
+	current, changed := s.watch.takeNote()
 	if !changed {
 		return nil
 	}
 	encoded, err := json.Marshal(current)
+	if err == nil {
+		err = save(encoded)
+	}
 	if err != nil {
-		return err
+		s.watch.mu.Lock()
+		defer s.watch.mu.Unlock()
+		s.watch.unsaved = true
 	}
-	if err := save(encoded); err != nil {
-		return err
-	}
-	s.watch.mu.Lock()
-	defer s.watch.mu.Unlock()
-	s.watch.saved = current
-	return nil
+	return err
 }
 
-// note returns the current note, and whether it differs from the saved one.
-func (w *lossWatch) note() (_ note, changed bool) {
+// takeNote returns the note if it has changed, and counts it as saved.
+func (w *lossWatch) takeNote() (_ note, changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	current := make(note, len(w.saved))
+	if !w.unsaved {
+		return nil, false
+	}
+	w.unsaved = false
+	return w.note(), true
+}
+
+// note returns the current note. REQUIRES: w.mu is held.
+func (w *lossWatch) note() note {
+	current := note{}
 	for topic, l := range w.layouts {
 		if w.cfg.needsNote(topic) {
-			current[topic] = notedLayout{l.storedLayout, l.written}
+			current[topic] = l.noted()
 		}
 	}
-	return current, !maps.Equal(current, w.saved)
+	return current
+}
+
+// offer notes the topics that get their first output if a prepared batch commits. The process may end before it can save
+// the outcome, and the progress then has it.
+func (w *lossWatch) offer(p sink.Progress, newer tails) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for partition := range newer {
+		if l := w.layouts[partition.topic]; !l.written && w.cfg.needsNote(partition.topic) {
+			l.offered = batchID{p.Txid, p.Chain}
+			w.setLayout(partition.topic, l)
+		}
+	}
+}
+
+// resolveOffers finds out from the progress of a claimed sink which offered batch has committed.
+func (w *lossWatch) resolveOffers(p sink.Progress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for topic, l := range w.layouts {
+		if p.Txid > 0 && l.offered == (batchID{p.Txid, p.Chain}) {
+			l.written = true
+		}
+		l.offered = batchID{}
+		w.setLayout(topic, l)
+	}
 }

@@ -153,6 +153,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	s.watch.restore(topic, p.Txid)
 	s.watch.restoreKeyEncoding(topic.Keys, p.Txid, s.keyHead)
 	s.watch.committed(stored)
+	s.watch.resolveOffers(p)
 	if err := s.watch.checkTopics(ctx, client); err != nil {
 		return fail("metadata", err)
 	}
@@ -321,6 +322,7 @@ func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 	}
 	s.open = &p
 	s.pending = newer
+	s.watch.offer(p, newer)
 	s.sent.Store(true)
 	return nil
 }

@@ -5,10 +5,19 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
+
+// hasOutput reports whether a sink has written to its current destination. The first batch there may not have committed
+// in the store yet.
+func (t *target) hasOutput(g compute.Given, h plan.SinkHistory) bool {
+	last := max(g.Txid, t.progress.Txid)
+	return last > 0 && last >= h.MovedAt
+}
 
 // restoreNote gives a sink the note that it has left in the store. See sinkport.Noter for hasOutput.
 func (c *Targets) restoreNote(t *target, hasOutput bool) error {

@@ -126,8 +126,7 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 			c.rekeys = true
 		}
 		t.recall(head.Given[i], c.epoch)
-		hasOutput := head.Given[i].Txid > 0 && head.Given[i].Txid >= histories[t.name].MovedAt
-		if err := c.restoreNote(t, hasOutput); err != nil {
+		if err := c.restoreNote(t, t.hasOutput(head.Given[i], histories[t.name])); err != nil {
 			return err
 		}
 		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.

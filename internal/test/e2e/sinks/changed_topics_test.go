@@ -146,3 +146,18 @@ func TestASinkThatOnlyAppendsMayGetANewTopicDuringAStop(t *testing.T) {
 	produce([]byte("row"))
 	j.Tells(j.Run(0), "was deleted and recreated")
 }
+
+func TestReplicasShareWhatASinkKnowsAboutItsTopics(t *testing.T) {
+	t.Parallel()
+	s := newShared(e2e.FakeBrokers(t))
+	j := s.copying("routed")
+	j.Replace("CREATE TABLE orders", "SET ledger.kafka.lease = '60s'; CREATE TABLE orders")
+	s.order("1:a", "2:a")
+	j.Run(0)
+	s.Drop(s.out)
+	s.Topic(s.out, 1)
+	s.order("3:a")
+	j.Replica().HaltsWith(batch.CodeSinkBehind).Says("was deleted and recreated").Follow("sinks reset")
+	j.Run(0) // its directory has the former topic
+	s.has("1:a", "2:a", "3:a")
+}
