@@ -56,6 +56,8 @@ type Form struct {
 	// Parquet has the settings that decide the type of a column in Parquet, such as time_unit, by name. It lacks those
 	// that affect no column.
 	Parquet map[string]string `json:"parquet,omitempty"`
+	// Dir is the directory of a sink that writes Parquet, without the options of a bucket's URL.
+	Dir string `json:"dir,omitempty"`
 	// Outdated says that the sink runs without the corrections SinkKeys and SinkZone.
 	Outdated bool `json:"outdated,omitempty"`
 }

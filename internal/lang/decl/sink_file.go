@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 // Files is the format of a sink's files.
 type Files struct {
 	format   filesink.Format
+	dir      string        // see sinkport.Form.Dir
 	micros   bool          // timestamps in Parquet are microseconds
 	sqlTypes *setting.Node // the setting sql_types, if it is true
 	scale    int           // the scale of decimals in Parquet
@@ -28,7 +30,8 @@ type Files struct {
 // fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
 func (b *reader) fileRows(s *Sink, entry *setting.Node) {
 	n, form := s.Settings, entry.Get("encode")
-	d := &Files{scale: filesink.DefaultScale}
+	dir, _, _ := strings.Cut(n.Get("dir").Str(), "?")
+	d := &Files{dir: path.Clean(dir), scale: filesink.DefaultScale}
 	d.format = filesink.Format{Form: filesink.FormJSON, Compression: n.Get("compression").Str()}
 	if text := form.Str(); text == "csv" || text == "parquet" {
 		d.format.Form = filesink.Form(text)

@@ -31,6 +31,7 @@ func (s *Sink) Form() sinkport.Form {
 	form.SQLTypes = s.File != nil && s.File.sqlTypes != nil
 	if s.hasFiles(filesink.FormParquet) {
 		form.Parquet = s.File.typeSettings()
+		form.Dir = s.File.dir
 	}
 	if s.Table {
 		form.Key = s.RemovalKey()

@@ -7,12 +7,15 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
 
-// compareFileTypes adds a difference for each sink whose later files would have other types than its earlier ones.
+// compareFileTypes adds a difference for each sink whose later files would have other types than the earlier ones
+// in their directory.
 func (r *resolver) compareFileTypes() {
 	for _, name := range slices.Sorted(maps.Keys(r.is.SinkForms)) {
 		was, existed := r.was.SinkForms[name]
-		option := retypingOption(was, r.is.SinkForms[name])
-		if !existed || option == "" {
+		is := r.is.SinkForms[name]
+		option := retypingOption(was, is)
+		moved := was.Dir != "" && is.Dir != "" && was.Dir != is.Dir
+		if !existed || moved || option == "" {
 			continue
 		}
 		r.out.Differences = append(r.out.Differences, Difference{
