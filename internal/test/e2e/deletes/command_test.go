@@ -95,6 +95,13 @@ func TestADeletionReadsNoInputAndMigratesNothing(t *testing.T) {
 	j.Holds("overall", "20")
 }
 
+// trimPastDeletion makes a ledger that keeps one batch lose its last entry. The ledger is trimmed up to a base snapshot,
+// and a new one is due two batches after the previous one.
+func trimPastDeletion(j *e2e.Job) {
+	withOrders(withOrders(j))
+	j.Run(0) // a run may apply the retention before its batch commits, so only this one is sure to see both batches
+}
+
 func TestARebuildRepeatsADeletionOrSaysThatItCannot(t *testing.T) {
 	t.Parallel()
 	const lost = "the deletion of keys at txid 2"
@@ -112,7 +119,7 @@ func TestARebuildRepeatsADeletionOrSaysThatItCannot(t *testing.T) {
 	t.Run("trimmed ledger", func(t *testing.T) {
 		j := withOrders(e2e.NewJob(t, nil, shopInYAML+"ledger: {retention: {batches: 1}}\n"))
 		stateDelete(j, 0, "counts", "ann")
-		withOrders(withOrders(j))
+		trimPastDeletion(j)
 		j.Replace("  counts:", "  tallies:")
 		j.Succeeds("migrate", "--rename", "counts=tallies")
 		j.Tells(j.ExitsWith(2, "migrate", "--rebuild", "tallies"), "for tallies, "+returns)
@@ -125,7 +132,7 @@ func TestARebuildRepeatsADeletionOrSaysThatItCannot(t *testing.T) {
 	t.Run("trimmed ledger in SQL", func(t *testing.T) {
 		j := withOrders(e2e.SQLJob(t, "SET ledger.retention.batches = 1;\n"+ordersInSQL+revenue))
 		stateDelete(j, 0, "revenue", "ann")
-		withOrders(withOrders(j))
+		trimPastDeletion(j)
 		j.Replace("VIEW revenue", "VIEW income")
 		j.Succeeds("migrate")
 		j.Replace("sum(amount)", "sum(amount * 2)")
