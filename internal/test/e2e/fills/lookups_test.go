@@ -99,6 +99,8 @@ func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
 		edit(version{hasTable: true, looksUp: true})
 		s.Produce("orders", `{"customer":"c0","amount":1}`)
 		j.Run(0)
+		s.Produce("customers", `{"id":"c0"}`, `{"id":"c1"}`, `{"id":"c2"}`)
+		j.Run(0) // within one run, either topic can be read first
 		s.trade(j)
 		j.Holds("known", "true,8")
 		j.Lacks(j.Succeeds("migrate", "--rebuild", "known"), "warning")
