@@ -288,6 +288,8 @@ func TestPostgresPastedViewsBeginToFollow(t *testing.T) {
 func TestPostgresStandbyHasFollowedViews(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t, createReports)
+	owner := r.AsUser("") // unlike a superuser, it is subject to policies
+	r.PipelineURL = r.URL
 	f := followReports(r, checkSoon+r.WithJournal("60s"))
 	hasLoaded := func(st *server.Status) bool { return st.Postgres != nil && st.Committed > 0 }
 	leader := f.StartReplica()
@@ -297,7 +299,7 @@ func TestPostgresStandbyHasFollowedViews(t *testing.T) {
 	standby.Job.Await("the copy", hasLoaded)
 	f.SQL(tripleTax, "CREATE TABLE more (id int PRIMARY KEY); INSERT INTO more VALUES (1); CREATE VIEW reports.more AS TABLE more")
 	f.equalOn(standby.Job, "reports.revenue", "reports.more")
-	f.SQL("ALTER TABLE more ENABLE ROW LEVEL SECURITY; ALTER VIEW reports.more SET (security_invoker)")
+	f.SQL("ALTER TABLE more ENABLE ROW LEVEL SECURITY; GRANT SELECT ON more TO " + owner + "; ALTER VIEW reports.more OWNER TO " + owner)
 	f.Tells(rowsAfter(standby.Job, "now", "reports.more"), "row-level security")
 	leader.Terminate(0)
 	f.process = standby.Process
@@ -429,7 +431,9 @@ func TestPostgresLockHoldsUpNoFollowedView(t *testing.T) {
 		createReports+"CREATE TABLE more (id int PRIMARY KEY); CREATE VIEW reports.more AS TABLE more")
 	owner := r.AsUser("")
 	r.PipelineURL = r.URL
-	r.SQL("GRANT SELECT ON more TO " + owner + "; ALTER VIEW reports.more OWNER TO " + owner)
+	// From PostgreSQL 18, revoking a permission on a table waits for its lock. Revoking a role does not.
+	grant := "GRANT pg_read_all_data TO " + owner
+	r.SQL(grant + "; ALTER VIEW reports.more OWNER TO " + owner)
 	f := followReports(r, checkSoon)
 	f.serve()
 	f.equalOn(f.Job, "reports.more", "reports.counted")
@@ -438,10 +442,10 @@ func TestPostgresLockHoldsUpNoFollowedView(t *testing.T) {
 	f.SQL("DROP VIEW reports.counted")
 	f.answers("TABLE reports.counted", true, "counted")
 	f.deploys(tripleTax, "reports.revenue")
-	f.SQL("REVOKE ALL ON more FROM " + owner)
+	f.SQL("REVOKE pg_read_all_data FROM " + owner)
 	f.answers("TABLE reports.more", true, "no permission for more")
 	migration("COMMIT")
-	f.deploys("GRANT SELECT ON more TO "+owner, "reports.more")
+	f.deploys(grant, "reports.more")
 }
 
 func TestPostgresRecordsOfHiddenTablesAreWithheld(t *testing.T) {

@@ -3,6 +3,7 @@
 package pgviews_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -89,6 +90,9 @@ func TestPostgresKeepsTheIndexesOfAViewWithTheTime(t *testing.T) {
 
 func TestPostgresIndexesEachTypeInAViewWithTheTime(t *testing.T) {
 	t.Parallel()
+	r := e2e.NewReplicated(t, "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE things (id int PRIMARY KEY); INSERT INTO things VALUES (1)")
+	// A server may have been built without ICU.
+	collation := cmp.Or(r.SQL("SELECT collname FROM pg_collation WHERE collname = 'en-x-icu'"), "ucs_basic")
 	columns := [][2]string{
 		{"bytea", "ab"},
 		{"bytea[]", "{ab}"},
@@ -107,9 +111,8 @@ func TestPostgresIndexesEachTypeInAViewWithTheTime(t *testing.T) {
 		{"time", "10:30"},
 		{"timestamp", "infinity"},
 		{"uuid", "c4ca4238-a0b9-2382-0dcc-509a6f75849b"},
-		{`text COLLATE "en-x-icu"`, "B"},
+		{`text COLLATE "` + collation + `"`, "B"},
 	}
-	r := e2e.NewReplicated(t, "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE things (id int PRIMARY KEY); INSERT INTO things VALUES (1)")
 	var indexes []string
 	for i, c := range columns {
 		r.SQL(fmt.Sprintf("ALTER TABLE things ADD c%d %s; UPDATE things SET c%[1]d = '%[3]s'", i, c[0], c[1]))
