@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// recorded has messages that PostgreSQL 14 has sent.
+// recorded has messages that PostgreSQL 14 has sent. The last one is from version 18.
 var recorded = []struct {
 	kind Kind
 	hex  string
@@ -18,6 +18,7 @@ var recorded = []struct {
 	{Truncate, "540000000100000040bd"},
 	{Logical, "4d0100000000035405f870000000000178"},
 	{Commit, "430000000000035405f80000000003540670000306f1e146dbd3"},
+	{Other, "4100000b8600000b88"},
 }
 
 // No frame makes the decoder panic, and one that it accepts is refused with a byte more or less.

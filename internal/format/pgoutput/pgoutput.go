@@ -44,7 +44,7 @@ func (l *LSN) UnmarshalText(text []byte) (err error) {
 type Kind byte
 
 // The kinds of messages. Keepalive is a frame of its own. Other stands for the messages that say nothing about rows:
-// origins and types. Logical is a message of pg_logical_emit_message.
+// origins, types and streamAbort. Logical is a message of pg_logical_emit_message.
 const (
 	Other     Kind = 0
 	Keepalive Kind = 'k'
@@ -123,6 +123,10 @@ func (m *Message) Decode(frame []byte) error {
 	return nil
 }
 
+// streamAbort revokes the changes of a transaction that were streamed before its end. Protocol version 1 streams none, so
+// there is nothing to undo. PostgreSQL 18 still sends it, for the savepoints of a large transaction that was rolled back.
+const streamAbort Kind = 'A'
+
 func (m *Message) decodePlugin(r *reader) {
 	m.Kind = Kind(r.byte())
 	m.Old = m.Old[:0]
@@ -154,6 +158,9 @@ func (m *Message) decodePlugin(r *reader) {
 		m.Content = r.take(r.uint32())
 	case 'O', 'Y':
 		m.Kind, r.rest = Other, nil
+	case streamAbort:
+		m.Kind = Other
+		r.take(2 * 4) // the IDs of the transaction and the subtransaction
 	default:
 		r.fail(fmt.Errorf("unknown message %q", byte(m.Kind)))
 	}

@@ -99,6 +99,20 @@ func TestPostgresRandomTransactions(t *testing.T) {
 	r.Tells(r.Does("replay", "--verify"), "final state equal")
 }
 
+// PostgreSQL 18 reports such a rollback, although it has sent none of the rows.
+func TestPostgresLargeRollbackWithSavepoints(t *testing.T) {
+	t.Parallel()
+	const table = "notes (id int PRIMARY KEY, body text)"
+	r := e2e.NewReplicated(t, "CREATE TABLE "+table)
+	r.SQL(e2e.SpillSoon)
+	r.Declare("", []string{table}, "counted", "SELECT count(*) AS n FROM notes")
+	r.CatchesUp()
+	r.SQL(`BEGIN; SAVEPOINT s; INSERT INTO notes VALUES (0, ''); RELEASE s;
+		INSERT INTO notes SELECT i, repeat('x', 100) FROM generate_series(1, 2000) i; ROLLBACK`)
+	r.SQL("INSERT INTO notes VALUES (1, 'kept')")
+	r.CopiesNothing()
+}
+
 // Each txid has a state of the database, however small the batches are, and the load is a single one.
 func TestPostgresTransactionsApplyWhole(t *testing.T) {
 	t.Parallel()
