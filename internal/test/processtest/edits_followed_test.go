@@ -130,6 +130,7 @@ func (s *scenario) withDeployment(by editMethod, edited *sqlFile) (editMethod, *
 		s.must(<-migrated)
 		if refusal != nil {
 			s.data.exec(dropViews + s.file.createViews())
+			s.adopt(s.file) // importing those views again changes the pipeline too
 		}
 		return refusal
 	}}, last

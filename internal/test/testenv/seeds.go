@@ -18,7 +18,8 @@ const (
 
 // failedSeeds has the seeds that have found a fault, by the name of their test. They run every time.
 var failedSeeds = map[string][]uint64{
-	"TestEditedEqualsNew": {94, 178, 170410122, 191701980},
+	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980},
+	"TestRandomDeployments": {41704494},
 }
 
 // Seeds returns n consecutive seeds for a random test, followed by its failedSeeds, and logs how to repeat them. They
