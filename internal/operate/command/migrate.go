@@ -66,7 +66,7 @@ func migrateCommand(a *app) *cobra.Command {
 	NamesFlag(cmd, &f.backfill, "backfill", "fill a new state from the recorded batches")
 	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
 	NamesFlag(cmd, &f.startEmpty, "start-empty", "let a new or changed state count only the records that are read from now on")
-	NamesFlag(cmd, &f.drop, "drop", "delete a state that was removed from the pipeline, with its rows")
+	NamesFlag(cmd, &f.drop, "drop", "delete a removed state or map (TABLE.MAP), with its rows")
 	cmd.Flags().StringArrayVar(&f.dropFields, "drop-field", nil, "STATE:FIELD: delete the values of a field that was removed from a stored Go type")
 	return cmd
 }
