@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -150,10 +151,10 @@ func (c *Targets) Amends(name string) bool {
 // Rekeys reports whether a sink deletes its former keys with the first batch after Claim.
 func (c *Targets) Rekeys() bool { return c.rekeys }
 
-// SlotsChooseTopics names a sink that slots should deliver and whose records name their topics, or returns "".
-func (c *Targets) SlotsChooseTopics() string {
+// SlotProducer names a Kafka sink that slots should deliver and whose topics satisfy f, or returns "".
+func (c *Targets) SlotProducer(f func(sinkport.Topics) bool) string {
 	for _, i := range c.cfg.Plan.SlotSinks() {
-		if c.cfg.Deliver && c.sinks[i].producer() != nil && c.sinks[i].producer().Topics().Routed {
+		if c.cfg.Deliver && c.sinks[i].producer() != nil && f(c.sinks[i].producer().Topics()) {
 			return c.sinks[i].name
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
@@ -72,9 +73,21 @@ func leaveSharedRowsToMaster(x *Executor) {
 	}
 }
 
+// leaveRoutedKeysToMaster has the master deliver all batches if a sink writes keys to topics that its records choose.
+// Only the master stores the notes by which such a sink notices that a topic has changed between two runs.
+func leaveRoutedKeysToMaster(x *Executor) {
+	routesKeys := func(t sinkport.Topics) bool { return t.Routed && !t.Keyless }
+	if name := x.committer.targets.SlotProducer(routesKeys); name != "" {
+		x.remote.LeaveToMaster(math.MaxInt64)
+		x.log.Warn("the master delivers all output, because slots cannot remember the topics that a sink with keys chooses",
+			"sink", name, "remedy", "give each topic its own sink, or let the master deliver that sink")
+	}
+}
+
 // leaveRoutesToMaster has the master deliver all batches if checkRoutes needs records that only the slots would have.
 func leaveRoutesToMaster(x *Executor) {
-	if name := x.committer.targets.SlotsChooseTopics(); name != "" && len(x.planner.patterns) > 0 {
+	routes := func(t sinkport.Topics) bool { return t.Routed }
+	if name := x.committer.targets.SlotProducer(routes); name != "" && len(x.planner.patterns) > 0 {
 		x.remote.LeaveToMaster(math.MaxInt64)
 		x.log.Warn("the master delivers all output, to check that no pattern matches the topics that a sink chooses",
 			"sink", name, "remedy", "list the topics of the sources by name, or let the master deliver that sink")

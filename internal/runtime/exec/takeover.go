@@ -62,6 +62,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	leaveRecordedToMaster(x, &snap)
 	if err == nil {
 		leaveSharedRowsToMaster(x)
+		leaveRoutedKeysToMaster(x)
 	}
 	return snap, err
 }

@@ -14,9 +14,11 @@ import (
 // withoutProgress returns the options of sinks that have no progress in the topic s.out.
 func withoutProgress(s shared) map[string]string {
 	s.Topic(s.in+"-default", 1)
+	routed := fmt.Sprintf(`topic = '%s-default', topic_by = '"%s"'`, s.in, s.out)
 	return map[string]string{
 		"plain":  fmt.Sprintf("topic = '%s', transactions = 'off'", s.out),
-		"routed": fmt.Sprintf(`topic = '%s-default', topic_by = '"%s"'`, s.in, s.out),
+		"routed": routed,
+		"slots":  routed + ", delivered_by = 'slots'",
 	}
 }
 
@@ -27,6 +29,9 @@ func (s shared) copying(kind string) *e2e.Job {
 		CREATE TABLE a WITH (connector = 'kafka', %[3]s) AS SELECT id, 'a' AS sink FROM orders WHERE sinks = 'a';`,
 		s.in, s.Addrs[0], withoutProgress(s)[kind]))
 	j.Name = s.in
+	if kind == "slots" {
+		j.Add("SET cluster.slots = 2; SET ledger.kafka.lease = '6s';")
+	}
 	return j
 }
 
@@ -54,7 +59,7 @@ func (s shared) grow() (count func() int64) {
 
 func TestTombstonesReachTheirRowsIfATopicGrowsDuringAStop(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"plain", "routed"} {
+	for _, kind := range []string{"plain", "routed", "slots"} {
 		t.Run(kind, func(t *testing.T) {
 			s := newShared(e2e.FakeBrokers(t))
 			j := s.copying(kind)
@@ -72,7 +77,7 @@ func TestTombstonesReachTheirRowsIfATopicGrowsDuringAStop(t *testing.T) {
 
 func TestATopicThatIsRecreatedDuringAStopIsNoticed(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"plain", "routed"} {
+	for _, kind := range []string{"plain", "routed", "slots"} {
 		t.Run(kind, func(t *testing.T) {
 			s := newShared(e2e.FakeBrokers(t))
 			j := s.copying(kind)
