@@ -9,7 +9,7 @@ import (
 
 // deferLists keeps a subquery over a list from failing for a row that a join drops, if an earlier rule has made it a
 // filter before that join. The filter only tries the subquery. A row for which that fails keeps its document, and is
-// tested again after the joins. They store no other documents.
+// tested again after the joins, or in the condition of a left or anti join. They store no other documents.
 func deferLists(root *node, columns *algebra.Columns) *node {
 	root, _ = deferrer{columns}.rewrite(root, false)
 	return root
@@ -17,20 +17,38 @@ func deferLists(root *node, columns *algebra.Columns) *node {
 
 type deferrer struct{ columns *algebra.Columns }
 
+// retests are the conditions that some rows have yet to pass.
+type retests struct {
+	conditions []*expr
+	outcomes   []id // for each condition, the column that is null if it fails
+}
+
+func (r *retests) add(more retests) {
+	r.conditions = append(r.conditions, more.conditions...)
+	r.outcomes = append(r.outcomes, more.outcomes...)
+}
+
 // rewrite also returns the conditions that the rows of n have yet to pass. awaitsJoin says that the rows go on to a join.
-func (d deferrer) rewrite(n *node, awaitsJoin bool) (_ *node, deferred []*expr) {
+func (d deferrer) rewrite(n *node, awaitsJoin bool) (_ *node, deferred retests) {
 	if !n.Contains(isBelowList) || ageOf(n, d.columns) >= algebra.BeforeDeferredLists {
-		return n, nil
+		return n, retests{}
 	}
 	isJoin := n.Op == algebra.Join || n.Op == algebra.Lookup
 	n = n.On(slices.Clone(n.In)...)
 	for side, in := range n.In {
 		goesOn := passesRows(n, side) && (awaitsJoin || isJoin)
-		in, pending := d.rewrite(in, goesOn)
-		if goesOn || n.Op == algebra.Filter { // the filter after the last join has further conditions of that join
-			deferred = append(deferred, pending...)
-		} else {
-			in = algebra.Where(in, pending...)
+		testsPairs := side == 1 && testsRightRows(n)
+		in, pending := d.rewrite(in, goesOn || testsPairs)
+		if narrowsSearch(n) {
+			n.Keys = slices.Concat(n.Keys, pending.outcomes)
+		}
+		switch {
+		case testsPairs:
+			n.Exprs = slices.Concat(n.Exprs, pending.conditions)
+		case goesOn, n.Op == algebra.Filter: // the filter after the last join has further conditions of that join
+			deferred.add(pending)
+		default:
+			in = algebra.Where(in, pending.conditions...)
 		}
 		n.In[side] = in
 	}
@@ -43,14 +61,15 @@ func (d deferrer) rewrite(n *node, awaitsJoin bool) (_ *node, deferred []*expr) 
 			rows = algebra.Where(rows, c)
 			continue
 		}
-		rows, c = d.try(rows, c)
-		deferred = append(deferred, c)
+		var again retests
+		rows, again = d.try(rows, c)
+		deferred.add(again)
 	}
 	return rows, deferred
 }
 
 // try returns the rows for which a condition is true or fails, and a condition that repeats those failures.
-func (d deferrer) try(rows *node, condition *expr) (_ *node, again *expr) {
+func (d deferrer) try(rows *node, condition *expr) (*node, retests) {
 	rows, outcome := d.columns.Compute(rows, "passes", tried(condition))
 	passes := rows.Ref(outcome[0])
 	failed := sqlfunc.IsNull(passes)
@@ -63,13 +82,13 @@ func (d deferrer) try(rows *node, condition *expr) (_ *node, again *expr) {
 		values = append(values, sqlfunc.If(failed, value, algebra.Null(value.Type.Type)))
 	}
 	rows, kept := d.columns.Compute(rows, "bad", values...)
-	again = sqlfunc.Substitute(condition, func(column *expr) *expr {
+	again := sqlfunc.Substitute(condition, func(column *expr) *expr {
 		if i := slices.Index(operands, column.Column); i >= 0 {
 			return rows.Ref(kept[i])
 		}
 		return column
 	})
-	return rows, sqlfunc.If(failed, again, sqlfunc.True())
+	return rows, retests{[]*expr{sqlfunc.If(failed, again, sqlfunc.True())}, outcome}
 }
 
 // passesRows reports whether a filter on one input of n has the same effect above n.
@@ -80,8 +99,21 @@ func passesRows(n *node, side int) bool {
 	case algebra.Lookup, algebra.Track:
 		return side == 0
 	default:
-		return n.IsStep()
+		return n.IsStep() || narrowsSearch(n)
 	}
+}
+
+// narrowsSearch reports whether n is a node by which seekNearest selects among rows that may have a bad list. Those need
+// partitions of their own, so that they reach the join, and hide no other row if they are skipped.
+func narrowsSearch(n *node) bool {
+	return n.BelowList && (n.Op == algebra.Rank || n.Op == algebra.Over)
+}
+
+// testsRightRows reports whether n is a left or anti join that should repeat the failures of its right side in its own
+// condition. One that has only keys is left alone, because it may store just a count for each key.
+func testsRightRows(n *node) bool {
+	isOuter := n.Op == algebra.Join && (n.Kind == algebra.Left || n.Kind == algebra.Anti)
+	return isOuter && (n.Between != nil || len(n.Exprs) > 0)
 }
 
 // withListsTried lets the rows pass for which a subquery fails in the filter at the top of n.

@@ -36,7 +36,7 @@ func (s *search) narrowed(w selection) *node {
 // ordered returns a node without an Op that partitions the candidates and orders them, the best first. Candidates whose
 // position fails have partitions of their own, so that they reach the join, which raises the failure.
 func (s *search) ordered(w selection) (n *node, position *expr) {
-	n = &node{}
+	n = &node{BelowList: !w.allTies && s.candidates().Contains(isBelowList)}
 	side := &soughtSide{rows: s.candidates(), columns: s.columns}
 	position = side.value(s.position())
 	for _, e := range s.partition {

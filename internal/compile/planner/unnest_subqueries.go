@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
@@ -88,7 +89,7 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	default:
 		return u.joinIndependent(kind, left, right, nil, on)
 	}
-	testsLists := u.testsListsOnceSelected(kind, left, right)
+	testsLists := u.testsListsOnceSelected(kind, left, right, on)
 	if testsLists && kind != algebra.Inner && right.Op == algebra.Filter {
 		return newDomain(u, kind, left, right).attach(kind, left, right, on)
 	}
@@ -146,14 +147,34 @@ func failsOnceSelected(subquery, outer *node) bool {
 	})
 }
 
-// testsListsOnceSelected reports whether a subquery filters by a list that can fail, and whose rows depend on the outer row.
-// It is false for what may become an interval join, because a domain would never forget its rows.
-func (u unnester) testsListsOnceSelected(kind algebra.Kind, outer, subquery *node) bool {
-	mayBeInterval := kind != algebra.Semi && outer.Contains(suppliesEventTime) && subquery.Contains(suppliesEventTime)
+// testsListsOnceSelected reports whether a correlated subquery filters by a list that can fail.
+// It is false for what may become an interval join, because a domain would never forget its rows. deferLists handles that.
+func (u unnester) testsListsOnceSelected(kind algebra.Kind, outer, subquery *node, on []*expr) bool {
+	joinsStreams := outer.Contains(suppliesEventTime) && subquery.Contains(suppliesEventTime)
+	mayBeInterval := kind != algebra.Semi && joinsStreams && mayBoundTime(outer, algebra.Where(subquery, on...))
 	if u.age >= algebra.BeforeDeferredLists || mayBeInterval {
 		return false
 	}
-	return subquery.Contains(func(n *node) bool { return filtersByList(n) && n.Reads(outer) })
+	return subquery.Reads(outer) && subquery.Contains(filtersByList)
+}
+
+// mayBoundTime reports whether a subquery compares times of the outer row often enough for a lower and an upper bound.
+func mayBoundTime(outer, subquery *node) bool {
+	isOuterTime := func(c id) bool { return outer.Has(c) && outer.Column(c).Type.Kind == vec.Time }
+	bounds := 0
+	return subquery.Contains(func(n *node) bool {
+		for _, e := range n.Exprs {
+			if !readsAny(e, isOuterTime) {
+				continue
+			}
+			if op, _, _, ok := sqlfunc.AsComparison(e); ok && op != "=" {
+				bounds++
+			} else {
+				bounds += 2
+			}
+		}
+		return bounds >= 2
+	})
 }
 
 // suppliesEventTime reports whether n is a table with an event time, or a layer that passes one on. A join has no event

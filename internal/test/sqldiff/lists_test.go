@@ -108,6 +108,13 @@ func TestBadListsInSubqueriesFailOnlyWithPartner(t *testing.T) {
 	} {
 		add(fmt.Sprintf(query, "FROM orders o WHERE o.id = owner AND "+has),
 			fmt.Sprintf(query, "FROM (SELECT doc FROM orders o WHERE o.id = owner OFFSET 0) o WHERE "+has))
+		const matches = "FROM orders o JOIN (SELECT id AS k FROM a) h ON k = o.id WHERE o.id = owner"
+		add(fmt.Sprintf(query, matches+" AND "+has), fmt.Sprintf(query, "FROM (SELECT doc "+matches+" OFFSET 0) o WHERE "+has))
+	}
+	for _, direction := range []string{"ASC", "DESC"} {
+		const earlier = "FROM orders o WHERE o.id % 3 = x AND o.id < owner"
+		nearest := "SELECT g.id, n.id AS k FROM goods g LEFT JOIN LATERAL (SELECT id %s ORDER BY id " + direction + " LIMIT 1) n ON true"
+		add(fmt.Sprintf(nearest, earlier+" AND "+has), fmt.Sprintf(nearest, "FROM (SELECT * "+earlier+" OFFSET 0) o WHERE "+has))
 	}
 	compareBadLists(t, views, oracles)
 }
