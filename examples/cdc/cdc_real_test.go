@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,9 +24,6 @@ import (
 
 // frontEndVar makes the test binary act as tridentd ("yaml", "sql") or as this program ("go").
 const frontEndVar = "CDC_FRONT_END"
-
-// seedVar sets the seed of the changes, which is random otherwise.
-const seedVar = "CDC_SEED"
 
 func TestMain(m *testing.M) {
 	switch os.Getenv(frontEndVar) {
@@ -226,14 +222,7 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 	if !testenv.Full() {
 		t.Skipf("it starts Debezium; set %s=1", testenv.FullVar)
 	}
-	seed := rand.Uint64()
-	if text := os.Getenv(seedVar); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("%s: %v", seedVar, err)
-		}
-	}
-	t.Logf("%s=%d repeats these statements", seedVar, seed)
+	seed := testenv.Seeds(t, 1)[0]
 	r := rand.New(rand.NewPCG(seed, 0))
 	kafka := testenv.Kafka(t)
 	postgres := testenv.OwnPostgres(t, testenv.Set("wal_level", "logical"),

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -187,8 +188,7 @@ func TestNoBatchRunsBeforeAllTablesAreLoaded(t *testing.T) {
 // whole and in order, a durable position is never lost, and trimming removes only the input of trimmed entries.
 func TestRandomInterruptions(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testenv.Seeds(t, 1)[0]
 	rng, r := rand.New(rand.NewPCG(seed, 0)), newRig(t, "a", "b")
 	// Transaction n ends at position n, and has records for both tables.
 	send := func(n uint64, whole bool) {

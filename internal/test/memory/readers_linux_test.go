@@ -306,8 +306,7 @@ func TestRandomReaders(t *testing.T) {
 		limits, clients = []int{128 << 20, 256 << 20}, 40
 		wideRows, width, narrowRows = 100, 400_000, 50_000
 	}
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testenv.Seeds(t, 1)[0]
 	s := newServed(t, wideRows, width, narrowRows)
 	for _, limit := range limits {
 		s.underRandomReaders(limit, seed, clients, queries)

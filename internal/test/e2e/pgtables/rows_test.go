@@ -70,11 +70,10 @@ func TestPostgresRandomTransactions(t *testing.T) {
 		"documents", "SELECT id, n, md5(a) AS a, md5(b) AS b FROM docs UNION ALL SELECT id, n, md5(a), md5(b) FROM whole",
 		"entries", "SELECT n, md5(a) AS a FROM log",
 		"pages", "SELECT id, md5(v.a) AS a, count(l.n) AS n FROM visits v LEFT JOIN log l ON l.n = v.id GROUP BY 1, 2")
-	seed, rounds := rand.Uint64(), 5
+	seed, rounds := testenv.Seeds(t, 1)[0], 5
 	if testenv.Full() {
 		rounds = 100
 	}
-	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for round := range rounds {
 		var transactions []string

@@ -328,11 +328,10 @@ func (s *soak) faults() []soakFault {
 // TestPostgresSoak runs concurrent transactions through every kind of fault, and reads an invariant across tables throughout.
 func TestPostgresSoak(t *testing.T) {
 	t.Parallel()
-	passes, seed := 1, rand.Uint64()
+	passes, seed := 1, testenv.Seeds(t, 1)[0]
 	if testenv.Full() {
 		passes = *soakPasses
 	}
-	t.Logf("seed %d", seed)
 	s, rnd := newSoak(t), rand.New(rand.NewPCG(seed, 0))
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
