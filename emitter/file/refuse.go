@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
 // refuseRotated fails if a new file looks like a rotated copy of another file. That is the case if it repeats the
@@ -22,17 +23,14 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	}
 	byStem, listed := map[string][]*generation{}, map[batch.Partition]bool{}
 	var replaced []*generation
-	for _, g := range e.generations() {
-		if g.gone && !e.source.matches(g.id.Topic) {
-			continue // it was removed from the source's paths
+	for _, g := range e.unsortedGenerations() {
+		if g.gone { // there may be many, so nothing else is computed for them
+			replaced = append(replaced, g)
+			continue
 		}
 		byStem[stem(g.id.Topic)] = append(byStem[stem(g.id.Topic)], g)
 		listed[g.id] = true
 		if g.mark.bytes == 0 {
-			continue
-		}
-		if g.gone { // there may be many, which the listing has not found
-			replaced = append(replaced, g)
 			continue
 		}
 		info, err := os.Stat(g.path)
@@ -40,6 +38,7 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 			replaced = append(replaced, g)
 		}
 	}
+	earlier := newPrefixIndex(replaced, (*generation).position)
 	for _, p := range starts {
 		if !listed[p.Partition] {
 			g := &generation{id: p.Partition, location: location{p.Topic, resolve(e.dir, p.Topic)}}
@@ -52,9 +51,10 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 			related = append(related, byStem[s]...)
 		}
 		related = slices.DeleteFunc(related, func(g *generation) bool { return g.id == p.Partition })
+		sorting.Sort(related, (*generation).compare)
 		at := location{p.Topic, resolve(e.dir, p.Topic)}
 		err := e.source.checkCompression(p.Topic)
-		if g := e.source.repeated(ctx, at, replaced, related); g != nil {
+		if g := e.source.repeated(ctx, at, earlier, related); g != nil {
 			err = phrase.NewError(batch.Permanent, batch.CodeFileChanged, "open",
 				fmt.Errorf("this new file starts with the records of %q, which would be counted twice", g.id.Topic),
 				phrase.Of("%s to follow rotated files, or move the file away; %s if its records are new",
@@ -69,10 +69,15 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 
 // repeated returns the generation whose records a new file repeats, or nil. Either the new file starts with everything
 // that was read from the generation, or it is a copy of the beginning of a related file.
-func (r *reading) repeated(ctx context.Context, at location, replaced, related []*generation) *generation {
-	read := slices.DeleteFunc(slices.Concat(replaced, related), func(g *generation) bool { return g.mark.bytes == 0 })
-	if same, _ := r.startsWith(ctx, at.path, read, (*generation).position); len(same) > 0 {
-		return same[0]
+func (r *reading) repeated(ctx context.Context, at location, replaced prefixIndex, related []*generation) *generation {
+	isIrrelevant := func(g *generation) bool { // nothing was read from it, or it was removed from the source's paths
+		return g.mark.bytes == 0 || g.gone && !r.matches(g.id.Topic)
+	}
+	for _, x := range []prefixIndex{replaced, newPrefixIndex(related, (*generation).position)} {
+		same, _ := r.startsWith(ctx, at.path, x)
+		if same = slices.DeleteFunc(same, isIrrelevant); len(same) > 0 {
+			return slices.MinFunc(same, (*generation).compare)
+		}
 	}
 	sniffing := *r
 	sniffing.sniff = true

@@ -209,10 +209,10 @@ func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *iden
 	g := []*generation{{id: p, decoding: id.decoding(), head: id.head, mark: id.at}}
 	files, _ := expand(e.dir, e.source.globs, func(string) bool { return true }) // Open has checked the patterns
 	for _, file := range e.withRotated(files) {
-		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).beginning); len(same) == 0 {
+		if same, _ := e.source.startsWith(ctx, file.path, newPrefixIndex(g, (*generation).beginning)); len(same) == 0 {
 			continue
 		}
-		if same, _ := e.source.startsWith(ctx, file.path, g, (*generation).position); len(same) > 0 {
+		if same, _ := e.source.startsWith(ctx, file.path, newPrefixIndex(g, (*generation).position)); len(same) > 0 {
 			return file.location
 		}
 	}

@@ -155,8 +155,8 @@ func (s *search) holdBackGrowing(seen map[string]os.FileInfo) {
 // assignByContent finds files for the generations that have none.
 func (s *search) assignByContent(ctx context.Context) {
 	examine := func(file *logFile) {
-		file.heads, _ = s.startsWith(ctx, file.path, s.all, (*generation).beginning)
-		file.holds, file.size = s.startsWith(ctx, file.path, file.heads, (*generation).position)
+		file.heads, _ = s.startsWith(ctx, file.path, newPrefixIndex(s.all, (*generation).beginning))
+		file.holds, file.size = s.startsWith(ctx, file.path, newPrefixIndex(file.heads, (*generation).position))
 	}
 	var doubted []*generation
 	for _, file := range s.files {

@@ -137,7 +137,7 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	if len(rec.in.Batches) == 0 {
 		return nil, errNoInput("the sources of pipeline " + pl.Name + " hold no records")
 	}
-	_, rec.saved = x.Committed()
+	rec.saved = x.Point().Positions
 	return rec, nil
 }
 

@@ -149,7 +149,7 @@ func TestWindowOfBatchTimeCloses(t *testing.T) {
 			if err := p.finish(); err != nil {
 				t.Fatal(err)
 			}
-			if txid, _ := p.Committed(); txid == 2 { // on a slow machine, also before the restart
+			if txid := p.Point().Txid; txid == 2 { // on a slow machine, also before the restart
 				break
 			}
 		}

@@ -161,7 +161,7 @@ func (u *upgrade) expectReplay(f func(string) []string) {
 	defer db.Close()
 	err = u.process(vfs.NewMem(), f, func(c *exec.Config) { c.Delivery.Deliver = false }, func(ctx context.Context, x *exec.Executor) error {
 		_, err := x.DriveWith(ctx, db.Store().Entries(ctx, 1, 3), exec.DriveOptions{Pending: 1})
-		if last, _ := x.Committed(); err == nil && last == 0 {
+		if last := x.Point().Txid; err == nil && last == 0 {
 			t.Error("nothing was replayed")
 		}
 		return err

@@ -95,7 +95,7 @@ func TestCrashAtEverySync(t *testing.T) {
 			if err != nil {
 				t.Fatalf("sync %d of %d: %v", i+1, len(points.clones), err)
 			}
-			txid, _ := p.Committed()
+			txid := p.Point().Txid
 			at[int(txid)] = true
 			if err := p.finish(); err != nil {
 				t.Fatalf("sync %d of %d: %v", i+1, len(points.clones), err)

@@ -429,10 +429,9 @@ func (x *Executor) CommittedThrough(ends map[batch.Partition]int64) (batch.Txid,
 	return head.Txid, through
 }
 
-// Committed returns the last committed txid and its positions, in partition order.
-func (x *Executor) Committed() (batch.Txid, []txstate.SavedPosition) {
-	at := x.Point()
-	return at.Txid, at.Positions
+// CommittedAt returns the committed position of a partition, and whether it has one.
+func (x *Executor) CommittedAt(p batch.Partition) (txstate.SavedPosition, bool) {
+	return x.line.position(p)
 }
 
 // Point returns the last commit, with the position of every partition ever admitted.

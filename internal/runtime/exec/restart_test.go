@@ -49,7 +49,7 @@ func (w *world) record(fs vfs.FS, n int) []*batch.Batch {
 		w.t.Fatal(err)
 	}
 	defer p.finishNow(w.t)
-	txid, _ := p.Committed()
+	txid := p.Point().Txid
 	var bs []*batch.Batch
 	for i := range n {
 		b := &batch.Batch{
@@ -203,7 +203,7 @@ func TestWatermarkAtRestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at, _ := p.Committed()
+		at := p.Point().Txid
 		mark := txstate.NoTime
 		if at > 0 {
 			if ws := want.entries[at-1].Watermarks; len(ws) > 0 {

@@ -165,7 +165,7 @@ func TestNothingIsSeenBeforeItsSync(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	txid, _ := p.Committed()
+	txid := p.Point().Txid
 	if snap.Txid() != 0 || rows != 0 || ok || txid != 0 || len(told) != 0 {
 		t.Errorf("before the sync: a query sees txid %d and %d rows, a read finds a value: %t, committed is %d, told were %d", snap.Txid(), rows, ok, txid, len(told))
 	}

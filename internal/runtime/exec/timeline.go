@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
-	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -26,9 +24,9 @@ import (
 type timeline struct {
 	mu        sync.Mutex
 	head      compute.Head
-	positions map[batch.Partition]txstate.SavedPosition // committed, without markers
-	flights   map[batch.Txid]*flight                    // from Plan until Success or Abort
-	records   map[batch.Txid]*compute.Record            // recorded but not committed
+	positions positionSet                    // committed, without markers
+	flights   map[batch.Txid]*flight         // from Plan until Success or Abort
+	records   map[batch.Txid]*compute.Record // recorded but not committed
 	marks     markLog
 }
 
@@ -91,9 +89,8 @@ func (f *flight) assertCarryUnchanged() {
 
 func newTimeline() *timeline {
 	return &timeline{
-		positions: map[batch.Partition]txstate.SavedPosition{},
-		flights:   map[batch.Txid]*flight{},
-		records:   map[batch.Txid]*compute.Record{},
+		flights: map[batch.Txid]*flight{},
+		records: map[batch.Txid]*compute.Record{},
 	}
 }
 
@@ -119,16 +116,13 @@ func (l *timeline) joinedAfter(committed batch.Txid) (all []batch.Position) {
 func (l *timeline) point(epoch batch.Epoch) txstate.Point {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := slices.AppendSeq(make([]txstate.SavedPosition, 0, len(l.positions)), maps.Values(l.positions)) // order: sorted below
-	sorting.Sort(all, func(a, b txstate.SavedPosition) int { return a.Compare(b.Partition) })
-	return txstate.Point{Txid: l.head.Txid, Epoch: epoch, Time: l.head.Clock, Chain: l.head.Chain, Positions: all}
+	return txstate.Point{Txid: l.head.Txid, Epoch: epoch, Time: l.head.Clock, Chain: l.head.Chain, Positions: l.positions.inOrder()}
 }
 
 func (l *timeline) position(p batch.Partition) (txstate.SavedPosition, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	saved, ok := l.positions[p]
-	return saved, ok
+	return l.positions.of(p)
 }
 
 // committedThrough reports whether every partition has committed up to its offset in ends. If so, it also returns the
@@ -137,7 +131,7 @@ func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*watermark.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, end := range ends { // order: a conjunction
-		if l.positions[p].Next < end { // a new partition need not be admitted while it is empty
+		if saved, _ := l.positions.of(p); saved.Next < end { // a new partition need not be admitted while it is empty
 			return nil, false
 		}
 	}
@@ -148,7 +142,7 @@ func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*watermark.
 func (l *timeline) admit(p batch.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.positions[p.Partition] = txstate.AdmittedAt(p)
+	l.positions.put(txstate.AdmittedAt(p))
 }
 
 // advance makes a committed batch the head.
@@ -160,7 +154,7 @@ func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.Sa
 	l.head = compute.Head{Txid: e.Txid, Chain: e.Chain, Clock: e.Time, Carry: c}
 	delete(l.records, e.Txid)
 	for _, p := range moved {
-		l.positions[p.Partition] = p
+		l.positions.put(p)
 	}
 }
 
@@ -185,10 +179,10 @@ func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[ba
 	defer l.mu.Unlock()
 	l.head, l.records = compute.Head{Txid: snap.Txid, Chain: snap.Chain, Clock: snap.Time, Carry: c}, records
 	l.marks = newMarkLog(l.head)
-	clear(l.positions)
+	l.positions = positionSet{}
 	for _, p := range snap.Positions {
 		if !isMarker(p.Partition) {
-			l.positions[p.Partition] = p
+			l.positions.put(p)
 		}
 	}
 	lost = l.flights[snap.Txid+1]

@@ -196,17 +196,12 @@ func (st *Status) addDelays(waits []string, retrying error) {
 }
 
 func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
-	committed := map[batch.Partition]int64{}
-	_, positions := x.Committed()
-	for _, p := range positions {
-		committed[p.Partition] = p.Next
-	}
 	var unreadable []batch.Partition
 	for _, em := range x.Emitters() {
 		for _, s := range em.Status() {
 			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
-			if next, ok := committed[s.Partition]; ok {
-				ps.Committed = next
+			if at, ok := x.CommittedAt(s.Partition); ok {
+				ps.Committed = at.Next
 			}
 			if s.Oldest != 0 {
 				ps.Oldest = time.UnixMilli(s.Oldest).UTC()

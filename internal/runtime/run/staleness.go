@@ -102,11 +102,6 @@ func (w *Staleness) whyDelayed(c *condition, t *termState) string {
 // sampleSources updates the sources of an open executor.
 func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness.Source, now time.Time) {
 	received := sampleDatabases(x, sources) // first, so that the ends of the emitters cover those times
-	committed := map[batch.Partition]int64{}
-	_, positions := x.Committed()
-	for _, at := range positions {
-		committed[at.Partition] = at.Next
-	}
 	behind := map[batch.Partition]*staleness.Marks{}
 	for i, em := range x.Emitters() {
 		source := sources[em.ID()]
@@ -123,7 +118,8 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 				source.Cause = PlanOf(w.s).Speller().Error(st.Err).Error()
 			}
 			marks := cmp.Or(w.behind[st.Partition], &staleness.Marks{Reached: source.Applied})
-			if !followPartition(marks, st, committed[st.Partition], seen) {
+			committed, _ := x.CommittedAt(st.Partition)
+			if !followPartition(marks, st, committed.Next, seen) {
 				behind[st.Partition] = marks
 			}
 			if marks.Reached.Before(applied) {
