@@ -184,6 +184,10 @@ const l0Threshold = 48
 // l0FileThreshold is the number of tables in level 0 from which it is compacted, whatever its depth.
 const l0FileThreshold = 500
 
+// maxManifestBytes is the size from which Pebble may replace its MANIFEST with a snapshot. That file grows with each flush
+// and compaction, and each base snapshot and savepoint has a copy of it.
+const maxManifestBytes = 1 << 20
+
 // baseLevelBytes is the size of the level into which level 0 is compacted.
 const baseLevelBytes = 512 << 20
 
@@ -226,6 +230,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		ErrorIfNotExists:            true,
 		CacheSize:                   o.blockCacheBytes(),
 		MaxOpenFiles:                maxOpenFiles(platform.OpenFileLimit()),
+		MaxManifestFileSize:         maxManifestBytes,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: MemTables,
 		L0CompactionThreshold:       int(min(l0Threshold, o.MaxSublevels)),
