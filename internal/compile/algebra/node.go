@@ -158,8 +158,8 @@ type Node struct {
 	Mentions []int `json:"-"`
 	// Early says that the planner has moved an Unnest before the join whose key it supplies. Only later rules read it.
 	Early bool `json:"-"`
-	// BelowList says that an input is joined, and that the query has a subquery over a list above that join. The
-	// nodes by which the planner narrows such an input have it too.
+	// BelowList says that an input is joined, and that the query has a subquery over a list above that join. It is
+	// also set on a Rank or an Over that a search for the nearest rows has put between the two.
 	BelowList bool `json:"-"`
 	// OthersFail says that only the first input of a Union has rows. The others raise failures.
 	OthersFail bool `json:"-"`

@@ -9,7 +9,7 @@ import (
 
 // deferLists keeps a subquery over a list from failing for a row that a join drops, if an earlier rule has made it a
 // filter before that join. The filter only tries the subquery. A row for which that fails keeps its document, and is
-// tested again after the joins, or in the condition of a left or anti join. They store no other documents.
+// tested again after the joins, or in the condition of a left, semi or anti join. They store no other documents.
 func deferLists(root *node, columns *algebra.Columns) *node {
 	root, _ = deferrer{columns}.rewrite(root, false)
 	return root
@@ -103,17 +103,17 @@ func passesRows(n *node, side int) bool {
 	}
 }
 
-// narrowsSearch reports whether n is a node by which seekNearest selects among rows that may have a bad list. Those need
-// partitions of their own, so that they reach the join, and hide no other row if they are skipped.
+// narrowsSearch reports whether n is a node by which seekNearest selects among rows that may have a bad list. The bad
+// rows need partitions of their own, so that they reach the join, and hide no other row if they are skipped.
 func narrowsSearch(n *node) bool {
 	return n.BelowList && (n.Op == algebra.Rank || n.Op == algebra.Over)
 }
 
-// testsRightRows reports whether n is a left or anti join that should repeat the failures of its right side in its own
-// condition. One that has only keys is left alone, because it may store just a count for each key.
+// testsRightRows reports whether n is a left, semi or anti join that should repeat the failures of its right side in its
+// own condition. One that has only keys is left alone, because it may store just a count for each key.
 func testsRightRows(n *node) bool {
-	isOuter := n.Op == algebra.Join && (n.Kind == algebra.Left || n.Kind == algebra.Anti)
-	return isOuter && (n.Between != nil || len(n.Exprs) > 0)
+	isOneSided := n.Op == algebra.Join && n.Kind != algebra.Inner && n.Kind != algebra.Full
+	return isOneSided && (n.Between != nil || len(n.Exprs) > 0)
 }
 
 // withListsTried lets the rows pass for which a subquery fails in the filter at the top of n.

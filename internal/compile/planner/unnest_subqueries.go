@@ -89,7 +89,7 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	default:
 		return u.joinIndependent(kind, left, right, nil, on)
 	}
-	testsLists := u.testsListsOnceSelected(kind, left, right, on)
+	testsLists := u.needsDomainForLists(kind, left, right, on)
 	if testsLists && kind != algebra.Inner && right.Op == algebra.Filter {
 		return newDomain(u, kind, left, right).attach(kind, left, right, on)
 	}
@@ -147,34 +147,30 @@ func failsOnceSelected(subquery, outer *node) bool {
 	})
 }
 
-// testsListsOnceSelected reports whether a correlated subquery filters by a list that can fail.
-// It is false for what may become an interval join, because a domain would never forget its rows. deferLists handles that.
-func (u unnester) testsListsOnceSelected(kind algebra.Kind, outer, subquery *node, on []*expr) bool {
-	joinsStreams := outer.Contains(suppliesEventTime) && subquery.Contains(suppliesEventTime)
-	mayBeInterval := kind != algebra.Semi && joinsStreams && mayBoundTime(outer, algebra.Where(subquery, on...))
-	if u.age >= algebra.BeforeDeferredLists || mayBeInterval {
+// needsDomainForLists reports whether a correlated subquery filters by a list that can fail, and should get a domain so
+// that the list is tested only for rows with a match. If the subquery is correlated by more than keys, deferLists achieves
+// that without the pairs of a domain. A domain would also keep an interval join from forgetting its rows.
+func (u unnester) needsDomainForLists(kind algebra.Kind, outer, subquery *node, on []*expr) bool {
+	if u.age >= algebra.BeforeDeferredLists || !subquery.Contains(filtersByList) || !subquery.Reads(outer) {
 		return false
 	}
-	return subquery.Reads(outer) && subquery.Contains(filtersByList)
+	timeMayBound := kind != algebra.Semi && joinsStreams(algebra.NewJoin(kind, outer, subquery))
+	isOwn := func(c id) bool { return !outer.Has(c) }
+	isMoreThanKey := func(c *expr) bool {
+		if eq, ok := equalityBetween(c, outer.Has, isOwn); ok {
+			return timeMayBound && eq.l.Type.Kind == vec.Time
+		}
+		return readsAny(c, outer.Has) && readsAny(c, isOwn)
+	}
+	return !algebra.Where(subquery, on...).Contains(func(n *node) bool {
+		hasConditions := n.Op == algebra.Filter || n.Op == algebra.Join
+		return joinsStreams(n) || hasConditions && slices.ContainsFunc(n.Exprs, isMoreThanKey)
+	})
 }
 
-// mayBoundTime reports whether a subquery compares times of the outer row often enough for a lower and an upper bound.
-func mayBoundTime(outer, subquery *node) bool {
-	isOuterTime := func(c id) bool { return outer.Has(c) && outer.Column(c).Type.Kind == vec.Time }
-	bounds := 0
-	return subquery.Contains(func(n *node) bool {
-		for _, e := range n.Exprs {
-			if !readsAny(e, isOuterTime) {
-				continue
-			}
-			if op, _, _, ok := sqlfunc.AsComparison(e); ok && op != "=" {
-				bounds++
-			} else {
-				bounds += 2
-			}
-		}
-		return bounds >= 2
-	})
+// joinsStreams reports whether n is a join that has an event time on both sides.
+func joinsStreams(n *node) bool {
+	return n.Op == algebra.Join && n.In[0].Contains(suppliesEventTime) && n.In[1].Contains(suppliesEventTime)
 }
 
 // suppliesEventTime reports whether n is a table with an event time, or a layer that passes one on. A join has no event

@@ -69,17 +69,25 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 	case t.operator.KeepsFailures() && pairs != 0:
 		return false, t.sendFailure(c, slices.Concat(left, right), pairs, t.ctx.Errs[0])
 	case pairs <= 0: // the failure was reported when the pair was added
-	case c.OnBad == plan.Stop:
-		remedy := t.stopRemedy(phrase.Plain("the rows or the join's condition"), t.operator)
-		return false, phrase.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(cause), remedy)
 	default:
-		c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
+		return false, t.reject(c, cause)
 	}
 	return false, nil
 }
 
-// sendFailure adds the current pair, whose encoded rows are content, to the join's failure state, or retracts it.
-func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause scalar.RowError) error {
+// reject applies the bad-record policy to the current pair.
+func (t *joinCondition) reject(c *plan.KeyContext, cause string) error {
+	row := plan.NameRow(t.namePair(c.Key), plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
+	if c.OnBad == plan.Stop {
+		remedy := t.stopRemedy(phrase.Plain("the rows or the join's condition"), t.operator)
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(row.Cause), remedy)
+	}
+	c.Reject(row)
+	return nil
+}
+
+// namePair names the rows of the current pair.
+func (t *joinCondition) namePair(key []byte) string {
 	if t.namer == nil {
 		t.namer = newRowNamer(t.join, everyColumn)
 	}
@@ -87,8 +95,12 @@ func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs in
 	for _, column := range t.pair.Cols {
 		pair = append(pair, column.Value(0))
 	}
-	where := t.namer.name(c.Key, pair, everyColumn)
-	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: where}
+	return t.namer.name(key, pair, everyColumn)
+}
+
+// sendFailure adds the current pair, whose encoded rows are content, to the join's failure state, or retracts it.
+func (t *joinCondition) sendFailure(c *plan.KeyContext, content []byte, pairs int64, cause scalar.RowError) error {
+	row := failing.Row{ID: failing.AppendID(nil, c.Key, content), Where: t.namePair(c.Key)}
 	row.Cause = cause.Msg
 	row.Code = cause.Code
 	if err := c.Send(t.operator.Failures.Slot, failing.Key, row.Delta(pairs)); err != nil {

@@ -91,12 +91,13 @@ func TestBadListsInSubqueriesOfStreamsFailOnlyWithAMatch(t *testing.T) {
 		"SELECT ref, sku FROM p WHERE NOT EXISTS (SELECT FROM o WHERE PAID AND HAS)",
 		"SELECT ref, id FROM p LEFT JOIN LATERAL (SELECT id FROM o WHERE PAID AND HAS) l ON true",
 		"SELECT ref, sku FROM p WHERE NOT EXISTS (SELECT FROM o WHERE ref = id AND o.at < p.at AND HAS)",
+		"SELECT ref, sku FROM p WHERE EXISTS (SELECT FROM o WHERE PAID AND HAS)",
 		"SELECT ref, (SELECT count(*) FROM o WHERE ref = id AND sku > 0 AND o.at < p.at AND HAS) AS n FROM p",
 	} {
 		r.startOver("", query, "")
 		r.drains()
 		r.startOver("", query, latePayment)
-		r.HaltsWith(batch.CodeBadRecord).Says("not array")
+		r.HaltsWith(batch.CodeBadRecord).Says("= 9", "not array")
 	}
 }
 
