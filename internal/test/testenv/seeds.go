@@ -18,6 +18,7 @@ const (
 
 // failedSeeds has the seeds that have found a fault, by the name of their test. They run every time.
 var failedSeeds = map[string][]uint64{
+	"TestAdHoc":             {41704494},
 	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980},
 	"TestRandomDeployments": {41704494},
 }
