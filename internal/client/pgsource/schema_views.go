@@ -38,6 +38,8 @@ type SchemaView struct {
 	Cast string `json:"cast"`
 	// Operator is a user-defined operator that the query uses, with the types of its operands. It may be empty.
 	Operator string `json:"operator"`
+	// GroupingKeys is the number of keys of all GROUP BY clauses that have grouping sets. Query may spell two of them alike.
+	GroupingKeys int `json:"grouping_keys"`
 	// Needs includes what its functions need.
 	Needs Needs `json:"needs"`
 	// Selected is false if it is listed only because another view needs it.

@@ -36,6 +36,11 @@ SELECT json_build_object(
         SELECT min(format('%s AS %s', k.castsource::regtype, k.casttarget::regtype))
         FROM pg_cast k JOIN json_array_elements_text((needs.needs ->> 'functions')::json) f ON k.castfunc = f::oid
         WHERE NOT EXISTS (SELECT FROM of_extensions e WHERE e.classid = k.tableoid AND e.objid = k.oid OFFSET 0)),
+      'grouping_keys', (
+        SELECT count(*) FROM pg_rewrite r,
+          regexp_matches(r.ev_action::text, ':groupClause [(]([^()]*)[)] :groupDistinct [a-z]+ :groupingSets [(]', 'g') keys,
+          regexp_matches(keys[1], 'SORTGROUPCLAUSE', 'g')
+        WHERE r.ev_class = c.oid AND r.ev_type = '1'),
       'operator', (
         SELECT min(d.refobjid::regoperator::text)
         FROM pg_rewrite r JOIN pg_depend d ON d.classid = r.tableoid AND d.objid = r.oid

@@ -78,6 +78,10 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 		return fmt.Sprintf("it uses the operator %s, and user-defined operators are not supported; "+
 			"add the view with calls of the operator's function", v.Operator)
 	}
+	if spellsKeysAlike(v) {
+		return "it has grouping sets over two names of one value, which the definition that PostgreSQL prints does not " +
+			"tell apart; select the two in a subquery, and group that"
+	}
 	if hiding := f.Schema.HidingBuiltIn(v.Needs.Functions); hiding != nil {
 		return fmt.Sprintf("one of its functions may call %s in place of the built-in function, because a search path "+
 			"has that schema before pg_catalog; rename it, or put pg_catalog first", hiding.SQL())
