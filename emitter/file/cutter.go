@@ -113,11 +113,7 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 	if c.hasOnlyGrown(s) {
 		_, err = s.f.Seek(c.pos, io.SeekStart)
 	} else {
-		var p progress
-		if p, err = skip(ctx, s, fp, c.form.cr); err == nil {
-			c.progress, c.seen = p, landmarks{}
-			err = c.seen.set(s, c.pos)
-		}
+		err = c.skipTo(ctx, s, fp)
 	}
 	if err != nil {
 		if ch, ok := errors.AsType[*changed](err); ok {
@@ -129,6 +125,19 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 	c.info = s.info
 	c.complete = s.complete
 	c.have = nil
+	return nil
+}
+
+// skipTo reads the bytes that fp covers. It takes the landmarks first, so that they cannot be those of later content.
+func (c *cutter) skipTo(ctx context.Context, s *stream, fp fingerprint) error {
+	var seen landmarks
+	unseen := seen.set(s, fp.bytes)
+	p, err := skip(ctx, s, fp, c.form.cr)
+	if err := cmp.Or(err, unseen); err != nil {
+		return err
+	}
+	c.progress = p
+	c.seen = seen
 	return nil
 }
 
@@ -296,6 +305,9 @@ func (c *cutter) fill(ctx context.Context) (err error) {
 			var n int
 			n, err = c.s.Read(c.buf[len(c.have):])
 			c.have = c.buf[:len(c.have)+n]
+		}
+		if c.pos == 0 && had == 0 { // no earlier landmark would show a rewrite between two of those reads
+			c.seen.note(0, c.have)
 		}
 		if !c.s.seekable || c.seen.hold(c.s.f) {
 			if len(c.have) > had {

@@ -178,6 +178,8 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 	e.work.Broadcast() // another file may be opened
 	e.signal()
 	switch {
+	case e.rotates() && errors.Is(err, io.EOF) && c.path != f.path:
+		e.wake(f) // it may have grown between the read and its rotation, and the next generation must wait for that
 	case errors.Is(err, io.EOF):
 		f.ended = true
 		f.drained = true
