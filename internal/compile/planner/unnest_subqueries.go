@@ -148,25 +148,39 @@ func failsOnceSelected(subquery, outer *node) bool {
 }
 
 // needsDomainForLists reports whether a correlated subquery filters by a list that can fail, and should get a domain so
-// that the list is tested only for rows with a match. If the subquery is correlated by more than keys, deferLists achieves
-// that without the pairs of a domain. A domain would also keep an interval join from forgetting its rows.
+// that the list is tested only for rows with a match. It is false if the domain would spoil a join that seeks its rows or
+// forgets them. deferLists then handles the list.
 func (u unnester) needsDomainForLists(kind algebra.Kind, outer, subquery *node, on []*expr) bool {
 	if u.age >= algebra.BeforeDeferredLists || !subquery.Contains(filtersByList) || !subquery.Reads(outer) {
 		return false
 	}
+	subquery = algebra.Where(subquery, on...)
 	timeMayBound := kind != algebra.Semi && joinsStreams(algebra.NewJoin(kind, outer, subquery))
-	isOwn := func(c id) bool { return !outer.Has(c) }
-	isMoreThanKey := func(c *expr) bool {
-		if eq, ok := equalityBetween(c, outer.Has, isOwn); ok {
-			return timeMayBound && eq.l.Type.Kind == vec.Time
+	boundsByOuterRow := hasComparison(subquery, func(op string, l, r *expr) bool {
+		if readsAny(l, outer.Has) == readsAny(r, outer.Has) || !readsColumns(l, r) {
+			return false
 		}
-		return readsAny(c, outer.Has) && readsAny(c, isOwn)
-	}
-	return !algebra.Where(subquery, on...).Contains(func(n *node) bool {
-		hasConditions := n.Op == algebra.Filter || n.Op == algebra.Join
-		return joinsStreams(n) || hasConditions && slices.ContainsFunc(n.Exprs, isMoreThanKey)
+		isEventTime := outer.EventTime() != 0 && (l.Column == outer.EventTime() || r.Column == outer.EventTime())
+		mayEquateWindows := op == "=" && timeMayBound && l.Type.Kind == vec.Time && !isEventTime
+		return slices.Contains([]string{"<", "<=", ">", ">="}, op) || mayEquateWindows
+	})
+	mayHaveInterval := subquery.Contains(joinsStreams) && hasComparison(subquery, func(_ string, l, r *expr) bool {
+		return l.Type.Kind == vec.Time && readsColumns(l, r)
+	})
+	return !boundsByOuterRow && !mayHaveInterval
+}
+
+// hasComparison reports whether a filter or a join in a tree has a comparison that satisfies f as one of its conditions.
+func hasComparison(tree *node, f func(op string, l, r *expr) bool) bool {
+	return tree.Contains(func(n *node) bool {
+		return (n.Op == algebra.Filter || n.Op == algebra.Join) && slices.ContainsFunc(n.Exprs, func(c *expr) bool {
+			op, l, r, ok := sqlfunc.AsComparison(c)
+			return ok && f(op, l, r)
+		})
 	})
 }
+
+func readsColumns(l, r *expr) bool { return len(l.Columns()) > 0 && len(r.Columns()) > 0 }
 
 // joinsStreams reports whether n is a join that has an event time on both sides.
 func joinsStreams(n *node) bool {

@@ -3,6 +3,7 @@ package vecop
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -75,9 +76,16 @@ func (t *joinCondition) Matches(c *plan.KeyContext, left, right []byte, pairs in
 	return false, nil
 }
 
+// maxPairName keeps a large value from crowding the cause out of a dead letter.
+const maxPairName = 1000
+
 // reject applies the bad-record policy to the current pair.
 func (t *joinCondition) reject(c *plan.KeyContext, cause string) error {
-	row := plan.NameRow(t.namePair(c.Key), plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
+	name := t.namePair(c.Key)
+	if len(name) > maxPairName {
+		name = strings.ToValidUTF8(name[:maxPairName], "") + "…"
+	}
+	row := plan.NameRow(name, plan.Rejected{Kind: plan.RejectBad, Step: t.ctx.Step, Cause: cause})
 	if c.OnBad == plan.Stop {
 		remedy := t.stopRemedy(phrase.Plain("the rows or the join's condition"), t.operator)
 		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, t.ctx.Step, errors.New(row.Cause), remedy)

@@ -4,7 +4,6 @@ package sqldiff
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	_ "github.com/tridentd/tridentd/adhoc"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -69,18 +67,10 @@ func TestAdHoc(t *testing.T) {
 	for _, seed := range chosen {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			try := adHocTrial(t, pg, r)
-			answer := mustAnswer(t, try)
+			answer := adHocCase(t, pg, r)
 			for range 20 {
 				v := newViews(r, 1)[0]
-				got, want, err := try(v.query, v.oracle)
-				if errors.Is(err, planner.ErrTooLarge) { // about one generated query in thousands exceeds that limit
-					v = newViews(r, 1)[0]
-					got, want, err = try(v.query, v.oracle)
-				}
-				if err != nil {
-					t.Fatalf("%v\n%s", err, v.query)
-				}
+				got, want := answer(v.query, v.oracle)
 				slices.Sort(got)
 				if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 					t.Errorf("%s\n got %s\nwant %s", v.query, got, want)
@@ -97,24 +87,6 @@ func TestAdHoc(t *testing.T) {
 
 // adHocCase runs a pipeline, and gives PostgreSQL the same rows. It returns a function that asks both.
 func adHocCase(t *testing.T, pg *pgx.Conn, r *rand.Rand) func(text, oracle string) (got, want []string) {
-	return mustAnswer(t, adHocTrial(t, pg, r))
-}
-
-// trial asks the pipeline and PostgreSQL. The error is that of the pipeline.
-type trial func(text, oracle string) (got, want []string, _ error)
-
-func mustAnswer(t *testing.T, try trial) func(text, oracle string) (got, want []string) {
-	return func(text, oracle string) (got, want []string) {
-		got, want, err := try(text, oracle)
-		if err != nil {
-			t.Fatalf("%v\n%s", err, text)
-		}
-		return got, want
-	}
-}
-
-// adHocTrial is adHocCase for queries that may be refused.
-func adHocTrial(t *testing.T, pg *pgx.Conn, r *rand.Rand) trial {
 	exec := func(sql string, args ...any) {
 		if _, err := pg.Exec(t.Context(), sql, args...); err != nil {
 			t.Fatalf("PostgreSQL: %v\n%s", err, sql)
@@ -155,11 +127,11 @@ func adHocTrial(t *testing.T, pg *pgx.Conn, r *rand.Rand) trial {
 		t.Fatal(err)
 	}
 	sql := query.NewSQL(query.NewAnswers(pl), query.SQLOptions{}).Answer
-	return func(text, oracle string) (got, want []string, _ error) {
+	return func(text, oracle string) (got, want []string) {
 		rows := &canonicalRows{t: t}
 		q := query.SQLRequest{Text: text, Timeout: time.Minute, Snapshot: db.Snapshot}
 		if err := sql(t.Context(), q, rows); err != nil {
-			return nil, nil, err
+			t.Fatalf("%v\n%s", err, text)
 		}
 		result, _ := pg.Query(t.Context(), "SELECT to_json(v.*)::text FROM ("+oracle+"\n) v", pgx.QueryExecModeSimpleProtocol)
 		want, err := pgx.CollectRows(result, pgx.RowTo[string])
@@ -169,7 +141,7 @@ func adHocTrial(t *testing.T, pg *pgx.Conn, r *rand.Rand) trial {
 		for i := range want {
 			want[i] = canonical(t, rows.columns, []byte(want[i]))
 		}
-		return rows.rows, want, nil
+		return rows.rows, want
 	}
 }
 

@@ -92,6 +92,8 @@ func TestBadListsInSubqueriesOfStreamsFailOnlyWithAMatch(t *testing.T) {
 		"SELECT ref, id FROM p LEFT JOIN LATERAL (SELECT id FROM o WHERE PAID AND HAS) l ON true",
 		"SELECT ref, sku FROM p WHERE NOT EXISTS (SELECT FROM o WHERE ref = id AND o.at < p.at AND HAS)",
 		"SELECT ref, sku FROM p WHERE EXISTS (SELECT FROM o WHERE PAID AND HAS)",
+		"SELECT ref, sku FROM p WHERE EXISTS (SELECT FROM o WHERE id = ref AND p.at > '2026-01-01 00:30Z' AND HAS AND id IN (SELECT ref FROM p))",
+		"SELECT ref, sku FROM p WHERE EXISTS (SELECT FROM o WHERE (id = sku OR id = ref AND p.at > '2026-01-01 00:30Z') AND HAS)",
 		"SELECT ref, (SELECT count(*) FROM o WHERE ref = id AND sku > 0 AND o.at < p.at AND HAS) AS n FROM p",
 	} {
 		r.startOver("", query, "")
@@ -112,5 +114,15 @@ func TestASkippedBadListHidesNoOtherMatch(t *testing.T) {
 	} {
 		r.startOver("SET on_bad_record = 'skip';", query, "")
 		r.drains()
+	}
+}
+
+func TestALargeBadListLeavesRoomForItsCause(t *testing.T) {
+	t.Parallel()
+	r := newTimedLists(t)
+	r.Put("o2.jsonl", `{"id":1,"doc":{"n":"`+strings.Repeat("x", 100_000)+`"},"at":"2026-01-01T00:05:00Z"}`+"\n")
+	r.startOver("", "SELECT ref, sku FROM p WHERE NOT EXISTS (SELECT FROM o WHERE PAID AND HAS)", "")
+	if log := r.Run(4); len(log) > 20_000 || !strings.Contains(log, "not array") {
+		t.Errorf("the log has %d bytes: %.2000s", len(log), log)
 	}
 }
