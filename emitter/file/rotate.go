@@ -154,8 +154,9 @@ func (s *search) holdBackGrowing(seen map[string]os.FileInfo) {
 
 // assignByContent finds files for the generations that have none.
 func (s *search) assignByContent(ctx context.Context) {
+	beginnings := newPrefixIndex(s.all, (*generation).beginning)
 	examine := func(file *logFile) {
-		file.heads, _ = s.startsWith(ctx, file.path, newPrefixIndex(s.all, (*generation).beginning))
+		file.heads, _ = s.startsWith(ctx, file.path, beginnings)
 		file.holds, file.size = s.startsWith(ctx, file.path, newPrefixIndex(file.heads, (*generation).position))
 	}
 	var doubted []*generation

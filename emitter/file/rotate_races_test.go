@@ -62,6 +62,9 @@ func TestALogThatIsRotatedAsAWorkerReachesItsEndIsReadAgain(t *testing.T) {
 	f := em.newPartition(part("app.log"), location{"app.log", d.path("app.log")}, nil)
 	f.path = d.path("app.log.1") // the poller has found it there while the worker read
 	em.stopped(f, io.EOF, growing)
+	if !f.drained {
+		t.Error("deleting the rotated file would count as a loss")
+	}
 	if f.ended || !f.queued {
 		t.Error("the next generation need not wait for the lines that were written before the rotation")
 	}

@@ -179,6 +179,7 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 	e.signal()
 	switch {
 	case e.rotates() && errors.Is(err, io.EOF) && c.path != f.path:
+		f.drained = true
 		e.wake(f) // it may have grown between the read and its rotation, and the next generation must wait for that
 	case errors.Is(err, io.EOF):
 		f.ended = true
