@@ -19,20 +19,24 @@ func spellsKeysAlike(v *pgsource.SchemaView) bool {
 	if len(errs) > 0 || len(file.Statements) != 1 { // validateViews reports that
 		return false
 	}
-	var listed, distinct int
+	var listed, repeats int
 	for _, query := range selectsIn(file.Statements[0].Stmt) {
-		if !slices.ContainsFunc(query.GroupClause, func(n *ast.Node) bool { return n.GetGroupingSet() != nil }) {
+		plain, sets := splitGroupClause(query.GroupClause)
+		if len(sets) == 0 {
 			continue
 		}
-		keys := groupingKeys(query.GroupClause)
-		listed += len(keys)
-		for i, key := range keys {
-			if !slices.ContainsFunc(keys[:i], func(earlier *ast.Node) bool { return parse.Equal(earlier, key) }) {
-				distinct++
+		var earlier []*ast.Node
+		for _, unit := range append(unitsOf(sets), plain) {
+			for _, key := range unit {
+				if slices.ContainsFunc(earlier, func(other *ast.Node) bool { return parse.Equal(other, key) }) {
+					repeats++
+				}
 			}
+			earlier = append(earlier, unit...)
 		}
+		listed += len(earlier)
 	}
-	return distinct < min(listed, v.GroupingKeys)
+	return repeats > 0 && listed-repeats < v.GroupingKeys
 }
 
 // selectsIn returns all SELECTs in a statement, including the operands of set operations.
@@ -52,17 +56,30 @@ func selectsIn(statement *ast.Node) (all []*ast.SelectStmt) {
 	return all
 }
 
-// groupingKeys returns the expressions that the elements of GROUP BY list, with repetitions.
-func groupingKeys(elements []*ast.Node) (all []*ast.Node) {
+// splitGroupClause separates the plain expressions of GROUP BY from its ROLLUP, CUBE and GROUPING SETS.
+func splitGroupClause(clause []*ast.Node) (plain, sets []*ast.Node) {
+	for _, n := range clause {
+		if n.GetGroupingSet() != nil {
+			sets = append(sets, n)
+		} else {
+			plain = append(plain, n)
+		}
+	}
+	return plain, sets
+}
+
+// unitsOf returns the expressions of some grouping sets, in lists whose members are always grouped together. Within such
+// a list, it does not matter whether two equal expressions are one key.
+func unitsOf(elements []*ast.Node) (units [][]*ast.Node) {
 	for _, n := range elements {
 		switch set, row := n.GetGroupingSet(), n.GetRowExpr(); {
 		case set != nil:
-			all = append(all, groupingKeys(set.Content)...)
+			units = append(units, unitsOf(set.Content)...)
 		case row.GetRowFormat() == ast.CoercionForm_COERCE_IMPLICIT_CAST: // a list in parentheses
-			all = append(all, groupingKeys(row.Args)...)
+			units = append(units, row.Args)
 		default:
-			all = append(all, n)
+			units = append(units, []*ast.Node{n})
 		}
 	}
-	return all
+	return units
 }
