@@ -6,6 +6,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/compile/planner"
+	"github.com/tridentd/tridentd/spec"
 )
 
 type column struct {
@@ -36,14 +39,31 @@ func newViews(r *rand.Rand, n int) []view { return (&generator{Rand: r}).views(n
 
 func (g *generator) views(n int) (all []view) {
 	for i := range n {
-		g.budget, g.waits = 5, false
-		q := g.query(3, nil, g.kinds())
+		q := g.queryWithinLimit(all)
 		all = append(all, view{name: fmt.Sprint("v", i), query: q.text, oracle: sessionCall.ReplaceAllString(q.text, sessionInPostgres), waits: g.waits})
 		if g.budget >= 3 {
 			g.named = append(g.named, relation{all[i].name, q.kinds, g.waits})
 		}
 	}
 	return all
+}
+
+// queryWithinLimit returns a query that may read some views. Nested window functions, which few queries have, can exceed
+// the documented size of a plan. It then draws another query.
+func (g *generator) queryWithinLimit(earlier []view) relation {
+	const manyWindows = 8
+	for {
+		g.budget, g.waits = 5, false
+		q := g.query(3, nil, g.kinds())
+		if strings.Count(q.text, " OVER (") < manyWindows {
+			return q
+		}
+		text := pipelineFile(append(slices.Clip(earlier), view{name: "drawn", query: q.text}))
+		_, err := spec.Parse("p.sql", []byte(text), spec.Options{})
+		if err == nil || !strings.Contains(err.Error(), planner.ErrTooLarge.Error()) {
+			return q
+		}
+	}
 }
 
 // sessionCall finds a session of a table with the columns k and at. Its group is the table.

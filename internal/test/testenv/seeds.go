@@ -20,6 +20,7 @@ const (
 var failedSeeds = map[string][]uint64{
 	"TestAdHoc":             {41704494},
 	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980},
+	"TestLayers":            {41704521},
 	"TestRandomDeployments": {41704494},
 }
 
