@@ -75,7 +75,8 @@ func (r *reading) repeated(ctx context.Context, at location, replaced prefixInde
 	}
 	for _, x := range []prefixIndex{replaced, newPrefixIndex(related, (*generation).position)} {
 		same, _ := r.startsWith(ctx, at.path, x)
-		if same = slices.DeleteFunc(same, isIrrelevant); len(same) > 0 {
+		same = slices.DeleteFunc(same, isIrrelevant)
+		if len(same) > 0 {
 			return slices.MinFunc(same, (*generation).compare)
 		}
 	}

@@ -78,7 +78,7 @@ func (f *databaseFile) obstacleOf(v *pgsource.SchemaView) string {
 		return fmt.Sprintf("it uses the operator %s, and user-defined operators are not supported; "+
 			"add the view with calls of the operator's function", v.Operator)
 	}
-	if spellsKeysAlike(v) {
+	if sqlfile.SpellsKeysAlike(v.Query, v.GroupingKeys) {
 		return "it has grouping sets over two names of one value, which the definition that PostgreSQL prints does not " +
 			"tell apart; select the two in a subquery, and group that"
 	}

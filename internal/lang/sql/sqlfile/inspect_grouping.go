@@ -1,26 +1,22 @@
-package starter
+package sqlfile
 
 import (
 	"slices"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
-	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
-// spellsKeysAlike reports whether the printed query of a view has fewer keys of grouping sets than the view. PostgreSQL
-// prints "SELECT x AS p, x AS q ... GROUP BY p, ROLLUP (q)" with x for both keys, which gives other rows.
-func spellsKeysAlike(v *pgsource.SchemaView) bool {
-	if v.GroupingKeys < 2 {
-		return false
-	}
-	file, errs := parse.Verbatim(v.String(), v.Query)
-	if len(errs) > 0 || len(file.Statements) != 1 { // validateViews reports that
+// SpellsKeysAlike reports whether the query that PostgreSQL has printed for a view lacks keys of its grouping sets, of
+// which the view has the given number. It prints "SELECT x AS p, x AS q ... GROUP BY p, ROLLUP (q)" with x for both keys,
+// which gives other rows.
+func SpellsKeysAlike(printed string, keys int) bool {
+	if keys < 2 {
 		return false
 	}
 	var listed, repeats int
-	for _, query := range selectsIn(file.Statements[0].Stmt) {
+	for _, query := range selectsIn(printed) {
 		plain, sets := splitGroupClause(query.GroupClause)
 		if len(sets) == 0 {
 			continue
@@ -36,11 +32,11 @@ func spellsKeysAlike(v *pgsource.SchemaView) bool {
 		}
 		listed += len(earlier)
 	}
-	return repeats > 0 && listed-repeats < v.GroupingKeys
+	return repeats > 0 && listed-repeats < keys
 }
 
 // selectsIn returns all SELECTs in a statement, including the operands of set operations.
-func selectsIn(statement *ast.Node) (all []*ast.SelectStmt) {
+func selectsIn(sql string) (all []*ast.SelectStmt) {
 	var add func(*ast.SelectStmt)
 	add = func(query *ast.SelectStmt) {
 		if query != nil {
@@ -49,10 +45,7 @@ func selectsIn(statement *ast.Node) (all []*ast.SelectStmt) {
 			add(query.Rarg)
 		}
 	}
-	parse.Walk(statement, func(n *ast.Node) bool {
-		add(n.GetSelectStmt())
-		return true
-	})
+	walkText(sql, func(n *ast.Node) { add(n.GetSelectStmt()) })
 	return all
 }
 
