@@ -3,7 +3,10 @@ package compute
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
+
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 const (
@@ -135,12 +138,24 @@ func (l *lookahead) ready(yield func(exchange int) bool) {
 			finished[i-first] = l.early[i].hasSucceeded()
 		case !l.agenda.has(i) || l.skips(l.current.Job, i):
 			finished[i-first] = true
+		case emitsCloses(e) && l.hasSpilledInput(i): // it would spill the rest while its turn reads the keys: see StepAhead
 		case e.Previewed() == 0 && e.Parallel == 0:
 			if !yield(i) {
 				return
 			}
 		}
 	}
+}
+
+// hasSpilledInput reports whether some deltas for an exchange that has not started are on disk. The caller holds l.mu.
+func (l *lookahead) hasSpilledInput(exchange int) bool {
+	deltas := deltasFor(l.current.Tasks, exchange)
+	for _, before := range l.early[l.current.Number:exchange] {
+		if before != nil && before.hasSucceeded() {
+			deltas = append(deltas, deltasFor(before.tasks, exchange)...)
+		}
+	}
+	return slices.ContainsFunc(deltas, func(d *plan.Deltas) bool { return d.Runs() != nil })
 }
 
 // start runs an exchange early, on the output of those before it that have finished. The caller holds l.mu.
