@@ -79,6 +79,41 @@ CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM t;`)
 	j.Holds("total", "0")
 }
 
+// A total writes its row even without input, so it cannot run the batches from before its table was added.
+func TestReplayAfterATableIsAddedWithAView(t *testing.T) {
+	t.Parallel()
+	const orders = `SET migration.auto = true;
+CREATE TABLE orders (id int) WITH (connector = 'file', paths = 'orders.csv', format = 'csv');
+CREATE MATERIALIZED VIEW sold AS SELECT count(*), max(id) FROM orders;
+`
+	const visits = "CREATE TABLE visits (id int) WITH (connector = 'file', paths = 'visits.csv', format = 'csv');\n"
+	for name, c := range map[string]struct {
+		query            string
+		replaysFromFirst bool
+	}{
+		"groups":             {"SELECT id, count(*) FROM visits GROUP BY id", true},
+		"total":              {"SELECT count(*) FROM visits", false},
+		"total of groups":    {"SELECT max(n) FROM (SELECT count(*) AS n FROM visits GROUP BY id) g", false},
+		"rollup":             {"SELECT id, count(*) FROM visits GROUP BY ROLLUP (id)", false},
+		"constant rows":      {"SELECT id FROM visits UNION ALL SELECT 0", false},
+		"only constant rows": {"SELECT 1 AS id", false},
+		"total in subquery":  {"SELECT id FROM visits WHERE id >= (SELECT avg(id) FROM visits)", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := jobInSQL(t, orders)
+			j.Put("orders.csv", "id\n1\n")
+			j.Run(0)
+			j.Put("visits.csv", "id\n1\n2\n")
+			j.Put("shop.sql", orders+visits+"CREATE MATERIALIZED VIEW added AS "+c.query+";\n")
+			j.Run(0)
+			j.Tells(j.Succeeds("replay", "--verify", "--min-batches", "1"), "equal")
+			if code, out := j.Verify("--to", "1"); (code == 0) != c.replaysFromFirst {
+				t.Errorf("the replay of the first batch exits with status %d:\n%s", code, out)
+			}
+		})
+	}
+}
+
 func jobInSQL(t *testing.T, text string) *e2e.Job {
 	dir := t.TempDir()
 	j := &e2e.Job{T: t, Name: "shop", Dir: dir, File: filepath.Join(dir, "shop.sql"), Data: filepath.Join(dir, "data")}

@@ -125,10 +125,18 @@ func (r *run) reproduces(ctx context.Context, sum uint64) bool {
 	same, known := r.same[sum]
 	if !known {
 		was, ok := r.definition(ctx, sum)
-		same = !ok || plandiff.SameResults(was, definition.Of(r.plan))
+		same = !ok || plandiff.SameResults(was, definition.Of(r.plan)) && !addsTotal(was, r.plan)
 		r.same[sum] = same
 	}
 	return same
+}
+
+// addsTotal reports whether a plan has an aggregate without groups that an earlier definition lacks. It writes its row
+// even without input, so it would change the batches from before its source was added.
+func addsTotal(was plan.Definition, is *plan.Plan) bool {
+	return slices.ContainsFunc(is.Exchanges, func(e *plan.Exchange) bool {
+		return e.Total != nil && was.State(e.Rows().Schema.Name) == nil
+	})
 }
 
 // planChange describes a change of the plan. e is either the migration that made the change, or a batch of the other

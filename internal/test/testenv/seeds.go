@@ -22,6 +22,7 @@ var failedSeeds = map[string][]uint64{
 	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980},
 	"TestLayers":            {41704521},
 	"TestRandomDeployments": {41704494},
+	"TestRandomEdits":       {41704502, 41704571, 41704589},
 }
 
 // Seeds returns n consecutive seeds for a random test, followed by its failedSeeds, and logs how to repeat them. They
