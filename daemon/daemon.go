@@ -55,11 +55,17 @@ type Program struct {
 // Main runs the command in os.Args and exits the process.
 func (p Program) Main() {
 	quiet.Libraries()
-	os.Exit(p.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
+	commands := p.commands()
+	commands.IsMain = true
+	os.Exit(commands.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
 // Execute runs one command and returns its exit code.
 func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return p.commands().Execute(ctx, args, stdout, stderr)
+}
+
+func (p Program) commands() command.Program {
 	options := spec.Options{Functions: p.Functions}
 	offline := spec.Options{Functions: p.Functions, Env: setting.Offline(os.LookupEnv)}
 	withoutSinks := spec.Options{Functions: p.Functions, Env: setting.WithoutSinks(os.LookupEnv)}
@@ -72,7 +78,7 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 		Init:             initCommand(),
 		Demo:             demoCommand(),
 		Test:             testCommand(options),
-	}.Execute(ctx, args, stdout, stderr)
+	}
 }
 
 // load compiles a pipeline file.

@@ -32,6 +32,9 @@ type Program struct {
 	ZooKeeper ZooKeeperDialer
 	// Init, Demo and Test are the commands of these names. One that is nil is hidden and refused.
 	Init, Demo, Test *cobra.Command
+	// IsMain is true if the process exists to run the command. Help and advice then use the executable's name, even
+	// if the program has no pipelines of its own: tridentd would lack its functions and connectors.
+	IsMain bool
 }
 
 // errNeedsDaemon is the error for a feature that the Program lacks.
@@ -136,7 +139,7 @@ func (p Program) root(a *app) *cobra.Command {
 		PersistentPreRunE: readVariables,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && p.Load != nil && isFile(args[0]) {
-				return usage.Errorf("unknown command %q; to run this file, use `tridentd run %s`", args[0], cmdline.Quote(args[0]))
+				return usage.Errorf("unknown command %q; to run this file, use `%s run %s`", args[0], a.help.program, cmdline.Quote(args[0]))
 			}
 			if len(args) > 0 {
 				return usage.Errorf("unknown command %q; %s --help lists them", args[0], a.help.program)

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/query"
 )
 
-// help words the commands' help for one executable: tridentd, or a Go program that has only its own pipelines.
+// help words the commands' help for one executable: tridentd, or a Go program.
 type help struct {
 	program      string   // the name of the executable
 	pipelines    []string // the names of its own pipelines
@@ -22,18 +22,21 @@ type help struct {
 
 func (p Program) newHelp() help {
 	h := help{program: "tridentd", readsFiles: p.Load != nil, hasSQL: query.HasSQL(), hasZooKeeper: p.ZooKeeper != nil}
-	if !h.readsFiles && len(os.Args) > 0 {
-		h.program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
-	}
 	for _, pipeline := range p.Pipelines {
 		h.pipelines = append(h.pipelines, pipeline.Name())
+	}
+	if (p.IsMain || !h.isForFiles()) && len(os.Args) > 0 {
+		h.program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 	}
 	return h
 }
 
+// isForFiles reports whether all the program's pipelines come from files.
+func (h help) isForFiles() bool { return h.readsFiles && len(h.pipelines) == 0 }
+
 // choose returns the wording that suits the program's pipelines.
 func (h help) choose(forFiles, forGo string) string {
-	if h.readsFiles {
+	if h.isForFiles() {
 		return forFiles
 	}
 	return forGo
@@ -54,7 +57,7 @@ func (h help) usage(command string, arguments ...string) string {
 func (h help) example(command, file string, arguments ...string) string {
 	words := []string{h.program, command}
 	switch {
-	case h.readsFiles:
+	case h.isForFiles():
 		words = append(words, file)
 	case len(h.pipelines) > 1:
 		words = append(words, h.pipelines[0])
@@ -85,22 +88,30 @@ func hideFlags(cmd *cobra.Command, names ...string) {
 
 // overview returns the text with which the program's help begins.
 func (h help) overview() string {
+	const files = "It also reads pipelines in SQL and YAML. To select one, pass its file as a command's first argument.\n"
+	rest := onlyIf(h.readsFiles, files) + "\n" + batchesHelp
 	switch {
-	case h.readsFiles:
+	case h.isForFiles():
 		return rootHelp
 	case len(h.pipelines) == 0:
 		return h.program + " has no pipeline of its own. Select one with --server or --data."
 	case len(h.pipelines) == 1:
-		return h.program + " runs and operates the pipeline " + h.pipelines[0] + ".\n\n" + batchesHelp
+		return h.program + " runs and operates the pipeline " + h.pipelines[0] + ".\n" + rest
 	}
 	return h.program + " runs and operates these pipelines: " + strings.Join(h.pipelines, ", ") + ".\n" +
-		"Pass one of these names as a command's first argument.\n\n" + batchesHelp
+		"Pass one of these names as a command's first argument.\n" + rest
 }
 
 // firstSteps returns the examples of the program's help.
 func (h help) firstSteps() string {
-	if h.readsFiles {
-		return rootExample
+	if h.isForFiles() {
+		return exampleLines(
+			h.example("demo", "--sql")+"              # see live views and the console",
+			h.example("init", "--sql orders.csv")+"   # write orders.sql for your own data",
+			h.example("run", "orders.sql")+"          # keep its views up to date",
+			h.example("query", "orders.sql")+"        # list what you can read",
+			h.example("reload", "orders.sql")+"       # after you have added or changed a view",
+		)
 	}
 	return exampleLines(
 		h.example("validate", "")+"   # describe the pipeline",
@@ -120,12 +131,6 @@ a replay of the recorded offset ranges gives the same bytes.
 
 Its main use is live SQL views over PostgreSQL, Kafka or files, which it serves to psql, applications and dashboards.
 A pipeline is one FILE in SQL or YAML, or a Go program that uses github.com/tridentd/tridentd/engine.`
-
-const rootExample = `  tridentd demo --sql              # see live views and the console
-  tridentd init --sql orders.csv   # write orders.sql for your own data
-  tridentd run orders.sql          # keep its views up to date
-  tridentd query orders.sql        # list what you can read
-  tridentd reload orders.sql       # after you have added or changed a view`
 
 // commandGroups orders the commands in the help. The others are listed last.
 var commandGroups = []struct {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -72,12 +74,32 @@ func TestExamplesOfAGoProgramUseItsCommands(t *testing.T) {
 }
 
 func TestHelpOfTridentdNamesFiles(t *testing.T) {
-	p := Program{Load: func(string) (*engine.Pipeline, error) { return nil, nil }}
+	helpHas(t, Program{Load: loadNothing}, rootHelp, "tridentd reload FILE", "tridentd run shop.sql --until caught-up", "--watch")
+}
+
+// tridentd itself lacks the pipelines, functions and connectors of such a program.
+func TestHelpOfAGoProgramThatReadsFilesNamesThatProgram(t *testing.T) {
+	name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
+	t.Run("with a pipeline", func(t *testing.T) {
+		p := Program{Load: loadNothing, Pipelines: []*engine.Pipeline{engine.New("orders")}}
+		helpHas(t, p, name+" runs and operates the pipeline orders", "also reads pipelines in SQL and YAML",
+			name+" run [PIPELINE]", name+" run --until caught-up", name+" reload FILE")
+	})
+	t.Run("without a pipeline", func(t *testing.T) {
+		helpHas(t, Program{Load: loadNothing, IsMain: true}, name+" run orders.sql", name+" run shop.sql --until caught-up")
+	})
+}
+
+func loadNothing(string) (*engine.Pipeline, error) { return nil, nil }
+
+// helpHas checks that each text occurs in the help of some command.
+func helpHas(t *testing.T, p Program, texts ...string) {
+	t.Helper()
 	var all strings.Builder
 	for _, cmd := range visibleCommands(p.root(p.newApp(console{}))) {
 		all.WriteString(helpOf(cmd))
 	}
-	for _, want := range []string{rootHelp, "tridentd reload FILE", "tridentd run shop.sql --until caught-up", "--watch"} {
+	for _, want := range texts {
 		if !strings.Contains(all.String(), want) {
 			t.Errorf("the help lacks %q", want)
 		}

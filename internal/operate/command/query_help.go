@@ -12,7 +12,7 @@ func queryUsage(h help) string {
 }
 
 func queryHelp(h help) string {
-	if h.readsFiles {
+	if h.isForFiles() {
 		return "query prints the rows of a view or a table in key order, all as of one committed txid: from the running daemon if\n" +
 			"there is one, otherwise from the data directory. Without NAME it lists what can be read. Each KEY is the value of\n" +
 			"one key column, in order; rows whose key begins with them are printed. With --data DIR the file may be omitted.\n\n" +
@@ -34,7 +34,7 @@ func queryExamples(h help) string {
 		h.example("query", "shop.sql", "revenue"),
 		onlyIf(h.hasSQL, h.example("query", "shop.sql", "--sql 'SELECT * FROM revenue ORDER BY total DESC LIMIT 10'")),
 		h.example("query", "flights.yaml", "daily 2013-01-01T00:00:00Z EWR --format json"),
-		onlyIf(h.readsFiles, "  tridentd query --data tridentd-data by_carrier UA"),
+		onlyIf(h.isForFiles(), h.example("query", "--data tridentd-data", "by_carrier UA")),
 		h.example("query", "reach.yaml", "--call reach page=/a --at-least 1234"),
 	)
 }

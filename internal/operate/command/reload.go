@@ -22,14 +22,16 @@ import (
 
 func reloadCommand(a *app) *cobra.Command {
 	var data string
+	forFiles := a.help
+	forFiles.pipelines = nil // those in Go cannot be reloaded
 	cmd := &cobra.Command{
-		Use:   a.help.usage("reload"),
+		Use:   forFiles.usage("reload"),
 		Short: "Apply the changes in its file to a running pipeline",
 		Long: "reload makes the daemon read its pipeline's file again, waits until the new version runs, and prints what has\n" +
 			"changed. In SQL, views that are new or changed are filled, and removed ones are deleted. Reads are answered\n" +
 			"throughout. A mistake in the file, or a change that needs a decision or a restart, changes nothing: the previous\n" +
 			"version keeps running, and the exit status is 2. SIGHUP and run --watch do the same.",
-		Example: a.help.example("reload", "shop.sql"),
+		Example: forFiles.example("reload", "shop.sql"),
 		Hidden:  !a.help.readsFiles, // it still works with --server
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return notReloaded(a.withDaemon(args, data, func(client *server.Client) error {

@@ -108,6 +108,7 @@ func (w *workspace) command(args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	w.t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, cmp.Or(w.executable, self), args...)
+	cmd.Args[0] = "tridentd" // advice names the executable
 	cmd.Dir = w.path()
 	cmd.Env = append(cmd.Environ(), programVar+"="+w.Program,
 		"TRIDENTD_DATA_DIR=", "READINGS_DIR=", "GORACE=atexit_sleep_ms=0")
