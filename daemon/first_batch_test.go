@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
@@ -112,6 +115,30 @@ CREATE MATERIALIZED VIEW sold AS SELECT count(*), max(id) FROM orders;
 			}
 		})
 	}
+}
+
+func TestReplayAfterASourceIsAddedWithATotalInGo(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	totalsOf := func(sources ...string) *engine.Pipeline {
+		p := engine.New("shop")
+		for _, name := range sources {
+			lines := engine.From(p, name, file.Paths(filepath.Join(dir, name)), codec.String())
+			engine.AggregateAllRows(engine.Inserts(lines), name+"_total", engine.Count[string]("n"))
+		}
+		return p
+	}
+	j := e2e.GoJob(t, totalsOf("orders"))
+	j.Dir = dir
+	j.Put("orders", "a\n")
+	j.Run(0)
+
+	j.Put("visits", "a\nb\n")
+	j.Pipelines = []*engine.Pipeline{totalsOf("orders", "visits")}
+	j.Run(0)
+	j.Tells(j.Succeeds("replay", "--verify", "--min-batches", "1"), "equal")
+	_, refusal := j.Verify("--to", "1")
+	j.Tells(refusal, "no batch up to txid 1 was made by this pipeline", "plan_changed")
 }
 
 func jobInSQL(t *testing.T, text string) *e2e.Job {

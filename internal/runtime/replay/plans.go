@@ -97,7 +97,7 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 		s.first, s.last = to+1, to
 		since = barrier
 	case !found:
-		return s, r.otherPlanError(ctx, barrier, "none of the ledger's batches was made by this pipeline as it is now")
+		return s, r.otherPlanError(ctx, barrier, fmt.Sprintf("no batch up to txid %d was made by this pipeline as it is now", to))
 	case s.last < to && until != nil && !open:
 		return s, r.otherPlanError(ctx, until, fmt.Sprintf("txid %d was made by another pipeline than this", to))
 	case s.last < to && until == nil: // only resets follow
