@@ -29,6 +29,18 @@ func unitedRow(t *testing.T) string {
 	return ""
 }
 
+// The other test passes a binary to scripts/try, because compiling one takes minutes. This one compiles a package that
+// has no imports, and loads those of the daemon.
+func TestTryScriptHasValidBuildSettings(t *testing.T) {
+	t.Parallel()
+	const build = "set -e; . scripts/quick-build.sh; go build unicode/utf8; go list -deps ./cmd/tridentd >/dev/null"
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", build)
+	cmd.Dir = ".."
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+}
+
 func TestTryScriptKillsResumesAndVerifies(t *testing.T) {
 	t.Parallel()
 	const partialRow = `UA +\d{1,3} `
