@@ -27,12 +27,13 @@ var dropViews = "DROP VIEW IF EXISTS " + strings.Join(viewNames, ", ") + ";"
 
 // TestRandomDeployments is TestRandomEdits with followed views.
 func TestRandomDeployments(t *testing.T) {
-	if !testenv.Full() {
-		t.Skip("it takes minutes")
-	}
 	t.Parallel()
+	seeds := 0 // only those that have failed
+	if testenv.Full() {
+		seeds = 40
+	}
 	edits := newTally(t)
-	for _, seed := range testenv.Seeds(t, 40) {
+	for _, seed := range testenv.Seeds(t, seeds) {
 		m := []mode{alone, withStandby}[seed%2] // a cluster cannot follow views
 		t.Run(fmt.Sprintf("%s-%d", m, seed), func(t *testing.T) {
 			t.Parallel()
