@@ -536,8 +536,8 @@ func CompareFlows(was, is plan.Definition) []FlowDifference {
 	return all
 }
 
-// SameResults reports whether the definition is would reproduce the results of the batches that ran under the
-// definition was, because none of the differences affects those batches.
+// SameResults reports whether the definition is would reproduce the batches that ran under the definition was.
+// Definitions do not show which added states have a row without input, so the caller must check the plan for those.
 func SameResults(was, is plan.Definition) bool {
 	fresh := func(source string) bool { return part(was.Sources, source) == nil }
 	for _, d := range CompareFlows(was, is) {
