@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -53,14 +55,21 @@ func (a Advice) Says(texts ...string) Advice {
 	return a
 }
 
-var quotedCommand = regexp.MustCompile("`tridentd ([^`]+)`")
+// quotedCommand matches an advised command. A job in Go names its own executable, which is the test's.
+func (j *Job) quotedCommand() *regexp.Regexp {
+	program := "tridentd"
+	if len(j.Pipelines) > 0 {
+		program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
+	}
+	return regexp.MustCompile("`" + regexp.QuoteMeta(program) + " ([^`]+)`")
+}
 
 // Follow runs the advised command that begins with the given words, and returns its output. fill holds pairs of a
 // placeholder and its value. A run ends when it has caught up, and a request for --yes is granted.
 func (a Advice) Follow(words string, fill ...string) string {
 	j := a.j
 	j.T.Helper()
-	for _, m := range quotedCommand.FindAllStringSubmatch(a.Line, -1) {
+	for _, m := range j.quotedCommand().FindAllStringSubmatch(a.Line, -1) {
 		if !strings.HasPrefix(m[1], words) {
 			continue
 		}
