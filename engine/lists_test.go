@@ -181,6 +181,44 @@ func TestLongListsChangeNoResult(t *testing.T) {
 	}
 }
 
+// A value that is more than the TTL ahead makes the operator read the row, to which the previous batch has appended.
+func TestLongListSurvivesAGapThatIsFilledLater(t *testing.T) {
+	const keys = 26
+	long := strings.Repeat("x", 10<<10)
+	values := []string{long + "@0", "appended@1", "after the gap@150", "in the gap@75"} // of each key, in consecutive batches
+	steps := make([]scripted.Step, keys+len(values)-1)
+	partition := batch.Partition{Source: "in", Topic: "in"}
+	for n := range steps {
+		steps[n].Records = map[batch.Partition][]batch.Record{}
+	}
+	for k := range keys {
+		for i, value := range values {
+			records := steps[k+i].Records
+			records[partition] = append(records[partition], batch.Record{Value: fmt.Appendf(nil, "%c%s", 'a'+k, value)})
+		}
+	}
+	compile := func() (*plan.Plan, *scripted.Input) {
+		p := engine.New("test")
+		listStates["ttl"](timedWords(p, "in", time.Hour))
+		return scriptedRun(t, p, steps)
+	}
+	pl, in := compile()
+	got := runLists(t, pl, in)
+
+	whole, _ := compile()
+	needWholeRows(whole)
+	want := runLists(t, whole, in)
+	if !slices.Equal(got.rows, want.rows) || got.chain != want.chain {
+		t.Errorf("the rows or the ledger's chain differ from those of whole rows:\n%v\n%v", got.rows, want.rows)
+	}
+	if slices.Equal(got.written, want.written) {
+		t.Error("no list was long")
+	}
+	if diff, err := in.OnSlots(t.Context(), pl, got.db, 2, scripted.Circumstances{Pending: 3}); diff != "" || err != nil {
+		t.Errorf("in a cluster: %s %v", diff, err)
+	}
+}
+
 func TestAnOutdatedTTLKeepsItsResults(t *testing.T) {
 	type lists struct{ Rows agg.Collect[string] }
 	rows := func(keepsInitial bool) []string {

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -44,6 +45,40 @@ func (w *shardWorker) readUnlessLong(
 		return nil, true, nil
 	}
 	return row, false, nil
+}
+
+// readList returns a whole row of the exchange's output state, to which batches in flight may have added merge operands.
+func (w *shardWorker) readList(ctx context.Context, st *plan.State, key []byte) (row []byte, ok bool, _ error) {
+	shard := state.ShardOf(key, w.stages.Shards)
+	if !w.old.output.endsInOperand(shard, key) {
+		return w.old.output.get(ctx, shard, key)
+	}
+	// Those batches can commit at any moment. The snapshot's txid tells which operands its row already has.
+	committed, err := w.stages.cfg.Store().Snapshot()
+	if err != nil {
+		return nil, false, err
+	}
+	defer committed.Close() //nolint:errcheck // it only reads
+	if row, _, err = committed.Get(ctx, st.Schema.Name, key); err != nil {
+		return nil, false, err
+	}
+	row = slices.Clone(row)
+	for _, o := range slices.Backward(uncommitted(w.in.visible[1:], st.Schema.Name, w.job.Txid, committed.Txid())) {
+		write, known, err := o.get(shard, key)
+		switch {
+		case !known:
+		case write.Op != state.Merge:
+			row = write.Value
+		case row == nil:
+			row, err = agg.Folded(write.Value)
+		default:
+			row, _, err = st.Update(nil, row, write.Value)
+		}
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	return row, row != nil, nil
 }
 
 // extend implements plan.ListOutput.Extend.

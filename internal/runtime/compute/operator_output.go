@@ -14,8 +14,12 @@ var (
 )
 
 func (o *operatorOutput) Get(key []byte) ([]byte, bool, error) {
-	o.worker.reads++
-	return o.worker.old.output.Get(o.worker.ctx, key)
+	w := o.worker
+	w.reads++
+	if st := o.keys.process.Output; st.Appends {
+		return w.readList(w.ctx, st, key)
+	}
+	return w.old.output.Get(w.ctx, key)
 }
 
 func (o *operatorOutput) Put(key, value []byte) {
