@@ -111,6 +111,17 @@ func runLists(t *testing.T, pl *plan.Plan, in *scripted.Input) *listRun {
 	return r
 }
 
+// matchesWholeRows requires the results of a run that has written whole rows, from different writes.
+func (r *listRun) matchesWholeRows(t *testing.T, want *listRun) {
+	t.Helper()
+	if !slices.Equal(r.rows, want.rows) || r.chain != want.chain {
+		t.Errorf("the rows or the ledger's chain differ from those of whole rows:\n%v\n%v", r.rows, want.rows)
+	}
+	if slices.Equal(r.written, want.written) {
+		t.Error("no list was long")
+	}
+}
+
 func needWholeRows(pl *plan.Plan) {
 	for _, e := range pl.Exchanges {
 		e.Rows().NeedWholeRows()
@@ -150,12 +161,7 @@ func TestLongListsChangeNoResult(t *testing.T) {
 			whole, _ := compile()
 			needWholeRows(whole)
 			want := runLists(t, whole, in)
-			if !slices.Equal(got.rows, want.rows) || got.chain != want.chain {
-				t.Errorf("the rows or the ledger's chain differ from those of whole rows:\n%v\n%v", got.rows, want.rows)
-			}
-			if slices.Equal(got.written, want.written) {
-				t.Error("no list was long")
-			}
+			got.matchesWholeRows(t, want)
 			one, err := got.db.Fingerprint(t.Context())
 			if other, otherErr := want.db.Fingerprint(t.Context()); one != other || err != nil || otherErr != nil {
 				t.Errorf("the fingerprints are %x (%v) and %x (%v)", one, err, other, otherErr)
@@ -208,12 +214,7 @@ func TestLongListSurvivesAGapThatIsFilledLater(t *testing.T) {
 	whole, _ := compile()
 	needWholeRows(whole)
 	want := runLists(t, whole, in)
-	if !slices.Equal(got.rows, want.rows) || got.chain != want.chain {
-		t.Errorf("the rows or the ledger's chain differ from those of whole rows:\n%v\n%v", got.rows, want.rows)
-	}
-	if slices.Equal(got.written, want.written) {
-		t.Error("no list was long")
-	}
+	got.matchesWholeRows(t, want)
 	if diff, err := in.OnSlots(t.Context(), pl, got.db, 2, scripted.Circumstances{Pending: 3}); diff != "" || err != nil {
 		t.Errorf("in a cluster: %s %v", diff, err)
 	}
