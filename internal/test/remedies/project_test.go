@@ -98,6 +98,14 @@ func (p *project) execute(args []string) outcome {
 	return outcome{p: p, args: args, exit: exit, out: out.String(), log: strings.TrimSpace(log.String())}
 }
 
+// program returns the executable that advice names. For a pipeline in Go, that is the test's own.
+func (p *project) program() string {
+	if len(p.inGo) == 0 {
+		return "tridentd"
+	}
+	return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
+}
+
 // command runs a command on the project's pipeline.
 func (p *project) command(name string, args ...string) outcome {
 	return p.execute(slices.Concat([]string{name, p.pipeline, "--data", p.path("data")}, args))
@@ -134,7 +142,7 @@ func (o outcome) says(text string) outcome {
 func (o outcome) follow(words string, fill ...string) outcome {
 	o.p.t.Helper()
 	last := o.log[strings.LastIndexByte(o.log, '\n')+1:]
-	advised := regexp.MustCompile("`tridentd (" + words + " [^`]+)`").FindStringSubmatch(last)
+	advised := regexp.MustCompile("`" + regexp.QuoteMeta(o.p.program()) + " (" + words + " [^`]+)`").FindStringSubmatch(last)
 	if advised == nil {
 		o.p.t.Fatalf("%s does not advise %s:\n%s", o.args, words, o.log)
 	}
