@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -116,14 +117,21 @@ func (s *Stages) viewOf(name string, batches []Overlays) (*view, error) {
 func (v *view) get(ctx context.Context, shard int, key []byte) ([]byte, bool, error) {
 	for _, o := range v.overlays {
 		if w, known, err := o.get(shard, key); known || err != nil {
+			checkIsRow(w)
 			return w.Value, w.Value != nil && known, err
 		}
 	}
 	return v.base.Get(ctx, key)
 }
 
-// endsInOperand reports whether the last uncommitted write to a key is a merge operand, which get would mistake for the
-// value.
+// checkIsRow checks a write whose value is about to be used as a whole row.
+func checkIsRow(w state.Write) {
+	if w.Op == state.Merge {
+		invariant.Check(false, "the merge operand of key %x is read as its row", w.Key)
+	}
+}
+
+// endsInOperand reports whether the last uncommitted write to a key is a merge operand. get cannot read such a key.
 func (v *view) endsInOperand(shard int, key []byte) bool {
 	for _, o := range v.overlays {
 		if w, known, _ := o.get(shard, key); known { // the overlays of earlier batches are in memory
@@ -431,5 +439,6 @@ func (w *Writes) ValueAfter(name string, key, before []byte) ([]byte, error) {
 	if !changed {
 		return before, err
 	}
+	checkIsRow(write)
 	return write.Value, err
 }
