@@ -99,6 +99,9 @@ type Legacy struct {
 	RejectsCombinedValues bool
 	// ListsOpenSessions keeps all open sessions of a key in its value, however many they are.
 	ListsOpenSessions bool
+	// DropsMatchedRows lets an interval join that emits no pairs drop a matched row at the end of the batch, even if its
+	// condition can fail for a later pair.
+	DropsMatchedRows bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -145,6 +148,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.TablesIgnoreReaders = true
 		l.RejectsCombinedValues = true
 		l.ListsOpenSessions = true
+		l.DropsMatchedRows = true
 	}
 	return l
 }

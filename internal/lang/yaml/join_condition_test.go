@@ -2,6 +2,7 @@ package yaml_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -60,5 +62,28 @@ func TestJoinConditionIsRetriedAfterATransientError(t *testing.T) {
 	o := engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true, Observer: &failing{each: func(err error) { failures = append(failures, err) }}}
 	if err := engine.Run(t.Context(), engine.Wrap(pl), o); err != nil || len(failures) != 1 || calls.Load() != 2 {
 		t.Errorf("%d calls, failures %v: %v", calls.Load(), failures, err)
+	}
+}
+
+func TestAntiJoinRejectsTheSamePairsInAnyBatches(t *testing.T) {
+	pay := func(amount string, at int) string {
+		return fmt.Sprintf(`{"order":"a","amount":%s,"paid_at":%q}`, amount, stamp(at))
+	}
+	placed := []string{order("a", 5, 100)}
+	build := joining(t, "30s", `
+  unpaid:
+    from: orders
+    steps:
+      - join: {with: payments, kind: anti, on: {id: order}, within: 10s, as: p, where: p.amount >= amount}
+      - aggregate: {n: count()}
+`)
+	good, bad := pay("9", 101), pay(`"much"`, 102)
+	for name, in := range map[string][]enginetest.Input{
+		"one batch":   {{"orders": placed, "payments": {good, bad}}},
+		"two batches": {{"orders": placed, "payments": {good}}, {"payments": {bad}}},
+	} {
+		if rejected := enginetest.Run(t, build(), in...).Rejected(); len(rejected) != 1 {
+			t.Errorf("%s: rejected %+v, want the pair with the second payment", name, rejected)
+		}
 	}
 }

@@ -212,6 +212,8 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 	}
 	all := o.merge()
 	waiting = all[:0]
+	// A condition can fail. If it is tested with every pair, the pairs that fail do not depend on batch boundaries.
+	needsEveryPair := o.Pairs || o.condition != nil && !c.Legacy.DropsMatchedRows
 	lastSide, lastTime := -1, int64(0)
 	for i := range all {
 		r := &all[i]
@@ -220,7 +222,7 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 		}
 		// Without pairs, a matched row is needed only as a match for the other side, and then one for each time suffices.
 		repeats := r.side == lastSide && r.time == lastTime
-		needless := !o.Pairs && (r.met && !o.Alone[1-r.side] || !o.Alone[r.side] && repeats && o.condition == nil)
+		needless := !needsEveryPair && (r.met && !o.Alone[1-r.side] || !o.Alone[r.side] && repeats && o.condition == nil)
 		lastSide, lastTime = r.side, r.time
 		deadline := o.deadline(r.side, r.time)
 		if !needless && deadline >= c.Now {

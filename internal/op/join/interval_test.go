@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -162,6 +163,41 @@ func TestJoinForgetsWhatItDoesNotNeed(t *testing.T) {
 	}
 	if len(op.kept) != 2 || op.kept[0].side != 1 || string(op.kept[1].wire) != "waits" {
 		t.Errorf("kept: %+v", op.kept)
+	}
+}
+
+func TestAConditionSeesTheSamePairsInAnyBatches(t *testing.T) {
+	left := AppendDelta(nil, 0, 10, []byte("left"))
+	first := AppendDelta(nil, 1, 11, []byte("first"))
+	second := AppendDelta(nil, 1, 12, []byte("second"))
+	for name, c := range map[string]struct {
+		batches [][][]byte
+		legacy  plan.Legacy
+		want    []string
+	}{
+		"one batch":   {batches: [][][]byte{{left, first, second}}, want: []string{"first", "second"}},
+		"two batches": {batches: [][][]byte{{left, first}, {second}}, want: []string{"first", "second"}},
+		"semantics 7": {
+			batches: [][][]byte{{left, first}, {second}}, legacy: plan.LegacyOf(txstate.Semantics7), want: []string{"first"},
+		},
+	} {
+		var tested []string
+		op := Interval{Within: 5, Alone: [2]bool{true, false}}
+		op.condition = func(_ *plan.KeyContext, _, right []byte, _ int64) (bool, error) {
+			tested = append(tested, string(right))
+			return true, nil
+		}
+		var kept []byte
+		for _, deltas := range c.batches {
+			val, _, err := op.Key(&plan.KeyContext{Index: new(index.Index), Legacy: c.legacy}, nil, kept, deltas)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kept = slices.Clone(val)
+		}
+		if !slices.Equal(tested, c.want) {
+			t.Errorf("%s: the left row is tested with %q, want %q", name, tested, c.want)
+		}
 	}
 }
 
