@@ -32,6 +32,9 @@ type feeder struct {
 	limit  int
 	probed batch.Txid
 
+	pressed    func() bool // see exec.Limits.Pressed
+	wasPressed bool        // memory has been short at the end of a piece
+
 	// These describe the current piece.
 	data []byte
 	rows int
@@ -66,6 +69,7 @@ func feederInto(ctx context.Context, env *Env, db *pebblestate.DB, p *plan.Plan,
 		Overrides: exec.Overrides{Sources: func(id string) (emitter.Emitter, error) { return byID[id], nil }, Clocks: clocks},
 	}
 	env.Memory.Bound(&cfg)
+	f.pressed = cfg.Limits.Pressed
 	f.x = exec.New(cfg)
 	if _, err := f.x.Open(ctx); err != nil {
 		return nil, errors.Join(err, f.close())
@@ -101,6 +105,19 @@ func (f *feeder) committed(e *txstate.Entry) {
 	}
 }
 
+// pressedShare divides the size of pieces once memory has been short. They do not grow again, because full pieces would
+// cause the same shortage.
+const pressedShare = 4
+
+// isFull reports whether the current piece must end.
+func (f *feeder) isFull() bool {
+	share := 1
+	if f.wasPressed {
+		share = pressedShare
+	}
+	return f.rows >= f.limit || f.env.isFull(f.rows*share, len(f.data)*share)
+}
+
 // errFailed ends the reading of records after a piece has failed.
 var errFailed = errors.New("an earlier piece has failed")
 
@@ -110,8 +127,7 @@ func (f *feeder) run(ctx context.Context, at time.Time, always bool, read func(m
 	pieces := func(yield func(txstate.Entry, error) bool) {
 		failed := false
 		err := read(func() error {
-			full := f.rows >= f.limit || f.env.isFull(f.rows, len(f.data))
-			if full && !failed {
+			if f.isFull() && !failed {
 				failed = !yield(f.cut(at), context.Cause(ctx))
 			}
 			if failed {
@@ -162,6 +178,7 @@ func (f *feeder) cut(at time.Time) txstate.Entry {
 	}
 	f.data = make([]byte, 0, len(f.data)+len(f.data)/8)
 	f.rows = 0
+	f.wasPressed = f.wasPressed || f.pressed != nil && f.pressed()
 	return e
 }
 

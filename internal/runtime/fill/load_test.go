@@ -153,6 +153,22 @@ func TestACautiousFillUsesPieces(t *testing.T) {
 	}
 }
 
+func TestPiecesStaySmallOnceMemoryHasBeenShort(t *testing.T) {
+	const rowsPerPiece = 300
+	pieces := func(pressed bool) batch.Txid {
+		w := newLoadWorld(t)
+		f := w.step.feeder
+		f.env.Cautious = true
+		f.env.Memory.Records = rowsPerPiece * (piecesInFlight + 1)
+		f.pressed = func() bool { return pressed && f.last == 1 }
+		return w.fill() - 1 // the last batch has no rows
+	}
+	usual, small := pieces(false), pieces(true)
+	if want := 1 + (usual-1)*pressedShare; usual != 3*probeRows/rowsPerPiece || small != want {
+		t.Errorf("the fill has %d pieces, and %d after a shortage in the first one; want %d", usual, small, want)
+	}
+}
+
 func TestALoadThatDoesNotFitIsRepeatedInPieces(t *testing.T) {
 	for _, code := range []batch.Code{batch.CodeBatchTooLarge, batch.CodeStoreFull, ""} {
 		w := newLoadWorld(t)
