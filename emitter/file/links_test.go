@@ -83,9 +83,10 @@ func hardLink(t *testing.T, dir, file, link string) {
 	}
 }
 
-// namesRead returns the partitions of a run after it has looked for files again.
+// namesRead returns the partitions of a run after it has looked for files again, and closes the run.
 func namesRead(t *testing.T, em *Emitter, r *run) string {
 	t.Helper()
+	defer r.close()
 	if _, err := em.LiveEnds(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +123,6 @@ func TestAFileWithHardLinksIsReadOnce(t *testing.T) {
 		if got := namesRead(t, em, r); got != want {
 			t.Errorf("with positions in %q: %q, want %q", stored, got, want)
 		}
-		r.close()
 	}
 }
 
@@ -135,7 +135,6 @@ func TestAHardLinkThatIsAddedLaterIsSkipped(t *testing.T) {
 	if got := namesRead(t, em, r); got != "monday" {
 		t.Errorf("it reads %q", got)
 	}
-	r.close()
 
 	// Without its first name, the file has been renamed.
 	if err := os.Remove(filepath.Join(dir, "monday")); err != nil {
