@@ -74,14 +74,15 @@ func TestTransfersNeverChangeTheTotal(t *testing.T) {
 	}
 	await("0") // the connector has its slot, so the transfers are not part of the snapshot
 
+	random := rand.New(rand.NewPCG(testenv.Seeds(t, 1)[0], 0))
 	transfer := func(amount int) {
 		source.exec(fmt.Sprintf("UPDATE checking SET balance = balance - %d WHERE id %% 5 = %d;"+
 			"INSERT INTO audit (balance) VALUES (%[1]d); UPDATE savings SET balance = balance + %[1]d WHERE id %% 5 = %[3]d",
-			amount, rand.IntN(5), rand.IntN(5)))
+			amount, random.IntN(5), random.IntN(5)))
 	}
 	for round := 1; round <= 6; round++ {
 		for n := range 200 {
-			transfer(1 + rand.IntN(100))
+			transfer(1 + random.IntN(100))
 			if n%70 == 69 {
 				pipeline.restart()
 			}

@@ -162,9 +162,10 @@ type deployment struct {
 }
 
 func deploy(t *testing.T, processes int) *deployment {
+	seed := testenv.Seeds(t, 1)[0]
 	d := &deployment{
 		t: t, name: testenv.Unique("payments"), dir: t.TempDir(),
-		service: newFickleService(t), model: newModel(testenv.Seeds(t, 1)[0]),
+		service: newFickleService(t, seed), model: newModel(seed),
 	}
 	d.env = []string{nameVar + "=" + d.name, "RISK_URL=" + d.service.URL}
 	switch processes {

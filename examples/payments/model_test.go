@@ -26,14 +26,15 @@ const stranger = "account-0"
 // fickleService is a risk service that decides at random, and fails every twentieth request.
 type fickleService struct {
 	*httptest.Server
+	seed               uint64
 	requests, failures atomic.Int64
 	approvals          sync.Map // whether each decision was an approval
 }
 
 type decision struct{ account, reference string }
 
-func newFickleService(t *testing.T) *fickleService {
-	s := new(fickleService)
+func newFickleService(t *testing.T, seed uint64) *fickleService {
+	s := &fickleService{seed: seed}
 	s.Server = httptest.NewServer(s)
 	t.Cleanup(s.Close)
 	return s
@@ -49,9 +50,10 @@ func (s *fickleService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
+	random := rand.New(rand.NewPCG(s.seed, uint64(n)))
 	verdicts := map[string]Verdict{}
 	for _, account := range r.URL.Query()["account"] {
-		v := Verdict{Approved: rand.IntN(4) > 0, Reference: fmt.Sprint(account, "/", n)}
+		v := Verdict{Approved: random.IntN(4) > 0, Reference: fmt.Sprint(account, "/", n)}
 		s.approvals.Store(decision{account, v.Reference}, v.Approved)
 		verdicts[account] = v
 	}
@@ -197,7 +199,7 @@ func TestResultsDoNotDependOnBatchBoundaries(t *testing.T) {
 	for _, seed := range testenv.Seeds(t, 1) {
 		for _, size := range []int64{1, 17, 1000} {
 			m := newModel(seed)
-			service := newFickleService(t)
+			service := newFickleService(t, seed)
 			books := newBooks(t)
 			input := filepath.Join(t.TempDir(), "events.jsonl")
 			data := t.TempDir()

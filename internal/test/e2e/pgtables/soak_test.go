@@ -257,7 +257,7 @@ type soakFault struct {
 }
 
 // faults returns one fault of each kind, and in the long form also their variants and combinations.
-func (s *soak) faults() []soakFault {
+func (s *soak) faults(rnd *rand.Rand) []soakFault {
 	basic := []soakFault{
 		{"tables are resynced, and then compared", func() {
 			leader := s.nodes[s.leader()]
@@ -291,7 +291,7 @@ func (s *soak) faults() []soakFault {
 		{"the leader is killed during a resync", func() {
 			old, before := s.leader(), s.commits.Load()
 			s.nodes[old].Does("resync", "checking", "moves")
-			later := before + rand.Int64N(100)
+			later := before + rnd.Int64N(100)
 			s.Until("the writers commit", func() bool { return s.commits.Load() >= later })
 			s.killNode(old)
 			s.startNode(old)
@@ -359,7 +359,7 @@ func TestPostgresSoak(t *testing.T) {
 	s.killNode(0)
 	s.startNode(0)
 	s.startNode(1)
-	round, faults := 1, s.faults()
+	round, faults := 1, s.faults(rnd)
 	s.advances(round)
 	for range passes {
 		for _, i := range rnd.Perm(len(faults)) {
