@@ -20,6 +20,8 @@ type Config struct {
 	Exchange exchange.Exchange
 	// Procs limits how many tasks, and how many shards, run at once.
 	Procs int
+	// Slots is the number of a cluster's slots, all of which one process may run at once. It is 0 without a cluster.
+	Slots int
 	// Now is the clock for durations. No result depends on it.
 	Now func() time.Time
 	// Notices may be nil.

@@ -148,3 +148,17 @@ func TestEarlyRunsShareTheMemoryForDueTimers(t *testing.T) {
 		t.Errorf("they may hold %d bytes", store.allowed)
 	}
 }
+
+func TestSlotsShareTheMemoryForDueTimers(t *testing.T) {
+	const slots = 12
+	store, space := new(timerStore), newTestSpace(t)
+	s := NewStages(Config{Program: NewProgram(new(plan.Plan), 1), Procs: 2, Slots: slots}, nil)
+	for range slots {
+		if _, _, err := s.On(store).dueTimers(t.Context(), &Job{Space: space}, Past{}, "state", 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if store.allowed == 0 || store.allowed > space.Quarter() {
+		t.Errorf("they may hold %d bytes", store.allowed)
+	}
+}

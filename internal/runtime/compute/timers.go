@@ -97,9 +97,10 @@ func (s *Stages) dueTimers(
 		from = value.AppendKeyTime(slices.Clone(lead), hint)
 	}
 	later := enc.PrefixEnd(value.AppendKeyTime(slices.Clone(lead), now))
-	limit := j.Space.Quarter()
+	// No spill.Account tracks these keys, so all that may read timers at once share the limit.
+	limit := j.Space.Quarter() / max(s.cfg.Slots, 1)
 	if j.early != nil {
-		limit /= s.maxEarlyRuns() // no spill.Account tracks these keys
+		limit /= s.maxEarlyRuns()
 	}
 	// first is the earliest timer after now, which may have been deleted since.
 	committed, first, err := s.cfg.Store().ShortQueueHead(ctx, TimersState, lead, from, later, limit)

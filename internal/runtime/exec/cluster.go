@@ -20,6 +20,7 @@ type WorkerConfig struct {
 // NewWorker returns what executes the master's calls on the slots of this process.
 func NewWorker(cfg WorkerConfig) *remote.Worker {
 	computing := cfg.prepare()
+	computing.Slots = cfg.Plan.Cluster.Slots
 	return remote.NewWorker(remote.WorkerConfig{
 		Stages: computing, Plan: cfg.Plan, Logger: cfg.Logger, NewEmitter: cfg.newEmitter, AskTable: cfg.AskTable,
 		Spill: cfg.Limits.Spill, NewSpillFile: cfg.NewSpillFile, Monitor: cfg.Monitor,
