@@ -1,10 +1,13 @@
-// Package malloc sets up the C library's allocator, from which Pebble takes its memtables in a build with cgo.
+// Package malloc sets up the C library's allocator, from which Pebble takes its memtables and cached blocks in a build with
+// cgo.
 package malloc
 
 import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // largeBytes is the size from which an allocation counts as large. It is above the size of an SSTable block and below
@@ -25,4 +28,22 @@ func ReturnLarge() {
 			setMmapThreshold(largeBytes)
 		}
 	})
+}
+
+// trimDelay is the minimum time between two trims. Each one visits all free blocks, and locks their arena meanwhile.
+const trimDelay = 10 * time.Second
+
+var trimPending atomic.Bool
+
+// ReturnFreed makes the C allocator return its free pages to the kernel soon. It does not block.
+//
+// glibc keeps small freed blocks in the arena that they came from. As a cache moves between the threads' arenas, each of
+// those can grow to the size of the whole cache, which no memory limit counts.
+func ReturnFreed() {
+	if trimPending.CompareAndSwap(false, true) {
+		time.AfterFunc(trimDelay, func() {
+			trimPending.Store(false)
+			trim()
+		})
+	}
 }

@@ -3,3 +3,5 @@
 package malloc
 
 func setMmapThreshold(int) {}
+
+func trim() {}
