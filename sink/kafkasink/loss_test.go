@@ -139,6 +139,43 @@ func TestLossInAnotherTopicIsFoundWithoutABatch(t *testing.T) {
 	e.lost(s.watch.Loss(), "topic routed partition 1")
 }
 
+// The client publishes a new topic's leaders only after it has partitioned all records that have waited for them.
+func TestTheFirstAcknowledgementOfANewTopicHasItsLeader(t *testing.T) {
+	e := newElecting(t)
+	buffered, acknowledging := make(chan struct{}), make(chan struct{})
+	first, second := &kgo.Record{Topic: "routed"}, &kgo.Record{Topic: "routed"}
+	partitioner := kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
+		return func(r *kgo.Record, _ int) int {
+			if r == second {
+				<-acknowledging
+			}
+			return 0
+		}
+	})
+	client, err := kgo.NewClient(append(e.cfg.Client, kgo.RecordPartitioner(partitioner), kgo.ProducerLinger(0))...)
+	e.must(err)
+	defer client.Close()
+	e.must(client.ProduceSync(t.Context(), &kgo.Record{Topic: "out"}).FirstErr()) // this loads the producer's id
+
+	e.cluster.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
+		<-buffered
+		return nil, nil, false
+	})
+	sent := produced{}
+	client.Produce(t.Context(), first, func(r *kgo.Record, err error) {
+		close(acknowledging)
+		if err := errors.Join(err, sent.add(client, r)); err != nil {
+			t.Error(err)
+		}
+	})
+	client.Produce(t.Context(), second, nil)
+	close(buffered)
+	e.must(client.Flush(t.Context()))
+	if a := sent[topicPartition{"routed", 0}]; a == nil || a.leader != 0 {
+		t.Errorf("the acknowledgement is %+v, want leader 0", a)
+	}
+}
+
 func TestLossWithoutTransactions(t *testing.T) {
 	e := newElecting(t)
 	s, err := NewPlain(e.cfg)

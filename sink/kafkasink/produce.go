@@ -39,7 +39,7 @@ func (sent produced) add(client *kgo.Client, rec *kgo.Record) error {
 	a := sent[p]
 	if a == nil {
 		a = &acknowledged{start: rec.Offset}
-		a.leader, a.epoch, _ = client.PartitionLeader(rec.Topic, rec.Partition) // an unknown leader counts as replaced
+		a.leader, a.epoch = leaderOf(client, p) // an unknown leader counts as replaced
 		sent[p] = a
 	}
 	if rec.Offset < a.end {
@@ -47,6 +47,22 @@ func (sent produced) add(client *kgo.Client, rec *kgo.Record) error {
 	}
 	a.end = rec.Offset + 1
 	return nil
+}
+
+// leaderWait bounds the wait in leaderOf.
+const leaderWait = time.Second
+
+// leaderOf returns the leader of a partition that has acknowledged a record, and its epoch, or -1 for both. The client
+// begins to send to a new topic just before it publishes the topic's leaders, so this may have to wait for them.
+func leaderOf(client *kgo.Client, p topicPartition) (leader, epoch int32) {
+	deadline := time.Now().Add(leaderWait)
+	for {
+		leader, epoch, err := client.PartitionLeader(p.topic, p.number)
+		if leader >= 0 || err != nil || time.Now().After(deadline) {
+			return leader, epoch
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // produce sends the records of a batch and returns when the brokers have them all. ctx ends after the transaction
