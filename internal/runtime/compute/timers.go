@@ -156,26 +156,38 @@ func (s *Stages) sortTimers(ctx context.Context, prior Past, lead []byte, due Ke
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for row, err := range snap.Scan(ctx, TimersState, due.From, enc.PrefixEnd(lead)) {
-		if err != nil || bytes.Compare(row.Key, due.To) >= 0 {
-			return row.Key, err
-		}
-		if slices.ContainsFunc(prior.Overlays, func(b Overlays) (known bool) {
-			if o := b[TimersState]; o != nil {
-				// The overlays of earlier batches are in memory.
-				_, known, _ = o.get(state.ShardOf(row.Key, s.Shards), row.Key)
+	for shard := range s.Shards { // a scan in key order would read ahead in all shards at once
+		for row, err := range snap.ScanShard(ctx, TimersState, shard, due.From, enc.PrefixEnd(lead)) {
+			if err != nil {
+				return nil, err
 			}
-			return known
-		}) {
-			continue
+			if bytes.Compare(row.Key, due.To) >= 0 {
+				if first == nil || bytes.Compare(row.Key, first) < 0 {
+					first = row.Key
+				}
+				break
+			}
+			if prior.hasWrittenTimer(shard, row.Key) {
+				continue
+			}
+			_, key, err := decodeTimer(row.Key[len(lead):])
+			if err != nil {
+				return nil, err
+			}
+			to.Add(state.ShardOf(key, s.Shards), spill.Entry{Key: key})
 		}
-		_, key, err := decodeTimer(row.Key[len(lead):])
-		if err != nil {
-			return nil, err
-		}
-		to.Add(state.ShardOf(key, s.Shards), spill.Entry{Key: key})
 	}
-	return nil, nil
+	return first, nil
+}
+
+// hasWrittenTimer reports whether an uncommitted batch has set or deleted a row of TimersState.
+func (p *Past) hasWrittenTimer(shard int, key []byte) bool {
+	return slices.ContainsFunc(p.Overlays, func(b Overlays) (known bool) {
+		if o := b[TimersState]; o != nil {
+			_, known, _ = o.get(shard, key) // the overlays of earlier batches are in memory
+		}
+		return known
+	})
 }
 
 // keysOfTimers extracts the operator's keys from rows of TimersState, and returns them sorted and by shard, or nil if
