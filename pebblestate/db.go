@@ -25,7 +25,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/malloc"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
@@ -263,7 +262,6 @@ func (db *DB) Close() error { return db.CloseBy(nil) }
 func (db *DB) CloseBy(hurry <-chan struct{}) error {
 	db.closing.Do(func() {
 		db.closeErr = db.close(hurry)
-		malloc.ReturnFreed()
 		if db.hosting != nil {
 			db.closeErr = errors.Join(db.closeErr, db.hosting.discard())
 		}

@@ -285,7 +285,7 @@ func (db *DB) open(ctx context.Context) error {
 
 // openAs opens Pebble, loads db.rec and the states, and checks that no commit is missing.
 func (db *DB) openAs(ctx context.Context, readOnly bool, mark floorMark, files manifest) error {
-	malloc.ReturnLarge()
+	malloc.ReturnFreed()
 	db.fence = newFence(&db.opts, db.pebbleDir(), db.fail)
 	po := pebbleOptions(&db.opts, db.fence, logger{db.opts.Logger, db.fatal}, db.listener())
 	po.ReadOnly = readOnly

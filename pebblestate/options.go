@@ -16,7 +16,6 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/malloc"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -319,7 +318,6 @@ func (db *DB) listener() *pebble.EventListener {
 			db.upkeep.NoteCompactionEnded()
 			db.reshape()
 		},
-		TableDeleted:   func(pebble.TableDeleteInfo) { malloc.ReturnFreed() }, // its cached blocks are freed
 		DataCorruption: func(info pebble.DataCorruptionInfo) { db.fail(db.damagedBy(info.Path, info.Details)) },
 		ManifestCreated: func(info pebble.ManifestCreateInfo) {
 			if info.Err == nil {

@@ -4,46 +4,42 @@ package malloc
 
 import (
 	"os"
+	"runtime"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// largeBytes is the size from which an allocation counts as large. It is above the size of an SSTable block and below
-// the default size of a memtable.
-const largeBytes = 1 << 20
+const (
+	// largeBytes is the size from which an allocation counts as large. It is above the size of an SSTable block and below
+	// the default size of a memtable.
+	largeBytes = 1 << 20
+	// trimInterval is the minimum time between two trims. Each one visits all free blocks, and locks their arena meanwhile.
+	trimInterval = 10 * time.Second
+)
 
 var once sync.Once
 
-// ReturnLarge makes the C allocator return large blocks to the kernel when they are freed. It affects the whole
-// process, and does nothing if an environment variable already sets the threshold.
+// ReturnFreed makes the C allocator return freed memory to the kernel. It affects the whole process.
 //
-// By default, glibc raises its threshold once the first large block is freed (see M_MMAP_THRESHOLD in mallopt(3)). Each
-// thread's arena then keeps the memory of freed memtables, about a hundred megabytes in all, which no memory limit
-// counts.
-func ReturnLarge() {
+// By default, glibc keeps freed blocks in the arenas of the threads, where no memory limit counts them. For memtables
+// that is about a hundred megabytes in all, because glibc raises its threshold for large blocks once the first is freed
+// (see M_MMAP_THRESHOLD in mallopt(3)). So the threshold is fixed, unless an environment variable sets it. Smaller blocks
+// need a regular trim, or each arena can grow to the size of the whole block cache.
+func ReturnFreed() {
 	once.Do(func() {
 		if os.Getenv("MALLOC_MMAP_THRESHOLD_") == "" && !strings.Contains(os.Getenv("GLIBC_TUNABLES"), "malloc.mmap_threshold") {
 			setMmapThreshold(largeBytes)
 		}
+		runtime.AddCleanup(new(*byte), trimRegularly, time.Time{})
 	})
 }
 
-// trimDelay is the minimum time between two trims. Each one visits all free blocks, and locks their arena meanwhile.
-const trimDelay = 10 * time.Second
-
-var trimPending atomic.Bool
-
-// ReturnFreed makes the C allocator return its free pages to the kernel soon. It does not block.
-//
-// glibc keeps small freed blocks in the arena that they came from. As a cache moves between the threads' arenas, each of
-// those can grow to the size of the whole cache, which no memory limit counts.
-func ReturnFreed() {
-	if trimPending.CompareAndSwap(false, true) {
-		time.AfterFunc(trimDelay, func() {
-			trimPending.Store(false)
-			trim()
-		})
+// trimRegularly runs after each garbage collection, so it does not wake an idle process. last is the time of the last trim.
+func trimRegularly(last time.Time) {
+	if time.Since(last) >= trimInterval {
+		trim()
+		last = time.Now()
 	}
+	runtime.AddCleanup(new(*byte), trimRegularly, last)
 }
