@@ -141,9 +141,14 @@ func TestLossInAnotherTopicIsFoundWithoutABatch(t *testing.T) {
 
 // The client publishes a new topic's leaders only after it has partitioned all records that have waited for them.
 func TestTheFirstAcknowledgementOfANewTopicHasItsLeader(t *testing.T) {
+	t.Run("existing", func(t *testing.T) { checkFirstAcknowledgement(t, "routed", true) })
+	t.Run("created meanwhile", func(t *testing.T) { checkFirstAcknowledgement(t, "late", false) })
+}
+
+func checkFirstAcknowledgement(t *testing.T, topic string, exists bool) {
 	e := newElecting(t)
 	buffered, acknowledging := make(chan struct{}), make(chan struct{})
-	first, second := &kgo.Record{Topic: "routed"}, &kgo.Record{Topic: "routed"}
+	first, second := &kgo.Record{Topic: topic}, &kgo.Record{Topic: topic}
 	partitioner := kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
 		return func(r *kgo.Record, _ int) int {
 			if r == second {
@@ -152,7 +157,8 @@ func TestTheFirstAcknowledgementOfANewTopicHasItsLeader(t *testing.T) {
 			return 0
 		}
 	})
-	client, err := kgo.NewClient(append(e.cfg.Client, kgo.RecordPartitioner(partitioner), kgo.ProducerLinger(0))...)
+	client, err := kgo.NewClient(append(e.cfg.Client, kgo.RecordPartitioner(partitioner), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond))...)
 	e.must(err)
 	defer client.Close()
 	e.must(client.ProduceSync(t.Context(), &kgo.Record{Topic: "out"}).FirstErr()) // this loads the producer's id
@@ -170,8 +176,15 @@ func TestTheFirstAcknowledgementOfANewTopicHasItsLeader(t *testing.T) {
 	})
 	client.Produce(t.Context(), second, nil)
 	close(buffered)
+	for !exists {
+		if _, _, err := client.PartitionLeader(topic, 0); err != nil { // the client has found it missing
+			e.must(e.cluster.CreateTopic(topic, 1, nil))
+			exists = true
+		}
+		time.Sleep(time.Millisecond)
+	}
 	e.must(client.Flush(t.Context()))
-	if a := sent[topicPartition{"routed", 0}]; a == nil || a.leader != 0 {
+	if a := sent[topicPartition{topic, 0}]; a == nil || a.leader != 0 {
 		t.Errorf("the acknowledgement is %+v, want leader 0", a)
 	}
 }

@@ -57,8 +57,8 @@ const leaderWait = time.Second
 func leaderOf(client *kgo.Client, p topicPartition) (leader, epoch int32) {
 	deadline := time.Now().Add(leaderWait)
 	for {
-		leader, epoch, err := client.PartitionLeader(p.topic, p.number)
-		if leader >= 0 || err != nil || time.Now().After(deadline) {
+		leader, epoch, _ = client.PartitionLeader(p.topic, p.number) // an error may be that of an earlier request
+		if leader >= 0 || time.Now().After(deadline) {
 			return leader, epoch
 		}
 		time.Sleep(time.Millisecond)
