@@ -34,6 +34,9 @@ type Interval struct {
 	Alone [2]bool
 	// NewCondition, if set, returns a further test of the pairs.
 	NewCondition func() Condition
+	// ConditionCanFail keeps matched rows until their deadline. Every pair is then tested, so the pairs that fail do not
+	// depend on batch boundaries.
+	ConditionCanFail bool
 
 	condition Condition
 	kept      []joinRow // the rows that were waiting before the batch
@@ -212,15 +215,14 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 	}
 	all := o.merge()
 	waiting = all[:0]
-	// A condition can fail. If it is tested with every pair, the pairs that fail do not depend on batch boundaries.
-	needsEveryPair := o.Pairs || o.condition != nil && !c.Legacy.DropsMatchedRows
+	needsEveryPair := o.Pairs || o.ConditionCanFail && !c.Legacy.DropsMatchedRows
 	lastSide, lastTime := -1, int64(0)
 	for i := range all {
 		r := &all[i]
 		if r.inSegment {
 			continue
 		}
-		// Without pairs, a matched row is needed only as a match for the other side, and then one for each time suffices.
+		// Unless every pair is needed, a matched row serves only as a match for the other side. One for each time suffices.
 		repeats := r.side == lastSide && r.time == lastTime
 		needless := !needsEveryPair && (r.met && !o.Alone[1-r.side] || !o.Alone[r.side] && repeats && o.condition == nil)
 		lastSide, lastTime = r.side, r.time
@@ -426,7 +428,10 @@ func IntervalSchema(name string, key, values []state.Column) state.Schema {
 func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.State {
 	keys := newSlotKeys(len(waiting.Key))
 	newOperator := func() plan.Operator {
-		j := &Interval{Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone}
+		j := &Interval{
+			Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone,
+			ConditionCanFail: op.ConditionCanFail,
+		}
 		if op.NewCondition != nil {
 			j.condition = op.NewCondition()
 		}

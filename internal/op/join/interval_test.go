@@ -166,15 +166,17 @@ func TestJoinForgetsWhatItDoesNotNeed(t *testing.T) {
 	}
 }
 
-func TestAConditionSeesTheSamePairsInAnyBatches(t *testing.T) {
+func TestAConditionThatCanFailSeesTheSamePairsInAnyBatches(t *testing.T) {
 	left := AppendDelta(nil, 0, 10, []byte("left"))
 	first := AppendDelta(nil, 1, 11, []byte("first"))
 	second := AppendDelta(nil, 1, 12, []byte("second"))
 	for name, c := range map[string]struct {
 		batches [][][]byte
 		legacy  plan.Legacy
+		safe    bool
 		want    []string
 	}{
+		"cannot fail": {batches: [][][]byte{{left, first}, {second}}, safe: true, want: []string{"first"}},
 		"one batch":   {batches: [][][]byte{{left, first, second}}, want: []string{"first", "second"}},
 		"two batches": {batches: [][][]byte{{left, first}, {second}}, want: []string{"first", "second"}},
 		"semantics 7": {
@@ -182,7 +184,7 @@ func TestAConditionSeesTheSamePairsInAnyBatches(t *testing.T) {
 		},
 	} {
 		var tested []string
-		op := Interval{Within: 5, Alone: [2]bool{true, false}}
+		op := Interval{Within: 5, Alone: [2]bool{true, false}, ConditionCanFail: !c.safe}
 		op.condition = func(_ *plan.KeyContext, _, right []byte, _ int64) (bool, error) {
 			tested = append(tested, string(right))
 			return true, nil

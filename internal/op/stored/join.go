@@ -1,7 +1,9 @@
 package stored
 
 import (
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -19,6 +21,7 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		interval.Window = &j.Window.Shape
 	}
 	if j.Interval() {
+		interval.ConditionCanFail = j.Condition != nil && !onlyCompares(j.Condition)
 		join.InstallInterval(e, rows, interval).TimeSources = x.TimeSources
 		return
 	}
@@ -41,6 +44,22 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		op.TTL, op.Clock = int64(t.After), t.Clock
 	}
 	join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }).TimeSources = x.TimeSources
+}
+
+// onlyCompares reports whether a condition only compares columns and constants of known types, and so never fails. The
+// rows that a join keeps depend on the answer, so a change needs a new semantics version.
+func onlyCompares(condition *scalar.Expr) bool {
+	for n := range condition.Nodes() {
+		switch n.Op {
+		case scalar.Column, scalar.Constant, scalar.Compare, scalar.IsNull, scalar.NotNull, scalar.Not, scalar.And, scalar.Or:
+		default:
+			return false
+		}
+		if n.Type.Kind == vec.Any {
+			return false
+		}
+	}
+	return true
 }
 
 // joinRange returns the limits of a join as its operator takes them, or nil if it has none.
