@@ -341,7 +341,7 @@ func (s *Space) Ceiling() int64 {
 }
 
 // Quarter returns a quarter of the budget. It is the limit for a buffer that has no Account because a batch uses only
-// one such buffer at a time.
+// one such buffer at a time. Slots and other parts of a batch that each have one at the same time must divide it.
 func (s *Space) Quarter() int {
 	if s == nil {
 		return math.MaxInt

@@ -156,7 +156,11 @@ func (s *Stages) sortTimers(ctx context.Context, prior Past, lead []byte, due Ke
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for shard := range s.Shards { // a scan in key order would read ahead in all shards at once
+	// A scan in key order would read ahead in all shards at once.
+	for shard := range s.Shards {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		for row, err := range snap.ScanShard(ctx, TimersState, shard, due.From, enc.PrefixEnd(lead)) {
 			if err != nil {
 				return nil, err
