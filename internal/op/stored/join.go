@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -52,6 +53,10 @@ func onlyCompares(condition *scalar.Expr) bool {
 	for n := range condition.Nodes() {
 		switch n.Op {
 		case scalar.Column, scalar.Constant, scalar.Compare, scalar.IsNull, scalar.NotNull, scalar.Not, scalar.And, scalar.Or:
+		case scalar.Convert:
+			if !types.Widens(n.Args[0].Type.Kind, n.Type.Kind) {
+				return false
+			}
 		default:
 			return false
 		}

@@ -20,6 +20,8 @@ func TestOnlyComparisonsOfKnownTypesNeverFail(t *testing.T) {
 	}{
 		"a typed column":    {number, true},
 		"a constant":        {node(scalar.Constant, vec.Int), true},
+		"an int as decimal": {node(scalar.Convert, vec.Decimal, number), true},
+		"a converted list":  {node(scalar.Convert, vec.List, node(scalar.Column, vec.List)), false},
 		"an untyped column": {node(scalar.Column, vec.Any), false},
 		"a call":            {node(scalar.Apply, vec.Int, number), false},
 		"an element":        {node(scalar.Member, vec.Int, node(scalar.Column, vec.List), number), false},
