@@ -85,7 +85,7 @@ func TestCommandsWithServer(t *testing.T) {
 		{1, "pause --token-file " + reader, "needs the operator role"},
 		{1, "status --token-file " + tokenFile("unknown-0123456789"), "missing or wrong"},
 		{0, "pause", "words is paused at txid 2"},
-		{0, "status --token-file " + reader, "ready; paused"},
+		{0, "status --token-file " + reader, "ready; paused until cli.test resume"},
 		{0, "status --format json", `"paused": true`},
 		{0, "resume", "words has resumed"},
 		{0, "savepoint create --name one", "one"},

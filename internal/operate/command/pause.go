@@ -52,7 +52,7 @@ func pause(ctx context.Context, client *server.Client, timeout time.Duration) (s
 		switch {
 		case !st.Paused && st.Cluster != nil && st.Cluster.Master == "": // this worker has not heard from it lately
 			if time.Now().After(deadline) {
-				return st, fmt.Errorf("the master has not confirmed the pause within %s; see tridentd status", timeout)
+				return st, fmt.Errorf("the master has not confirmed the pause within %s; see the status command", timeout)
 			}
 		case !st.Paused:
 			return st, fmt.Errorf("pipeline %s was resumed or restarted before the pause was complete", st.Pipeline)

@@ -70,7 +70,7 @@ func diskUsageOf(ctx context.Context, client *server.Client) *server.DiskUsage {
 }
 
 // printBases says what the base snapshots keep, if there are any. usage may be nil.
-func printBases(w io.Writer, usage *server.DiskUsage) {
+func printBases(w io.Writer, usage *server.DiskUsage, program string) {
 	if usage == nil || usage.Bases == 0 {
 		return
 	}
@@ -78,7 +78,7 @@ func printBases(w io.Writer, usage *server.DiskUsage) {
 		humanize.Int(usage.BaseBytes), humanize.Count(int64(usage.Bases), "base snapshot", "base snapshots"))
 	const worthFreeing = 1 << 20 // even a new base has some small files of its own
 	if usage.BaseBytes >= worthFreeing {
-		fmt.Fprint(w, " (tridentd reclaim frees those, and shortens the history)")
+		fmt.Fprintf(w, " (%s reclaim frees those, and shortens the history)", program)
 	}
 	fmt.Fprintln(w)
 }

@@ -37,7 +37,7 @@ func statusCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printReport(cmd.Context(), a.out, client, &st, format, a.internals)
+				return a.printReport(cmd.Context(), client, &st, format)
 			})
 		},
 	}
@@ -59,11 +59,10 @@ var statusColumns = []state.Column{
 
 // printReport prints the status and, if the daemon can report them, the operators. A standby cannot, and neither can a
 // daemon of an earlier release or one whose pipeline has not started.
-func printReport(
-	ctx context.Context, w io.Writer, client *server.Client, st *server.Status, format string, internals bool,
-) error {
+func (a *app) printReport(ctx context.Context, client *server.Client, st *server.Status, format string) error {
+	w := a.out
 	if format == FormatCSV {
-		return printStatus(w, st, format)
+		return printStatus(w, st, format, a.help.program)
 	}
 	operators, unavailable := client.Operators(ctx)
 	disk := diskUsageOf(ctx, client)
@@ -76,24 +75,24 @@ func printReport(
 			Disk      *server.DiskUsage      `json:"disk,omitempty"`
 		}{st, operators, disk})
 	}
-	if err := printStatus(w, st, format); err != nil {
+	if err := printStatus(w, st, format, a.help.program); err != nil {
 		return err
 	}
 	w = safetext.NewWriter(w)
-	printBases(w, disk)
+	printBases(w, disk, a.help.program)
 	if unavailable != nil {
 		_, err := fmt.Fprintf(w, "\noperators are not shown: %v\n", unavailable)
 		return err
 	}
 	fmt.Fprintln(w)
-	if err := printOperators(w, operators, internals); err != nil {
+	if err := printOperators(w, operators, a.internals); err != nil {
 		return err
 	}
 	return printCosts(w, backend.CostsOf(operators))
 }
 
 // printStatus prints a table or CSV.
-func printStatus(w io.Writer, st *server.Status, format string) error {
+func printStatus(w io.Writer, st *server.Status, format, program string) error {
 	if format == FormatTable {
 		w = safetext.NewWriter(w)
 		ready := "ready"
@@ -101,7 +100,7 @@ func printStatus(w io.Writer, st *server.Status, format string) error {
 			ready = "not ready: " + strings.Join(st.Reasons, "; ")
 		}
 		if st.Paused {
-			ready += "; paused until tridentd resume"
+			ready += "; paused until " + program + " resume"
 		}
 		fmt.Fprintf(w, "pipeline %s  pid %d  up %s  epoch %d  committed txid %d  in flight %d\n%s\n",
 			st.Pipeline, st.PID, time.Duration(st.Uptime*float64(time.Second)).Round(time.Second), st.Epoch, st.Committed, len(st.InFlight), ready)

@@ -18,7 +18,7 @@ func clusterFinding(c *server.ClusterStatus) doctor.Finding {
 	}
 	f := doctor.Finding{
 		Level: doctor.Warn, Subject: "cluster", Code: batch.CodeUnavailable,
-		Remedy: "if this lasts, see tridentd status and the workers' logs",
+		Remedy: "if this lasts, see the status command and the workers' logs",
 	}
 	switch {
 	case c.Master == "":

@@ -146,7 +146,7 @@ func runningStore(subject string, st *server.Status) store {
 	if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable
 		f.Text += "; not ready: " + strings.Join(st.Reasons, "; ")
-		f.Remedy = "see tridentd status, and the findings below"
+		f.Remedy = "see the status command, and the findings below"
 		if st.Failing {
 			f.Level = doctor.Error
 		}

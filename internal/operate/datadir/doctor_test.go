@@ -69,7 +69,7 @@ func statusOf() *server.Status {
 func TestRunningStore(t *testing.T) {
 	s := runningStore("data d", statusOf())
 	want := []doctor.Finding{
-		{Level: doctor.Warn, Subject: "data d", Code: "timeout", Text: "process 7 is using it, committed txid 3; not ready: it waits", Remedy: "see tridentd status, and the findings below"},
+		{Level: doctor.Warn, Subject: "data d", Code: "timeout", Text: "process 7 is using it, committed txid 3; not ready: it waits", Remedy: "see the status command, and the findings below"},
 		{Level: doctor.Warn, Subject: "kafka group g", Code: batch.CodeGroupMembers, Text: "not up to date: members", Remedy: "end them"},
 	}
 	if len(s.findings) != 2 || s.findings[0] != want[0] || s.findings[1] != want[1] || !s.running {

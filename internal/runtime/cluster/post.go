@@ -238,7 +238,7 @@ func (p *post) ask(ctx context.Context, to int, about subject, request []byte) (
 	}
 	return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		fmt.Errorf("%s %w within %s", whom, ErrNoAnswer, askLimit),
-		"retry when `tridentd status` shows a master and all slots as ready")
+		"retry when the status command shows a master and all slots as ready")
 }
 
 // serve answers a question whose kind has been read.

@@ -13,8 +13,8 @@ func SlotWarnings(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (warnin
 	attached, err := AttachedExcept(ctx, db, p.Connections())
 	for _, server := range attached {
 		warnings = append(warnings, fmt.Sprintf("connection %s is no longer read, but its replication slot remains, for which "+
-			"the server keeps its log; to remove the slot, stop the pipeline and run `tridentd detach` with a version of the "+
-			"file that reads only this connection", server))
+			"the server keeps its log; to remove the slot, stop the pipeline and run the detach command with a version of the "+
+			"pipeline that reads only this connection", server))
 	}
 	return warnings, err
 }

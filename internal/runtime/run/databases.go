@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
@@ -98,10 +99,11 @@ func (d *DatabaseStatus) addTables(all []lifecycle.TableState) (at [lifecycle.Lo
 
 // warnOfSlots warns that the databases keep their logs for the replication slots after a failure has ended the run.
 func (s *Supervisor) warnOfSlots(x *exec.Executor) {
+	remedy := PlanOf(s).Speller().Sprintf("correct the failure and start again soon, or %s", cmdline.Detach.Run())
 	for _, in := range x.Inboxes() {
 		if r := in.Status(); !r.Measured.IsZero() {
 			s.log.Warn("while the pipeline is stopped, the server keeps its log for the replication slot, which can fill its disk",
-				"source", in.Name(), "slot", r.Subscription, "remedy", "correct the failure and start again soon, or run `tridentd detach`")
+				"source", in.Name(), "slot", r.Subscription, "remedy", remedy)
 		}
 	}
 }

@@ -238,7 +238,7 @@ func TestPostgresRemovingTheLastTableWarnsOfTheSlot(t *testing.T) {
 	r.Follows()
 	r.Lacks(r.Succeeds("reload"), "replication slot")
 
-	says := []string{"warning: connection postgres", "replication slot remains", "`tridentd detach`"}
+	says := []string{"warning: connection postgres", "replication slot remains", "the detach command"}
 	r.Declare(other, nil)
 	r.Tells(r.Succeeds("reload"), says...)
 	stop()
