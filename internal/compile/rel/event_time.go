@@ -47,6 +47,18 @@ func (d *Deriver) holdsTime(n Node, column ColumnID) bool {
 	return keepsTimes && i >= 0 && !slices.ContainsFunc(s.Inputs, isOtherColumn)
 }
 
+// IsRecordTime reports whether a column is null or has the event time of a source's record. After a join, that need not
+// be the event time of the node's rows.
+func (d *Deriver) IsRecordTime(n Node, column ColumnID) bool {
+	j, ok := startOf(n).(*Join)
+	if !ok {
+		return d.holdsTime(n, column)
+	}
+	i := slices.IndexFunc(j.Fields, func(f CarriedField) bool { return f.ID == column })
+	isOtherColumn := func(in *Input) bool { return in.Side == j.Fields[i].Side && !d.IsRecordTime(in.From, in.Fields[i]) }
+	return j.Interval() && i >= 0 && !slices.ContainsFunc(j.Inputs, isOtherColumn)
+}
+
 // startOf returns the scan or the operator from which steps lead to a node.
 func startOf(n Node) Node {
 	for step, ok := n.(RowStep); ok; step, ok = n.(RowStep) {

@@ -1,10 +1,13 @@
 package stored
 
 import (
+	"slices"
+
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -22,7 +25,9 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		interval.Window = &j.Window.Shape
 	}
 	if j.Interval() {
-		interval.ConditionCanFail = j.Condition != nil && !onlyCompares(j.Condition)
+		var d rel.Deriver
+		isRecordTime := func(column rel.ColumnID) bool { return d.IsRecordTime(j, column) }
+		interval.ConditionCanFail = j.Condition != nil && !cannotFail(j.Condition, isRecordTime)
 		join.InstallInterval(e, rows, interval).TimeSources = x.TimeSources
 		return
 	}
@@ -47,24 +52,27 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 	join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }).TimeSources = x.TimeSources
 }
 
-// onlyCompares reports whether a condition only compares columns and constants of known types, and so never fails. The
-// rows that a join keeps depend on the answer, so a change needs a new semantics version.
-func onlyCompares(condition *scalar.Expr) bool {
-	for n := range condition.Nodes() {
-		switch n.Op {
-		case scalar.Column, scalar.Constant, scalar.Compare, scalar.IsNull, scalar.NotNull, scalar.Not, scalar.And, scalar.Or:
-		case scalar.Convert:
-			if !types.Widens(n.Args[0].Type.Kind, n.Type.Kind) {
-				return false
-			}
-		default:
-			return false
-		}
-		if n.Type.Kind == vec.Any {
-			return false
-		}
+// cannotFail reports whether an expression in the condition of an interval join has a result for every pair. The rows
+// that the join keeps depend on the answer, so a change needs a new semantics version.
+func cannotFail(e *scalar.Expr, isRecordTime func(rel.ColumnID) bool) bool {
+	if e.Type.Kind == vec.Any {
+		return false
 	}
-	return true
+	// Event times are within the years 1678 to 2261, so a shift leaves them far from the limits of a timestamp.
+	if column, _, isShift := sqlfunc.AsShift(e); isShift && isRecordTime(column.Column) {
+		return true
+	}
+	switch e.Op {
+	case scalar.Column, scalar.Constant, scalar.Compare, scalar.IsNull, scalar.NotNull, scalar.Not, scalar.And, scalar.Or:
+	case scalar.Convert:
+		if !types.Widens(e.Args[0].Type.Kind, e.Type.Kind) {
+			return false
+		}
+	default:
+		return false
+	}
+	canFail := func(arg *scalar.Expr) bool { return !cannotFail(arg, isRecordTime) }
+	return !slices.ContainsFunc(e.Args, canFail)
 }
 
 // joinRange returns the limits of a join as its operator takes them, or nil if it has none.

@@ -27,7 +27,7 @@ func TestOnlyComparisonsOfKnownTypesNeverFail(t *testing.T) {
 		"an element":        {node(scalar.Member, vec.Int, node(scalar.Column, vec.List), number), false},
 	} {
 		condition := node(scalar.Not, vec.Bool, node(scalar.Compare, vec.Bool, number, c.operand))
-		if got := onlyCompares(condition); got != c.want {
+		if got := cannotFail(condition, func(scalar.ColumnID) bool { return false }); got != c.want {
 			t.Errorf("a comparison with %s: %v, want %v", name, got, c.want)
 		}
 	}
