@@ -146,9 +146,11 @@ type dump struct {
 	shards int
 	// wanted selects states and their rows. If it is nil, all are read.
 	wanted map[string]func(key []byte) bool
-	// late, if not nil, ends the page once it is set and a row has been read.
+	// late, if not nil, ends the page once it is set and a row or a shard has been read.
 	late *atomic.Bool
 }
+
+func (d dump) isLate() bool { return d.late != nil && d.late.Load() }
 
 // page returns the rows from a cursor on, up to the end of a state. The zero cursor is the first.
 func (d dump) page(ctx context.Context, from cursor) (page, error) {
@@ -159,6 +161,7 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 	p := page{shards: d.shards}
 	size := 0
 	work := 0
+	hasReadShard := false
 	first, _ := slices.BinarySearch(names, from.state)
 	for _, name := range names[first:] {
 		wanted := d.wanted[name]
@@ -173,12 +176,16 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 			return p, nil
 		}
 		for p.state = name; from.shard < d.shards; from.shard, from.key = from.shard+1, nil {
+			if hasReadShard && d.isLate() { // many empty shards take long too
+				p.more, p.next = true, from
+				return p, nil
+			}
+			hasReadShard = true
 			for row, err := range d.snap.ScanShard(ctx, name, from.shard, from.key, nil) {
 				if err != nil {
 					return page{}, err
 				}
-				late := work > 0 && d.late != nil && d.late.Load()
-				if size >= pageBytes || work >= pageWork || late {
+				if size >= pageBytes || work >= pageWork || work > 0 && d.isLate() {
 					p.more, p.next = true, cursor{name, from.shard, row.Key}
 					return p, nil
 				}

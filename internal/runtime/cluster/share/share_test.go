@@ -101,20 +101,35 @@ func TestLargeStatesArePaged(t *testing.T) {
 	c.check(c.snapshot(c.master), c.want)
 }
 
-func TestLatePagesEndAfterOneRow(t *testing.T) {
+func TestLatePagesEndAfterOneRowOrShard(t *testing.T) {
 	c := newCluster(t, 1)
 	c.commit(c.draw(20, 4))
 	d := dump{snap: c.snapshot(c.master), shards: testShards, late: new(atomic.Bool)}
 	defer d.snap.Close()
 	d.late.Store(true)
-	for p := (page{more: true}); p.more; {
-		var err error
+	names, err := statesOf(d.snap)
+	c.must(err)
+	want := 0 // a page for each row, and for each empty shard
+	for _, name := range names {
+		used := map[int]bool{}
+		for key := range c.want[name] {
+			used[state.ShardOf([]byte(key), testShards)] = true
+		}
+		want += len(c.want[name]) + testShards - len(used)
+	}
+	pages := 0
+	for p := (page{more: true}); p.more; pages++ {
 		p, err = d.page(t.Context(), p.next)
 		c.must(err)
-		if len(p.rows) != 1 {
+		if len(p.rows) > 1 {
 			t.Fatalf("a page has %d rows", len(p.rows))
 		}
-		delete(c.want[p.state], string(p.rows[0].Key))
+		for _, row := range p.rows {
+			delete(c.want[p.state], string(row.Key))
+		}
+	}
+	if pages != want {
+		t.Errorf("%d pages, want %d", pages, want)
 	}
 	for name, missing := range c.want {
 		if len(missing) > 0 {
