@@ -75,6 +75,7 @@ func TestAnAntiJoinTestsMatchedRowsAgainOnlyIfItsConditionCanFail(t *testing.T) 
 	const (
 		orders = "SELECT o.id FROM o JOIN q ON q.id = o.id AND q.at BETWEEN o.at AND o.at + interval '1 second'"
 		unpaid = " WHERE NOT EXISTS (SELECT FROM p WHERE p.k = o.k AND p.at BETWEEN o.at AND o.at + interval '1 hour' AND %s)"
+		union  = "SELECT id FROM (SELECT id, k, at, at AS due FROM o UNION ALL SELECT id, k, at, due FROM q) o" + unpaid
 		direct = "SELECT id FROM o" + unpaid + "; CREATE MATERIALIZED VIEW w AS SELECT count(*) FROM q"
 	)
 	for _, tc := range []struct {
@@ -86,8 +87,11 @@ func TestAnAntiJoinTestsMatchedRowsAgainOnlyIfItsConditionCanFail(t *testing.T) 
 		{direct, "p.amount >= o.k", true},
 		{direct, "p.at - interval '1 day' < o.due", true},
 		{orders + unpaid, "p.id >= q.id", true},
+		{union, "o.due <= p.at", true},
 		{direct, "p.k / o.k = 1", false},
 		{orders + unpaid, "q.due + interval '1 day' > p.at", false},
+		{union, "o.due + interval '1 day' > p.at", false},
+		{direct, "p.at - interval '40000 days' < o.due", false},
 		{direct, "p.due + interval '1 day' > o.due", false}, // it can leave the range of timestamps
 	} {
 		query := fmt.Sprintf(tc.query, tc.condition)
