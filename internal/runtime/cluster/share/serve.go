@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/stageport"
@@ -18,10 +17,11 @@ const (
 	pageBytes = 512 << 10
 	// pageWork is the size of the rows after which a page ends even if it has skipped most of them.
 	pageWork = 16 << 20
-	// seedPageTime ends a page of a seed. The master scans for all slots at once, and a slot whose question is not
-	// answered in time starts over.
-	seedPageTime = time.Second
 )
+
+// pageTime ends a page of a dump that another process waits for. If a request is not answered in time, its seed or copy
+// fails, and the next attempt meets the same page. It is a variable for tests.
+var pageTime = time.Second
 
 // Serve answers a request of a Remote, as of exactly the txid that it names. It waits until that txid is applied. If
 // the slot no longer has it, the error is transient.
@@ -65,7 +65,8 @@ func (s *Share) answer(ctx context.Context, snap *snapshot, q *request) (p page,
 	case opScan:
 		return scan(ctx, snap.Snapshot, q)
 	case opDump:
-		return dump{snap: snap.Snapshot, shards: snap.shards}.page(ctx, q.cursor)
+		d := dump{snap: snap.Snapshot, shards: snap.shards, deadline: time.Now().Add(pageTime)}
+		return d.page(ctx, q.cursor)
 	case opHold:
 	default:
 		err = internalError("slot %d got a request of kind %d", s.cfg.Slot, q.op)
@@ -146,11 +147,11 @@ type dump struct {
 	shards int
 	// wanted selects states and their rows. If it is nil, all are read.
 	wanted map[string]func(key []byte) bool
-	// late, if not nil, ends the page once it is set and a row or a shard has been read.
-	late *atomic.Bool
+	// deadline, if not zero, ends the page once it has passed and a row or a shard has been read.
+	deadline time.Time
 }
 
-func (d dump) isLate() bool { return d.late != nil && d.late.Load() }
+func (d dump) isLate() bool { return !d.deadline.IsZero() && time.Until(d.deadline) <= 0 }
 
 // page returns the rows from a cursor on, up to the end of a state. The zero cursor is the first.
 func (d dump) page(ctx context.Context, from cursor) (page, error) {
@@ -226,9 +227,7 @@ func ServeSeed(
 		}
 		d.wanted[name] = func(key []byte) bool { return home(key)%placed.Slots == q.slot }
 	}
-	d.late = new(atomic.Bool)
-	timer := time.AfterFunc(seedPageTime, func() { d.late.Store(true) })
-	defer timer.Stop()
+	d.deadline = time.Now().Add(pageTime)
 	p, err := d.page(ctx, q.cursor)
 	if err != nil {
 		return nil, err

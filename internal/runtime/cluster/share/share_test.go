@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -104,9 +105,8 @@ func TestLargeStatesArePaged(t *testing.T) {
 func TestLatePagesEndAfterOneRowOrShard(t *testing.T) {
 	c := newCluster(t, 1)
 	c.commit(c.draw(20, 4))
-	d := dump{snap: c.snapshot(c.master), shards: testShards, late: new(atomic.Bool)}
+	d := dump{snap: c.snapshot(c.master), shards: testShards, deadline: time.Now()}
 	defer d.snap.Close()
-	d.late.Store(true)
 	names, err := statesOf(d.snap)
 	c.must(err)
 	want := 0 // a page for each row, and for each empty shard
@@ -134,6 +134,54 @@ func TestLatePagesEndAfterOneRowOrShard(t *testing.T) {
 	for name, missing := range c.want {
 		if len(missing) > 0 {
 			t.Errorf("the pages lack %d rows of %s", len(missing), name)
+		}
+	}
+}
+
+// Most pages are empty here, and must not be taken for the last one.
+func TestSlowSeedsAndCopiesAreAnsweredInManyPages(t *testing.T) {
+	usual := pageTime
+	pageTime = 0
+	t.Cleanup(func() { pageTime = usual })
+	c := newCluster(t, 1)
+	c.commit(c.draw(5, 4))
+	var requests atomic.Int64
+	checkRequests := func(what string) {
+		t.Helper()
+		if n := requests.Swap(0); n < testSlots*testShards {
+			t.Errorf("%s took %d requests, want at least one for each shard of each slot", what, n)
+		}
+	}
+
+	askMaster := func(ctx context.Context, request []byte) ([]byte, error) {
+		requests.Add(1)
+		return c.ask(ctx, request)
+	}
+	c.must(c.master.Place(t.Context(), placement(1, false)))
+	for _, s := range c.shares {
+		c.must(s.Seed(t.Context(), 1, c.last.Txid, askMaster))
+	}
+	c.must(c.master.Place(t.Context(), placement(1, true)))
+	checkRequests("the seed")
+	c.check(c.snapshot(c.master), c.want)
+
+	askSlot := func(ctx context.Context, slot int, request []byte) ([]byte, error) {
+		requests.Add(1)
+		return c.shares[slot].Serve(ctx, request)
+	}
+	copied := rows{"counts": {}, "nodes": {}}
+	put := func(name string, page []pebblestate.Row) error {
+		for _, row := range page {
+			copied[name][string(row.Key)] = string(row.Value)
+		}
+		return nil
+	}
+	at := pebblestate.Point{Generation: 1, Txid: c.last.Txid}
+	c.must(NewRemote(testSlots, nil, askSlot).Copy(t.Context(), at, put))
+	checkRequests("the copy")
+	for name, got := range copied {
+		if len(got) == 0 || !maps.Equal(got, c.want[name]) {
+			t.Errorf("the copy of %s is %q, want %q", name, got, c.want[name])
 		}
 	}
 }
