@@ -30,9 +30,11 @@ const (
 	Semantics7 Semantics = 7
 	// Semantics8 includes the corrections that docs/internals/format.md lists for version 8.
 	Semantics8 Semantics = 8
+	// Semantics9 includes the corrections that docs/internals/format.md lists for version 9.
+	Semantics9 Semantics = 9
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics8
+	CurrentSemantics = Semantics9
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
