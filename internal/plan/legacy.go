@@ -102,6 +102,18 @@ type Legacy struct {
 	// DropsMatchedRows lets an interval join that emits no pairs drop a matched row at the end of the batch, even if its
 	// condition can fail for a later pair.
 	DropsMatchedRows bool
+
+	// Behaviours of versions 1 to 8.
+
+	// DefersTombstones gives a table with a history the tombstones of each block of records after the block's other
+	// records.
+	DefersTombstones bool
+	// DedupsByLatestTime lets a dedup with a TTL in event time drop every row that is before its key's latest expiry,
+	// however long before.
+	DedupsByLatestTime bool
+	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order then
+	// gets those with equal times by the window's key, and in the order of their arrival.
+	OverDropsOrigins bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -149,6 +161,11 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.RejectsCombinedValues = true
 		l.ListsOpenSessions = true
 		l.DropsMatchedRows = true
+	}
+	if Predates(version, txstate.Semantics9) {
+		l.DefersTombstones = true
+		l.DedupsByLatestTime = true
+		l.OverDropsOrigins = true
 	}
 	return l
 }
