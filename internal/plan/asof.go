@@ -18,6 +18,8 @@ type AsOf struct {
 	Readers []int
 	// Keep is the table's history or the lookup's retention. If it is 0, the state has no cutoff.
 	Keep time.Duration
+	// Tombstones is set for the versions of a table in SQL or YAML whose source can send tombstones.
+	Tombstones bool
 }
 
 // AddReader adds the source with the given index to Readers, if it has event time.

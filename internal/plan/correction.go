@@ -37,6 +37,10 @@ func OutdatedSource(id string) string { return "source " + id }
 // SchemaResolution is the correction of how records with a schema ID are matched with the pipeline's own schema.
 var SchemaResolution = Correction{Name: "schema-resolution", Since: txstate.SemanticsStableDigests}
 
+// TombstoneOrder is the correction that applies tombstones in the order of their records. Earlier releases applied them
+// after the rest of their block: always in a table with a history, and in any other table if memory was short.
+var TombstoneOrder = Correction{Name: "tombstone-order", Since: txstate.Semantics9}
+
 // Stored gives a Correction access to the committed content of a store.
 type Stored interface {
 	// Schema returns the schema of a state in the pipeline that last ran on the store.

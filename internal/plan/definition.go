@@ -114,6 +114,8 @@ type Definition struct {
 	MisreadValues []string `json:"misread_values,omitzero"`
 	// MixedJoins is like MixedFrames, for the correction large-join-keys.
 	MixedJoins []string `json:"mixed_joins,omitzero"`
+	// MisorderedTables is like MixedFrames, for the correction tombstone-order.
+	MisorderedTables []string `json:"misordered_tables,omitzero"`
 	// Marks has the states with an accepted or a partial history, and those that read them. It belongs to the store too.
 	Marks map[string]Mark `json:"marks,omitempty"`
 	// Unrepeatable has the last change of each kind that a rebuild of a state would undo. It belongs to the store too.

@@ -32,6 +32,8 @@ type Source struct {
 	Fields Fields
 	// Partitioned says that the source reads files, in a format that can take columns from their directories.
 	Partitioned bool
+	// ReadsFiles is set for a source of files in SQL or YAML. None of its records is a tombstone.
+	ReadsFiles bool
 	// OptionalColumns lists the columns that a CSV file may lack.
 	OptionalColumns []string
 	// OnBad is the policy for the source's bad records.

@@ -165,9 +165,12 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
 }
 
+// ReadsFiles reports whether a source has the file connector.
+func (s *Source) ReadsFiles() bool { return s.connector == "file" }
+
 // Partitioned reports whether a source can take columns from the directories of its files.
 func (s *Source) Partitioned() bool {
-	return s.connector == "file" && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)
+	return s.ReadsFiles() && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)
 }
 
 // withPartitionColumns returns the columns of a CSV file, followed by the declared ones that only its path has.

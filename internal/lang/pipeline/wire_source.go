@@ -33,6 +33,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src.Time = s.Time
 	src.LoadFirst = s.Load
 	src.Partitioned = s.Partitioned()
+	src.ReadsFiles = s.ReadsFiles()
 	src.OptionalColumns = s.Settings.Get("optional_columns").Texts()
 	src.Received = receivedOf(s)
 	src.Check = s.Decode.CheckRegistries(src.Check)

@@ -40,6 +40,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		p.Sources = append(p.Sources, &src)
 	}
 	linkAsOf(g, p)
+	c.declareTombstoneOrder(g, p)
 	for _, s := range names.Sinks {
 		p.Sinks = append(p.Sinks, new(s.Connector))
 	}

@@ -34,6 +34,8 @@ type latestRows struct {
 	delta  []byte
 	// versions holds all rows instead, if the table has a history or its exchange sorts them.
 	versions rowList
+	// hasTombstones says that versions has tombstones, which were added after the other rows of their blocks.
+	hasTombstones bool
 
 	spilled ttl.SpilledRows
 	account spill.Account
@@ -50,6 +52,7 @@ type lastRow struct {
 func (l *latestRows) begin(tc *plan.TaskContext) {
 	l.slots.Reset()
 	l.versions.reset()
+	l.hasTombstones = false
 	l.account = tc.Space.Account()
 	l.bytes = 0
 	l.spilled = ttl.SpilledRows{}
@@ -91,7 +94,12 @@ func (l *latestRows) end() error {
 
 func (l *latestRows) sendVersions() error {
 	defer l.versions.reset()
-	for _, n := range l.versions.sorted(l.paths) {
+	paths := l.paths
+	if l.hasTombstones && !l.t.tc.Legacy.DefersTombstones {
+		paths++ // they have come by a path of their own
+	}
+	l.hasTombstones = false
+	for _, n := range l.versions.sorted(paths) {
 		key, delta := l.versions.row(n)
 		if err := l.versions.send(l.deltas, n, key, delta); err != nil {
 			return tooLarge(phrase.Plain("table "+l.to.Name), err)
@@ -216,6 +224,7 @@ func (s *upsertStep) delete(sel []int32) {
 		}
 		return
 	}
+	s.out.hasTombstones = true
 	for _, i := range s.withKeys(sel) {
 		s.put(i, true, txstate.NoTime)
 	}

@@ -137,12 +137,7 @@ func (t *task) Process(c *batch.Chunk) error {
 			return err
 		}
 		t.input.checkUnits(sel)
-		t.run(sel)
-		if deleted := t.input.deleted; len(deleted) > 0 {
-			for _, u := range t.tombstones {
-				u.delete(deleted)
-			}
-		}
+		t.runWithTombstones(sel, t.input.deleted)
 		if err := t.flushRejected(); err != nil {
 			return err
 		}
@@ -163,8 +158,12 @@ func (t *task) startBlock(records []batch.Record) {
 }
 
 // run passes the selected rows of the root frame through all branches.
-func (t *task) run(sel []int32) {
-	if len(sel) == 0 {
+func (t *task) run(sel []int32) { t.runWithTombstones(sel, nil) }
+
+// runWithTombstones is run for a block that also has records without a value, which go only to tables. A table orders
+// them among its other rows by their offsets, so it must have both before the end of the block lets it send any.
+func (t *task) runWithTombstones(sel, deleted []int32) {
+	if len(sel) == 0 && len(deleted) == 0 {
 		return
 	}
 	if t.input == nil { // a source counts its records as it decodes them
@@ -172,7 +171,14 @@ func (t *task) run(sel []int32) {
 	}
 	t.tc.Meter.Check()
 	t.pass++
-	t.fork.run(sel)
+	if len(sel) > 0 {
+		t.fork.run(sel)
+	}
+	if len(deleted) > 0 {
+		for _, u := range t.tombstones {
+			u.delete(deleted)
+		}
+	}
 	for _, c := range t.collectors {
 		c.endBlock()
 	}

@@ -226,7 +226,7 @@ func CorrectionsFor(p *plan.Plan, e *txstate.Entry) (names []string) {
 	}
 	for _, c := range slices.Concat(p.Corrections, convert.Corrections(p), faultCorrections(p, e.Semantics)) {
 		reproduced := p.Choices.InitialSemantics && c.Affects != nil || c.Outdated != nil
-		if plan.Predates(e.Semantics, c.Since) && !reproduced {
+		if plan.Predates(e.Semantics, c.Since) && !reproduced && !slices.Contains(names, c.Name) {
 			names = append(names, c.Name)
 		}
 	}

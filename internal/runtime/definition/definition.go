@@ -92,6 +92,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.MixedFrames = was.MixedFrames
 	d.MisreadValues = was.MisreadValues
 	d.MixedJoins = was.MixedJoins
+	d.MisorderedTables = was.MisorderedTables
 	if was.RecordVersions == nil {
 		d.RecordVersions = nil
 	}
@@ -225,6 +226,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c.Is.MixedFrames = c.Was.MixedFrames
 	c.Is.MisreadValues = c.Was.MisreadValues
 	c.Is.MixedJoins = c.Was.MixedJoins
+	c.Is.MisorderedTables = c.Was.MisorderedTables
 	c.Is.Script = a.Plan.Script()
 	if txid == 0 || !known { // see Pending
 		c.Is.Migrations = c.Applied()

@@ -25,7 +25,7 @@ type fault struct {
 	inHistory func(context.Context, Reader, *plan.Plan) ([]string, error)
 }
 
-var faults = []fault{slidingFrames, largeJoinKeys, jsonMethods}
+var faults = []fault{slidingFrames, largeJoinKeys, jsonMethods, tombstoneOrder}
 
 // faultCorrections returns the corrections of the faults that apply to p, unless they are newer than the version.
 func faultCorrections(p *plan.Plan, version txstate.Semantics) (all []plan.Correction) {

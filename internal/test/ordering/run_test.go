@@ -76,6 +76,18 @@ func run(t *testing.T, pl *plan.Plan, steps []scripted.Step, semantics txstate.S
 	return got
 }
 
+// runUpgraded returns the results of some batches, of which the first n have semantics version 8.
+func runUpgraded(t *testing.T, pl *plan.Plan, steps []scripted.Step, n int) results {
+	t.Helper()
+	script := must(scripted.NewScript(pl, "order", nil, steps))
+	in := script.Input()
+	for i := range n {
+		in.Batches[i].Semantics = txstate.Semantics8
+	}
+	got, _ := runOnce(t, script.Plan(pl), in, scripted.Circumstances{Procs: 2, Pending: 1})
+	return got
+}
+
 func runOnce(t testing.TB, pl *plan.Plan, in *scripted.Input, c scripted.Circumstances) (results, *pebblestate.DB) {
 	t.Helper()
 	options := pebblestate.Options{Dir: "data", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 8, CreateIfMissing: true}
