@@ -2,12 +2,23 @@
 //
 // # Stored layout
 //
-// A key's value is a varint: the time at which it expires, or plan.NoWake. Rows are not stored.
+// Rows are not stored. A key's value is a varint: the time at which it expires, or plan.NoWake.
+//
+// The first rows under a TTL in event time also have the forms below. They can be told from a varint because they have
+// at least 9 bytes, of which the first is below 128. The next 8 are the time at which the key is forgotten, big endian.
+//
+//   - One row that was on time, which is the usual case: the bit length of the TTL, and those 8 bytes. The row's time
+//     is the TTL before them. If the bit length shows that the TTL has been edited since, that time is unknown.
+//   - Any other rows: byte 0, those 8 bytes, and the latest row as its varint time and its lifetime. Two opstate.Maps
+//     with their lengths follow if there are earlier rows. The first maps their times to their lifetimes. The keys of the
+//     second are the time at which a row is forgotten, and its own time. The maps' tails are in the operator's own state.
+//   - One row whose time is unknown, as semantics versions 3 to 8 store each key: the varint time at which it is
+//     forgotten, and then the varint expiry if that is earlier.
+//
+// A lifetime is two uvarints: the distance from the row's time to its expiry, and from there until it is forgotten.
 package dedup
 
 import (
-	"cmp"
-	"encoding/binary"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -52,9 +63,11 @@ func RestoreOrder(keys *plan.Exchange, reorder func() plan.StageTask) *plan.Exch
 func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
 	expires := o.Wake(old)
 	known := old != nil && (expires == plan.NoWake || expires > c.Now)
-	switch {
-	case known && (!o.Last || len(deltas) == 0):
+	if known && (!o.Last || len(deltas) == 0) {
 		return old, true, nil
+	}
+	clearTails(c.Index, old) // an edit may have replaced a firstInTime
+	switch {
 	case len(deltas) == 0 && o.Last:
 		return nil, false, c.Emit(nil)
 	case len(deltas) == 0:
@@ -88,48 +101,11 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 	if o.Last || o.TTL == 0 {
 		return nil
 	}
-	return firstInTime{o}
-}
-
-// firstInTime keeps the first rows under a TTL in event time. A key has expired for a row whose time is the TTL after
-// that of the last row that has passed. It is forgotten when the watermark gets there or, if that row was late, when
-// the watermark has advanced by the TTL. Its value holds the time to forget it, and then the expiry if that is earlier.
-type firstInTime struct{ *Operator }
-
-// Key implements plan.Operator.
-func (o firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
-	forgotten := o.Wake(old)
-	if old != nil && forgotten == plan.NoWake { // it was stored before the state had a TTL
-		return old, true, nil
-	}
-	expires := forgotten
-	if _, n := binary.Varint(old); 0 < n && n < len(old) {
-		expires = o.Wake(old[n:])
-	}
-	for _, d := range deltas {
-		r := enc.NewReader(d)
-		if at := r.Varint(); r.Err() == nil && (at >= expires || c.Now >= forgotten) {
-			expires, forgotten = opstate.Plus(at, o.TTL), opstate.Plus(max(at, c.Now), o.TTL)
-			err = c.Emit(r.Rest())
-		}
-		if err = cmp.Or(r.Err(), err); err != nil {
-			return nil, false, err
-		}
-	}
-	o.val = enc.AppendVarint(o.val[:0], forgotten)
-	if expires < forgotten {
-		o.val = enc.AppendVarint(o.val, expires)
-	}
-	return o.val, forgotten > c.Now, nil
+	return &firstInTime{Operator: o, passed: passedRows{ttl: o.TTL}}
 }
 
 // Wake implements plan.Operator.
-func (o *Operator) Wake(val []byte) int64 {
-	if at, n := binary.Varint(val); n > 0 {
-		return at
-	}
-	return plan.NoWake
-}
+func (*Operator) Wake(val []byte) int64 { return wakeOf(val) }
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Operator) DescribeRetention() (waiting, output string) {

@@ -108,14 +108,17 @@ func (p *pipeline) table(in relation) {
 		keep)
 }
 
-// dedupInEventTime follows each id from one row that passes to the next. Its key has expired for a row once the
-// watermark or the row's own time has reached the expiry.
+// dedupInEventTime follows each id from one row that passes to the next, with a list of the earlier ones. A row repeats
+// one of those if it is less than the TTL away, unless the watermark has reached the end of that one's TTL.
 func (p *pipeline) dedupInEventTime(in relation) {
 	ttl := 1 + p.r.IntN(6)
 	query := fmt.Sprintf(`WITH RECURSIVE r AS (SELECT *, %[1]s AS mark, max(t, %[1]s) AS now FROM %[2]s),
-		passed(seq) AS (SELECT min(seq) FROM r GROUP BY id UNION
-			SELECT (SELECT min(seq) FROM r WHERE id = l.id AND seq > l.seq AND (mark >= l.now + %[3]d OR t >= l.t + %[3]d)) FROM passed JOIN r l USING (seq))
-		SELECT %[4]s, id, g, v FROM r WHERE seq IN passed`, in.clock.at("batch"), in.name, ttl*1000, hidden)
+		passed(seq, earlier) AS (SELECT min(seq), ',' FROM r GROUP BY id UNION
+			SELECT (SELECT x.seq FROM r x WHERE x.id = l.id AND x.seq > l.seq AND NOT EXISTS (
+				SELECT 1 FROM r p WHERE p.id = l.id AND (p.seq = l.seq OR instr(earlier, ',' || p.seq || ','))
+					AND x.mark < p.now + %[3]d AND abs(x.t - p.t) < %[3]d) ORDER BY x.seq LIMIT 1),
+				earlier || l.seq || ',' FROM passed JOIN r l USING (seq))
+		SELECT %[4]s, id, g, v FROM r WHERE seq IN (SELECT seq FROM passed)`, in.clock.at("batch"), in.name, ttl*1000, hidden)
 	p.add(in.traits, engine.Inserts(engine.Dedup(in.stream(), p.name(""), byID.of, engine.TTL(seconds(ttl)))), allColumns+query,
 		in.name, fmt.Sprintf("dedup: {by: [id], ttl: %ds}", ttl), keep)
 }
