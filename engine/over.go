@@ -76,24 +76,30 @@ func Over[R any, K comparable, T any](
 	stored.rewrittenBy(func(r reshaping) plan.RewriteRow {
 		return over.RewriteTimed(len(rows.Key), afterValues(1+w.arguments, r.values(storedValue)))
 	})
-	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Released}
+	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Framed}
+	origins := overOrigins{step: o.p.orderOf(o.e), hasPairs: o.p.carriesPairs(g.s.trail)}
 	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, v T) ([]byte, error) {
+		dst = origins.appendTo(dst, rc)
 		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
 	})
 
 	out := outputOf[Framed[T, R]](o)
 	out.timed = true
-	stageOf(o.e, out, func(t *operatorTask[Framed[T, R]], _, b []byte) error {
+	stageOf(o.e, out, func(t *operatorTask[Framed[T, R]], key, b []byte) error {
 		f, err := over.ReadFramed(b)
 		if err != nil {
 			return err
 		}
 		at, _, errTime := value.ViewBinary(f.Row)
 		r, errRow := w.decode(&f, 1)
-		if err = cmp.Or(errTime, errRow); err == nil {
-			t.send(r, at.Nanos(), false)
+		if err = cmp.Or(errTime, errRow); err != nil {
+			return err
 		}
-		return err
+		t.buf = origins.appendOrderKey(t.buf[:0], &t.rc, key, at.Nanos(), f.Origin)
+		t.rc.order.inherited = t.buf
+		t.send(r, at.Nanos(), false)
+		t.rc.order.inherited = nil
+		return nil
 	})
 	return out
 }

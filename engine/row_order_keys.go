@@ -100,11 +100,16 @@ func (k *orderKeys) beginSend(rc *rec, exchange int) {
 	if k.to.Sorts {
 		o.sortKey = key
 	}
-	if k.to.Carries && k.to.Emits.Stores() {
+	if !k.to.Carries {
+		return
+	}
+	o.carried = key
+	if k.to.Emits.Stores() || k.to.Emits == roworder.Framed {
 		k.origin = roworder.AppendOrigin(k.origin[:0], rc.tc.Batch, key)
 		o.carried = k.origin
-	} else if k.to.Carries {
-		o.carried = key
+	}
+	if k.to.Emits == roworder.Sequenced || k.to.Emits == roworder.Framed {
+		o.carried = roworder.InputOrigin(o.carried)
 	}
 }
 

@@ -217,17 +217,20 @@ type Framed struct {
 	Final   bool   // marks a notice, not a change: the result with this identity can no longer change
 	Number  uint64 // tells equal rows apart
 	Row     []byte // as the operator received it
+	Origin  []byte // of a row of Timed that has one: see AppendOrigin
 	Cells   []byte // one for each function: see agg.Results
 }
 
 func (f *Framed) append(dst []byte) []byte {
-	return append(enc.AppendBytes(enc.AppendUvarint(enc.AppendBool(enc.AppendBool(dst, f.Deleted), f.Final), f.Number), f.Row), f.Cells...)
+	dst = enc.AppendUvarint(enc.AppendBool(enc.AppendBool(dst, f.Deleted), f.Final), f.Number)
+	dst = enc.AppendBytes(enc.AppendBytes(dst, f.Row), f.Origin)
+	return append(dst, f.Cells...)
 }
 
 // ReadFramed decodes what Ordered and Timed emit.
 func ReadFramed(b []byte) (Framed, error) {
 	r := enc.NewReader(b)
-	return Framed{r.Bool(), r.Bool(), r.Uvarint(), r.Bytes(), r.Rest()}, r.Err()
+	return Framed{r.Bool(), r.Bool(), r.Uvarint(), r.Bytes(), r.Bytes(), r.Rest()}, r.Err()
 }
 
 // AppendIdentity appends, in the key encoding, what distinguishes a result of Ordered from the others of its key.

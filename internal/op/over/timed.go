@@ -19,13 +19,14 @@ import (
 // its frame.
 //
 // A row is its time, the arguments of all functions and its fields, in the row encoding. The sender rejects late rows.
-// Unless the frame is cumulative, all aggregates must retract.
+// Unless the frame is cumulative, all aggregates must retract. Without a Sorting, an origin may precede a row: see
+// AppendOrigin.
 type Timed struct {
 	values  frameValues
 	sorting Sorting // may be zero
 
 	head    timeOverHeader
-	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival
+	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival; a key ends with any origin
 	past    opstate.Map // the time and the arguments of emitted rows, by number
 
 	val, out, cells []byte
@@ -102,7 +103,7 @@ func (o *Timed) load(c *plan.KeyContext, old []byte) error {
 
 func (o *Timed) receive(c *plan.KeyContext) error {
 	for change := range c.Changes.All() {
-		first, _, err := value.ViewBinary(change.Row)
+		first, row, origin, err := splitOrigin(change.Row)
 		if err != nil {
 			return err
 		}
@@ -112,9 +113,10 @@ func (o *Timed) receive(c *plan.KeyContext) error {
 		}
 		key := opstate.AppendTime(nil, at)
 		if sorts {
-			key = opstate.ByValues(o.sorting.Descending).AppendSortKey(key, change.Row)
+			key = opstate.ByValues(o.sorting.Descending).AppendSortKey(key, row)
 		}
-		o.waiting.Set(enc.AppendUint64(key, o.head.arrived), change.Row)
+		key = enc.AppendUint64(key, o.head.arrived)
+		o.waiting.Set(append(key, origin...), row)
 		o.head.arrived++
 		o.head.latest = max(o.head.latest, at)
 	}
@@ -145,7 +147,7 @@ func (o *Timed) release(c *plan.KeyContext) error {
 			}
 		}
 		o.waiting.Delete(e.Key)
-		if err := o.emit(c, at, e.Value); err != nil {
+		if err := o.emit(c, at, e.Value, o.originIn(e.Key)); err != nil {
 			return err
 		}
 	}
@@ -170,7 +172,7 @@ func (o *Timed) enter(at int64, row []byte, number uint64) error {
 }
 
 // emit emits the next row, which has entered the frame.
-func (o *Timed) emit(c *plan.KeyContext, at int64, row []byte) (err error) {
+func (o *Timed) emit(c *plan.KeyContext, at int64, row, origin []byte) (err error) {
 	h := &o.head
 	h.emitted++
 	if err := o.evict(at); err != nil {
@@ -188,7 +190,7 @@ func (o *Timed) emit(c *plan.KeyContext, at int64, row []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	o.out = (&Framed{Number: h.emitted, Row: row, Cells: o.cells}).append(o.out[:0])
+	o.out = (&Framed{Number: h.emitted, Row: row, Origin: origin, Cells: o.cells}).append(o.out[:0])
 	return c.Emit(o.out)
 }
 

@@ -86,8 +86,8 @@ func (s *asOfStage) inheritOrigin(key, fields []byte, at int64) (err error) {
 		}
 	}
 	s.orderKey = roworder.AppendResult(s.orderKey[:0], s.t.tc.Stage, at)
-	if len(origin) == 0 { // it is older than the rows that have one, and sorts before them
-		s.orderKey = roworder.AppendOperatorOrigin(append(s.orderKey, 0), s.exchange.Name, key)
+	if len(origin) == 0 {
+		s.orderKey = roworder.AppendUnknownOrigin(s.orderKey, s.exchange.Name, key)
 	}
 	s.orderKey = roworder.AppendNumber(append(s.orderKey, origin...), *s.next)
 	return nil

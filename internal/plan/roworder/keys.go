@@ -1,6 +1,7 @@
 package roworder
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -16,8 +17,9 @@ import (
 //	key     1, index of the range, offset, hops
 //	        2, stage (4 bytes BE), event time (8 bytes BE, sign flipped), origin
 //	origin  3, source, topic (each as enc.AppendKeyString), partition, offset, hops
-//	        4, operator (likewise), its key (as value.AppendKeyBytes), hops
+//	        4, operator (likewise), its key (as value.AppendKeyBytes), hops, and optionally 255 and an input's origin
 //	        5, shard, hops
+//	        0, an origin of kind 4, for a row that began to wait before any step needed its origin
 //
 // All other fields are in the encoding of AppendNumber. Each task that sends a row adds a hop: numbers that order the
 // rows which it makes of one input row, by branch and then by emission.
@@ -25,12 +27,16 @@ import (
 // A key is valid only within its batch. An origin can be compared with those of other batches. Operators store origins,
 // so their encoding must not change.
 const (
-	keyOfRecord = iota + 1
+	originUnknown = iota
+	keyOfRecord
 	keyOfResult
 	originInSource
 	originInOperator
 	originInTask
 )
+
+// beforeInputOrigin differs from the first byte of every number.
+const beforeInputOrigin = 0xff
 
 // resultHeadBytes is the length of what AppendResult appends.
 const resultHeadBytes = 1 + 4 + 8
@@ -73,6 +79,34 @@ func appendPartition(dst []byte, p batch.Partition) []byte {
 func AppendOperatorOrigin(dst []byte, operator string, key []byte) []byte {
 	dst = enc.AppendKeyString(append(dst, originInOperator), operator)
 	return value.AppendKeyBytes(dst, key)
+}
+
+// AppendUnknownOrigin is AppendOperatorOrigin for a waiting row that has no stored origin. Such a row is older than those
+// that have one, so it sorts before them.
+func AppendUnknownOrigin(dst []byte, operator string, key []byte) []byte {
+	return AppendOperatorOrigin(append(dst, originUnknown), operator, key)
+}
+
+// AppendInputOrigin appends the origin of an input row to the key of its Framed result. That key must end with the
+// result of AppendOperatorOrigin and a hop that no other result has, so that the addition does not affect its order.
+func AppendInputOrigin(key, origin []byte) []byte {
+	return append(append(key, beforeInputOrigin), origin...)
+}
+
+// InputOrigin returns the origin that AppendInputOrigin has added to another one, with all later hops. If there is
+// none, it returns the given origin.
+func InputOrigin(origin []byte) []byte {
+	if origin[0] != originInOperator {
+		return origin
+	}
+	hops := skipEscaped(skipEscaped(origin[1:])) // the operator and its key
+	for len(hops) > 0 {
+		if hops[0] == beforeInputOrigin {
+			return hops[1:]
+		}
+		_, hops = readNumber(hops)
+	}
+	return origin
 }
 
 // AppendOrigin appends the origin of the row that has a key in a batch.
@@ -131,4 +165,11 @@ func readNumber(b []byte) (n int64, rest []byte) {
 		n = n<<8 | int64(digit)
 	}
 	return n, b[end:]
+}
+
+// skipEscaped returns what follows the result of enc.AppendKeyString or value.AppendKeyBytes. Unlike their decoders, it
+// does not allocate.
+func skipEscaped(b []byte) []byte {
+	_, rest, _ := bytes.Cut(b, []byte{0, 1})
+	return rest
 }

@@ -19,12 +19,14 @@ type Step struct {
 	// Sorts says that its input must be sorted by order keys.
 	Sorts bool
 	// Carries says that its input rows must contain their order keys, from which it derives those of its results. If
-	// Emits.Stores, they contain only the result of AppendOrigin.
+	// Emits is Sequenced, Delayed or Framed, they contain only the result of AppendOrigin.
 	Carries bool
 	// Causes lists why the order of its input can still depend on batch boundaries.
 	Causes []string
 
 	in, out flow
+	// ranked says that an updater in time order breaks ties by the origins of the step's results.
+	ranked bool
 }
 
 // Need says which order of its input a step depends on.
@@ -53,6 +55,9 @@ const (
 	Shuffled
 	// Released rows have waited for the watermark. They are ordered by event time and key, but are emitted by shard.
 	Released
+	// Framed rows are Released rows that each stand for one input row. They are the results of an OVER window. If they
+	// reach an updater in time order, their keys also have the origins of those input rows: see AppendInputOrigin.
+	Framed
 	// Closed rows are Released rows that are in task order already, as those of tumbling and sliding windows are.
 	Closed
 	// Sequenced rows are like Released rows, but are ordered by event time and origin. They are the results of an updater
@@ -73,9 +78,9 @@ func Moved(toSeveral bool) Emission {
 }
 
 // ByTime reports whether the rows have waited, and are ordered by event time.
-func (e Emission) ByTime() bool { return e == Released || e == Closed || e.Stores() }
+func (e Emission) ByTime() bool { return e == Released || e == Framed || e == Closed || e.Stores() }
 
-// Stores reports whether a step keeps the origins of its input rows beyond their batch.
+// Stores reports whether a step keeps the origins of its input rows beyond their batch, and orders its results by them.
 func (e Emission) Stores() bool { return e == Sequenced || e == Delayed }
 
 func (e Emission) inherits() bool { return e == Forwarded || e == Shuffled }
@@ -112,13 +117,16 @@ func Analyze(steps []*Step) {
 		s.Sorts = s.isDisordered()
 		s.Carries = s.Emits == Sequenced
 		s.Causes = s.causes()
+		s.ranked = false
 	}
 	for _, s := range slices.Backward(steps) {
 		if !s.TakesKeys() {
 			continue
 		}
+		ranksInput := s.Emits == Sequenced || s.ranked && s.Carries
 		for _, from := range s.Inputs {
-			from.Carries = from.Emits.inherits() || from.Emits.Stores()
+			from.ranked = from.ranked || ranksInput
+			from.Carries = from.Emits.inherits() || from.Emits.Stores() || from.Emits == Framed && from.ranked
 		}
 	}
 }
