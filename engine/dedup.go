@@ -16,9 +16,9 @@ import (
 // Dedup keeps the first value of each key and drops the later ones, in whichever batch they arrive. Values keep their
 // event times and their order within a partition.
 //
-// The keys are stored in a state called name: indefinitely or, with a ttl, for that long after their first value. With a
-// ttl in event time, a value is dropped only if it is less than the ttl before or after one that has passed. The type of
-// the values must have only exported fields.
+// The keys are stored in a state called name: indefinitely or, with a ttl, for that long after their first value. With
+// a ttl in event time, a value is dropped only if it is less than the ttl before or after one that has passed. The type
+// of the values must have only exported fields.
 func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Stream[T] {
 	o := newOperator(name, inputOf(s))
 	wire := deduplicate(s, o, false, key, ttl)

@@ -23,7 +23,8 @@ func (o overOrigins) appendTo(dst []byte, rc *rec) []byte {
 	if !o.arePassed(rc) {
 		return dst
 	}
-	// Across batches, the order of arrival is better than that of a task. But the updater recognizes pairs by their task.
+	// Across batches, the order of arrival is better than that of a task. But the updater recognizes pairs by their
+	// task.
 	if roworder.IsOfTask(rc.order.carried) && !o.hasPairs {
 		return dst
 	}

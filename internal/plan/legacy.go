@@ -111,8 +111,8 @@ type Legacy struct {
 	// DedupsByLatestTime lets a dedup with a TTL in event time drop every row that is before its key's latest expiry,
 	// however long before.
 	DedupsByLatestTime bool
-	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order then
-	// gets those with equal times by the window's key, and in the order of their arrival.
+	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order
+	// then gets those with equal times by the window's key, and in the order of their arrival.
 	OverDropsOrigins bool
 }
 

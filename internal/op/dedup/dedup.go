@@ -10,8 +10,9 @@
 //   - One row that was on time, which is the usual case: the bit length of the TTL, and those 8 bytes. The row's time
 //     is the TTL before them. If the bit length shows that the TTL has been edited since, that time is unknown.
 //   - Any other rows: byte 0, those 8 bytes, and the latest row as its varint time and its lifetime. Two opstate.Maps
-//     with their lengths follow if there are earlier rows. The first maps their times to their lifetimes. The keys of the
-//     second are the time at which a row is forgotten, and its own time. The maps' tails are in the operator's own state.
+//     with their lengths follow if there are earlier rows. The first maps their times to their lifetimes. The keys of
+//     the second are the time at which a row is forgotten, and its own time. The maps' tails are in the operator's own
+//     state.
 //   - One row whose time is unknown, as semantics versions 3 to 8 store each key: the varint time at which it is
 //     forgotten, and then the varint expiry if that is earlier.
 //

@@ -6,8 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// firstInTime keeps the first rows under a TTL in event time. It drops a row if another of its key has passed whose time
-// is less than the TTL away, in either direction. A row that has passed is forgotten when the watermark is the TTL
+// firstInTime keeps the first rows under a TTL in event time. It drops a row if another of its key has passed whose
+// time is less than the TTL away, in either direction. A row that has passed is forgotten when the watermark is the TTL
 // beyond its time or, if it was late, when the watermark has advanced by the TTL.
 type firstInTime struct {
 	*Operator

@@ -88,7 +88,8 @@ func (p *passedRows) clear() {
 
 func (p *passedRows) isEmpty() bool { return p.latest == noRow }
 
-// isRepeatedAt reports whether a row with the given time is a duplicate. Only its two neighbours in time can make it one.
+// isRepeatedAt reports whether a row with the given time is a duplicate. Only its two neighbours in time can make it
+// one.
 func (p *passedRows) isRepeatedAt(at int64) bool {
 	if at >= p.latest.at {
 		return at < p.latest.expires

@@ -5,8 +5,8 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 )
 
-// AppendOrigin begins a row for a Timed with its origin (see package roworder), which the row's result then has too. The
-// origin does not affect the order of the rows.
+// AppendOrigin begins a row for a Timed with its origin (see package roworder), which the row's result then has too.
+// The origin does not affect the order of the rows.
 func AppendOrigin(dst, origin []byte) []byte { return value.AppendBinary(dst, value.BytesOf(origin)) }
 
 // splitOrigin separates a row of a Timed from its origin, if it has one. It also returns the row's time.

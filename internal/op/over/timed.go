@@ -26,7 +26,7 @@ type Timed struct {
 	sorting Sorting // may be zero
 
 	head    timeOverHeader
-	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival; a key ends with any origin
+	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival; see also originIn
 	past    opstate.Map // the time and the arguments of emitted rows, by number
 
 	val, out, cells []byte

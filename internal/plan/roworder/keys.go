@@ -81,8 +81,8 @@ func AppendOperatorOrigin(dst []byte, operator string, key []byte) []byte {
 	return value.AppendKeyBytes(dst, key)
 }
 
-// AppendUnknownOrigin is AppendOperatorOrigin for a waiting row that has no stored origin. Such a row is older than those
-// that have one, so it sorts before them.
+// AppendUnknownOrigin is AppendOperatorOrigin for a waiting row that has no stored origin. Such a row is older than
+// those that have one, so it sorts before them.
 func AppendUnknownOrigin(dst []byte, operator string, key []byte) []byte {
 	return AppendOperatorOrigin(append(dst, originUnknown), operator, key)
 }

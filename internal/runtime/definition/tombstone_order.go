@@ -18,8 +18,8 @@ var tombstoneOrder = fault{
 		"the same batch set it again, and may have computed these",
 }
 
-// historiesAndTheirReaders returns the tables that tombstoneOrder applies to, and the states that read them or look them
-// up. A rebuild of the table alone would leave the results of earlier lookups as they are.
+// historiesAndTheirReaders returns the tables that tombstoneOrder applies to, and the states that read them or look
+// them up. A rebuild of the table alone would leave the results of earlier lookups as they are.
 func historiesAndTheirReaders(p *plan.Plan) (states []string) {
 	for _, e := range p.Exchanges {
 		if own := e.OwnState(); own != nil && own.AsOf != nil && own.AsOf.Tombstones {
