@@ -282,6 +282,9 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 		return t.scanStream(ctx, ResultKeys{From: span.From, To: span.To}, start)
 	}
 	span.Narrow(start, nil)
+	if t.Schema.Kind == "opaque" { // an operator can keep an index after its keys, whose rows Decode cannot read
+		span.Narrow(nil, []byte{state.IndexMark})
+	}
 	if !t.isOneRow(span) {
 		return pebblestate.ScanDetached(ctx, t.snap, t.Schema.Name, span.From, span.To, nil)
 	}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -131,4 +133,26 @@ func TestDedupRemembersManyTimesOfAKey(t *testing.T) {
 			t.Errorf("got %v, want the numbers below %d", got, times)
 		}
 	})
+}
+
+func TestTheKeysOfADedupWithManyTimesCanBeListed(t *testing.T) {
+	pl := compile(func(s events) {
+		engine.To(engine.Dedup(s, "firsts", account, engine.TTL(time.Minute)), "sink", target{})
+	})
+	var all []event
+	for n := range int64(400) {
+		all = append(all, event{Account: n % 2, At: start.Add(time.Duration(n) * time.Minute)})
+	}
+	script := must(scripted.NewScript(pl, "order", nil, []scripted.Step{sentTo(0, all...)}))
+	_, db := runOnce(t, script.Plan(pl), script.Input(), scripted.Circumstances{Procs: 1, Pending: 1})
+	snap := must(db.Snapshot())
+	defer snap.Close()
+	var keys []int64
+	err := query.Rows(t.Context(), snap, must(query.Schema(snap, "firsts")), nil, func(row []value.Value) error {
+		keys = append(keys, row[0].Int())
+		return nil
+	})
+	if err != nil || !slices.Equal(keys, []int64{0, 1}) {
+		t.Errorf("the keys are %v, and the error is %v", keys, err)
+	}
 }
