@@ -18,7 +18,7 @@ import (
 
 var (
 	// operatorName matches what package lower calls an operator: its kind, and a digest of what it computes.
-	operatorName  = regexp.MustCompile(`^(?:distinct|groups|join|lookup|over|shared|top|track|versions)\.[0-9a-f]{16}$`)
+	operatorName  = regexp.MustCompile(`^(?:dedup|distinct|groups|join|lookup|over|shared|top|track|versions)\.[0-9a-f]{16}$`)
 	viewIndexName = regexp.MustCompile(`^index\.[0-9a-f]{16}$`)
 	sinkName      = regexp.MustCompile(`(?s)^(.+)\.(?:changes\.events|sink)$`)
 	joinName      = regexp.MustCompile(`^(.+)\.join(?:\.\d+)?$`)
