@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"bytes"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -11,10 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/8657f48b/programs/service"
-	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/state"
 )
 
 func TestRecordDeployment(t *testing.T) {
@@ -79,9 +75,8 @@ func (r *recorder) deadlines() {
 	if ann := r.read("state reminders")[0]; string(ann["fired"]) != "0" {
 		r.t.Fatalf("the urgent reminder has fired before the store was complete: %s", ann)
 	}
-	runs := packing.Prefix(&state.Schema{Key: make([]state.Column, 1)})
-	r.require("a run", "parcels", ".timers", func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Key, runs) })
-	r.require("a tail", "parcels", ".timers", func(row pebblestate.Row) bool { return state.IsIndexKey(row.Key) })
+	r.require("a run", "parcels", ".timers", isRun)
+	r.require("a tail", "parcels", ".timers", isIndexRow)
 	r.require("a row", "reminders", ".timers", anyRow)
 	r.require("a row", "priced", "", anyRow)
 	time.Sleep(time.Until(due))

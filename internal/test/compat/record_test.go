@@ -97,6 +97,8 @@ func TestRecordFixtures(t *testing.T) {
 		"nested-go":      (*recorder).nested,
 		"deadlines-go":   (*recorder).deadlines,
 		"branches-go":    (*recorder).branches,
+		"waiting-go":     (*recorder).waitingInGo,
+		"waiting-sql":    (*recorder).waitingInSQL,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {

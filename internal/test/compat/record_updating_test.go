@@ -56,19 +56,24 @@ func anyRow(pebblestate.Row) bool { return true }
 func (r *recorder) require(layout, part, suffix string, has func(pebblestate.Row) bool) {
 	r.inspect(func(_ *pebblestate.DB, snapshot *pebblestate.Snapshot, schemas []state.Schema) {
 		for _, s := range schemas {
-			if !strings.Contains(s.Name, part) || !strings.HasSuffix(s.Name, suffix) {
-				continue
-			}
-			for row, err := range snapshot.Scan(r.t.Context(), s.Name, nil, nil) {
-				check(r.t, err)
-				if has(row) {
-					r.t.Logf("%s has %s", s.Name, layout)
-					return
-				}
+			if strings.Contains(s.Name, part) && strings.HasSuffix(s.Name, suffix) && r.holds(snapshot, s.Name, has) {
+				r.t.Logf("%s has %s", s.Name, layout)
+				return
 			}
 		}
 		r.t.Errorf("no state like %s*%s has %s", part, suffix, layout)
 	})
+}
+
+// holds reports whether a state has a row that passes the test.
+func (r *recorder) holds(snapshot *pebblestate.Snapshot, name string, has func(pebblestate.Row) bool) bool {
+	for row, err := range snapshot.Scan(r.t.Context(), name, nil, nil) {
+		check(r.t, err)
+		if has(row) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *recorder) halfDelivered() {

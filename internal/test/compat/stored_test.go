@@ -53,6 +53,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	names := []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
 		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml", "8657f48b/deadlines-go",
+		"250828ac/waiting-go",
 	}
 	chosen := testenv.Share(t, 3)
 	for i, name := range names {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,7 @@ const patience = 3 * time.Minute
 // The entries of a fixture's archive.
 const (
 	workDir      = "work"           // the working directory: pipeline, input, data directory, sinks
-	moreDir      = "more"           // what is appended to the input files, by their base names
+	moreDir      = "more"           // what is appended to the input files, by their base names, or by round and base name
 	manifestFile = "manifest.json"  // a manifest
 	dataDir      = "tridentd-data"  // within workDir
 	exportFile   = "stored.tar.zst" // within workDir: an exported savepoint of the stored txid
@@ -157,9 +158,13 @@ func (w *workspace) verify() string {
 // resume appends the remaining input and runs the pipeline, round by round. A run that needs a migration fails.
 func (w *workspace) resume() {
 	w.t.Helper()
-	for _, files := range w.Rounds {
+	for round, files := range w.Rounds {
+		dir := filepath.Join(w.root, moreDir, strconv.Itoa(round))
+		if _, err := os.Stat(dir); err != nil { // only a fixture whose files grow more than once has it
+			dir = filepath.Dir(dir)
+		}
 		for _, file := range files {
-			w.grow(file, readFile(w.t, w.root, moreDir, filepath.Base(file)))
+			w.grow(file, readFile(w.t, dir, filepath.Base(file)))
 		}
 		if w.Suspended != "" {
 			w.runUntilReading(w.Suspended, "")
