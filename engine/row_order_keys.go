@@ -90,7 +90,12 @@ func (rc *rec) appendOrigin(dst []byte) []byte {
 
 // beginSend prepares rc.order for sending the current value to the step's exchange.
 func (k *orderKeys) beginSend(rc *rec, exchange int) {
-	if rc.tc.Legacy.OrdersByTask {
+	carries := k.to.Carries
+	if rc.tc.Legacy.OverDropsOrigins {
+		carries = k.to.CarriesWithoutOver
+	}
+	// Even an unused key would change a replay, because the origins that other steps store count the keys before them.
+	if rc.tc.Legacy.OrdersByTask || !k.to.Sorts && !carries {
 		return
 	}
 	o := &rc.order
@@ -100,7 +105,7 @@ func (k *orderKeys) beginSend(rc *rec, exchange int) {
 	if k.to.Sorts {
 		o.sortKey = key
 	}
-	if !k.to.Carries {
+	if !carries {
 		return
 	}
 	o.carried = key

@@ -21,6 +21,8 @@ type Step struct {
 	// Carries says that its input rows must contain their order keys, from which it derives those of its results. If
 	// Emits is Sequenced, Delayed or Framed, they contain only the result of AppendOrigin.
 	Carries bool
+	// CarriesWithoutOver is what Carries would be if no Framed step passed origins on: see plan.Legacy.OverDropsOrigins.
+	CarriesWithoutOver bool
 	// Causes lists why the order of its input can still depend on batch boundaries.
 	Causes []string
 
@@ -116,6 +118,7 @@ func Analyze(steps []*Step) {
 		s.out = s.output()
 		s.Sorts = s.isDisordered()
 		s.Carries = s.Emits == Sequenced
+		s.CarriesWithoutOver = s.Carries
 		s.Causes = s.causes()
 		s.ranked = false
 	}
@@ -126,7 +129,11 @@ func Analyze(steps []*Step) {
 		ranksInput := s.Emits == Sequenced || s.ranked && s.Carries
 		for _, from := range s.Inputs {
 			from.ranked = from.ranked || ranksInput
-			from.Carries = from.Emits.inherits() || from.Emits.Stores() || from.Emits == Framed && from.ranked
+			derivesKeys := from.Emits.inherits() || from.Emits.Stores()
+			from.Carries = derivesKeys || from.Emits == Framed && from.ranked
+			if s.Sorts || s.CarriesWithoutOver {
+				from.CarriesWithoutOver = derivesKeys
+			}
 		}
 	}
 }
