@@ -108,6 +108,9 @@ type Legacy struct {
 	// DefersTombstones gives a table with a history the tombstones of each block of records after the block's other
 	// records.
 	DefersTombstones bool
+	// KeepsMovedTombstones lets a tombstone that a history has placed just after a version also delete a later version
+	// with the same time.
+	KeepsMovedTombstones bool
 	// DedupsByLatestTime lets a dedup with a TTL in event time drop every row that is before its key's latest expiry,
 	// however long before.
 	DedupsByLatestTime bool
@@ -164,6 +167,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 	}
 	if Predates(version, txstate.Semantics9) {
 		l.DefersTombstones = true
+		l.KeepsMovedTombstones = true
 		l.DedupsByLatestTime = true
 		l.OverDropsOrigins = true
 	}

@@ -7,12 +7,13 @@
 // Both keep an opstate.Map for each key.
 //
 //   - History: varint clock of the batch that last wrote the key, and the map. It maps the complement of an event time,
-//     so that the newest comes first, to a delta of plan.Table.
+//     so that the newest comes first, to a delta of plan.Table or to movedTombstone.
 //   - Wait: varint next timer, uvarint number of rows, varint latest of their times, uvarint highest row number, and the
 //     map. It maps time and row number to the row. Type follow describes how it differs for rows that can be retracted.
 package asof
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -89,19 +90,49 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	for _, d := range deltas {
 		at, n := binary.Varint(d)
 		last = d[n:]
-		if len(last) == 0 { // a tombstone removes the newest version, whatever its timestamp
+		if len(last) == 0 {
 			last = []byte{plan.TableRemoves}
-			if newest, ok := o.versions.Front(); ok {
-				at = max(at, opstate.Plus(^opstate.TimeOf(newest.Key), 1))
-			}
+			at = o.addTombstone(c, at)
+		} else {
+			o.addVersion(at, last)
 		}
 		if mark := plan.Watermark(c.Now); o.captured && mark.Passed(at) {
 			c.Warn(o.late.Warning(c.Speller, o.table, at, mark))
 		}
-		o.versions.Set(versionKey(at), last)
 	}
 	o.trim(c, clock)
 	return o.save(c.Now), true, cmp.Or(c.RetractRow(key), o.publish(c, key, last))
+}
+
+// movedTombstone is the version of a tombstone that takes effect a nanosecond after the version that it removes.
+var movedTombstone = []byte{plan.TableRemoves, 1}
+
+// addTombstone removes the newest version, whatever the tombstone's timestamp. It returns the time of the removal.
+func (o *History) addTombstone(c *plan.KeyContext, at int64) int64 {
+	version := []byte{plan.TableRemoves}
+	if newest, ok := o.versions.Front(); ok && at <= ^opstate.TimeOf(newest.Key) {
+		at = opstate.Plus(^opstate.TimeOf(newest.Key), 1)
+		if !c.Legacy.KeepsMovedTombstones {
+			if newest.Value[0] == plan.TableRemoves {
+				return at
+			}
+			version = movedTombstone
+		}
+	}
+	o.versions.Set(versionKey(at), version)
+	return at
+}
+
+// addVersion replaces any version with the same time. A tombstone that was moved behind that one came before the new
+// version, and so must not remove it.
+func (o *History) addVersion(at int64, delta []byte) {
+	if newest, ok := o.versions.Front(); ok && at < ^opstate.TimeOf(newest.Key) {
+		next := versionKey(at + 1)
+		if version, _ := o.versions.Get(next); bytes.Equal(version, movedTombstone) {
+			o.versions.Delete(next)
+		}
+	}
+	o.versions.Set(versionKey(at), delta)
 }
 
 // trim drops the versions that had been replaced by the cutoff. written is the clock of the key's previous write. It
