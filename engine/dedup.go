@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"encoding/binary"
 	"reflect"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -102,7 +101,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		var keyBuf, position, delta []byte
 		b.begin = append(b.begin, func(*rec) { sent = 0 })
 		return func(rc *rec, v T) {
-			delta = binary.AppendVarint(delta[:0], x.timeOf(rc))
+			delta = dedup.AppendHeader(delta[:0], x.timeOf(rc), !rc.canBeLate())
 			if !last {
 				position = appendPosition(position[:0], rc, sent)
 				delta = enc.AppendBytes(enc.AppendUvarint(delta, uint64(rc.tc.Partition.Number)), position)

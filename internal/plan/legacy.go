@@ -112,7 +112,7 @@ type Legacy struct {
 	// with the same time.
 	KeepsMovedTombstones bool
 	// DedupsByLatestTime lets a dedup with a TTL in event time drop every row that is before its key's latest expiry,
-	// however long before.
+	// however long before. It also forgets a key before it takes the rows that the same watermark has released.
 	DedupsByLatestTime bool
 	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order
 	// then gets those with equal times by the window's key, and in the order of their arrival.

@@ -30,7 +30,7 @@ import (
 
 // Operator emits the first row of each key, or, with Last, each key's last row as an updating stream.
 //
-// A delta is the row's event time as a varint, followed by the row.
+// A delta is the result of AppendHeader, followed by the row.
 type Operator struct {
 	Last bool
 	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means
@@ -39,6 +39,24 @@ type Operator struct {
 	Clock plan.Clock // the clock that measures the TTL
 
 	val []byte
+}
+
+// AppendHeader appends the beginning of a delta: the row's event time, and whether the row has waited for the watermark,
+// as the results of windows do. Such a row is on time although the watermark has passed it.
+func AppendHeader(dst []byte, at int64, waited bool) []byte {
+	return enc.AppendBool(enc.AppendVarint(dst, at), waited)
+}
+
+// delta is a decoded delta of an Operator.
+type delta struct {
+	at     int64
+	waited bool
+	row    []byte
+}
+
+func readDelta(b []byte) (delta, error) {
+	r := enc.NewReader(b)
+	return delta{r.Varint(), r.Bool(), r.Rest()}, r.Err()
 }
 
 // Install makes e the exchange of a dedup with the settings of op. It returns the state of the keys; the caller sets
@@ -77,13 +95,13 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []
 		deltas = deltas[:1]
 	}
 	var row []byte
-	for _, d := range deltas {
-		r := enc.NewReader(d)
-		at := r.Varint()
-		row = r.Rest()
-		if r.Err() != nil {
-			return nil, false, r.Err()
+	for _, b := range deltas {
+		d, err := readDelta(b)
+		if err != nil {
+			return nil, false, err
 		}
+		at := d.at
+		row = d.row
 		if o.Clock == plan.ClockBatch || !known && at < c.Now { // a key that a late row creates counts as of the clock
 			at = c.Now
 		}

@@ -1,7 +1,9 @@
 package dedup
 
 import (
-	"github.com/tridentd/tridentd/internal/base/enc"
+	"math"
+	"slices"
+
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -20,31 +22,45 @@ func (o *firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 		return old, true, nil
 	}
 	p := &o.passed
-	if err := p.open(c.Index, old, c.Now); err != nil {
+	// The watermark that releases a waiting row can also be beyond the row that it repeats. That one is then forgotten
+	// only after the batch.
+	forgetsLast := !c.Legacy.DedupsByLatestTime && slices.ContainsFunc(deltas, hasWaited)
+	watermark := c.Now
+	if forgetsLast {
+		watermark = math.MinInt64
+	}
+	if err := p.open(c.Index, old, watermark); err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
-	for _, d := range deltas {
-		r := enc.NewReader(d)
-		at := r.Varint()
-		if r.Err() != nil {
-			return nil, false, r.Err()
+	for _, b := range deltas {
+		d, err := readDelta(b)
+		if err != nil {
+			return nil, false, err
 		}
-		if p.isRepeatedAt(at) {
+		if p.isRepeatedAt(d.at) {
 			continue
 		}
-		row := passedRow{at: at, expires: opstate.Plus(at, o.TTL), forgotten: opstate.Plus(max(at, c.Now), o.TTL)}
+		row := passedRow{at: d.at, expires: opstate.Plus(d.at, o.TTL), forgotten: opstate.Plus(max(d.at, c.Now), o.TTL)}
 		if c.Legacy.DedupsByLatestTime {
 			row.at = unknownTime
 			p.clear()
 		}
 		p.add(row)
-		if err := c.Emit(r.Rest()); err != nil {
+		if err := c.Emit(d.row); err != nil {
 			return nil, false, err
 		}
+	}
+	if forgetsLast {
+		p.advance(c.Now)
 	}
 	if p.isEmpty() {
 		return nil, false, nil
 	}
 	o.val = p.save(o.val[:0])
 	return o.val, true, nil
+}
+
+func hasWaited(b []byte) bool {
+	d, _ := readDelta(b) // Key reports the error
+	return d.waited
 }

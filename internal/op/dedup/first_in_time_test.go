@@ -27,7 +27,7 @@ func withTTL(ttl int64) plan.Operator {
 // rowsAt returns a delta for each time. The row is that time too.
 func rowsAt(times ...int64) (deltas [][]byte) {
 	for _, at := range times {
-		deltas = append(deltas, fmt.Append(binary.AppendVarint(nil, at), at))
+		deltas = append(deltas, fmt.Append(AppendHeader(nil, at, false), at))
 	}
 	return deltas
 }

@@ -53,10 +53,18 @@ func (p *passedRows) open(x *index.Index, val []byte, watermark int64) error {
 	if err := p.load(val); err != nil {
 		return err
 	}
-	if p.usesMaps {
+	p.advance(watermark)
+	return nil
+}
+
+// advance forgets the rows that are due at the watermark.
+func (p *passedRows) advance(watermark int64) {
+	p.now = watermark
+	if p.wake <= watermark {
+		p.clear()
+	} else if p.usesMaps {
 		p.forget()
 	}
-	return nil
 }
 
 // forget removes the rows that are due. At least one of the key's rows is not.

@@ -39,7 +39,8 @@ func (s *sender) dedupDelta(n int, row []byte) []byte {
 		rest, _ := new(recordRef).Read(row)
 		at, _ = binary.Varint(rest)
 	}
-	s.delta = append(s.appendPosition(binary.AppendVarint(s.delta[:0], at), n), row...)
+	s.delta = dedup.AppendHeader(s.delta[:0], at, !s.t.stage.CanBeLate)
+	s.delta = append(s.appendPosition(s.delta, n), row...)
 	return s.delta
 }
 
