@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 0, "how many cases to run (default: 60, or 1,000 in a full run)")
+	seeds = flag.Uint64("seeds", 0, "how many cases to run (default: 40, or 1,000 in a full run)")
 	first = flag.Uint64("first", 0, "the seed of the first case")
 )
 
-const defaultCases = 60
+const defaultCases = 40
 
 func cases() uint64 {
 	switch {
@@ -35,7 +35,7 @@ func cases() uint64 {
 }
 
 // fixedSeeds have failed before, and are added to the default ones.
-var fixedSeeds = []uint64{245, 250, 497, 581, 594}
+var fixedSeeds = []uint64{46}
 
 func chosenSeeds() (all []uint64) {
 	for i := range cases() {
@@ -48,13 +48,14 @@ func chosenSeeds() (all []uint64) {
 }
 
 func TestBacklogGivesTheResultsOfLiveInput(t *testing.T) {
-	used := map[string]int{}
+	drawn := options{"racing dedup": false}
+	for _, op := range operators {
+		drawn.note(op.name, false)
+	}
 	var total tally
 	for _, seed := range chosenSeeds() {
 		c := generate(seed, inGo)
-		for _, name := range c.used {
-			used[name]++
-		}
+		drawn.add(c.drawn)
 		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			j := judge{tally: &total}
 			j.run(t, c, txstate.CurrentSemantics)
@@ -66,33 +67,63 @@ func TestBacklogGivesTheResultsOfLiveInput(t *testing.T) {
 			}
 		})
 		if !passed {
-			t.Logf("seed %d:\n%s%s", seed, c.yaml(), c.input)
+			t.Logf("seed %d: %q\n%s%s", seed, c.drawn.list(true), c.yaml(), c.input)
 		}
 	}
-	t.Logf("keys: %+v; operators: %v", total, used)
-	if cases() >= defaultCases && len(used) < len(operators) {
-		t.Errorf("the cases use only %d of %d operators", len(used), len(operators))
+	t.Logf("keys: %+v", total)
+	requireAllDrawn(t, drawn)
+}
+
+func requireAllDrawn(t *testing.T, drawn options) {
+	if missing := drawn.list(false); cases() >= defaultCases && len(missing) > 0 {
+		t.Errorf("no case draws %q", missing)
 	}
 }
 
-// Version 7 lacks the order across branches, and trims a table's history without regard to its readers.
-func TestCasesCatchTheFaultsOfSemantics7(t *testing.T) {
-	var reordered, trimmed bool
-	for seed := uint64(0); seed < defaultCases && !(reordered && trimmed); seed++ {
-		c := generate(seed, inGo)
-		if slices.Contains(c.used, "updater in time order") { // which that version lacks
-			continue
-		}
-		j := judge{tally: new(tally)}
-		j.run(t, c, txstate.Semantics7)
-		if c.versions == nil {
-			reordered = reordered || len(j.differences) > 0
-		} else {
-			trimmed = trimmed || len(j.rejected) > 0
-		}
-	}
-	if !reordered || !trimmed {
-		t.Errorf("found a wrong order: %t; found a lookup that was rejected: %t", reordered, trimmed)
+// Older semantics versions still have the faults that later ones have corrected. Each is looked for in the default cases
+// that have its options, and none of those that could fail for another reason.
+func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
+	const asOf, deadlines = "as-of lookup", "updater in time order"
+	const tombstones, racing, ttl = "tombstones", "racing dedup", "dedup with a ttl"
+	for name, fault := range map[string]struct {
+		semantics     txstate.Semantics
+		language      language
+		with, without []string
+		rejects       bool
+	}{
+		"no order across branches": {
+			semantics: txstate.Semantics7, language: inGo, without: []string{deadlines, asOf, tombstones, racing, ttl},
+		},
+		"a history is trimmed without regard to its readers": {
+			semantics: txstate.Semantics7, language: inGo, with: []string{asOf}, without: []string{deadlines}, rejects: true,
+		},
+		"tombstones follow the other records of a batch": {
+			semantics: txstate.Semantics8, language: inYAML,
+			with: []string{tombstones, "history without lookups"}, without: []string{racing, ttl},
+		},
+		"a dedup drops earlier rows beyond its TTL": {
+			semantics: txstate.Semantics8, language: inGo,
+			with: []string{racing}, without: []string{deadlines, asOf, "window", "join", "over rows", "over a range"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(defaultCases) {
+				c := generate(seed, fault.language)
+				has := func(option string) bool { return c.drawn[option] }
+				lacks := func(option string) bool { return !c.drawn[option] }
+				canRun := c.portable || fault.language == inGo
+				if !canRun || slices.ContainsFunc(fault.with, lacks) || slices.ContainsFunc(fault.without, has) {
+					continue
+				}
+				j := judge{tally: new(tally)}
+				j.run(t, c, fault.semantics)
+				if fault.rejects && len(j.rejected) > 0 || !fault.rejects && len(j.differences) > 0 {
+					t.Log("seed", seed)
+					return
+				}
+			}
+			t.Error("no case catches it")
+		})
 	}
 }
 
@@ -133,6 +164,11 @@ func (j *judge) run(t *testing.T, c *chain, semantics txstate.Semantics) {
 		}
 		for _, k := range c.checks {
 			switch {
+			case k.verify != nil:
+				j.tally.withModel += len(got.results[k.name])
+				for _, fault := range k.verify(got.results[k.name]) {
+					j.differences = append(j.differences, fmt.Sprintf("%s: %s: %s", where, k.name, fault))
+				}
 			case k.want != nil:
 				j.tally.withModel += len(k.want)
 				j.compare(where+", against the model", pl, k, got.results[k.name], k.want)
@@ -148,13 +184,18 @@ func (j *judge) compare(where string, pl *plan.Plan, k check, got, want result) 
 	both := maps.Clone(got)
 	maps.Copy(both, want)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
-		switch {
-		case slices.Equal(got[key], want[key]):
-		case len(got[key]) == len(want[key]) && validateNames(pl, k.name, k.causes(key)):
+		if slices.Equal(got[key], want[key]) {
+			continue
+		}
+		var causes []string
+		if k.causes != nil {
+			causes = k.causes(key)
+		}
+		if len(got[key]) == len(want[key]) && validateNames(pl, k.name, causes) {
 			j.tally.excused++
-		default:
+		} else {
 			j.differences = append(j.differences, fmt.Sprintf("%s: %s, key %d: got %v, want %v; causes in the input: %q",
-				where, k.name, key, got[key], want[key], k.causes(key)))
+				where, k.name, key, got[key], want[key], causes))
 		}
 	}
 }

@@ -2,10 +2,8 @@ package backlog
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
@@ -19,7 +17,7 @@ const (
 	offsetOrder order = iota // the offsets of their records, within each partition
 	timeOrder                // the rule of the one operator that releases them by the watermark
 	lookupOrder              // as-of lookups, which release a row as soon as the table has reached its time
-	mergedOrder              // nothing: released rows have been merged with others
+	mergedOrder              // nothing: they are the results of a join, or released rows have been merged with others
 )
 
 // stream is a stream in Go, in YAML and in the model.
@@ -30,11 +28,17 @@ type stream struct {
 	order  order
 	// inexact means that the values depend on an order that is fixed, but that the model does not know.
 	inexact bool
+	// tiesRace means that rows in timeOrder whose times are equal and whose lanes differ are in the order of arrival.
+	tiesRace bool
+	// unordered means that an OVER window has passed on an open order. Validate names that step and no later one.
+	unordered bool
 	// mixed means that the stream has both records and results. YAML cannot forward those through an exchange.
 	mixed bool
 	// forwarded means that some rows have passed an exchange. In YAML, an as-of lookup then makes them untimed: they
 	// lose their event time.
 	forwarded, untimed bool
+	// retimed means that some rows have another event time than that of their record.
+	retimed bool
 }
 
 type language string
@@ -46,7 +50,7 @@ const (
 
 // chain is a generated pipeline with its input.
 type chain struct {
-	r     *rand.Rand
+	dice
 	input input
 	// portable restricts the chain to the operators that YAML has too.
 	portable bool
@@ -57,21 +61,23 @@ type chain struct {
 	sources, states, streams, sinks strings.Builder // in YAML; for other chains, only a description
 	names                           int
 
-	table    engine.Table[int64, record]
-	versions []record // nil until the table is used
+	rules      *table // nil until the table that changes is used
+	table      engine.Table[int64, rule]
+	fixedTable *engine.Table[int64, rule] // nil until it is used
 
-	used   []string // the names of the operators
 	checks []check
 }
 
 func generate(seed uint64, l language) *chain {
-	r := rand.New(rand.NewPCG(seed, 1))
-	c := &chain{r: r, language: l, golang: engine.New("backlog"), portable: r.IntN(3) == 0}
-	s := c.source("a")
-	if r.IntN(3) == 0 {
-		other := c.source("b")
+	c := &chain{dice: newDice(seed, 1), language: l, golang: engine.New("backlog")}
+	r := c.r
+	c.portable = r.IntN(2) == 0
+	s := c.source("a", mainSize)
+	if c.sometimes(3, "two sources") {
+		other := c.source("b", sideSize)
 		s = c.merge(s, c.extend(other, r.IntN(2)))
 	}
+	c.sometimesCheck(s)
 	for range 1 + r.IntN(3) {
 		if r.IntN(2) == 0 {
 			s = c.branch(s, 2)
@@ -81,10 +87,30 @@ func generate(seed uint64, l language) *chain {
 		if r.IntN(3) == 0 {
 			c.checkOrder(s)
 		}
+		c.sometimesCheck(s)
 	}
 	c.checkOrder(s)
 	c.checkRows(s)
+	if c.rules == nil && c.sometimes(4, "table without lookups") {
+		c.declareTable(false)
+	}
+	if c.rules != nil && !c.rules.scattered && !s.inexact && c.sometimes(4, "join with a table") {
+		c.checkTableJoin(s)
+	}
+	if c.sometimes(6, "aggregate with a ttl") {
+		c.checkExpiry()
+	}
 	return c
+}
+
+// sometimesCheck may add operators whose results go no further than to a check.
+func (c *chain) sometimesCheck(s stream) {
+	if c.r.IntN(5) == 0 {
+		c.checkRepeats(s)
+	}
+	if s.order == offsetOrder && c.sometimes(10, "count windows") {
+		c.checkCountWindows(s)
+	}
 }
 
 func (c *chain) yaml() string {
@@ -116,23 +142,35 @@ func (c *chain) declare(from string, steps ...string) string {
 // keep is the last step of the streams that add fields.
 const keep = "keep: [lane, k, v, at]"
 
-func (c *chain) records(name string) engine.Stream[record] {
-	fmt.Fprintf(&c.sources, "  %s: {file: {paths: [%[1]s]}, decode: json, "+
-		"types: {lane: int, k: int, v: int, at: timestamp_s}, time: {field: at, lateness: %ds}}\n", name, lateness)
-	records := engine.From(c.golang, name, file.Paths(name), codec.StdJSON[record]())
-	return records.EventTime(record.time, lateness*time.Second)
+// declareSource adds a source to the YAML file. Scripted runs do not open it.
+func (c *chain) declareSource(s *source, format, settings string) {
+	fmt.Fprintf(&c.sources, "  %s: {kafka: {brokers: ['127.0.0.1:1'], topics: [%[1]s]}, decode: %s, "+
+		"types: {lane: int, k: int, v: int, at: timestamp_s}, time: {field: at, lateness: %ds}%s}\n",
+		s.name, format, s.lateness, settings)
 }
 
-func (c *chain) source(name string) stream {
-	s := stream{
-		name:   c.declare(name, "filter: k >= 0", keep),
-		events: engine.Map(c.records(name).Filter(record.isData), record.event),
+func (c *chain) source(name string, size int) stream {
+	return c.streamOf(c.input.addStream(c.dice, name, size).finish(c.dice))
+}
+
+func (c *chain) streamOf(from *source) stream {
+	var settings string
+	var sourceOptions []engine.SourceOption
+	if from.tombstones {
+		settings = ", tombstones: skip"
+		sourceOptions = append(sourceOptions, engine.SkipTombstones)
 	}
-	c.input.addSource(c.r, name)
-	for lane, p := range c.input {
+	c.declareSource(from, "json", settings)
+	records := engine.From(c.golang, from.name, file.Paths(from.name), codec.StdJSON[record](), sourceOptions...)
+	records = records.EventTime(record.time, seconds(from.lateness))
+	s := stream{
+		name:   c.declare(from.name, "filter: k >= 0", keep),
+		events: engine.Map(records.Filter(record.isData), record.event),
+	}
+	for _, p := range from.partitions {
 		for offset, r := range p.records {
-			if p.Source == name && r.isData() {
-				s.rows = append(s.rows, row{event: r.event(), at: r.time(), origin: []int{lane, offset}})
+			if r.isData() {
+				s.rows = append(s.rows, row{event: r.event(), at: r.time(), origin: []int{int(r.Lane), offset}})
 			}
 		}
 	}
@@ -144,7 +182,8 @@ func (c *chain) extend(s stream, n int) stream {
 	for n > 0 {
 		op := pick(c.r, operators...)
 		lacksOrder := op.needsOrder && s.order > timeOrder
-		lacksYAML := c.portable && (op.onlyGo || op.forwards && s.mixed || op.needsTime && s.untimed)
+		lacksTime := op.needsTime && s.untimed || op.readsTime && s.retimed
+		lacksYAML := c.portable && (op.onlyGo || op.forwards && s.mixed || lacksTime)
 		if lacksOrder || lacksYAML {
 			continue
 		}
@@ -154,7 +193,7 @@ func (c *chain) extend(s stream, n int) stream {
 			s.forwarded = true
 			s.rows = settled(s.rows)
 		}
-		c.used = append(c.used, op.name)
+		c.drawn.note(op.name, true)
 		n--
 	}
 	return s
@@ -192,8 +231,10 @@ func (c *chain) merge(a, b stream) stream {
 		events:    engine.Merge(a.events, b.events),
 		rows:      sorted(slices.Concat(a.rows, b.rows), byOrigin),
 		inexact:   a.inexact || b.inexact,
+		unordered: a.unordered || b.unordered,
 		forwarded: a.forwarded || b.forwarded,
 		untimed:   a.untimed || b.untimed,
+		retimed:   a.retimed || b.retimed,
 	}
 	if a.order != offsetOrder || b.order != offsetOrder {
 		s.order = mergedOrder

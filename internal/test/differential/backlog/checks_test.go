@@ -20,17 +20,24 @@ type result map[int64][]int64
 type check struct {
 	name string
 	want result // nil if the runs must only agree with each other
-	// causes returns the reasons that the input gives for a key to differ. Validate must name one of them.
+	// causes returns the reasons that the input gives for a key to differ. Validate must name one of them. If it is nil,
+	// nothing excuses a difference.
 	causes func(key int64) []string
+	// verify takes the place of want if several results are right. It returns the faults of one.
+	verify func(result) []string
 }
 
-// checkRows counts the distinct rows of a stream. Nothing excuses a difference there.
-func (c *chain) checkRows(s stream) {
-	whole := func(e event) int64 { return laneKey(e)*100_000 + e.V }
-	k := check{causes: func(int64) []string { return nil }}
-	k.name = c.declare(s.name, fmt.Sprintf("set: {id: (lane * %d + k) * 100000 + v}", keys),
+// countRows adds a state that counts the distinct rows of a stream, and returns its name.
+func (c *chain) countRows(s stream) string {
+	name := c.declare(s.name, fmt.Sprintf("set: {id: (lane * %d + k) * 100000 + v}", keys),
 		"group_by: [id]", "aggregate: {n: count()}")
-	engine.Aggregate(engine.GroupBy(s.events, whole), k.name, agg.Count[event]("n"))
+	engine.Aggregate(engine.GroupBy(s.events, whole), name, agg.Count[event]("n"))
+	return name
+}
+
+// checkRows checks which rows a stream has.
+func (c *chain) checkRows(s stream) {
+	k := check{name: c.countRows(s)}
 	if !s.inexact {
 		k.want = result{}
 		for _, rows := range groups(s.rows, whole) {
@@ -42,12 +49,16 @@ func (c *chain) checkRows(s stream) {
 
 // checkOrder adds a state or a sink that shows the order of each key's rows.
 func (c *chain) checkOrder(s stream) {
+	if s.unordered {
+		return
+	}
 	key, keyText := laneKey, fmt.Sprintf("lane * %d + k", keys)
-	if c.r.IntN(4) == 0 {
+	mixesLanes := c.r.IntN(4) == 0
+	if mixesLanes {
 		key, keyText = keyOf, "k"
 	}
 	from := c.declare(s.name, "set: {id: "+keyText+"}")
-	name, reduce := c.observe(s.events, from, key)
+	name, reduce := c.observe(s, from, key)
 	k := check{name: name}
 	if !s.inexact && s.order == offsetOrder {
 		k.want = result{}
@@ -60,7 +71,12 @@ func (c *chain) checkOrder(s stream) {
 		}
 	}
 	k.causes = func(id int64) []string {
-		return s.causes(slices.DeleteFunc(slices.Clone(s.rows), func(r row) bool { return key(r.event) != id }))
+		if s.inexact { // the model does not know the rows of the key
+			return s.causes(mixesLanes, false)
+		}
+		rows := slices.DeleteFunc(slices.Clone(s.rows), func(r row) bool { return key(r.event) != id })
+		severalLanes := slices.ContainsFunc(rows, func(r row) bool { return r.Lane != rows[0].Lane })
+		return s.causes(severalLanes, slices.IsSortedFunc(rows, byTime))
 	}
 	c.checks = append(c.checks, k)
 }
@@ -68,48 +84,65 @@ func (c *chain) checkOrder(s stream) {
 // causePartitions is what the remarks of all steps on that cause have in common.
 const causePartitions = "rows of different partitions"
 
-// causes returns the reasons why the order of some rows of a stream can depend on batches.
-func (s stream) causes(rows []row) (causes []string) {
+// causes returns the reasons why the order of a key's rows can depend on batches.
+func (s stream) causes(severalLanes, inOrderOfTime bool) (causes []string) {
 	if s.order == mergedOrder {
-		return []string{roworder.CauseMerged, roworder.CauseDelayed}
+		return []string{roworder.CauseMerged, roworder.CauseDelayed, roworder.CauseTriggered}
 	}
-	if s.order == timeOrder {
+	if s.order == timeOrder && !s.tiesRace {
 		return nil
 	}
-	severalLanes := slices.ContainsFunc(rows, func(r row) bool { return r.Lane != rows[0].Lane })
 	if severalLanes {
 		causes = append(causes, causePartitions)
 	}
-	if s.order == lookupOrder && (severalLanes || !slices.IsSortedFunc(rows, byTime)) {
+	if s.order == lookupOrder && (severalLanes || !inOrderOfTime) {
 		causes = append(causes, roworder.CauseDelayed)
 	}
 	return causes
 }
 
 // observe adds one of the consumers that depend on order. It returns its name, and its result for the values of a key.
-func (c *chain) observe(events engine.Stream[event], from string, key func(event) int64) (string, func([]int64) []int64) {
+func (c *chain) observe(s stream, from string, key func(event) int64) (string, func([]int64) []int64) {
+	events := s.events
 	all := func(values []int64) []int64 { return values }
 	first := func(values []int64) []int64 { return values[:1] }
 	last := func(values []int64) []int64 { return values[len(values)-1:] }
-	aggregate := func(function string, a agg.Aggregation[event]) string {
-		name := c.declare(from, "group_by: [id]", "aggregate: {v: "+function+"(v)}")
+	aggregate := func(call string, a agg.Aggregation[event]) string {
+		name := c.declare(from, "group_by: [id]", `aggregate: {v: "`+call+`"}`)
 		engine.Aggregate(engine.GroupBy(events, key), name, a)
 		return name
 	}
-	switch c.r.IntN(7) {
-	case 0:
-		return aggregate("first", agg.FirstOf("v", valueOf)), first
-	case 1:
-		return aggregate("last", agg.LastOf("v", valueOf)), last
-	case 2:
-		return aggregate("collect", agg.CollectOf("v", valueOf)), all
-	case 3:
+	consumers := []string{"first", "last", "collect", "fold", "combine", "last_n", "min_by", "latest", "sink"}
+	if !c.portable || !s.mixed {
+		consumers = append(consumers, "dedup")
+	}
+	switch c.oneOf("consumer", consumers...) {
+	case "first":
+		return aggregate("first(v)", agg.FirstOf("v", valueOf)), first
+	case "last":
+		return aggregate("last(v)", agg.LastOf("v", valueOf)), last
+	case "collect":
+		return aggregate("collect(v)", agg.CollectOf("v", valueOf)), all
+	case "fold":
 		add := func(values []int64, e event) []int64 { return append(values, e.V) }
-		return aggregate("collect", agg.Fold("v", func() []int64 { return nil }, add)), all
-	case 4:
+		return aggregate("collect(v)", agg.Fold("v", func() []int64 { return nil }, add)), all
+	case "combine":
 		join := func(a, b []int64) []int64 { return slices.Concat(a, b) }
-		return aggregate("collect", agg.Combine("v", func(e event) []int64 { return []int64{e.V} }, join)), all
-	case 5:
+		return aggregate("collect(v)", agg.Combine("v", func(e event) []int64 { return []int64{e.V} }, join)), all
+	case "last_n":
+		lastTwo := func(values []int64) []int64 { return values[max(len(values)-2, 0):] }
+		return aggregate("last_n(v, 2)", agg.LastNOf("v", 2, valueOf)), lastTwo
+	case "min_by":
+		parity := func(e event) int64 { return e.V % 2 }
+		firstEven := func(values []int64) []int64 {
+			return []int64{slices.MinFunc(values, func(a, b int64) int { return int(a%2 - b%2) })}
+		}
+		return aggregate("min_by(v, v % 2)", agg.MinByOf("v", valueOf, parity)), firstEven
+	case "dedup":
+		name := c.declare(from, "dedup: {by: [id], keep: last}", "group_by: [id]", "aggregate: {v: sum(v)}")
+		engine.AggregateRows(engine.GroupRows(engine.DedupLast(events, name+"_last", key), key), name, engine.Sum("v", valueOf))
+		return name, last
+	case "latest":
 		name := c.newName()
 		fmt.Fprintf(&c.states, "  %s: {latest: {from: %s, key: id, fields: [v]}}\n", name, from)
 		engine.Latest(events, name, key)

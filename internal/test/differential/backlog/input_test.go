@@ -2,7 +2,8 @@ package backlog
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -10,13 +11,10 @@ import (
 )
 
 const (
-	lateness = 3 // in seconds, like all times of records
-	start    = 1_700_000_040
+	start = 1_700_000_040 // in seconds, like all times of records
 	// end is the time of the records that close a partition. It releases everything that waits for the watermark.
 	end  = start + 100_000
 	keys = 3
-	// rules is the source of the table for as-of lookups.
-	rules = "rules"
 )
 
 // event is a row of every stream. Lane identifies the partition of its record, so that an operator can group by it.
@@ -27,68 +25,164 @@ type event struct {
 }
 
 type record struct {
-	Lane int64 `json:"lane"`
-	K    int64 `json:"k"`
-	V    int64 `json:"v"`
-	At   int64 `json:"at"`
+	Lane      int64 `json:"lane"`
+	K         int64 `json:"k"`
+	V         int64 `json:"v"`
+	At        int64 `json:"at"`
+	Tombstone bool  `json:"-"`
+	LSN       int   `json:"-"` // of a change event
 }
+
+var closingRecord = record{K: -1, At: end, LSN: end}
 
 func (r record) event() event    { return event{r.Lane, r.K, r.V} }
 func (r record) time() time.Time { return time.Unix(r.At, 0) }
-func (r record) isData() bool    { return r.K >= 0 }
-func (r record) String() string  { return fmt.Sprintf("%d=%d@%d", r.K, r.V, r.At-start) }
+func (r record) isData() bool    { return r.K >= 0 && !r.Tombstone }
 
-// encoded returns the record as JSON, which has the time in a nested field too.
+func (r record) String() string {
+	if r.Tombstone {
+		return fmt.Sprintf("%d=null@%d", r.K, r.At-start)
+	}
+	return fmt.Sprintf("%d=%d@%d", r.K, r.V, r.At-start)
+}
+
+// encoded returns the record with its key and its timestamp. The value is JSON, which has the time in a nested field too.
 func (r record) encoded() batch.Record {
 	const format = `{"lane":%d,"k":%d,"v":%d,"at":%d,"meta":{"at":%[4]d}}`
-	return batch.Record{Value: fmt.Appendf(nil, format, r.Lane, r.K, r.V, r.At)}
+	encoded := batch.Record{Key: strconv.AppendInt(nil, r.K, 10), Timestamp: r.time().UnixMilli()}
+	if !r.Tombstone {
+		encoded.Value = fmt.Appendf(nil, format, r.Lane, r.K, r.V, r.At)
+	}
+	return encoded
+}
+
+// changeEvent returns the record as Debezium writes it, at a position of the database's log.
+func (r record) changeEvent() batch.Record {
+	encoded := r.encoded()
+	change := fmt.Sprintf(`"op":"u","after":%s`, encoded.Value)
+	if r.Tombstone {
+		change = fmt.Sprintf(`"op":"d","before":{"k":%d}`, r.K)
+	}
+	const format = `{%s,"source":{"connector":"postgresql","lsn":%d,"ts_ms":%d}}`
+	encoded.Key = fmt.Appendf(nil, `{"k":%d}`, r.K)
+	encoded.Value = fmt.Appendf(nil, format, change, r.LSN, encoded.Timestamp)
+	return encoded
 }
 
 type partition struct {
 	batch.Partition
 	records []record
-	// quiet means that no record closes the partition. It is idle once it has been read.
+	// quiet means that the partition is idle once it has been read.
 	quiet bool
+	// captured means that the records are written as change events.
+	captured bool
 }
 
-// input lists partitions in the order of their sources and numbers. A partition's index is its lane.
-type input []partition
+func (p *partition) name() string { return fmt.Sprintf("%s/%d", p.Source, p.Number) }
 
-// addSource adds partitions whose times repeat and have gaps. In some, they go back by as much as the lateness allows.
-func (in *input) addSource(r *rand.Rand, name string) {
-	for number := range pick[int32](r, 1, 1, 2) {
-		p := partition{Partition: batch.Partition{Source: name, Topic: name, Number: number}}
-		disorder := pick[int64](r, 0, lateness)
-		now := int64(start)
-		for range 6 + r.IntN(12) {
-			now += pick[int64](r, 0, 0, 1, 2, 4, 15)
-			at := now - r.Int64N(disorder+1)
-			p.records = append(p.records, record{int64(len(*in)), r.Int64N(keys), r.Int64N(modulus), at})
+// encoded returns the partition's first record.
+func (p *partition) encoded() batch.Record {
+	if p.captured {
+		return p.records[0].changeEvent()
+	}
+	return p.records[0].encoded()
+}
+
+// finish lets the watermark pass the partition's records: it either makes the partition quiet or closes it.
+func (p *partition) finish(quiet bool) {
+	p.quiet = quiet
+	if !quiet {
+		p.records = append(p.records, closingRecord)
+	}
+}
+
+// source is the input of a stream or a table.
+type source struct {
+	name       string
+	lateness   int64
+	tombstones bool
+	partitions []*partition
+}
+
+func (s *source) addPartition() *partition {
+	p := &partition{Partition: batch.Partition{Source: s.name, Topic: s.name, Number: int32(len(s.partitions))}}
+	s.partitions = append(s.partitions, p)
+	return p
+}
+
+// finish lets the watermark pass all records of a stream. The first partition is closed, and others may become idle.
+func (s *source) finish(d dice) *source {
+	for i, p := range s.partitions {
+		p.finish(i > 0 && d.sometimes(3, "idle partition"))
+	}
+	return s
+}
+
+// watermark returns the last watermark of a source that is not finished. It goes by the records that have event times.
+func (s *source) watermark(isTimed func(record) bool) int64 {
+	lowest := int64(math.MaxInt64)
+	for _, p := range s.partitions {
+		var latest int64
+		for _, r := range p.records {
+			if isTimed(r) {
+				latest = max(latest, r.At)
+			}
 		}
-		p.records = append(p.records, record{K: -1, At: end})
-		*in = append(*in, p)
+		lowest = min(lowest, latest)
 	}
+	return lowest - s.lateness
 }
 
-// addRules adds the versions of a table. They span far more time than the table's history.
-func (in *input) addRules(r *rand.Rand) []record {
-	p := partition{Partition: batch.Partition{Source: rules, Topic: rules}, quiet: r.IntN(2) == 0}
-	now := int64(start - 10)
-	for range 2 + r.IntN(12) {
-		now += 1 + r.Int64N(12)
-		p.records = append(p.records, record{K: r.Int64N(keys), V: r.Int64N(modulus), At: now})
+// input lists the sources of a case.
+type input []*source
+
+func (in input) partitions() (all []*partition) {
+	for _, s := range in {
+		all = append(all, s.partitions...)
 	}
-	if !p.quiet {
-		p.records = append(p.records, record{K: -1, At: end})
-	}
-	*in = append(*in, p)
-	return p.records
+	return all
 }
+
+// addStream adds a source with about size records, which is not finished. Its times repeat and have gaps. In some
+// partitions, they go back by as much as the lateness allows. The lanes number the partitions of all sources.
+func (in *input) addStream(d dice, name string, size int) *source {
+	s := &source{name: name, lateness: 3, tombstones: d.sometimes(4, "skipped tombstones")}
+	if d.sometimes(4, "no lateness") {
+		s.lateness = 0
+	}
+	*in = append(*in, s)
+	steps := []int64{0, 0, 1, 2, 4, 15}
+	if d.sometimes(3, "many equal times") {
+		steps = []int64{0, 0, 0, 1, 4}
+	}
+	partitions := pick(d.r, 1, 2, 2, 3)
+	for range partitions {
+		lane := int64(len(in.partitions()))
+		p := s.addPartition()
+		disorder := pick(d.r, 0, s.lateness)
+		now := int64(start)
+		for range (size/2 + d.r.IntN(size+1)) / partitions {
+			now += pick(d.r, steps...)
+			r := record{Lane: lane, K: d.r.Int64N(keys), V: d.r.Int64N(modulus), At: now - d.r.Int64N(disorder+1)}
+			p.records = append(p.records, r)
+			if s.tombstones && d.r.IntN(6) == 0 {
+				p.records = append(p.records, record{K: r.K, At: now, Tombstone: true})
+			}
+		}
+	}
+	return s
+}
+
+// The sizes of the main stream of a case, and of the others.
+const (
+	mainSize = 16
+	sideSize = 8
+)
 
 func (in input) String() string {
 	var b strings.Builder
-	for _, p := range in {
-		fmt.Fprintf(&b, "%s/%d:", p.Source, p.Number)
+	for _, p := range in.partitions() {
+		b.WriteString(p.name() + ":")
 		for _, r := range p.records {
 			fmt.Fprint(&b, " ", r)
 		}
@@ -97,7 +191,7 @@ func (in input) String() string {
 	return b.String()
 }
 
-func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
 func must[T any](v T, err error) T {
 	if err != nil {

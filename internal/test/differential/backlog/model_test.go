@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -20,6 +21,10 @@ type row struct {
 	origin []int
 	// emissions are the latest ones, which are not part of origin yet.
 	emissions []int
+}
+
+func (r row) String() string {
+	return fmt.Sprintf("%d=%d@%s of lane %d", r.K, r.V, r.at.Sub(time.Unix(start, 0)), r.Lane)
 }
 
 // through returns the row as it leaves by the n-th branch.
@@ -82,6 +87,9 @@ func valueOf(e event) int64 { return e.V }
 
 // laneKey is a key whose rows all come from one partition.
 func laneKey(e event) int64 { return e.Lane*keys + e.K }
+
+// whole is a key that is equal only for equal events.
+func whole(e event) int64 { return laneKey(e)*100_000 + e.V }
 
 // hasOpenTie reports whether two neighbours have the same time, and no origins that would order them.
 func hasOpenTie(rows []row) bool {

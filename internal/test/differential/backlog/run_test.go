@@ -3,6 +3,7 @@ package backlog
 import (
 	"encoding/json"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -88,6 +89,9 @@ func rowsOf(t *testing.T, snap *pebblestate.Snapshot, name string) (rows [][]val
 }
 
 func (c *chain) run(t *testing.T, pl *plan.Plan, steps []scripted.Step, semantics txstate.Semantics) (o outcome) {
+	if c.fixedTable != nil {
+		steps = slices.Insert(steps, 0, loadFixed())
+	}
 	runBatches(t, c.r, pl, steps, semantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
 		o = c.outcome(t, snap, outputs)
 	})
@@ -99,7 +103,9 @@ func (c *chain) outcome(t *testing.T, snap *pebblestate.Snapshot, outputs script
 	for _, k := range c.checks {
 		got := result{}
 		for _, row := range rowsOf(t, snap, k.name) {
-			got[row[0].Int()] = numbers(row[len(row)-1])
+			if key := row[0].Int(); key != closingRecord.K {
+				got[key] = numbers(row[len(row)-1])
+			}
 		}
 		for txid := range snap.Txid() {
 			for _, r := range outputs[k.name][txid+1] {

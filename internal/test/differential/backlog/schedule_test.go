@@ -23,10 +23,14 @@ func schedules(r *rand.Rand, in input) []schedule {
 		return slices.MinFunc(unread, func(a, b *partition) int { return int(a.records[0].At - b.records[0].At) })
 	}
 	random := func(unread []*partition) *partition { return pick(r, unread...) }
-	leader := pick(r, in...).Source
+	leader := pick(r, in.partitions()...)
+	isLeader := func(p *partition) bool { return p.Partition == leader.Partition }
+	sharesSource := func(p *partition) bool { return p.Source == leader.Source }
 	ahead := func(unread []*partition) *partition {
-		if i := slices.IndexFunc(unread, func(p *partition) bool { return p.Source == leader }); i >= 0 {
-			return unread[i]
+		for _, isAhead := range []func(*partition) bool{isLeader, sharesSource} {
+			if i := slices.IndexFunc(unread, isAhead); i >= 0 {
+				return unread[i]
+			}
 		}
 		return random(unread)
 	}
@@ -36,7 +40,7 @@ func schedules(r *rand.Rand, in input) []schedule {
 		{"live", earliest, func() bool { return true }},
 		{"as one batch", earliest, func() bool { return false }},
 		{"with random cuts", random, sometimes},
-		{"with " + leader + " ahead", ahead, sometimes},
+		{"with " + leader.name() + " ahead", ahead, sometimes},
 	}
 }
 
@@ -45,18 +49,18 @@ const finalBatches = 2
 
 func (s schedule) steps(in input) (steps []scripted.Step) {
 	var unread []*partition
-	for _, p := range in {
-		unread = append(unread, &p)
+	for _, p := range in.partitions() {
+		unread = append(unread, new(*p))
 	}
 	var idle []string
 	for len(unread) > 0 {
 		step := scripted.Step{Records: map[batch.Partition][]batch.Record{}, Idle: slices.Clone(idle)}
 		for full := false; !full && len(unread) > 0; full = s.cut() {
 			p := s.next(unread)
-			step.Records[p.Partition] = append(step.Records[p.Partition], p.records[0].encoded())
+			step.Records[p.Partition] = append(step.Records[p.Partition], p.encoded())
 			p.records = p.records[1:]
 			if len(p.records) == 0 && p.quiet {
-				idle = append(idle, p.Source)
+				idle = append(idle, p.name())
 			}
 			unread = slices.DeleteFunc(unread, func(p *partition) bool { return len(p.records) == 0 })
 		}

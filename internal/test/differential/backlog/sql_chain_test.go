@@ -4,19 +4,18 @@ package backlog
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 )
 
 // sqlChain is a generated chain of views with its input. Each view has the columns k, v and at, and is written twice:
 // with the spellings that bound its state, and in plain SQL.
 type sqlChain struct {
-	r     *rand.Rand
+	dice
 	input input
+	rules *table // nil until the table that changes is used
 
 	bounded, plain strings.Builder
 	views          int
-	used           map[string]bool // the names of the spellings
 }
 
 // sqlStep returns a query in both forms. It reads the previous view under the name $in.
@@ -25,27 +24,33 @@ type sqlStep func(*sqlChain) (bounded, plain string)
 // A chain begins with its as-of lookups, because they need the event time of the source.
 var (
 	firstSteps = []sqlStep{(*sqlChain).lookUpNow, (*sqlChain).lookUpAsOf, (*sqlChain).lookUpAsOf}
-	laterSteps = []sqlStep{(*sqlChain).lookUpNow, (*sqlChain).over, (*sqlChain).window, (*sqlChain).intervalJoin}
+	laterSteps = []sqlStep{
+		(*sqlChain).lookUpNow, (*sqlChain).over, (*sqlChain).window, (*sqlChain).bestOfWindow,
+		(*sqlChain).intervalJoin, (*sqlChain).intervalJoin,
+	}
 )
-
-// spellings must all occur in the default cases.
-var spellings = []string{
-	"computed time", "nested time", "dedup", "dedup.ttl", "proctime", "keyed view", "as of", "over", "lag", "offset",
-	"interval join", "stored view",
-}
-
-// fixed is the source of a table that does not change. It lacks one of the keys.
-const fixed = "fixed"
-
-var fixedRows = []record{{K: 0, V: 17}, {K: 2, V: 400}, {K: keys, V: 5}}
 
 // generateSQL returns a chain that ends in the view result, and in the sink appended.
 func generateSQL(seed uint64) *sqlChain {
-	c := &sqlChain{r: rand.New(rand.NewPCG(seed, 2)), used: map[string]bool{}}
-	c.table(fixed, "k bigint PRIMARY KEY, v bigint", "load = 'first'")
-	last := c.stream("a")
+	c := &sqlChain{dice: newDice(seed, 2)}
+	if c.sometimes(4, "short retention") {
+		c.bounded.WriteString("SET window_retention = '1s';\n")
+	}
+	c.table(fixed, "k bigint PRIMARY KEY, v bigint", "json", "load = 'first'")
+	last := c.stream("a", mainSize)
+	if c.sometimes(5, "union") {
+		union := "SELECT * FROM " + last + " UNION ALL SELECT * FROM " + c.stream("another", sideSize)
+		last = c.view(union, union)
+	}
 	last = c.extend(last, firstSteps, c.r.IntN(3))
-	last = c.extend(last, laterSteps, c.r.IntN(4))
+	if c.sometimes(8, "sessions") { // which take only the event time of a source, and allow no windows after them
+		last = c.extend(last, []sqlStep{(*sqlChain).sessions}, 1)
+	} else {
+		last = c.extend(last, laterSteps, c.r.IntN(4))
+	}
+	if c.rules == nil && c.sometimes(3, "table without lookups") {
+		c.declareTable(false)
+	}
 	result := "SELECT k, v, extract(epoch FROM at)::bigint AS at FROM " + last
 	fmt.Fprintf(&c.plain, "CREATE VIEW result AS %s;\n", result)
 	fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'final') AS %s;\n", result)
@@ -62,18 +67,10 @@ func (c *sqlChain) extend(last string, steps []sqlStep, n int) string {
 	return last
 }
 
-// sometimes decides to use a spelling in one of n cases.
-func (c *sqlChain) sometimes(n int, spelling string) bool {
-	if c.r.IntN(n) > 0 {
-		return false
-	}
-	c.used[spelling] = true
-	return true
-}
-
-func (c *sqlChain) table(name, columns, options string) {
-	fmt.Fprintf(&c.bounded, "CREATE TABLE %s (%s)\n  WITH (connector = 'file', paths = '%[1]s', format = 'json', %[3]s);\n",
-		name, columns, options)
+func (c *sqlChain) table(name, columns, format, options string) {
+	fmt.Fprintf(&c.bounded, "CREATE TABLE %s (%s)\n"+
+		"  WITH (connector = 'kafka', brokers = '127.0.0.1:1', topics = '%[1]s', format = '%[3]s', %[4]s);\n",
+		name, columns, format, options)
 	fmt.Fprintf(&c.plain, "CREATE VIEW %s AS SELECT * FROM records WHERE source = '%[1]s';\n", name)
 }
 
@@ -91,41 +88,67 @@ func (c *sqlChain) view(bounded, plain string) string {
 }
 
 // eventTime chooses how a source declares its event time. It returns the columns and options for that, and the
-// expression that reads the time.
-func (c *sqlChain) eventTime() (columns, options, at string) {
+// expression that reads the time. Change events have no nested columns.
+func (c *sqlChain) eventTime(captured bool) (columns, options, at string) {
 	switch {
 	case c.sometimes(4, "computed time"):
 		return "at bigint, t timestamptz GENERATED ALWAYS AS (to_timestamp(at)) STORED",
 			"event_time = 't', compute_generated = true", "t"
-	case c.sometimes(3, "nested time"):
+	case !captured && c.sometimes(3, "nested time"):
 		return `"meta.at" timestamptz`, `event_time = 'meta.at', "types.meta.at" = 'timestamp_s'`, `"meta.at"`
 	}
 	return "at timestamptz", "event_time = 'at', types.at = 'timestamp_s'", "at"
 }
 
 // stream adds a source, and returns the view of its rows.
-func (c *sqlChain) stream(name string) string {
-	c.input.addSource(c.r, name)
-	columns, options, at := c.eventTime()
-	options += fmt.Sprintf(", lateness = '%ds'", lateness)
-	plain := name
-	switch {
-	case c.sometimes(8, "dedup"):
-		options += ", dedup.by = 'lane, k'"
-		plain = fmt.Sprintf("(%s) firsts", firstRecords(name))
-	case c.sometimes(2, "dedup.ttl"):
-		ttl := pick(c.r, "1s", "4s", "15s")
-		options += ", dedup.by = 'lane, k', dedup.ttl = '" + ttl + "'"
-		plain = fmt.Sprintf(`(WITH RECURSIVE kept AS ((%s) UNION ALL SELECT later.* FROM kept, LATERAL (
-			SELECT * FROM %s WHERE (lane, k) = (kept.lane, kept.k) AND position > kept.position AND at >= kept.at + '%s'
-			ORDER BY position LIMIT 1) later) TABLE kept) firsts`, firstRecords(name), name, ttl)
+func (c *sqlChain) stream(name string, size int) string {
+	s := c.input.addStream(c.dice, name, size)
+	columns, options, at := c.eventTime(false)
+	options += fmt.Sprintf(", lateness = '%ds'", s.lateness)
+	if s.tombstones {
+		options += ", tombstones = 'skip'"
 	}
-	c.table(name, "lane bigint, k bigint, v bigint, "+columns, options)
-	return c.view("SELECT k, v, "+at+" AS at FROM "+name+" WHERE k >= 0", "SELECT k, v, at FROM "+plain+" WHERE k >= 0")
+	dedup, plain := c.dedup(s, "(SELECT * FROM "+name+" WHERE NOT tombstone)")
+	s.finish(c.dice)
+	c.table(name, "lane bigint, k bigint, v bigint, "+columns, "json", options+dedup)
+	return c.view("SELECT k, v, "+at+" AS at FROM "+name+" WHERE k >= 0", "SELECT k, v, at FROM "+plain+" s WHERE k >= 0")
 }
 
-func firstRecords(source string) string {
-	return "SELECT DISTINCT ON (lane, k) * FROM " + source + " ORDER BY lane, k, position"
+// dedup may deduplicate the records of a source. It returns the options for that, and the plain subquery.
+func (c *sqlChain) dedup(s *source, records string) (options, plain string) {
+	ttl := pick[int64](c.r, 1, 4, 15)
+	firsts := "(SELECT DISTINCT ON (lane, k) * FROM " + records + " r ORDER BY lane, k, position)"
+	distinct := "(SELECT DISTINCT k, v, at FROM " + records + " r)"
+	switch c.oneOf("dedup", "none", "none", "in a partition", "in a partition, ttl", "across partitions", "across partitions, ttl") {
+	case "in a partition":
+		return ", dedup.by = 'lane, k'", firsts
+	case "in a partition, ttl":
+		return fmt.Sprintf(", dedup.by = 'lane, k', dedup.ttl = '%ds'", ttl), fmt.Sprintf(`(
+			WITH RECURSIVE kept AS (
+				SELECT *, ARRAY[at] AS passed FROM %s f
+				UNION ALL SELECT later.*, passed || later.at FROM kept, LATERAL (
+					SELECT * FROM %s r WHERE (lane, k) = (kept.lane, kept.k) AND position > kept.position
+					AND NOT EXISTS (SELECT FROM unnest(passed) p WHERE abs(extract(epoch FROM r.at - p)) < %d)
+					ORDER BY position LIMIT 1) later)
+			TABLE kept)`, firsts, records, ttl)
+	case "across partitions":
+		repeatValues(s, end)
+		return ", dedup.by = 'k, v'", distinct
+	case "across partitions, ttl":
+		repeatValues(s, min(ttl, 2))
+		return fmt.Sprintf(", dedup.by = 'k, v', dedup.ttl = '%ds'", min(ttl, 2)), distinct
+	}
+	return "", records
+}
+
+// repeatValues makes the values of a key equal if and only if their times are a multiple of the period apart. With that
+// period as its TTL, a dedup drops only exact copies, so it does not matter which partition is read first.
+func repeatValues(s *source, period int64) {
+	for _, p := range s.partitions {
+		for i, r := range p.records {
+			p.records[i].V = mix((r.At-start+period)%period, 1000*r.K)
+		}
+	}
 }
 
 // joined begins a query that mixes the values of s and r.
@@ -140,7 +163,7 @@ func (c *sqlChain) lookupCondition() string {
 }
 
 func (c *sqlChain) lookUpNow() (bounded, plain string) {
-	c.used["proctime"] = true
+	c.drawn.note("proctime", true)
 	table := fixed
 	if c.sometimes(3, "keyed view") {
 		table = fmt.Sprint("keyed", c.views)
@@ -153,17 +176,51 @@ func (c *sqlChain) lookUpNow() (bounded, plain string) {
 	return query + " FOR SYSTEM_TIME AS OF proctime()" + on, query + on
 }
 
-func (c *sqlChain) lookUpAsOf() (bounded, plain string) {
-	if !c.used["as of"] {
-		c.used["as of"] = true
-		c.input.addRules(c.r)
-		columns, options, _ := c.eventTime()
-		c.table(rules, "k bigint PRIMARY KEY, v bigint, "+columns, options+", history = "+pick(c.r, "'1s'", "'10s'"))
+// declareTable adds the table that changes, and a view of its rows.
+func (c *sqlChain) declareTable(needsHistory bool) {
+	t := c.input.addTable(c.dice, needsHistory)
+	c.rules = t
+	columns, options, _ := c.eventTime(t.captured)
+	options += fmt.Sprintf(", lateness = '%ds'", t.lateness)
+	deletes := "tombstone"
+	if t.removes {
+		options += ", remove = '" + removal + "'"
+		deletes += " OR v % 4 = 1"
 	}
+	if t.history > 0 {
+		options += fmt.Sprintf(", history = '%s'", t.history)
+	}
+	if t.ttl > 0 {
+		options += fmt.Sprintf(", ttl = '%s'", t.ttl)
+	}
+	format := "json"
+	if t.captured {
+		format = "debezium"
+	} else if c.sometimes(3, "trusted tombstone keys") {
+		options += ", tombstone_keys = 'trust'"
+	}
+	c.table(rules, "k bigint PRIMARY KEY, v bigint, "+columns, format, options)
+	c.bounded.WriteString("CREATE MATERIALIZED VIEW current_rules AS SELECT k, v, 0::bigint AS at FROM rules WHERE k >= 0;\n")
+	// A tombstone that is not later than its key's newest version takes effect just after the beginning of that.
+	fmt.Fprintf(&c.plain, `CREATE VIEW versions AS
+		SELECT k, v, position, %s AS deletes, coalesce(tombstone AND at <= newest, false) AS just_after,
+			CASE WHEN tombstone THEN greatest(at, newest) ELSE at END AS since
+		FROM (SELECT *, max(at) OVER (PARTITION BY k ORDER BY position ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW) AS newest
+			FROM rules) r;
+		`, deletes)
+}
+
+func (c *sqlChain) lookUpAsOf() (bounded, plain string) {
+	c.drawn.note("as of", true)
+	if c.rules == nil {
+		c.declareTable(true)
+	}
+	const version = `LATERAL (SELECT k, v FROM (
+		SELECT DISTINCT ON (k) * FROM versions WHERE since < s.at OR since = s.at AND NOT just_after
+		ORDER BY k, since DESC, position DESC) found WHERE NOT deletes)`
 	query := c.joined()
 	on := c.lookupCondition()
-	return query + "rules FOR SYSTEM_TIME AS OF s.at" + on,
-		query + "LATERAL (SELECT DISTINCT ON (k) k, v FROM rules WHERE at <= s.at ORDER BY k, at DESC)" + on
+	return query + "rules FOR SYSTEM_TIME AS OF s.at" + on, query + version + on
 }
 
 // over breaks ties wherever their order would change the result.
@@ -171,7 +228,7 @@ func (c *sqlChain) over() (bounded, plain string) {
 	const window = "OVER (PARTITION BY k ORDER BY at"
 	value := fmt.Sprintf("v * 31 + coalesce(lag(v, %d) %s, v), 0)", 1+c.r.IntN(2), window)
 	if !c.sometimes(3, "lag") {
-		c.used["over"] = true
+		c.drawn.note("over", true)
 		value = pick(c.r,
 			"v + sum(v) "+window+" RANGE interval '5s' PRECEDING)",
 			"v + max(v) "+window+" RANGE interval '15s' PRECEDING)",
@@ -183,7 +240,8 @@ func (c *sqlChain) over() (bounded, plain string) {
 	return query, query
 }
 
-func (c *sqlChain) window() (bounded, plain string) {
+// windows returns a function that gives each row its windows, and the plain subquery that does the same.
+func (c *sqlChain) windows() (bounded, plain string) {
 	slide := pick(c.r, 4, 6, 12)
 	size := slide * pick(c.r, 1, 1, 2)
 	call := fmt.Sprintf("tumble(at, interval '%ds'", size)
@@ -198,16 +256,54 @@ func (c *sqlChain) window() (bounded, plain string) {
 	windows := fmt.Sprintf("LATERAL (SELECT s AS window_start, s + interval '%[2]ds' AS window_end "+
 		"FROM generate_series(date_bin('%[1]ds', at, to_timestamp(%[3]d)), at - interval '%[2]ds', '-%[1]ds') s "+
 		"WHERE at < s + interval '%[2]ds') w", slide, size, offset)
+	return call + ")", windows
+}
+
+func (c *sqlChain) window() (bounded, plain string) {
+	c.drawn.note("window", true)
+	bounded, plain = c.windows()
 	bound := pick(c.r, "window_start", "window_end")
 	query := fmt.Sprintf("SELECT k, sum(v)::bigint %% %d AS v, %s AS at FROM $in, ", modulus, bound)
 	groups := " GROUP BY k, " + bound
-	return query + call + ")" + groups, query + windows + groups
+	return query + bounded + groups, query + plain + groups
+}
+
+// bestOfWindow keeps the greatest values of each window. Rows that tie are equal.
+func (c *sqlChain) bestOfWindow() (bounded, plain string) {
+	bounded, plain = c.windows()
+	query := "SELECT DISTINCT ON (k, window_end) k, v, window_end AS at FROM $in, %s ORDER BY k, window_end, v DESC"
+	if rank := c.oneOf("best of a window", "DISTINCT ON", "row_number", "rank"); rank != "DISTINCT ON" {
+		query = "SELECT k, v, at FROM (SELECT k, v, window_end AS at, " + rank +
+			"() OVER (PARTITION BY window_end ORDER BY v DESC, k) AS place FROM $in, %s) ranked WHERE place <= 2"
+	}
+	return fmt.Sprintf(query, bounded), fmt.Sprintf(query, plain)
+}
+
+func (c *sqlChain) sessions() (bounded, plain string) {
+	gap := fmt.Sprintf("interval '%ds'", pick(c.r, 1, 4))
+	query := fmt.Sprintf("SELECT k, sum(v)::bigint %% %d AS v, since AS at FROM (SELECT k, v, ", modulus)
+	const groups = ") s GROUP BY k, since"
+	return query + "session_start(at, " + gap + ") OVER (PARTITION BY k) AS since FROM $in" + groups,
+		query + "(SELECT max(at) FROM $in b WHERE b.k = r.k AND b.at <= r.at AND NOT EXISTS (" +
+			"SELECT FROM $in e WHERE e.k = b.k AND e.at < b.at AND e.at > b.at - " + gap + ")) AS since FROM $in r" + groups
 }
 
 func (c *sqlChain) intervalJoin() (bounded, plain string) {
-	c.used["interval join"] = true
-	other := c.stream(fmt.Sprint("b", c.views))
-	query := fmt.Sprintf("%s%s r ON r.k = s.k AND r.at BETWEEN s.at - interval '%ds' AND s.at + interval '%ds'",
-		c.joined(), other, pick(c.r, 0, 8), pick(c.r, 2, 15))
+	other := c.stream(fmt.Sprint("b", c.views), sideSize)
+	on := fmt.Sprintf("r.k = s.k AND r.at BETWEEN s.at - interval '%ds' AND s.at + interval '%ds'",
+		pick(c.r, 0, 8), pick(c.r, 0, 2, 15))
+	if c.sometimes(4, "join in a window") {
+		on = "r.k = s.k AND date_bin('4s', r.at, 'epoch') = date_bin('4s', s.at, 'epoch')"
+	}
+	var query string
+	switch c.oneOf("interval join", "inner or left", "inner or left", "right", "NOT EXISTS") {
+	case "right":
+		query = fmt.Sprintf("SELECT r.k, (coalesce(s.v, 0) * 31 + r.v) %% %d AS v, r.at FROM $in s RIGHT JOIN %s r ON %s",
+			modulus, other, on)
+	case "NOT EXISTS":
+		query = fmt.Sprintf("SELECT k, v, at FROM $in s WHERE NOT EXISTS (SELECT FROM %s r WHERE %s)", other, on)
+	default:
+		query = c.joined() + other + " r ON " + on
+	}
 	return query, query
 }

@@ -5,13 +5,11 @@ package backlog
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -25,26 +23,22 @@ import (
 func TestBoundedSQLGivesTheRowsOfPostgreSQL(t *testing.T) {
 	pg := must(pgx.Connect(t.Context(), testenv.PostgresWithoutSlots(t).Database(t)))
 	defer pg.Close(t.Context())
-	used := map[string]bool{}
+	drawn := options{"proctime": false, "as of": false, "over": false, "window": false}
 	for i := range cases() {
 		seed := *first + i
 		c := generateSQL(seed)
 		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			want := c.rowsIn(t, pg)
 			if len(want) > 0 {
-				maps.Copy(used, c.used)
+				drawn.add(c.drawn)
 			}
 			c.check(t, want)
 		})
 		if !passed {
-			t.Logf("seed %d:\n%s%s", seed, &c.bounded, c.input)
+			t.Logf("seed %d: %q\n%s%s", seed, c.drawn.list(true), &c.bounded, c.input)
 		}
 	}
-	for _, spelling := range spellings {
-		if cases() >= defaultCases && !used[spelling] {
-			t.Errorf("no case with results uses the spelling %q", spelling)
-		}
-	}
+	requireAllDrawn(t, drawn)
 }
 
 // rowsIn returns the result of the plain SQL.
@@ -53,18 +47,19 @@ func (c *sqlChain) rowsIn(t *testing.T, pg *pgx.Conn) []record {
 	tx := must(pg.Begin(ctx))
 	defer tx.Rollback(ctx)
 	must(tx.Exec(ctx, "SET LOCAL jit = off;"+
-		"CREATE TABLE records (source text, position int, lane bigint, k bigint, v bigint, at timestamptz);"+c.plain.String()))
+		"CREATE TABLE records (source text, position int, lane bigint, k bigint, v bigint, at timestamptz, tombstone bool);"+
+		c.plain.String()))
 	var records [][]any
 	add := func(source string, all []record) {
 		for position, r := range all {
-			records = append(records, []any{source, position, r.Lane, r.K, r.V, r.time()})
+			records = append(records, []any{source, position, r.Lane, r.K, r.V, r.time(), r.Tombstone})
 		}
 	}
 	add(fixed, fixedRows)
-	for _, p := range c.input {
+	for _, p := range c.input.partitions() {
 		add(p.Source, p.records)
 	}
-	columns := []string{"source", "position", "lane", "k", "v", "at"}
+	columns := []string{"source", "position", "lane", "k", "v", "at", "tombstone"}
 	must(tx.CopyFrom(ctx, pgx.Identifier{"records"}, columns, pgx.CopyFromRows(records)))
 	return must(pgx.CollectRows(must(tx.Query(ctx, "SELECT * FROM result")), pgx.RowToStructByNameLax[record]))
 }
@@ -76,28 +71,36 @@ func (c *sqlChain) check(t *testing.T, want []record) {
 		t.Fatal(err)
 	}
 	pl := must(released.Unwrap(parsed.Plan()))
-	var table []batch.Record
-	for _, r := range fixedRows {
-		table = append(table, r.encoded())
-	}
-	load := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: fixed, Topic: fixed}: table}}
 	for _, s := range schedules(c.r, c.input) {
-		steps := slices.Insert(s.steps(c.input), 0, load)
+		steps := slices.Insert(s.steps(c.input), 0, loadFixed())
 		runBatches(t, c.r, pl, steps, txstate.CurrentSemantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
 			if causes := rejected(t, snap); causes != nil {
 				t.Fatalf("%s: rows are rejected by %q", s.name, causes)
 			}
-			for name, got := range map[string][]record{"view": viewRows(t, snap), "sink": sinkRows(outputs)} {
+			for name, got := range map[string][]record{"view": viewRows(t, snap, "result"), "sink": sinkRows(outputs)} {
 				if !slices.Equal(texts(got), texts(want)) {
 					t.Fatalf("%s: the %s has\n%s\nbut PostgreSQL has\n%s", s.name, name, texts(got), texts(want))
 				}
+			}
+			if c.rules != nil && !c.rules.scattered {
+				c.checkTable(t, s, viewRows(t, snap, "current_rules"))
 			}
 		})
 	}
 }
 
-func viewRows(t *testing.T, snap *pebblestate.Snapshot) (rows []record) {
-	must(0, query.Rows(t.Context(), snap, must(query.Schema(snap, "result")), nil, func(row []value.Value) error {
+func (c *sqlChain) checkTable(t *testing.T, s schedule, got []record) {
+	var want []record
+	for _, e := range c.rules.rows() {
+		want = append(want, record{K: e.K, V: e.V})
+	}
+	if !slices.Equal(texts(got), texts(want)) {
+		t.Fatalf("%s: the table has\n%s\nbut the model has\n%s", s.name, texts(got), texts(want))
+	}
+}
+
+func viewRows(t *testing.T, snap *pebblestate.Snapshot, name string) (rows []record) {
+	must(0, query.Rows(t.Context(), snap, must(query.Schema(snap, name)), nil, func(row []value.Value) error {
 		rows = append(rows, record{K: row[0].Int(), V: row[1].Int(), At: row[2].Int()})
 		return nil
 	}))
