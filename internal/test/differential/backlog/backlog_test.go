@@ -34,13 +34,18 @@ func cases() uint64 {
 	return defaultCases
 }
 
-// fixedSeeds have failed before, and are added to the default ones.
-var fixedSeeds = []uint64{46}
+// fixedSeeds are added to the default ones. They catch a former fault, or draw an option, that those miss.
+var fixedSeeds = []uint64{48, 73, 89}
 
-func chosenSeeds() (all []uint64) {
-	for i := range cases() {
-		all = append(all, *first+i)
+func consecutive(from, n uint64) (all []uint64) {
+	for i := range n {
+		all = append(all, from+i)
 	}
+	return all
+}
+
+func chosenSeeds() []uint64 {
+	all := consecutive(*first, cases())
 	if len(all) == defaultCases {
 		all = append(all, fixedSeeds...)
 	}
@@ -98,8 +103,7 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 			semantics: txstate.Semantics7, language: inGo, with: []string{asOf}, without: []string{deadlines}, rejects: true,
 		},
 		"tombstones follow the other records of a batch": {
-			semantics: txstate.Semantics8, language: inYAML,
-			with: []string{tombstones, "history without lookups"}, without: []string{racing, ttl},
+			semantics: txstate.Semantics8, language: inYAML, with: []string{tombstones}, without: []string{racing, ttl},
 		},
 		"a dedup drops earlier rows beyond its TTL": {
 			semantics: txstate.Semantics8, language: inGo,
@@ -107,7 +111,7 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(defaultCases) {
+			for _, seed := range slices.Concat(fixedSeeds, consecutive(0, defaultCases)) {
 				c := generate(seed, fault.language)
 				has := func(option string) bool { return c.drawn[option] }
 				lacks := func(option string) bool { return !c.drawn[option] }
@@ -118,7 +122,6 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 				j := judge{tally: new(tally)}
 				j.run(t, c, fault.semantics)
 				if fault.rejects && len(j.rejected) > 0 || !fault.rejects && len(j.differences) > 0 {
-					t.Log("seed", seed)
 					return
 				}
 			}

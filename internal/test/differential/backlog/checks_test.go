@@ -140,7 +140,8 @@ func (c *chain) observe(s stream, from string, key func(event) int64) (string, f
 		return aggregate("min_by(v, v % 2)", agg.MinByOf("v", valueOf, parity)), firstEven
 	case "dedup":
 		name := c.declare(from, "dedup: {by: [id], keep: last}", "group_by: [id]", "aggregate: {v: sum(v)}")
-		engine.AggregateRows(engine.GroupRows(engine.DedupLast(events, name+"_last", key), key), name, engine.Sum("v", valueOf))
+		kept := engine.DedupLast(events, name+"_last", key)
+		engine.AggregateRows(engine.GroupRows(kept, key), name, engine.Sum("v", valueOf))
 		return name, last
 	case "latest":
 		name := c.newName()

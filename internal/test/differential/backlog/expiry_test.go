@@ -26,7 +26,8 @@ func (c *chain) dedup(s stream) stream {
 		}
 	}
 	id := func(e event) int64 { return e.Lane*lanes*values + e.V%values }
-	s.name = c.declare(s.name, fmt.Sprintf("set: {id: lane * %d + v %% %d}", lanes*values, values), dedupStep("id", ttl), keep)
+	setID := fmt.Sprintf("set: {id: lane * %d + v %% %d}", lanes*values, values)
+	s.name = c.declare(s.name, setID, dedupStep("id", ttl), keep)
 	s.events = engine.Dedup(s.events, s.name, id, expiry(ttl)...)
 	var passed []row
 	for _, r := range s.rows {

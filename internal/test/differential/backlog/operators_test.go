@@ -29,6 +29,7 @@ var operators = []operator{
 	{name: "updater in time order", add: (*chain).deadlines, needsTime: true, onlyGo: true},
 	{name: "lookup", add: (*chain).lookUpFixed, forwards: true},
 	{name: "as-of lookup", add: (*chain).lookUpAsOf, readsTime: true, forwards: true},
+	{name: "as-of lookup", add: (*chain).lookUpAsOf, readsTime: true, forwards: true}, // twice, for its many options
 	{name: "over a range", add: (*chain).overRange, needsTime: true, forwards: true},
 	{name: "over rows", add: (*chain).overRows, needsOrder: true, needsTime: true, forwards: true},
 	{name: "window", add: (*chain).window, needsTime: true},

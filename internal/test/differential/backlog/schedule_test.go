@@ -23,7 +23,7 @@ func schedules(r *rand.Rand, in input) []schedule {
 		return slices.MinFunc(unread, func(a, b *partition) int { return int(a.records[0].At - b.records[0].At) })
 	}
 	random := func(unread []*partition) *partition { return pick(r, unread...) }
-	leader := pick(r, in.partitions()...)
+	leader := pick(r, pick(r, in...).partitions...)
 	isLeader := func(p *partition) bool { return p.Partition == leader.Partition }
 	sharesSource := func(p *partition) bool { return p.Source == leader.Source }
 	ahead := func(unread []*partition) *partition {

@@ -119,7 +119,8 @@ func (c *sqlChain) dedup(s *source, records string) (options, plain string) {
 	ttl := pick[int64](c.r, 1, 4, 15)
 	firsts := "(SELECT DISTINCT ON (lane, k) * FROM " + records + " r ORDER BY lane, k, position)"
 	distinct := "(SELECT DISTINCT k, v, at FROM " + records + " r)"
-	switch c.oneOf("dedup", "none", "none", "in a partition", "in a partition, ttl", "across partitions", "across partitions, ttl") {
+	kinds := []string{"none", "none", "in a partition", "in a partition, ttl", "across partitions", "across partitions, ttl"}
+	switch c.oneOf("dedup", kinds...) {
 	case "in a partition":
 		return ", dedup.by = 'lane, k'", firsts
 	case "in a partition, ttl":
@@ -200,7 +201,8 @@ func (c *sqlChain) declareTable(needsHistory bool) {
 		options += ", tombstone_keys = 'trust'"
 	}
 	c.table(rules, "k bigint PRIMARY KEY, v bigint, "+columns, format, options)
-	c.bounded.WriteString("CREATE MATERIALIZED VIEW current_rules AS SELECT k, v, 0::bigint AS at FROM rules WHERE k >= 0;\n")
+	c.bounded.WriteString("CREATE MATERIALIZED VIEW current_rules AS\n" +
+		"  SELECT k, v, 0::bigint AS at FROM rules WHERE k >= 0;\n")
 	// A tombstone that is not later than its key's newest version takes effect just after the beginning of that.
 	fmt.Fprintf(&c.plain, `CREATE VIEW versions AS
 		SELECT k, v, position, %s AS deletes, coalesce(tombstone AND at <= newest, false) AS just_after,

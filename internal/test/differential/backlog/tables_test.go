@@ -127,7 +127,8 @@ func (c *chain) checkTableJoin(s stream) {
 			}
 		}
 	}
-	c.checkChanges(name, engine.MapRows(pairs, func(p engine.Pair[event, rule]) int64 { return mix(p.Left.V, p.Right.V) }), values)
+	mixed := func(p engine.Pair[event, rule]) int64 { return mix(p.Left.V, p.Right.V) }
+	c.checkChanges(name, engine.MapRows(pairs, mixed), values)
 }
 
 // checkChanges checks the values that an updating stream has in the end, by the sums of the even and the odd ones.
