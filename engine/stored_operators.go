@@ -105,6 +105,9 @@ func (p *Pipeline) storesCells(e *plan.Exchange, key reflect.Type, cells aggport
 	s.finish = func() {
 		if cells.Input != nil && keepsDeltas(e) {
 			s.add(storedInput, cells.Input, gotype.Row, nil)
+			if s.planned().Named(storedValue) != nil { // unless its type is refused
+				s.named(storedValue).FoldedFrom = storedInput
+			}
 		}
 	}
 	s.rewrite = func(r reshaping) rewriters { return r.cells(e, cells) }

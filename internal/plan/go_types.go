@@ -55,6 +55,8 @@ type StoredType struct {
 	Fixed string `json:"-"`
 	// Compared says that equal values must keep equal bytes. It requires Fixed.
 	Compared bool `json:"-"`
+	// FoldedFrom names the stored type from which an operator computes these values again, if it does.
+	FoldedFrom string `json:"-"`
 	// Unmatched lists the fields that other types in the pipeline try to read from it, in place of some of its own.
 	Unmatched []UnmatchedField `json:"-"`
 }

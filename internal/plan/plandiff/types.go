@@ -21,6 +21,7 @@ import (
 type TypeEdit struct {
 	Was, Is *plan.StoredType
 	*shape.Edit
+	input *TypeEdit // of the type that Is.FoldedFrom names; nil if the state has stored none
 }
 
 // typeEdits compares the types that both definitions have in a state, whether or not they have changed.
@@ -33,6 +34,11 @@ func typeEdits(was, is *plan.Definition, name string) (all []*TypeEdit) {
 		}
 		if old != nil {
 			all = append(all, &TypeEdit{Was: old, Is: &after[i], Edit: shape.Compare(old.Shape, after[i].Shape)})
+		}
+	}
+	for _, e := range all {
+		if i := slices.IndexFunc(all, func(o *TypeEdit) bool { return o.Is.Name == e.Is.FoldedFrom }); i >= 0 {
+			e.input = all[i]
 		}
 	}
 	return all
@@ -251,7 +257,7 @@ func (r *resolver) checkConversion(i int) error {
 		how, isReshaped := r.out.Reshaped[c.State][e.Is.Name]
 		switch argument := c.From[e.Is.Name]; {
 		case isReshaped && how.Conversion == i:
-			return nil
+			return r.checkLasts(c, e)
 		case e.isConvertedFrom(argument):
 			reasons = append(reasons, "another function converts its "+e.Is.Name)
 		case argument != nil:
@@ -265,6 +271,23 @@ func (r *resolver) checkConversion(i int) error {
 	}
 	return phrase.Errorf("the function that returns %s cannot convert %s: %s",
 		c.GoName, phrase.State(c.Target()), strings.Join(reasons, "; "))
+}
+
+// checkLasts refuses to convert the accumulators of a Fold without the stored input from which they are computed again.
+func (r *resolver) checkLasts(c plan.Conversion, e *TypeEdit) error {
+	if e.input == nil {
+		return nil
+	}
+	if how, isReshaped := r.out.Reshaped[c.State][e.input.Is.Name]; isReshaped && how.Conversion >= 0 {
+		return nil
+	}
+	err := phrase.Errorf("the function that returns %s cannot convert %s alone: a Fold in session windows or with a "+
+		"TTL in event time folds its stored input again, so a later record would undo the conversion",
+		c.GoName, phrase.State(c.State))
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "", err, fmt.Sprintf(
+		"convert that input too, so that folding it gives the converted accumulator: add "+
+			"engine.Convert(%q, func(old Old) (%s, error) { ... }) to the migration; "+
+			"if the input is right as it is, return it unchanged", c.State, e.input.Is.GoName))
 }
 
 // isConverted reports whether a user's function settles a difference.
@@ -295,6 +318,7 @@ func addKeeping(d *Decisions, r *Resolution) bool {
 		switch {
 		case open.Need == Convert:
 			d.Convert = append(slices.Clip(d.Convert), conversionFor(&open, r.Open))
+			addInputConversion(d, open.Name, open.Type.input)
 			return true
 		case open.Need == Accept && !d.Accept && (open.Type != nil || ofDecoder):
 			d.Accept = true
@@ -302,6 +326,18 @@ func addKeeping(d *Decisions, r *Resolution) bool {
 		}
 	}
 	return false
+}
+
+// addInputConversion adds the function that checkLasts requires, unless the decisions have one. input may be nil.
+func addInputConversion(d *Decisions, name string, input *TypeEdit) {
+	if input == nil {
+		return
+	}
+	converts := func(c plan.Conversion) bool { return c.State == name && input.isConvertedFrom(c.From[input.Is.Name]) }
+	if !slices.ContainsFunc(d.Convert, converts) {
+		from := map[string]*shape.Shape{input.Is.Name: input.Was.Shape}
+		d.Convert = append(d.Convert, plan.Conversion{State: name, GoName: input.Is.GoName, From: from})
+	}
 }
 
 // conversionFor describes a function that settles d, and the other edits of the same type in its state.

@@ -124,10 +124,14 @@ type service struct {
 	round int64 // the number of records in each
 	input *memsource.Source
 	out   sinktest.Memory
+
+	eventTime func(payment) time.Time
 }
 
 func newService(t *testing.T, round int64) *service {
-	return &service{t: t, dir: t.TempDir(), round: round, input: memsource.New("in")}
+	s := &service{t: t, dir: t.TempDir(), round: round, input: memsource.New("in")}
+	s.eventTime = s.time
+	return s
 }
 
 func (s *service) partition() *memsource.Part {
@@ -142,9 +146,11 @@ func (p payment) json() []byte {
 	return fmt.Appendf(nil, format, p.N, p.Cents, p.Fee, p.Balance, p.Tip)
 }
 
-func (s *service) produce() {
+func (s *service) produce() { s.produceOnly(s.round) }
+
+func (s *service) produceOnly(records int64) {
 	part := s.partition()
-	for range s.round {
+	for range records {
 		part.Records = append(part.Records, batch.Record{Offset: part.End(), Value: s.paymentAt(part.End()).json()})
 	}
 }
@@ -201,7 +207,7 @@ type program func(*service, engine.Stream[payment]) []engine.Stream[string]
 func (s *service) pipeline(declare program, opts ...engine.PipelineOption) *engine.Pipeline {
 	batching := engine.WithBatching(engine.Batching{MaxRecords: s.round * 3 / 4})
 	p := engine.New("payments", append(opts, batching)...)
-	in := engine.From(p, "in", source{s.input}, codec.JSON[payment]()).EventTime(s.time, 24*time.Hour)
+	in := engine.From(p, "in", source{s.input}, codec.JSON[payment]()).EventTime(s.eventTime, 24*time.Hour)
 	results := declare(s, in)
 	engine.To(engine.Merge(results[0], results[1:]...), "out", target{&s.out})
 	return p
