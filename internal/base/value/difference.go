@@ -44,7 +44,9 @@ type comparer struct {
 	skipsMasks bool
 	// skipsCaches ignores an unexported field that is zero on one side, unless its struct has no exported fields.
 	skipsCaches bool
-	visited     map[visit]bool
+	// skipsDefaults ignores whatever replaces a zero value.
+	skipsDefaults bool
+	visited       map[visit]bool
 }
 
 // visit is a pair of pointers or maps, either of which can form a cycle.
@@ -63,6 +65,9 @@ func differsUnless(equal bool, was, is reflect.Value) *difference {
 }
 
 func (c *comparer) compare(was, is reflect.Value) *difference {
+	if c.skipsDefaults && was.IsZero() {
+		return nil
+	}
 	if equal, err := equalByType(was, is); equal != nil && err == nil {
 		return differsUnless(*equal, was, is)
 	}

@@ -38,9 +38,9 @@ func recoverMethod(err *error) {
 	}
 }
 
-// check returns an error if the bytes that were written for v cannot be read, or are read as another value that has
-// other bytes. A loss in the marshaler alone, as by rounding, is an error only if exact is set, and a mask never is.
-// Only the errors of exact show values, because the others reach logs and dead letters.
+// check returns an error if the bytes that were written for v cannot be read, or if the value keeps changing. A pair of
+// methods may change it in the first round trip, as by rounding or by applying a default. If exact is set, it may only
+// mask strings and replace zeros. Only the errors of exact show values, because the others reach logs and dead letters.
 func (p methodPair) check(v reflect.Value, written []byte, exact bool) error {
 	back := reflect.New(v.Type()).Elem()
 	if err := p.read(bytes.Clone(written), back); err != nil {
@@ -50,22 +50,34 @@ func (p methodPair) check(v reflect.Value, written []byte, exact bool) error {
 		return fmt.Errorf("%s cannot read what its marshaler writes: %w; %s", v.Type(), err, p.remedy())
 	}
 	if exact && !p.oneWay {
-		d := p.compare(comparer{skipsCaches: true}, v, back)
+		d := p.compare(comparer{skipsCaches: true, skipsDefaults: true}, v, back)
 		if d != nil && p.masks(v.Type()) {
-			d = p.compare(comparer{skipsCaches: true, skipsMasks: true}, v, back)
+			d = p.compare(comparer{skipsCaches: true, skipsDefaults: true, skipsMasks: true}, v, back)
 		}
 		if d != nil {
 			return within(d.path, fmt.Errorf("%s through the methods of %s", d, v.Type()))
 		}
 		return nil
 	}
-	if again, err := p.write(back); err == nil && bytes.Equal(again, written) {
+	again, err := p.write(back)
+	if err == nil && bytes.Equal(again, written) {
 		return nil
 	}
-	if d := p.compare(comparer{skipsStrings: p.oneWay}, v, back); d != nil {
-		return within(d.path, fmt.Errorf("%s reads another value than its marshaler has written; %s", v.Type(), p.remedy()))
+	d := p.compare(comparer{skipsStrings: p.oneWay}, v, back)
+	if d == nil || err == nil && !p.oneWay && p.isStable(back, again) {
+		return nil
 	}
-	return nil
+	return within(d.path, fmt.Errorf("%s reads another value than its marshaler has written; %s", v.Type(), p.remedy()))
+}
+
+// isStable reports whether a value comes back unchanged from the bytes that were written for it.
+func (p methodPair) isStable(v reflect.Value, written []byte) bool {
+	back := reflect.New(v.Type()).Elem()
+	if p.read(bytes.Clone(written), back) != nil {
+		return false
+	}
+	again, err := p.write(back)
+	return err == nil && (bytes.Equal(again, written) || p.compare(comparer{}, v, back) == nil)
 }
 
 // compare compares the parts that the marshaler writes.
