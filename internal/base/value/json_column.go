@@ -88,7 +88,8 @@ func (f *field) storeJSON(target reflect.Value, v Value) error {
 	if !v.IsJSON() {
 		return fmt.Errorf("%w: %s, not %s", errKind, v.kind, f.typ)
 	}
-	if err := (jsonReader{f.use}).value(f.form, v.ref.Bytes(), target); err != nil {
+	r := jsonReader{use: f.use, callsUnmarshalers: f.reading.CallsUnmarshalers()}
+	if err := r.value(f.form, v.ref.Bytes(), target); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return nil

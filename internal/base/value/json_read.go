@@ -15,7 +15,10 @@ import (
 )
 
 // jsonReader is the inverse of jsonWriter. Its targets must be zero.
-type jsonReader struct{ use Use }
+type jsonReader struct {
+	use               Use
+	callsUnmarshalers bool // see Reading
+}
 
 // readStandard is json.Unmarshal.
 func readStandard(text []byte, target reflect.Value) (err error) {
@@ -40,6 +43,8 @@ func (r jsonReader) value(f *JSONForm, text []byte, target reflect.Value) error 
 		return f.unmarshal(text, target)
 	case isStandard && !f.quoted && !f.isKey, isBuiltIn(f.Type):
 		return readStandard(text, target)
+	case r.callsUnmarshalers && f.hasLoneUnmarshaler():
+		return f.readStable(text, target)
 	case f.Marshaler != "" && !f.Opaque:
 		return r.oneWay(f, text, target)
 	}
