@@ -31,6 +31,7 @@ import (
 // see [WriteThrough].
 func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T], to ...Outside) *State[K] {
 	p := g.s.p
+	a = withReading(p, a)
 	for _, o := range to {
 		WriteThrough(p, name, o)
 	}
@@ -489,6 +490,7 @@ type Total[K comparable, R any] struct {
 // on a row, that row is a bad record, which represents all records of its key in the batch.
 func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T]) Stream[Total[K, R]] {
 	p := g.s.p
+	a = withReading(p, a)
 	p.checkName("batch aggregate", name)
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)
@@ -506,7 +508,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if g.codec == nil {
 		return out
 	}
-	written := cellWriters(cellTypes(a))
+	written := p.cellWriters(cellTypes(a))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out

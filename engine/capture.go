@@ -40,6 +40,7 @@ func Capture[K comparable, V any](
 		p.errorf("state %s: value: %w", name, err)
 		return t
 	}
+	rows = rows.With(p.reading()) // typed readers depend on it even if no operator does
 	schema := state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()}
 	for _, k := range schema.Key {
 		if !slices.ContainsFunc(schema.Values, func(c state.Column) bool { return c.Name == k.Name }) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -107,7 +108,7 @@ func (c Conversion) arguments(s *storedState, inMap string) (map[string]*shape.S
 // reshape implements plan.Reshaper.
 func (p *Pipeline) reshape(name string, types map[string]plan.Reshaping) map[string]plan.RewriteRow {
 	s := p.storedIn(name)
-	r := reshaping{s, types, p.types.conversions, new(convertedRow)}
+	r := reshaping{s, types, p.types.conversions, new(convertedRow), p.reading()}
 	byRole := s.rewrite(r)
 	if r.takesKeys() {
 		byRole = r.withKeys(byRole, len(p.keyedSchema(name).Key))
@@ -125,6 +126,7 @@ type reshaping struct {
 	types       map[string]plan.Reshaping
 	conversions []Conversion
 	row         *convertedRow
+	reading     *value.Reading
 }
 
 // origins returns the previous position of each field of the named type, or -1.
@@ -165,6 +167,7 @@ func (r reshaping) values(name string) plan.RewriteValue {
 	} else {
 		c := r.conversions[how.Conversion]
 		from, _ = gotype.Of(c.from, to.Encoding) // planConversions has checked it
+		from.ReadWith(r.reading)
 		convert = c.call
 	}
 	return func(stored []byte) (rewritten []byte, err error) {

@@ -49,7 +49,7 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 	case s.remove != nil:
 		t.p.errorf("Remove: table %s already has a condition", t.name)
 		return t
-	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(t.name, f) }):
+	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(t, f) }):
 		return t
 	}
 	s.remove = f
@@ -60,15 +60,18 @@ func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 
 // onStoredRow adapts a condition to encoded rows. The table's declaration has already checked that V is a valid row
 // type.
-func onStoredRow[V any](table string, f func(V) bool) func(*plan.KeyContext, []byte) (bool, bool, error) {
+func onStoredRow[K comparable, V any](
+	t Table[K, V], f func(V) bool,
+) func(*plan.KeyContext, []byte) (bool, bool, error) {
 	rows, _ := value.RowOf[V]()
+	rows = rows.With(t.p.reading())
 	return func(c *plan.KeyContext, row []byte) (holds, rejected bool, _ error) {
 		v, err := rows.Decode(row)
 		if err != nil {
 			return false, false, err
 		}
 		if cause := catch(func() { holds = f(v) }); cause != nil {
-			return false, true, custom.Reject(c, plan.Rejected{Step: "capture " + table}, cause)
+			return false, true, custom.Reject(c, plan.Rejected{Step: "capture " + t.name}, cause)
 		}
 		return holds, false, nil
 	}
@@ -90,6 +93,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		p.errorf("state %s: value: %w", name, err)
 		return t
 	}
+	rows = rows.With(p.reading()) // typed readers depend on it even if no operator does
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
 	x.Deletable = &plan.Deletable{State: name}
 	if source := runsInSource(s.flow); source != nil {

@@ -46,7 +46,7 @@ func Over[R any, K comparable, T any](
 	g Grouped[K, T], name string, frame Frame, measures ...Measure[T],
 ) Stream[Framed[T, R]] {
 	o := newOperator(name, inputOf(g.s))
-	w, err := newOverWindow[R](frame, measures)
+	w, err := newOverWindow[R](o.p, frame, measures)
 	switch {
 	case g.windows != nil:
 		err = errors.New("the stream is grouped by window; use GroupBy")
@@ -131,7 +131,7 @@ func OverRows[R any, K comparable, T any](
 	g GroupedRows[K, T], name string, order Order[T], frame Frame, measures ...Measure[T],
 ) Updating[Framed[T, R]] {
 	o := newOperator(name, inputOf(g.u.s))
-	w, err := newOverWindow[R](frame, measures)
+	w, err := newOverWindow[R](o.p, frame, measures)
 	err = cmp.Or(err, order.check())
 	if err == nil && (frame.Range > 0 || frame.Retention > 0) && !order.beginsWithTime() {
 		err = errors.New("a frame with a Range or a Retention needs an order that begins with Ascending of a time.Time")
@@ -195,7 +195,7 @@ type overWindow[T, R any] struct {
 	decodeCells func(cells []byte, dst *R) error
 }
 
-func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R], err error) {
+func newOverWindow[R, T any](p *Pipeline, f Frame, measures []Measure[T]) (_ *overWindow[T, R], err error) {
 	if f.Rows < 0 || f.Range < 0 || f.Rows > 0 && f.Range > 0 {
 		return nil, fmt.Errorf("the frame is {Rows:%d Range:%s}; set at most one of these fields, to a positive value", f.Rows, f.Range)
 	}
@@ -210,7 +210,7 @@ func newOverWindow[R, T any](f Frame, measures []Measure[T]) (_ *overWindow[T, R
 		w.arguments += fn.Args
 	}
 	if w.wire, err = value.WireOf[T](); err == nil {
-		w.decodeCells, err = decoderOf[R](columns, measureWriters(measures))
+		w.decodeCells, err = decoderOf[R](columns, measureWriters(p, measures))
 	}
 	return w, err
 }

@@ -15,6 +15,7 @@ import (
 // is as for [BatchAggregate]. If a downstream step fails on a result, that is a bad record at the offset of the
 // partition's last record.
 func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
+	a = withReading(s.p, a)
 	out := derive[R](s)
 	out.timed = false
 	out.n.named(s.p, "partition_aggregate", ": "+aggregateNames(a.Columns()))
@@ -23,7 +24,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	written := cellWriters(cellTypes(a))
+	written := s.p.cellWriters(cellTypes(a))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out

@@ -134,6 +134,7 @@ func persist[K comparable, V, T any](
 		p.errorf("state %s: value: %w", name, err)
 		return nil
 	}
+	row = row.With(p.reading())
 	index := len(p.persists)
 	step := "persist " + name
 	def := &plan.Persist{

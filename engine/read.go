@@ -127,7 +127,7 @@ func readAll[K comparable, V any](
 	if err != nil {
 		return nil, err
 	}
-	decodeValue, err := valueDecoder[V](schema, answers.GoTypes(name))
+	decodeValue, err := valueDecoder[V](schema, answers.GoTypes(name), answers.Reading())
 	if err != nil {
 		return nil, readError(name, err)
 	}
@@ -204,8 +204,10 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 	return func(key []byte) (K, error) { return codec.Decode(view.ShownKey(schema, key)) }, nil
 }
 
-func valueDecoder[V any](schema state.Schema, stored plan.StoredTypes) (func([]byte, *V) error, error) {
-	written := writersIn(stored, schema.Values)
+func valueDecoder[V any](
+	schema state.Schema, stored plan.StoredTypes, r *value.Reading,
+) (func([]byte, *V) error, error) {
+	written := writersIn(stored, schema.Values, r)
 	if schema.Kind == "aggregate" {
 		return decoderOf[V](schema.Values, written)
 	}

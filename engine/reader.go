@@ -47,7 +47,7 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 		return nil, err
 	}
 	stored := run.PlanOf(h.run).Types().States[name]
-	d, err := newRowDecoder[K, V](schema, stored)
+	d, err := newRowDecoder[K, V](schema, stored, run.PlanOf(h.run).Reading)
 	if err != nil && run.PlanOf(h.run).InSQL {
 		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
 	}

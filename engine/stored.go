@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -26,6 +27,7 @@ type goTypes struct {
 	conversions []Conversion
 	marshaled   []reflect.Type // see plan.GoTypes
 	corrected   bool           // the correction roundTrips applies
+	reading     value.Reading
 }
 
 // storedState lists the Go types in a state and its companions.

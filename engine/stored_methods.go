@@ -37,13 +37,28 @@ func (g *goTypes) planMethods(pl *plan.Plan) {
 	if g.corrected {
 		pl.Correct(roundTrips)
 	}
+	pl.Reading = &g.reading
 	types := &pl.Definition.Types
 	types.Marshaled = g.marshaled
+	types.HasLoneUnmarshalers = g.reading.Matters()
 	for _, s := range g.states {
 		if s.wasMisread() {
 			types.Misread = append(types.Misread, *s.name)
 		}
 	}
+}
+
+// reading returns the Reading of every codec that decodes the pipeline's stored values.
+func (p *Pipeline) reading() *value.Reading {
+	if p.outer != nil {
+		return p.outer.reading()
+	}
+	return &p.types.reading
+}
+
+// withReading returns an aggregation that decodes its values as the pipeline does.
+func withReading[T any](p *Pipeline, a agg.Aggregation[T]) agg.Aggregation[T] {
+	return aggport.WithReading(a, p.reading()).(agg.Aggregation[T])
 }
 
 // wasMisread reports whether earlier releases would read the state's values with an unmarshaler that does not match.
@@ -68,18 +83,19 @@ func hashed(states map[string]plan.StoredTypes) map[string]plan.StoredTypes {
 	return all
 }
 
-// writers says how the columns of some rows were written.
+// writers says how the columns of some rows were written, and how their store reads them.
 type writers struct {
-	use    value.Use
-	shapes []*shape.Shape // by column; see value.Source
+	reading *value.Reading
+	use     value.Use
+	shapes  []*shape.Shape // by column; see value.Source
 }
 
 // writersIn describes the columns of a state. One without Go types has them from a pipeline file or a database.
-func writersIn(stored plan.StoredTypes, columns []state.Column) writers {
+func writersIn(stored plan.StoredTypes, columns []state.Column, r *value.Reading) writers {
 	if stored == nil {
 		return writers{use: value.Foreign}
 	}
-	w := writers{shapes: make([]*shape.Shape, len(columns))}
+	w := writers{reading: r, shapes: make([]*shape.Shape, len(columns))}
 	whole := stored.Named(storedValue)
 	for i, c := range columns {
 		if argument := stored.Named(storedAggregate(c.Name)); argument != nil {
@@ -94,16 +110,17 @@ func writersIn(stored plan.StoredTypes, columns []state.Column) writers {
 // writersOf describes the columns of one of the pipeline's states.
 func (p *Pipeline) writersOf(schema *state.Schema) writers {
 	if s := p.storedIn(schema.Name); s != nil {
-		return writersIn(s.planned(), schema.Values)
+		return writersIn(s.planned(), schema.Values, p.reading())
 	}
 	if slices.ContainsFunc(p.replicated, func(t readTable) bool { return t.name == schema.Name }) {
 		return writers{use: value.Foreign}
 	}
-	return writers{}
+	return writers{reading: p.reading()}
 }
 
 // cellWriters describes the results of an aggregation.
-func cellWriters(cells aggport.Types) (w writers) {
+func (p *Pipeline) cellWriters(cells aggport.Types) writers {
+	w := writers{reading: p.reading()}
 	if cells.Result != nil {
 		if row, err := gotype.Of(cells.Result, gotype.Row); err == nil {
 			for i := range row.Shape.Fields {
@@ -118,7 +135,8 @@ func cellWriters(cells aggport.Types) (w writers) {
 	return w
 }
 
-func measureWriters[T any](measures []Measure[T]) (w writers) {
+func measureWriters[T any](p *Pipeline, measures []Measure[T]) writers {
+	w := writers{reading: p.reading()}
 	for _, m := range measures {
 		w.shapes = append(w.shapes, cellShape(m.kept))
 	}
@@ -144,7 +162,7 @@ func rowReader[V any](w writers) (*value.Row[V], error) {
 	for i, s := range w.shapes {
 		sources[i].Shape = s
 	}
-	return row.For(w.use).From(sources...), nil
+	return row.For(w.use).With(w.reading).From(sources...), nil
 }
 
 // use returns what the rows of a table of Latest or Capture are for, once all operators have been declared.
@@ -171,7 +189,25 @@ func decoderOf[R any](columns []state.Column, w writers) (func(cells []byte, dst
 	columns = slices.Clone(columns)
 	row, err := value.RowOf[R]()
 	if err != nil { // R has accumulators, or is refused
-		return agg.Decoder[R](columns)
+		return accumulatorDecoder[R](columns, w.reading)
 	}
-	return aggport.PlainDecoder(row.For(w.use), columns, w.shapes)
+	return aggport.PlainDecoder(row.For(w.use).With(w.reading), columns, w.shapes)
+}
+
+func accumulatorDecoder[R any](columns []state.Column, r *value.Reading) (func(cells []byte, dst *R) error, error) {
+	decode, err := agg.Decoder[R](columns)
+	if err != nil {
+		return nil, err
+	}
+	setReading := aggport.ReadingSetter(reflect.TypeFor[R](), r)
+	if setReading == nil {
+		return decode, nil
+	}
+	return func(cells []byte, dst *R) error {
+		err := decode(cells, dst)
+		if r.CallsUnmarshalers() {
+			setReading(dst)
+		}
+		return err
+	}, nil
 }

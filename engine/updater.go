@@ -174,7 +174,9 @@ func newUpdaterFunctions[K comparable, V, T, R any](
 	if err := cmp.Or(errValues, errRecords, errResults); err != nil {
 		return nil, err
 	}
-	keyed := Keyed[K, V, R]{keys: g.codec, values: values, results: results, handler: handler, order: order}
+	reading := g.s.p.reading()
+	keyed := Keyed[K, V, R]{keys: g.codec, values: values.With(reading), results: results, handler: handler, order: order}
+	keyed.maps.reading = reading
 	return &updaterFunctions[K, V, T, R]{keyed: keyed, records: records, onRecord: onRecord}, nil
 }
 

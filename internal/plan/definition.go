@@ -112,6 +112,9 @@ type Definition struct {
 	MixedFrames []string `json:"mixed_frames,omitzero"`
 	// MisreadValues is like MixedFrames, for the correction json-methods.
 	MisreadValues []string `json:"misread_values,omitzero"`
+	// CallsUnmarshalers records Plan.Reading, which the ledger shows only until the first batch after an upgrade. It
+	// belongs to the store too.
+	CallsUnmarshalers bool `json:"calls_unmarshalers,omitempty"`
 	// MixedJoins is like MixedFrames, for the correction large-join-keys.
 	MixedJoins []string `json:"mixed_joins,omitzero"`
 	// MisorderedTables is like MixedFrames, for the correction tombstone-order.

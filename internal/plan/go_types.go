@@ -24,6 +24,8 @@ type GoTypes struct {
 	Marshaled []reflect.Type `json:"-"`
 	// Misread names the states to which the correction json-methods applies.
 	Misread []string `json:"-"`
+	// HasLoneUnmarshalers says that the results can depend on Plan.Reading.
+	HasLoneUnmarshalers bool `json:"-"`
 }
 
 // StoredTypes are the types in one state.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // DefaultShards is the number of shards into which a pipeline's keys are divided. A store keeps the number that it was
@@ -103,6 +105,9 @@ type Computation struct {
 	Corrections []Correction
 	// Misread lists the sources that the correction ColumnTypes can affect.
 	Misread []*Misread
+	// Reading is shared by the codecs of a pipeline in Go, and so by all its plans. It is nil for any other pipeline.
+	// Package definition chooses it for a store.
+	Reading *value.Reading
 	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
 	// if no copy is optional.
 	Copies []Copy

@@ -30,6 +30,7 @@ type Type struct {
 	Encoding Encoding
 	Shape    *shape.Shape
 
+	row    *value.AnyRow // nil for a Wire
 	encode func(dst []byte, from any) ([]byte, error)
 	decode func(b []byte, into any) error
 	fields map[*shape.Field]reflect.Type    // the Go type of each field of a shape.Struct
@@ -43,6 +44,13 @@ func Of(t reflect.Type, e Encoding) (*Type, error) {
 		return typ, typ.describeWire()
 	}
 	return typ, typ.describeRow()
+}
+
+// ReadWith makes Decode follow a reading.
+func (t *Type) ReadWith(r *value.Reading) {
+	if t.row != nil {
+		t.decode = t.row.With(r).DecodeInto
+	}
 }
 
 // NameColumn names the column of a Row whose type is not a struct with fields of its own.
@@ -79,6 +87,7 @@ func (t *Type) describeRow() error {
 	if err != nil {
 		return err
 	}
+	t.row = codec
 	t.encode = codec.Append
 	t.decode = codec.DecodeInto
 	t.forms = map[*shape.Shape]*value.JSONForm{}

@@ -28,6 +28,9 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 
 // Continuing adapts p to a store as PlanOn does, but does not select the input copies. A migration selects them itself.
 func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	if err := ChooseReading(ctx, db, p); err != nil {
+		return nil, err
+	}
 	p, err := TypesOn(ctx, db, p)
 	if err != nil {
 		return nil, err

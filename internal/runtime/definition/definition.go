@@ -42,6 +42,7 @@ func Of(p *plan.Plan) plan.Definition {
 	d := p.Define(schemas)
 	d.Logical, d.Producers = p.Logical, producers
 	d.Replicas = plan.ReplicasOf(p)
+	d.CallsUnmarshalers = p.Reading.CallsUnmarshalers()
 	markPartitionColumns(&d, p)
 	cells := cellsOf(p)
 	for i := range d.States {
@@ -91,6 +92,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Split = was.Split
 	d.MixedFrames = was.MixedFrames
 	d.MisreadValues = was.MisreadValues
+	d.CallsUnmarshalers = was.CallsUnmarshalers
 	d.MixedJoins = was.MixedJoins
 	d.MisorderedTables = was.MisorderedTables
 	if was.RecordVersions == nil {
@@ -195,6 +197,11 @@ type Store interface {
 // Adopt compares a plan with the one that wrote the store's states. It logs and stores a compatible change and
 // refuses any other. It returns the schemas that the next commit must store.
 func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
+	if !a.Replaying { // a replay has the reading of the store whose ledger it follows
+		if err := adoptReading(ctx, db, a.Plan); err != nil {
+			return nil, err
+		}
+	}
 	c, err := ChangeOf(ctx, db, a.Plan)
 	if err != nil {
 		return nil, err

@@ -19,7 +19,9 @@ var jsonMethods = fault{
 	inHistory:  gainedMarshalers,
 	converts:   true,
 	warning: "releases up to 8657f48b read nested Go values through an UnmarshalJSON or UnmarshalText that did not " +
-		"match how they were written; if you have checked the values, an engine.Convert also ends this warning",
+		"match how they were written; if you have checked the values, an engine.Convert also ends this warning; " +
+		"their stores may still call such an unmarshaler, so first tag each field that it misreads with " +
+		`tridentstore:"NAME,raw"`,
 }
 
 // gainedMarshalers returns the states that have kept their rows since before one of their types had its marshaler. The

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -23,6 +24,8 @@ type Version struct {
 	Mismatches map[string]plandiff.Mismatch
 	// Stored is the snapshot's definition. It is nil if Plan describes all states, or if the snapshot has none.
 	Stored *plan.Definition
+	// Reading decodes the snapshot's Go values for a reader who has no pipeline.
+	Reading *value.Reading
 }
 
 // VersionAt returns the version for a reader who has the pipeline own, which may be nil. If another version has computed
@@ -33,6 +36,11 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 	if err != nil || encoded == nil {
 		return Version{Plan: own}, err
 	}
+	if own != nil && own.Reading != nil {
+		if err := chooseForReader(ctx, snap, own.Reading, own.Types().HasLoneUnmarshalers); err != nil {
+			return Version{}, err
+		}
+	}
 	if own != nil && own.Following.Retype == nil && own.Sum() == sum && hasTypesOf(encoded, own) {
 		return Version{Plan: own}, nil
 	}
@@ -41,7 +49,12 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 		return Version{}, undecodable(sum, err)
 	}
 	if own == nil {
-		return Version{Stored: &was}, nil
+		v := Version{Stored: &was}
+		if len(was.Types.States) > 0 {
+			v.Reading = new(value.Reading)
+			err = chooseForReader(ctx, snap, v.Reading, true)
+		}
+		return v, err
 	}
 	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}, was: was}
 	own = db.withTypes(ctx, own)

@@ -51,6 +51,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return snap, err
 	}
+	x.plan.Reading.Fix()
 	head, _ := x.line.state()
 	err = c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
 		r := x.line.record(txid)

@@ -35,6 +35,8 @@ type Deployment struct {
 func Deploy(
 	ctx context.Context, db *pebblestate.DB, previous *Deployment, p *plan.Plan, warn func(text string),
 ) (*Deployment, error) {
+	p = new(*p)
+	p.Reading = nil // db has no values, and the caller may also run p on a real store
 	if previous != nil {
 		stored := pebblestate.Plan{Sum: previous.Plan, Definition: previous.Definition}
 		err := applyWithoutRows(ctx, db, Edits{Plan: stored, Filled: previous.Schemas}, previous.Semantics)

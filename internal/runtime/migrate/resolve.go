@@ -207,6 +207,9 @@ func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *p
 
 // resolveFor resolves the change to pl, without first choosing between old and corrected behaviours as resolve does.
 func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	if err := definition.ChooseReading(ctx, db, pl); err != nil {
+		return nil, err
+	}
 	pl, err := definition.ShapesOn(ctx, db, pl)
 	if err != nil {
 		return nil, err

@@ -35,6 +35,7 @@ type Answers struct {
 	plan       *plan.Plan
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
+	reading    *value.Reading
 
 	outline    *plan.Outline          // see ReadGate.outlineOf
 	visible    func() map[string]bool // see Hides

@@ -115,6 +115,7 @@ func (g *ReadGate) answersOf(v definition.Version) *Answers {
 	if a.plan == nil {
 		a.plan = new(plan.Plan)
 	}
+	a.reading = cmp.Or(a.plan.Reading, v.Reading)
 	a.outline = g.outlineOf(a.plan)
 	a.visible = sync.OnceValue(func() map[string]bool { return visibleIn(a.outline) })
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -97,6 +98,9 @@ func (a *Answers) GoTypes(name string) plan.StoredTypes {
 	}
 	return types
 }
+
+// Reading returns the reading with which to decode the store's Go values. It may be nil.
+func (a *Answers) Reading() *value.Reading { return a.reading }
 
 // Failure returns the error of a view that has a failing row, or nil. It has batch.CodeViewFailed, and wraps a
 // *failing.Error.

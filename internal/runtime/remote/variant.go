@@ -1,20 +1,29 @@
 package remote
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // The plan.Choices depend on the master's store. A worker compiles its plan before it knows them, so the master sends
 // them with each job. It omits the choices for the initial semantics, under which a cluster never runs.
 
+// oldReading is in the Choices.Outdated of a job whose plan calls lone unmarshalers. See plan.Plan.Reading.
+const oldReading = "reading of Go values"
+
 // jobHead encodes the header of a run's first call to a slot, which carries the plan's choices.
 func jobHead(p *plan.Plan) []byte {
+	outdated := p.Choices.Outdated
+	if p.Reading.CallsUnmarshalers() {
+		outdated = append(slices.Clip(outdated), oldReading)
+	}
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
-	b = enc.AppendList(b, p.Choices.Outdated, enc.AppendString)
+	b = enc.AppendList(b, outdated, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Separate, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
 	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
@@ -117,6 +126,11 @@ func (s *Slot) follow(call []byte) error {
 	var c plan.Choices
 	if in := enc.NewReader(call); in.Byte() == opJob {
 		c = readChoices(in)
+		p := s.worker.cfg.Plan
+		if err := definition.SetReading(p, slices.Contains(c.Outdated, oldReading)); err != nil {
+			return err
+		}
+		p.Reading.Fix()
 	}
 	if s.current.follows(c) {
 		return nil
