@@ -127,6 +127,7 @@ func TestAConversionDeletesVersionsAndExpiryTimes(t *testing.T) {
 		"deletes an earlier version": engine.ConvertKeyed("versions", onlyRecent),
 		"takes the key int64":        engine.ConvertKeyed("recent", byNumber),
 		"use Convert instead":        engine.ConvertKeyed("hourly", doubleOrDelete),
+		"folds its stored input":     engine.ConvertKeyed("recent", doubleOrDelete),
 	} {
 		edit(build, converting(conversion))
 		j.RefusesRead(text, j.RunArgs("--until", "caught-up")...)
@@ -136,7 +137,12 @@ func TestAConversionDeletesVersionsAndExpiryTimes(t *testing.T) {
 		o.Item = "of " + key
 		return o, key != "gone", nil
 	}
-	edit(build, converting(engine.ConvertKeyed("versions", rename), engine.ConvertKeyed("recent", doubleOrDelete)))
+	ofTotals := engine.ConvertKeyed("recent", doubleOrDelete)
+	ofInput := engine.Convert("recent", func(o order) (order, error) {
+		o.Amount *= 2
+		return o, nil
+	})
+	edit(build, converting(engine.ConvertKeyed("versions", rename), ofTotals, ofInput))
 	j.Run(0)
 	j.Holds("recent", "stay,2")
 	j.Tells(j.Rows("versions")[0], "of stay")
