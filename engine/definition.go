@@ -137,6 +137,12 @@ func (p *Pipeline) roles() plan.Roles {
 func (p *Pipeline) definition() *plan.Definition {
 	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
 	p.defineVersions(d.Roles)
+	d.ShadowedColumns = map[string][]string{}
+	for _, s := range p.sinks {
+		if s.shadowed != nil {
+			d.ShadowedColumns[s.plan.Name] = s.shadowed
+		}
+	}
 	d.Reads = map[string][]string{}
 	for i := range p.defined {
 		d.Reads[p.defined[i].Schema.Name] = p.lineages[i].states()

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/sinkorder"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
@@ -134,6 +135,8 @@ type sinkDef struct {
 	tableKey []string
 	// indivisible says why slots cannot deliver its output; nil if they can.
 	indivisible error
+	// shadowed is the result of hive.Shadowed. It is nil unless the sink writes files.
+	shadowed []string
 }
 
 // sinkTraits describes how the sinks identify their rows.
@@ -165,6 +168,11 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	def.plan.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
 	def.indivisible = def.plan.Divide(target, open)
 	p.ownOutput.Add(p.name, name, target)
+	def.shadowed, _ = hive.Shadowed(target)
+	for _, column := range def.shadowed {
+		p.report.warnings = append(p.report.warnings,
+			hive.DescribeShadowed(name, column)+", so a run refuses the sink if it is new; "+hive.RemedyShadowed)
+	}
 	p.noteCodec("sink "+name, target)
 	p.noteTarget("sink "+name, target)
 	p.noteWriter("sink "+name, target, "")

@@ -6,13 +6,16 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/sink"
 )
 
 // StdJSON writes each value as a line that encoding/json marshals. dir is as for [JSON].
 func StdJSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeStdJSON[T]()
-	return Target[T]{destination: ownoutput.InDir(dir), dir: dir, form: "encoding/json", encode: enc, err: err, format: Format{Form: FormJSON}}
+	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, form: "encoding/json", encode: enc, err: err, format: Format{Form: FormJSON}}
+	t.hiveLayout = hive.OutputOf(dir, stdMemberNames(reflect.TypeFor[T]()))
+	return t
 }
 
 // Warnings lists the json tags that a target from [JSON] does not follow. The engine logs them at the start.

@@ -11,11 +11,14 @@ import (
 	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 )
 
 type destination = ownoutput.Destination
+
+type hiveLayout = hive.Output
 
 type keyless = roworder.Keyless //nolint:unused // Target embeds it
 
@@ -24,6 +27,7 @@ type keyless = roworder.Keyless //nolint:unused // Target embeds it
 type Target[T any] struct {
 	keyless //nolint:unused // roworder.NeedOf calls its method
 	destination
+	hiveLayout
 
 	dir    string
 	shared bool   // file names begin with the pipeline's name
@@ -42,7 +46,9 @@ type Target[T any] struct {
 // the working directory.
 func JSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeJSON[T]()
-	return Target[T]{destination: ownoutput.InDir(dir), dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
+	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
+	t.hiveLayout = hive.OutputOf(dir, memberNames(reflect.TypeFor[T]()))
+	return t
 }
 
 // CSV writes structs as CSV, after a header line of field names. Null is an empty field, and an empty string is "".
@@ -66,7 +72,9 @@ func columns[T any](dir string, form Form) Target[T] {
 		t.err = err
 		return t
 	}
+	var names []string
 	for _, f := range fields {
+		names = append(names, f.Name)
 		c := Column{Name: f.Name, Type: typeOf(f.Type)}
 		if kind := f.Type.Kind(); c.Type == TypeJSON && (kind == reflect.Slice || kind == reflect.Array) {
 			if elem := typeOf(f.Type.Elem()); elem != TypeJSON {
@@ -75,6 +83,7 @@ func columns[T any](dir string, form Form) Target[T] {
 		}
 		t.format.Columns = append(t.format.Columns, c)
 	}
+	t.hiveLayout = hive.OutputOf(dir, names)
 	return t
 }
 
@@ -118,8 +127,16 @@ func (t Target[T]) Compression(name string) Target[T] { t.format.Compression = n
 func (t Target[T]) EscapeFormulas() Target[T] { t.format.EscapeFormulas = true; return t }
 
 // By partitions values into directories by the hour or day of the time that f returns, as in day=2026-01-31/hour=07.
-// The zero time means no time.
-func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] { t.unit, t.by = unit, f; return t }
+// The zero time means no time. Readers take those directories for columns, so a run refuses a new sink that also writes
+// a field named day or, by the hour, one named hour. The keys of a map and the output of a marshaler are not checked.
+func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] {
+	t.unit = unit
+	t.by = f
+	if f != nil {
+		t.hiveLayout = hive.InFolders(t.hiveLayout, Folder(time.Time{}, unit))
+	}
+	return t
+}
 
 // Roll combines batches into files that are limited by size or time.
 func (t Target[T]) Roll(r Roll) Target[T] { t.roll = r; return t }

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -24,7 +26,8 @@ type Files struct {
 	scale    int           // the scale of decimals in Parquet
 	By       *setting.Node // the field whose time names the folder; nil: no folders
 	Unit     filesink.Unit
-	first    string // names the path whose fields became the format's columns
+	written  []string // the names of the fields of all paths
+	first    string   // names the path whose fields became the format's columns
 }
 
 // fileRows sets the format of a file sink. entry is the sink's entry under `sinks`.
@@ -101,6 +104,9 @@ var columnTypes = map[vec.Kind]filesink.Type{
 // fileColumns takes the columns of CSV and Parquet files from the first path, and compares the other paths with it.
 func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from string) {
 	d := s.File
+	for _, f := range fields {
+		d.written = append(d.written, f.Name)
+	}
 	if d.format.Form == filesink.FormJSON {
 		return
 	}
@@ -128,6 +134,18 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 			"sink %s: %s have the columns %s, %s have %s, but all rows of a file need the same columns", s.Name, from,
 			d.text(columns), d.first, d.text(d.format.Columns))
 	}
+}
+
+// ShadowedColumns returns the result of hive.Shadowed. It is complete once CheckFields has seen all paths.
+func (s *Sink) ShadowedColumns() (columns []string, ok bool) {
+	if s.File == nil {
+		return nil, false
+	}
+	out := hive.OutputOf(s.Settings.Get("dir").Str(), s.File.written)
+	if s.File.By != nil {
+		out = hive.InFolders(out, filesink.Folder(time.Time{}, s.File.Unit))
+	}
+	return hive.Shadowed(out)
 }
 
 // parquetType returns the type in Parquet of a SQL type or of its elements, if the kind of the values does not imply it.

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
@@ -69,6 +70,10 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 		from = "rows of " + e.Source.Scan.Source
 	}
 	s.CheckFields(b.Reporter, s.EncodedFields(w.Fields), from)
+	shadowed, _ := s.ShadowedColumns()
+	for _, column := range shadowed {
+		b.Warn("%s, so a run refuses the sink if it is new; %s", hive.DescribeShadowed(s.Name, column), hive.RemedyShadowed)
+	}
 	return w
 }
 

@@ -52,8 +52,12 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 		}})
 	}
 	d.SinkForms = map[string]sinkport.Form{}
+	d.ShadowedColumns = map[string][]string{}
 	for _, s := range p.Decl.Sinks {
 		d.SinkForms[s.Name] = s.Form()
+		if columns, ok := s.ShadowedColumns(); ok {
+			d.ShadowedColumns[s.Name] = columns
+		}
 	}
 	d.Reads = p.Binder.reads()
 	p.Computation.Define(d)

@@ -101,6 +101,9 @@ func CheckWith(ctx context.Context, db Reader, p *plan.Plan, survey Survey) erro
 	if err != nil {
 		return err
 	}
+	if err := c.CheckShadowedColumns(hclog.NewNullLogger()); err != nil {
+		return err
+	}
 	if p, err = KeepingOutdatedSinks(ctx, db, p, nil, false); err != nil {
 		return err
 	}

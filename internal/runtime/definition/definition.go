@@ -83,6 +83,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.RemovedViews = was.RemovedViews
 	d.Retired = was.Retired
 	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
+	d.ShadowedColumns = was.ShadowedColumns
 	d.Collation = was.Collation
 	d.IncompleteViews = was.IncompleteViews
 	d.Marks = was.Marks
@@ -174,6 +175,7 @@ type Adoption struct {
 	Sum       uint64     // the hash of the plan's text
 	Txid      batch.Txid // the txid of the store's last commit
 	Replaying bool       // a replay compares nothing
+	Delivers  bool       // the sinks get their output, unlike in a test
 	Logger    hclog.Logger
 	Now       func() time.Time
 }
@@ -205,6 +207,11 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	c, err := ChangeOf(ctx, db, a.Plan)
 	if err != nil {
 		return nil, err
+	}
+	if a.Delivers {
+		if err := c.CheckShadowedColumns(a.Logger); err != nil {
+			return nil, err
+		}
 	}
 	schemas, err := newSchemas(a.Plan, c.Stored)
 	if err != nil {

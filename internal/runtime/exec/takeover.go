@@ -47,6 +47,7 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	}
 	c.schemas, err = definition.Adopt(ctx, x.db(), definition.Adoption{
 		Plan: x.plan, Sum: x.cfg.PlanSum, Txid: snap.Txid, Replaying: x.cfg.replaying(), Logger: x.log, Now: x.cfg.Now,
+		Delivers: x.cfg.Delivery.Deliver,
 	})
 	if err != nil {
 		return snap, err

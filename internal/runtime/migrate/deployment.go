@@ -54,7 +54,10 @@ func Deploy(
 	}
 	_, last := db.Ledger()
 	never := func() time.Time { return time.Time{} }
-	changed, err := definition.Adopt(ctx, db, definition.Adoption{Plan: p, Sum: p.Sum(), Txid: last, Logger: log, Now: never})
+	changed, err := definition.Adopt(ctx, db, definition.Adoption{
+		Plan: p, Sum: p.Sum(), Txid: last, Logger: log, Now: never,
+		Delivers: previous != nil, // the first deployment may describe a pipeline that has long been running
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -223,6 +223,9 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		return nil, err
 	}
 	if !o.describing {
+		if err := c.CheckShadowedColumns(hclog.NewNullLogger()); err != nil {
+			return nil, err
+		}
 		c.Survey = o.surveyor.survey(ctx, db)
 	}
 	given := o
