@@ -109,3 +109,33 @@ func TestClusterKeepsSessionsThroughAMigration(t *testing.T) {
 	})
 	j.Lacks(next.Log.String(), "a snapshot is still open")
 }
+
+func TestClusterPausesAStreamWhoseLookupFails(t *testing.T) {
+	t.Parallel()
+	for name, price := range map[string][2]string{"in the view": {"amount / quantity", "price"}, "after it": {"amount", "price / quantity"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := e2e.FakeBrokers(t)
+			b.Topic("products", 1)
+			b.Topic("t", 2)
+			b.Produce("products", `{"id":1,"amount":10,"quantity":2}`, `{"id":7,"amount":30,"quantity":0}`)
+			b.Produce("t", `{"customer":"ann","product":1}`, `{"customer":"bob","product":7}`)
+			j := e2e.SQLJob(t, e2e.Lines(
+				"SET connections.kafka.brokers = '"+strings.Join(b.Addrs, ",")+"';",
+				"SET ledger.kafka.lease = '60s'; SET cluster.slots = 2; SET on_bad_record = 'fail_view';",
+				"CREATE TABLE products (id bigint PRIMARY KEY, amount bigint, quantity bigint)",
+				"  WITH (connector = 'kafka', topics = 'products', format = 'json');",
+				"CREATE TABLE orders (customer text, product bigint) WITH (connector = 'kafka', topics = 't', format = 'json');",
+				"CREATE VIEW prices AS SELECT id, quantity, "+price[0]+" AS price FROM products;",
+				"CREATE MATERIALIZED VIEW counts AS SELECT customer AS value, sum("+price[1]+")::int AS n",
+				"  FROM orders JOIN prices FOR SYSTEM_TIME AS OF proctime() ON id = product GROUP BY 1;"))
+			one, two := startWorker(j, "one"), startWorker(j, "two")
+			awaitOwners(two, "one", "two")
+			j.Eventually(func() bool {
+				return strings.Contains(strings.Join(append(one.Status().Warnings, two.Status().Warnings...), "\n"), "orders is paused")
+			})
+			b.Produce("products", `{"id":7,"amount":30,"quantity":3}`)
+			two.AwaitRows("ann,5", "bob,10")
+		})
+	}
+}

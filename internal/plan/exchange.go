@@ -118,6 +118,8 @@ type Lookup struct {
 	State string
 	// Call, if set, supplies those rows. State is then only the name under which the next stage reads them.
 	Call *Call
+	// Guard is nil unless the pipeline has the policy fail_view.
+	Guard *LookupGuard
 }
 
 func (*Shuffle) isExchangeKind() {}

@@ -12,7 +12,7 @@ type RowCounts struct {
 
 // SentRows counts what a task has sent to one exchange or persist, before it was combined.
 type SentRows struct {
-	To          int // an index in Plan.Exchanges, followed by Plan.Persists
+	To          int // an index in Plan.Exchanges, followed by Plan.Persists; or see MissesOf
 	Rows        int64
 	Retractions int64
 }

@@ -16,12 +16,30 @@ type Failures struct {
 	Upstream []*Operator
 }
 
-// trackFailures decides which operators have Failures.
+// Guard belongs to a lookup in current rows under fail_view. See plan.LookupGuard.
+type Guard struct {
+	// Upstream lists the operators whose failing rows the looked-up state lacks. It can end with that state's own.
+	Upstream []*Operator
+	// Streams names the sources of the rows that look the state up, and Tables those of the state.
+	Streams, Tables []string
+	// Stops says that a row which fails after the lookup stops the run, because one of those sources has that policy.
+	Stops bool
+}
+
+// trackFailures decides which operators have Failures or a Guard.
 func (g *Graph) trackFailures(d *rel.Deriver) {
-	for _, x := range slices.Backward(g.Operators) {
-		x.Revocable = x.isResult() || x.Next != nil && x.Next.isRevocable()
-	}
 	g.FailsViews = slices.ContainsFunc(g.Sources, func(s *Stage) bool { return s.Scan.FailsViews })
+	guarded := map[*Operator]bool{} // the states that lookups read
+	for _, x := range slices.Backward(g.Operators) {
+		if x.Next == nil {
+			x.Revocable = x.isResult() || guarded[x]
+		} else {
+			x.Revocable = x.isResult() || x.Next.isRevocable()
+		}
+		if g.FailsViews && x.looksUpCurrentRows() {
+			guarded[x.In] = true
+		}
+	}
 	if !g.FailsViews && !slices.ContainsFunc(g.Operators, (*Operator).checksKey) {
 		return
 	}
@@ -34,8 +52,26 @@ func (g *Graph) trackFailures(d *rel.Deriver) {
 		if !f.Stops || len(f.Upstream) > 0 {
 			x.Failures = f
 		}
+		if g.FailsViews && x.looksUpCurrentRows() {
+			x.Guard = g.guardOf(x, d)
+		}
 	}
 	g.numberFailures()
+}
+
+func (x *Operator) looksUpCurrentRows() bool {
+	l, ok := x.Node.(*rel.StateLookup)
+	return ok && !l.AsOf()
+}
+
+func (g *Graph) guardOf(lookup *Operator, d *rel.Deriver) *Guard {
+	guard := &Guard{
+		Upstream: g.failingBefore(lookup.In),
+		Streams:  d.Of(lookup.Node).Sources,
+		Tables:   d.Of(lookup.In.Node).Sources,
+	}
+	guard.Stops = g.stopsFor(guard.Streams) || g.stopsFor(guard.Tables)
+	return guard
 }
 
 func (g *Graph) numberFailures() {
@@ -108,6 +144,9 @@ func (g *Graph) failingBefore(x *Operator) (all []*Operator) {
 		}
 		for _, s := range op.Feeders {
 			upstream[s.After] = true
+		}
+		if op.In != nil {
+			upstream[op.In] = true
 		}
 		if op.KeepsFailures() {
 			all = append(all, op)

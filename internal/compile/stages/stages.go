@@ -93,10 +93,11 @@ type Operator struct {
 	Retractor *Retractor
 	Followers []*Retractor // the retractors that track its results
 
-	// Revocable is true for a view, for a sink that can be held, and for an operator whose results reach only those, as
-	// updating rows.
+	// Revocable is true for a view, for a sink that can be held, for a state that only lookups with a Guard read, and for
+	// an operator whose results reach only those, as updating rows.
 	Revocable bool
 	Failures  *Failures // nil if a failing row is a bad record
+	Guard     *Guard    // nil unless it is a lookup in current rows under fail_view
 
 	Late *Operator // the operator for rel.Aggregate.Late
 	In   *Operator // the operator for rel.StateLookup.In

@@ -195,7 +195,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 			e.Next = func() plan.StageTask { return &asOfStage{lookupStage: c.newLookupStage(x, op), table: table} }
 			break
 		}
-		e.Kind = &plan.Lookup{State: x.In.State.Name}
+		e.Kind = &plan.Lookup{State: x.In.State.Name, Guard: lookupGuard(x)}
 		e.Next = func() plan.StageTask { return c.newLookupStage(x, op) }
 	case *rel.Sort:
 		e.Next = func() plan.StageTask {

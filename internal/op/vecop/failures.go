@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -60,6 +61,31 @@ func failureExchanges(g *stages.Graph, lasts []int) (all []*plan.Exchange) {
 		all = append(all, e)
 	}
 	return all
+}
+
+// lookupGuard returns the plan.Lookup.Guard of an operator.
+func lookupGuard(x *stages.Operator) *plan.LookupGuard {
+	if x.Guard == nil {
+		return nil
+	}
+	guard := &plan.LookupGuard{Streams: x.Guard.Streams, Tables: x.Guard.Tables}
+	for _, before := range x.Guard.Upstream {
+		name := stored.Of(before).Failures.Name
+		if before == x.In {
+			guard.Own = name
+		} else {
+			guard.Upstream = append(guard.Upstream, name)
+		}
+	}
+	return guard
+}
+
+// stopCode returns the code of the error for a row of the task that fails the batch.
+func (t *task) stopCode() batch.Code {
+	if x := t.stage.After; x != nil && x.Guard != nil && !x.Guard.Stops {
+		return plan.CodeAfterLookup
+	}
+	return batch.CodeBadRecord
 }
 
 // blamedStep notes where a step's rows were going when it rejects them.

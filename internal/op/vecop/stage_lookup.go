@@ -2,6 +2,7 @@ package vecop
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/tridentd/tridentd/agg"
@@ -9,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -29,6 +31,8 @@ type lookupStage struct {
 	cached  []value.Value
 	decoded []value.Value
 	bytes   int // the size of the cached keys and rows
+	// unfitAt has the values that cached has as nulls because they are unfit, by their index there.
+	unfitAt map[int]*value.UnfitError
 
 	batch  *batch.Batch // the latest
 	probes int          // of checkMiss in that batch
@@ -66,6 +70,7 @@ const maxCachedBytes = 4 << 20
 func (s *lookupStage) forget() {
 	s.keys.Reset()
 	clear(s.cached)
+	clear(s.unfitAt)
 	s.found = s.found[:0]
 	s.cached = s.cached[:0]
 	s.bytes = 0
@@ -79,11 +84,11 @@ func (s *lookupStage) Row(key, deltas []byte) error {
 		}
 		s.forget()
 	}
-	found, ok, err := s.fields(key)
+	found, start, err := s.fields(key)
 	if err != nil {
 		return s.malformed(key, err)
 	}
-	if !ok && !s.lookup.Outer[0] {
+	if start < 0 && !s.lookup.Outer[0] {
 		return nil
 	}
 	for len(deltas) > 0 {
@@ -98,6 +103,9 @@ func (s *lookupStage) Row(key, deltas []byte) error {
 		for k, v := range found {
 			s.row[s.carried[1][k]] = v
 		}
+		if len(s.unfitAt) > 0 {
+			s.noteUnfitFields(start, len(found))
+		}
 		if err := s.emit(key, at); err != nil {
 			return err
 		}
@@ -105,19 +113,29 @@ func (s *lookupStage) Row(key, deltas []byte) error {
 	return nil
 }
 
-// fields returns the wanted fields of the state's row for a key, and whether there is such a row.
-func (s *lookupStage) fields(key []byte) (_ []value.Value, ok bool, _ error) {
+// noteUnfitFields notes the unfit values among the n cached fields that the next row of the block gets.
+func (s *lookupStage) noteUnfitFields(start, n int) {
+	for k := range n {
+		if unfit := s.unfitAt[start+k]; unfit != nil {
+			s.noteUnfit(&s.columns[s.carried[1][k]], vec.UnfitRows{{Row: int32(len(s.records)), Err: unfit}})
+		}
+	}
+}
+
+// fields returns the wanted fields of the state's row for a key, and their index in cached. That is -1 if there is no
+// such row.
+func (s *lookupStage) fields(key []byte) (_ []value.Value, start int, _ error) {
 	n := int(s.keys.Number(key))
 	if n == len(s.found) {
 		s.found = append(s.found, -1)
 		if err := s.load(n); err != nil {
-			return nil, false, err
+			return nil, -1, err
 		}
 	}
 	if s.found[n] < 0 {
-		return nil, false, nil
+		return nil, -1, nil
 	}
-	return s.cached[s.found[n]:][:len(s.wanted)], true, nil
+	return s.cached[s.found[n]:][:len(s.wanted)], s.found[n], nil
 }
 
 // load reads the row of key n.
@@ -135,6 +153,9 @@ func (s *lookupStage) load(n int) error {
 	case err != nil:
 		return err
 	case !found:
+		if x := s.exchange; x.Guard != nil && x.In.KeepsFailures() {
+			s.t.countSent(plan.MissesOf(x.Slot), 1)
+		}
 		s.checkMiss(key)
 		return nil
 	}
@@ -151,7 +172,7 @@ func (s *lookupStage) decode(key, b []byte) (err error) {
 		return err
 	}
 	if s.latest {
-		s.decoded, err = value.DecodeRow(s.decoded, b)
+		err = s.decodeValues(b)
 	} else {
 		s.decoded, err = agg.Results(s.decoded, b)
 	}
@@ -159,4 +180,32 @@ func (s *lookupStage) decode(key, b []byte) (err error) {
 		err = fmt.Errorf("%d columns in a row of %d", len(s.decoded), s.width)
 	}
 	return err
+}
+
+// decodeValues appends the values of a table's row, which load caches next. An unfit value becomes null.
+func (s *lookupStage) decodeValues(b []byte) error {
+	for len(b) > 0 {
+		v, rest, err := value.DecodeBinary(b)
+		if err != nil {
+			unfit, is := errors.AsType[*value.UnfitError](err)
+			if !is {
+				return err
+			}
+			s.cacheUnfit(len(s.decoded), unfit)
+		}
+		s.decoded = append(s.decoded, v)
+		b = rest
+	}
+	return nil
+}
+
+func (s *lookupStage) cacheUnfit(column int, unfit *value.UnfitError) {
+	if s.unfitAt == nil {
+		s.unfitAt = map[int]*value.UnfitError{}
+	}
+	for k, wanted := range s.wanted {
+		if wanted == column {
+			s.unfitAt[len(s.cached)+k] = unfit
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,8 +16,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// A replicated table can have unfit values: see value.UnfitError. The stage after the table decodes them as nulls, and
-// rejects a row just before the first step that would read one. The row still takes the paths that do not read it.
+// A replicated table can have unfit values: see value.UnfitError. The stage after the table, or after a lookup in it,
+// decodes them as nulls, and rejects a row just before the first step that would read one. The row still takes the
+// paths that do not read it.
 
 // unfitValues holds the unfit values of the current block, by record.
 type unfitValues map[int32][]unfitValue
@@ -59,7 +61,7 @@ func (t *task) guardUnfit(s *stages.Step, f *frame) branch {
 	if t.stage.After == nil {
 		return nil
 	}
-	table, isTable := t.stage.After.Node.(*rel.Latest)
+	table, isTable := cmp.Or(t.stage.After.In, t.stage.After).Node.(*rel.Latest)
 	if !isTable || !table.Replicated {
 		return nil
 	}

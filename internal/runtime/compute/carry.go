@@ -24,8 +24,8 @@ type Carry struct {
 	Given   []Given   // indexed like Plan.Sinks
 	tally   deadTally // the counts of dead letters
 	Wakes   Wakes
-	// Failing has the rows of those failure states that hold back a sink's output, by name. It is nil until the
-	// executor has read them.
+	// Failing has the rows of those failure states that hold back a sink's output or a lookup, by name. It is nil until
+	// the executor has read them.
 	Failing map[string]*failing.Error
 	// Suspended has the operators that runaway.State lists. Wakes has no hints for them.
 	Suspended *runaway.Set

@@ -159,11 +159,12 @@ func (s *Share) changesOf(e *plan.Exchange) (all []Change) {
 	return all
 }
 
-// shipsRows reports whether the master needs the rows that slots write to a state, to deliver or keep them, or to hold
-// a sink.
+// shipsRows reports whether the master needs the rows that slots write to a state, to deliver or keep them, to hold a
+// sink or to pause a stream.
 func (p *Program) shipsRows(name string) bool {
+	isGuarded := func(e *plan.Exchange) bool { return e.Guard() != nil }
 	return p.plan.Ledger.Changes ||
-		len(p.SinkOf) > 0 && p.plan.Roles().Is(name, plan.RoleFailures) ||
+		p.plan.Roles().Is(name, plan.RoleFailures) && (len(p.SinkOf) > 0 || slices.ContainsFunc(p.plan.Exchanges, isGuarded)) ||
 		slices.ContainsFunc(p.plan.Sinks, func(s *plan.Sink) bool { return p.plan.SinkTraits[s.Name].SharedRows == name }) ||
 		slices.ContainsFunc(p.plan.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name })
 }

@@ -192,6 +192,9 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		return false
 	}
 	ends = p.aligner().reachable(ends)
+	if p.endsBeforeLookups(ends) {
+		return true
+	}
 	if p.cfg.OnDrained != nil {
 		p.startDraining(ends)
 		return p.drained.Load()

@@ -216,6 +216,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.carryFailures(res); err != nil {
 		return err
 	}
+	if err := x.checkLookups(res); err != nil {
+		return err
+	}
 	if err := x.checkFailingSinks(res); err != nil {
 		return err
 	}

@@ -25,15 +25,20 @@ const remedyFailingSink = "correct or delete the row, or change the sink's query
 // loadFailures reads compute.Carry.Failing, unless it is known. The master of a cluster can read the slots only after Open.
 func (p *planner) loadFailures(ctx context.Context) error {
 	head, _ := p.line.state()
-	if head.Failing != nil || len(p.holds.failures) == 0 {
+	if head.Failing != nil || len(p.holds.failures)+len(p.guards.all) == 0 {
 		return nil
 	}
 	all := map[string]*failing.Error{}
+	if head.Txid > 0 {
+		if err := p.readFailures(ctx, p.guards.failureStates(), all); err != nil {
+			return err
+		}
+	}
 	for last, err := range p.db().Store().Entries(ctx, head.Txid, head.Txid) {
 		// By the invariant, an ordinary batch of this plan that held no sink has left no failing row, so there is
 		// nothing to read.
 		if err == nil && (len(last.HeldSinks)+len(last.Migrated) > 0 || last.Reset || last.Plan != p.cfg.PlanSum) {
-			err = p.readFailures(ctx, all)
+			err = p.readFailures(ctx, p.holds.failureStates(), all)
 		}
 		if err != nil {
 			return err
@@ -46,20 +51,29 @@ func (p *planner) loadFailures(ctx context.Context) error {
 	return nil
 }
 
-func (p *planner) readFailures(ctx context.Context, all map[string]*failing.Error) error {
+// failureStates names the failure states that the sinks depend on.
+func (h *sinkHolds) failureStates() (names []string) {
+	for _, s := range h.sinks {
+		names = append(names, h.failures[s.Name]...)
+	}
+	return names
+}
+
+func (p *planner) readFailures(ctx context.Context, names []string, all map[string]*failing.Error) error {
+	if len(names) == 0 {
+		return nil
+	}
 	snap, err := p.db().Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for _, s := range p.holds.sinks {
-		for _, name := range p.holds.failures[s.Name] {
-			if _, stored := snap.Schema(name); !stored {
-				continue
-			}
-			if all[name], _, err = failing.Read(ctx, snap, name); err != nil {
-				return err
-			}
+	for _, name := range names {
+		if _, stored := snap.Schema(name); !stored {
+			continue
+		}
+		if all[name], _, err = failing.Read(ctx, snap, name); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -94,8 +94,9 @@ func (p *planner) unreadable() map[batch.Partition]bool {
 		if p.plan.Sources[i].Time == nil {
 			continue
 		}
+		isPaused := p.holds.now().WaitsForLookup(em.ID())
 		for _, st := range em.Status() {
-			if st.Err != nil {
+			if st.Err != nil || isPaused {
 				found[st.Partition] = true
 			}
 		}

@@ -34,6 +34,7 @@ type planner struct {
 	groups  []*align.Group // indexed like Plan.Transactions; fixed once open has returned
 	backlog backlog
 	holds   sinkHolds
+	guards  lookupGuards
 	outages outages
 	// patterns is fixed once open has returned.
 	patterns []*topicPattern
@@ -105,7 +106,7 @@ func (p *planner) setCursor(part batch.Partition, c cursor) {
 }
 
 func newPlanner(e *env, line *timeline, src *sources) *planner {
-	return &planner{
+	p := &planner{
 		env: e, line: line, sources: src,
 		appeared: make([][]batch.Position, len(e.plan.Sources)),
 		active:   make([]int, len(e.plan.Sources)),
@@ -118,6 +119,8 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		uncombinedUntil: map[string]batch.Txid{},
 		spells:          newIdleSpells(e),
 	}
+	p.guards.init(e.plan)
+	return p
 }
 
 // planBatch chooses b's ranges, or adopts recorded ones, and puts the batch in flight.
@@ -136,6 +139,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	if err := p.loadFailures(ctx); err != nil {
 		return false, err
 	}
+	p.blockLookups()
 	p.mu.Lock()
 	p.asked = b.Time
 	tables := p.tables.clone()
@@ -183,6 +187,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
 	f.trial = p.holds.now().Batch(b.Txid, j.HeldSinks, p.onTrial(b))
+	f.trial.Streams = p.guards.readBy(b)
 	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
 	f.shrunkTo = p.shrunkTo
@@ -254,7 +259,8 @@ func (p *planner) retire(f *flight) bool {
 	waiting := p.finishDeletion(f.job) || p.waiting
 	p.waiting = false
 	p.holds.step(lifecycle.Committed(f.trial))
-	return waiting || len(f.job.HeldSinks) > 0 || len(p.heldClocks) > 0 || p.program.Loads || len(p.groups) > 0
+	mayResume := slices.ContainsFunc(p.guards.streams, p.holds.now().IsPaused)
+	return waiting || mayResume || len(f.job.HeldSinks) > 0 || len(p.heldClocks) > 0 || p.program.Loads || len(p.groups) > 0
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -328,6 +334,11 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 			p.chooseIdle(b)
 		}
 		return ok, err
+	}
+	if p.guards.withoutInput.Load() == uint64(b.Txid) {
+		p.chooseHeldClocks(b)
+		p.decideHolds(nil)
+		return true, nil
 	}
 	pressed := p.cfg.Limits.Pressed != nil && p.cfg.Limits.Pressed()
 	large := p.backlog.large.Load() && !pressed

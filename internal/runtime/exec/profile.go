@@ -192,7 +192,9 @@ func (s *StageTotals) addOutput(p *compute.Program, t compute.Task) {
 	s.Filtered = s.Filtered + t.Filtered
 	s.Rejected = s.Rejected + t.CountRejected()
 	for _, sent := range t.Rows.Sent {
-		s.Edges.add(Edge{To: sent.To, Rows: sent.Rows, Retractions: sent.Retractions})
+		if !plan.CountsMisses(sent) {
+			s.Edges.add(Edge{To: sent.To, Rows: sent.Rows, Retractions: sent.Retractions})
+		}
 	}
 	for _, d := range t.Deltas {
 		s.addDeltas(p.Plan(), d.To, d.Len())

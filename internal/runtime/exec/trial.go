@@ -95,6 +95,7 @@ func (x *Executor) avoid(f *flight, sink string, failure error) {
 
 // processFailed returns the error for a batch whose computation has failed.
 func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) error {
+	at, ofLookup := asLookupFailure(failure)
 	if err := x.retryOverflow(f, failure); err != nil {
 		return err
 	}
@@ -108,6 +109,9 @@ func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) 
 	b, sink := f.job.Batch, x.encodingSink(failure)
 	failure = runaway.NameView(x.plan, failure)
 	failure = x.located(x.sources.locate(ctx, b, failure), b.Txid)
+	if ofLookup && x.avoidLookup(f, at, failure) {
+		return x.runAgain(b.Txid, coordinator.ErrInterrupted)
+	}
 	if f.fixed || !x.canAvoid(f, sink, failure) {
 		return x.sources.inboxes.postponed(b, x.adviseSkip(f, failure))
 	}

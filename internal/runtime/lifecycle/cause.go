@@ -25,6 +25,7 @@ const (
 	QueryFails
 	Rehearsed
 	Tied
+	LookupFails
 )
 
 func (c Cause) String() string {
@@ -43,6 +44,7 @@ func (c Cause) String() string {
 		QueryFails:     "its query fails",
 		Rehearsed:      "a reload is trying the rows that replace its own",
 		Tied:           "it shares a table or a foreign key with sink " + c.Subject + ", which is held",
+		LookupFails:    "table " + c.Subject + " is paused, because a lookup of its rows fails",
 	}[c.Kind]
 	if c.Detail != "" {
 		text += ": " + c.Detail

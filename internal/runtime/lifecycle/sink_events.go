@@ -34,6 +34,18 @@ type (
 		Txid         batch.Txid
 		Sink, Detail string
 	}
+	// LookupFailed says that a batch has failed on a lookup of some streams' rows, and is not recorded. They are paused
+	// and retried.
+	LookupFailed struct {
+		Streams []string
+		Detail  string
+		Now     time.Time
+	}
+	// LookupsBlocked describes the failing row of a view that each of some streams looks up. They are paused for as long
+	// as they are listed. It replaces the previous map.
+	LookupsBlocked map[string]string
+	// RetryLookups ends the pauses that LookupFailed has begun.
+	RetryLookups struct{}
 	// Dropped says that a batch is planned again.
 	Dropped struct{ Txid batch.Txid }
 	// Rehearsing names the sinks whose next version a reload is trying. It replaces the previous list.
@@ -45,9 +57,9 @@ type (
 	Tying map[string][]string
 )
 
-// Action holds a sink or pauses a table from the next batch on. Without a cause, it releases the sink.
+// Action holds a sink or pauses a table from the next batch on. Without a cause, it releases that.
 type Action struct {
 	Name    string
 	Cause   Cause
-	RetryIn time.Duration // zero unless the action results from a Failed event
+	RetryIn time.Duration // zero unless the action results from a Failed or LookupFailed event
 }

@@ -16,6 +16,8 @@ const (
 	maxPause   = 5 * time.Minute
 	// A lock ends without a repair, so the sink is retried more often.
 	maxLockPause = 15 * time.Second
+	// A retry of a lookup burdens no destination.
+	maxLookupPause = 15 * time.Second
 )
 
 // Sink describes a sink that can be held.
@@ -36,8 +38,7 @@ const (
 	NoBatch                    // in a bounded run
 )
 
-// Sinks decides which sinks each batch holds, and which added tables are paused. It is immutable: Step returns a new
-// value.
+// Sinks decides which sinks each batch holds, and which tables are paused. It is immutable: Step returns a new value.
 type Sinks struct {
 	All    []Sink
 	Trials Trials
@@ -45,6 +46,7 @@ type Sinks struct {
 	states    map[string]state // by the name of a sink or a table; their names never collide
 	rehearsed []string
 	lacking   Lacking
+	blocked   LookupsBlocked
 	dropped   batch.Txid
 }
 
@@ -64,6 +66,8 @@ type Batch struct {
 	Held []string
 	// Sinks and Tables are on trial: if the batch fails on their rows, it is planned again without those.
 	Sinks, Tables []string
+	// Streams are those that the batch reads, and that a LookupFailed event can name.
+	Streams []string
 }
 
 // OnTrial reports whether the batch may be withdrawn. No later one may be recorded before it has committed.
@@ -169,7 +173,7 @@ func (ev Planned) apply(m *Sinks) []Action {
 }
 
 func (ev Committed) apply(m *Sinks) []Action {
-	for _, name := range slices.Concat(ev.Sinks, ev.Tables) {
+	for _, name := range slices.Concat(ev.Sinks, ev.Tables, ev.Streams) {
 		// A later batch may have held or paused it already.
 		if s, known := m.states[name]; known && s.lastHeld <= ev.Txid && !m.IsPaused(name) {
 			m.states[name] = state{hold: s.hold, foreseen: s.foreseen}
@@ -191,14 +195,54 @@ func (ev Failed) apply(m *Sinks) (actions []Action) {
 		}
 	}
 	for _, name := range names {
-		s := m.states[name]
-		s.refusal = Cause{Kind: kind, Subject: name, Detail: ev.Detail}
-		s.pause = delay.Next(s.pause, firstPause, longest)
-		s.retry = ev.Now.Add(s.pause)
-		m.states[name] = s
-		actions = append(actions, Action{Name: name, Cause: s.refusal, RetryIn: s.pause})
+		actions = append(actions, m.pause(Cause{Kind: kind, Subject: name, Detail: ev.Detail}, ev.Now, longest))
 	}
 	return actions
+}
+
+// pause makes the subject of a cause wait for a retry, for twice as long as the last time.
+func (m *Sinks) pause(cause Cause, now time.Time, longest time.Duration) Action {
+	s := m.states[cause.Subject]
+	s.refusal = cause
+	s.pause = delay.Next(s.pause, firstPause, longest)
+	s.retry = now.Add(s.pause)
+	m.states[cause.Subject] = s
+	return Action{Name: cause.Subject, Cause: cause, RetryIn: s.pause}
+}
+
+func (ev LookupFailed) apply(m *Sinks) (actions []Action) {
+	for _, name := range ev.Streams {
+		cause := Cause{Kind: LookupFails, Subject: name, Detail: ev.Detail}
+		actions = append(actions, m.pause(cause, ev.Now, maxLookupPause))
+	}
+	return actions
+}
+
+func (ev LookupsBlocked) apply(m *Sinks) (actions []Action) {
+	for _, name := range slices.Sorted(maps.Keys(m.blocked)) {
+		if ev[name] == "" {
+			actions = append(actions, Action{Name: name})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(ev)) {
+		if m.states[name].refusal.Kind == LookupFails { // the correction ends the pause, so no retry is needed
+			delete(m.states, name)
+		}
+		if m.blocked[name] == "" {
+			actions = append(actions, Action{Name: name, Cause: Cause{Kind: LookupFails, Subject: name, Detail: ev[name]}})
+		}
+	}
+	m.blocked = ev
+	return actions
+}
+
+func (RetryLookups) apply(m *Sinks) []Action {
+	for name, s := range m.states { // order: each is independent
+		if s.refusal.Kind == LookupFails {
+			m.update(name, func(s *state) { s.retry = time.Time{} })
+		}
+	}
+	return nil
 }
 
 func (ev Dropped) apply(m *Sinks) []Action {
@@ -275,15 +319,29 @@ func (m Sinks) Held() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.states)), func(name string) bool { return !m.IsHeld(name) })
 }
 
-// IsPaused reports whether a table or a sink waits for a retry.
-func (m Sinks) IsPaused(name string) bool { return !m.states[name].retry.IsZero() }
+// IsPaused reports whether a table or a sink waits for a retry, or for the correction of a row that it looks up.
+func (m Sinks) IsPaused(name string) bool {
+	return !m.states[name].retry.IsZero() || m.blocked[name] != ""
+}
+
+// WaitsForLookup reports whether a table is paused with the cause LookupFails.
+func (m Sinks) WaitsForLookup(name string) bool {
+	return m.IsPaused(name) && m.refusalOf(name).Kind == LookupFails
+}
+
+func (m Sinks) refusalOf(name string) Cause {
+	if detail := m.blocked[name]; detail != "" {
+		return Cause{Kind: LookupFails, Subject: name, Detail: detail}
+	}
+	return m.states[name].refusal
+}
 
 // Why returns the cause that users see for a table, or for a sink that reads some tables.
 func (m Sinks) Why(name string, tables ...string) Cause {
-	cause := m.states[name].refusal
+	cause := m.refusalOf(name)
 	for _, table := range tables {
-		if m.states[table].refusal.Kind != None {
-			cause = cmp.Or(cause, Cause{Kind: TablePaused, Subject: table})
+		if kind := m.refusalOf(table).Kind; kind != None {
+			cause = cmp.Or(cause, Cause{Kind: kind, Subject: table})
 		}
 	}
 	return cmp.Or(cause, m.states[name].hold)

@@ -380,7 +380,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	if caughtUp() && !isClosed(s.shutdown.requested.c) {
 		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(PlanOf(s)))
 		x.Aligner.WarnOfIncomplete()
-		t.undelivered = cmp.Or(x.SuspendedView(), x.FailingSink(ctx))
+		t.undelivered = cmp.Or(x.SuspendedView(), x.PausedStream(), x.FailingSink(ctx))
 		var open []exec.OpenWindows
 		open, err = x.StillOpen(ctx)
 		s.open.Store(&open)
