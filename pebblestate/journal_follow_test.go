@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -107,4 +109,34 @@ func TestAFollowerTakesAConversionFromTheJournal(t *testing.T) {
 	if f, err := decodeFormat(b); err != nil || f.Format != FormatVersion {
 		t.Errorf("the standby's FORMAT is %s", b)
 	}
+}
+
+func TestArchiveReachesAFollowerAndAnImage(t *testing.T) {
+	ctx, j := t.Context(), newJournal(t)
+	leader := j.options(vfs.NewMem())
+	leader.compactBytes = 0
+	j.add(leader, setKey("a", []byte("1")))
+	follower, err := OpenFollower(ctx, j.options(vfs.NewMem()))
+	j.must(err)
+	defer mustClose(t, follower)
+	current := positionsOf(t, follower)
+
+	deleted := savedAt("zips", "deleted", 0, 1)
+	holdsArchive := func(db *DB) {
+		t.Helper()
+		wantPositions(t, db, current, append(slices.Clip(current), deleted))
+		wantTags(t, db, deleted.Source, "x", deleted.Partition.String())
+	}
+	writer := mustOpen(t, leader)
+	j.must(writer.Store().Admit(ctx, []batch.Position{deleted.Position}))
+	mustArchive(t, writer, deleted, "x")
+	_, err = follower.Follow(ctx)
+	j.must(err)
+	holdsArchive(follower)
+
+	j.must(writer.sendImage(ctx))
+	mustClose(t, writer)
+	loaded := mustOpen(t, j.options(vfs.NewMem()))
+	defer mustClose(t, loaded)
+	holdsArchive(loaded)
 }

@@ -19,6 +19,7 @@ const (
 	kindStaticRow = 0x07 // table's name, version, part, chunk
 	kindChanges   = 0x08 // txid, chunk
 	kindPlan      = 0x09 // hash
+	kindArchive   = 0x0a // source: see archive.go
 	kindRow       = 0x10 // state's id, shard, key
 	kindPart      = 0x20 // number: see journal_parts.go
 )

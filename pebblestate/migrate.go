@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"iter"
@@ -228,6 +229,9 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 	}
 	var moved []txstate.SavedPosition
 	for it.First(); it.Valid() && err == nil; it.Next() {
+		if bytes.Equal(it.Key(), keyHasArchive) {
+			continue
+		}
 		var p txstate.SavedPosition
 		if p, err = decodePosition(it.Key(), it.Value()); err != nil {
 			err = w.db.undecodable(fmt.Sprintf("the position with key %x", it.Key()), err)
@@ -253,7 +257,7 @@ func (w *writer) migratePositions(ctx context.Context, sources map[string]string
 			return err
 		}
 	}
-	return nil
+	return w.migrateArchive(ctx, sources, v)
 }
 
 // Load creates a state with rows, or replaces its contents with them. Each key must occur once, in any order. Load uses

@@ -63,6 +63,9 @@ func (s store) Load(ctx context.Context) (snap txstate.Snapshot, err error) {
 		return snap, db.failedRead(err)
 	}
 	for it.First(); it.Valid() && err == nil; it.Next() {
+		if bytes.Equal(it.Key(), keyHasArchive) {
+			continue
+		}
 		var p txstate.SavedPosition
 		if p, err = decodePosition(it.Key(), it.Value()); err != nil {
 			err = db.undecodable(fmt.Sprintf("the position with key %x", it.Key()), err)

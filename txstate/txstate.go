@@ -174,7 +174,7 @@ type Snapshot struct {
 	Epoch batch.Epoch
 	Chain uint64
 	Time  time.Time // of the last committed batch
-	// Positions holds every partition that was ever admitted, even if its source no longer lists it.
+	// Positions holds every partition that was ever admitted, except for deleted files whose positions are archived.
 	Positions []SavedPosition
 	// Recorded are batches recorded and not yet committed, in txid order.
 	Recorded []Entry

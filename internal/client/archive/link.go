@@ -1,0 +1,43 @@
+package archive
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+// Source is an emitter whose partitions can disappear. Only the goroutine that plans batches calls it.
+//
+// If a partition returns, the emitter offers it again through Open or Discovered, at its saved offset, and reads it only
+// after Admit. That applies whether its position is current or archived.
+type Source interface {
+	// Due reports whether enough partitions have disappeared to archive them. It is called for every batch.
+	Due() bool
+	// Gone returns the partitions to archive, and resets Due. None of them is admitted.
+	Gone() []batch.Partition
+	// Tags returns Entry.Tags for a position.
+	Tags(batch.Position) []string
+	// Forget lets the emitter drop partitions from its memory, because their positions have been archived.
+	Forget([]batch.Partition)
+}
+
+// Link connects an emitter to the archive of its store. Its fields are nil if there is none, as in a replay.
+type Link struct {
+	// Reader returns the archive. The result must not be kept, because the store can be reopened.
+	Reader func() Reader
+	// Attach is called by the Open of an emitter that uses the archive.
+	Attach func(Source)
+}
+
+type linkKey struct{}
+
+// NewContext returns the context for an emitter's Open.
+func NewContext(ctx context.Context, l Link) context.Context {
+	return context.WithValue(ctx, linkKey{}, l)
+}
+
+// FromContext returns the link of NewContext, or the zero Link.
+func FromContext(ctx context.Context) Link {
+	l, _ := ctx.Value(linkKey{}).(Link)
+	return l
+}
