@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
@@ -36,10 +37,11 @@ type Head struct {
 }
 
 // ReadHead reads the head from the running process or the data directory. It is zero if the pipeline has never run.
+// Only a stopped pipeline's head has the archived positions, whose files may have returned since it stopped.
 func ReadHead(ctx context.Context, t *Target) (Head, error) {
 	var s Head
 	read := func(db *pebblestate.DB) error {
-		snap, err := db.Store().Load(ctx)
+		snap, err := archive.LoadAll(ctx, db.Store())
 		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
 		if err == nil && t.Plan.Connections() != nil {
 			s.Saved, err = inbox.SavedBy(ctx, db)

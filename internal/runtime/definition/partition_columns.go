@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -74,32 +75,36 @@ func ignoringPartitionColumns(
 	if !slices.ContainsFunc(p.Sources, p.ReadsPartitionColumns) {
 		return nil, was, nil
 	}
+	was, _, err := Stored(ctx, db, plan.Definition{})
+	if err != nil {
+		return nil, was, err
+	}
+	older := slices.DeleteFunc(slices.Clone(p.Sources), func(s *plan.Source) bool {
+		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[s.ID], s.ID))
+		return !p.ReadsPartitionColumns(s) || !feeds || old.Setting(plan.PartitionColumnsRead.Name) != ""
+	})
+	if len(older) == 0 {
+		return nil, was, nil
+	}
 	files, err := partitionsRead(ctx, db)
 	if err != nil {
 		return nil, was, err
 	}
-	for _, s := range p.Sources {
+	for _, s := range older {
 		nullable := slices.Concat(s.Fields.JSON, s.Fields.Columns, s.OptionalColumns)
 		hasValue := func(file batch.Partition) bool {
 			return file.Source == cmp.Or(oldNames[s.ID], s.ID) && slices.ContainsFunc(nullable, hive.ColumnsOf(file.Topic).Has)
 		}
-		if p.ReadsPartitionColumns(s) && slices.ContainsFunc(files, hasValue) {
+		if slices.ContainsFunc(files, hasValue) {
 			sources = append(sources, s.ID)
 		}
 	}
-	if len(sources) == 0 {
-		return nil, was, nil
-	}
-	was, _, err = Stored(ctx, db, plan.Definition{})
-	return slices.DeleteFunc(sources, func(id string) bool {
-		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[id], id))
-		return !feeds || old.Setting(plan.PartitionColumnsRead.Name) != ""
-	}), was, err
+	return sources, was, nil
 }
 
 // partitionsRead returns the partitions of which a committed or a recorded batch has records.
 func partitionsRead(ctx context.Context, db Reader) (read []batch.Partition, _ error) {
-	head, err := db.Store().Load(ctx)
+	head, err := archive.LoadAll(ctx, db.Store())
 	for _, p := range head.Positions {
 		if p.Next > 0 {
 			read = append(read, p.Partition)

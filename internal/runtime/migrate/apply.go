@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -100,7 +101,7 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 			e.Watermarks = append(e.Watermarks, w)
 		}
 	}
-	positions, err := m.retime(ctx, &e, snap.Positions)
+	positions, err := m.retime(ctx, &e, store)
 	if err != nil {
 		return e, err
 	}
@@ -168,11 +169,15 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 // retime copies watermarks from the replayed store into e, for the retimed sources and for sources that have no
 // watermark yet. It returns the positions of those sources, with the event times from the replayed store. It also
 // raises the watermarks that the fill has passed: see newlyLookedUp.
-func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.SavedPosition) ([]txstate.SavedPosition, error) {
+func (m *Edits) retime(ctx context.Context, e *txstate.Entry, store txstate.Store) ([]txstate.SavedPosition, error) {
 	if m.Replayed == nil {
 		return nil, nil
 	}
-	from, err := m.Replayed.Store().Load(ctx)
+	head, err := archive.LoadAll(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	from, err := archive.LoadAll(ctx, m.Replayed.Store())
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +202,7 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, saved []txstate.Sa
 	}
 	var positions []txstate.SavedPosition
 	renamed := slices.Sorted(maps.Values(m.Sources))
-	for _, p := range saved {
+	for _, p := range head.Positions {
 		if to, ok := m.Sources[p.Source]; ok {
 			p.Source = to
 		} else if slices.Contains(renamed, p.Source) { // a removed source had this name; its position is dropped

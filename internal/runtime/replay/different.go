@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -107,7 +108,7 @@ func (r *run) compareHead(ctx context.Context, db *pebblestate.DB) error {
 	if r.o.To != r.last {
 		return nil
 	}
-	got, err := db.Store().Load(ctx)
+	got, err := archive.LoadAll(ctx, db.Store())
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -168,7 +169,7 @@ type run struct {
 
 // chooseRange reads the store's committed position, and then fills in and validates the range of txids to replay.
 func (r *run) chooseRange(ctx context.Context) error {
-	snap, err := r.o.Store.Store().Load(ctx)
+	snap, err := archive.LoadAll(ctx, r.o.Store.Store())
 	if err != nil {
 		return err
 	}
@@ -301,15 +302,16 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 // offsets of partitions that no batch has read yet. It also sets an epoch at least as high as that of every replayed
 // attempt and every mirror.
 func (r *run) settle(ctx context.Context, db *pebblestate.DB) error {
-	snap, err := db.Store().Load(ctx)
+	snap, err := archive.LoadAll(ctx, db.Store())
 	if err != nil {
 		return err
 	}
 	if r.o.To == r.last {
+		compare := func(at txstate.SavedPosition, p batch.Partition) int { return at.Compare(p) }
 		var missing []batch.Position
 		for i := range r.storeHead.Positions {
 			p := r.storeHead.Positions[i].Position
-			if !slices.ContainsFunc(snap.Positions, func(q txstate.SavedPosition) bool { return q.Partition == p.Partition }) {
+			if _, found := slices.BinarySearchFunc(snap.Positions, p.Partition, compare); !found {
 				missing = append(missing, p)
 			}
 		}

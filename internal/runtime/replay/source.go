@@ -44,9 +44,11 @@ func (s *source) Open(ctx context.Context, replayed []batch.Position, _ bool) ([
 	if _, err := s.Emitter.Open(ctx, nil, false); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(s.starts, func(p batch.Position) bool {
-		return slices.ContainsFunc(replayed, func(q batch.Position) bool { return q.Partition == p.Partition })
-	}), nil
+	isReplayed := make(map[batch.Partition]bool, len(replayed))
+	for _, p := range replayed {
+		isReplayed[p.Partition] = true
+	}
+	return slices.DeleteFunc(s.starts, func(p batch.Position) bool { return isReplayed[p.Partition] }), nil
 }
 
 func (s *source) Discovered() []batch.Position { return nil }

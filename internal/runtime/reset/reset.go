@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -62,7 +63,7 @@ func write(
 	ctx context.Context, db *pebblestate.DB, p *plan.Plan, in Initial, now time.Time, sinks ...string,
 ) (txstate.Entry, error) {
 	store := db.Store()
-	snap, err := store.Load(ctx)
+	snap, err := archive.LoadAll(ctx, store)
 	if err != nil {
 		return txstate.Entry{}, err
 	}

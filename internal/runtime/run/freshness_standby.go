@@ -109,7 +109,13 @@ func (f *freshness) hasFollowed(ctx context.Context, ends map[batch.Partition]in
 	}
 	committed := nextOffsets(head.Positions)
 	for partition, end := range ends { // order: all must be reached
-		if committed[partition] < end {
+		next, isCurrent := committed[partition]
+		if !isCurrent { // its file may have been read and deleted meanwhile
+			if next, err = f.s.store.archivedOffset(ctx, partition); err != nil {
+				return false, err
+			}
+		}
+		if next < end {
 			return false, nil
 		}
 	}

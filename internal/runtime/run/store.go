@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -255,6 +256,14 @@ func (s *Store) Snapshot() (*pebblestate.Snapshot, error) { return read(s, (*peb
 // Positions returns the committed txid and the source positions as of it.
 func (s *Store) Positions(ctx context.Context) (txstate.Snapshot, error) {
 	return read(s, func(db *pebblestate.DB) (txstate.Snapshot, error) { return db.Store().Load(ctx) })
+}
+
+// archivedOffset returns the offset of a partition that Positions lacks, or 0.
+func (s *Store) archivedOffset(ctx context.Context, p batch.Partition) (int64, error) {
+	return read(s, func(db *pebblestate.DB) (int64, error) {
+		at, _, err := archive.Lookup(ctx, db.Store(), p)
+		return at.Next, err
+	})
 }
 
 // Checkpoint copies the database to dir and returns the last txid in the copy.
