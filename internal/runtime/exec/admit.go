@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
@@ -36,11 +37,14 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		p.sources.add(em)
 	}
 	if !p.cfg.replaying() {
-		p.warnUnlisted(saved)
 		p.aligner().beginAligning(saved)
 		if err := p.beginLoading(ctx, saved); err != nil {
 			return err
 		}
+		if _, err := p.archiveGone(ctx); err != nil {
+			return err
+		}
+		p.warnUnlisted(saved)
 		if err := p.findFirstBatch(ctx, saved); err != nil {
 			return err
 		}
@@ -87,7 +91,11 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 	var leftOut []string
 	own := p.ownOutputFor(s, saved)
 	own.NoteLeftOut = func(topic string) { leftOut = append(leftOut, topic) }
-	starts, err := em.Open(ownoutput.NewContext(ctx, own), mine, first)
+	opening := archive.NewContext(ownoutput.NewContext(ctx, own), p.archiveLinkFor(s.ID))
+	starts, err := em.Open(opening, mine, first)
+	if err == nil {
+		_, err = p.restoreReturned(ctx, s.ID, starts) // no batch is in flight yet
+	}
 	if err != nil {
 		return nil, errors.Join(err, em.Close(ctx))
 	}
@@ -104,25 +112,29 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 }
 
 // admitDiscovered admits the partitions that appeared since the last batch, and reports a source that has failed.
-func (p *planner) admitDiscovered(ctx context.Context) error {
+// waits is true if some can be admitted only after the batches in flight have committed.
+func (p *planner) admitDiscovered(ctx context.Context) (waits bool, _ error) {
 	for _, in := range p.sources.inboxes { // their emitters do not signal
 		if err := in.Err(); err != nil {
-			return err
+			return false, err
 		}
 	}
 	for _, i := range p.awake {
 		em := p.sources.emitters[i]
 		if err := em.Err(); err != nil {
-			return err
+			return false, err
 		}
 		p.appeared[i] = append(p.appeared[i], em.Discovered()...)
+		if waits, err := p.restoreReturned(ctx, em.ID(), p.appeared[i]); waits || err != nil {
+			return waits, err
+		}
 		if err := p.admit(ctx, em, p.appeared[i]); err != nil {
-			return err
+			return false, err
 		}
 		p.appeared[i] = nil
 		p.sources.unheeded[i].Store(0)
 	}
-	return nil
+	return false, nil
 }
 
 // admit makes the start offsets of new partitions durable, then lets the emitter read them.
@@ -130,10 +142,12 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	if len(starts) == 0 {
 		return nil
 	}
-	// An earlier write may have reported failure and still be durable, in which case Reopen has loaded it.
+	// An earlier write may have reported failure and still be durable, in which case Reopen has loaded it. A deleted file
+	// that returns has a position too.
+	canReturn := p.shedding[em.ID()] != nil
 	fresh := slices.DeleteFunc(slices.Clone(starts), func(at batch.Position) bool {
 		saved, ok := p.line.position(at.Partition)
-		return ok && saved.Txid == 0 && saved.Position == at
+		return ok && (canReturn || saved.Txid == 0 && saved.Position == at)
 	})
 	if len(fresh) > 0 {
 		if err := p.db().Store().Admit(ctx, fresh); err != nil {
@@ -161,7 +175,7 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	return nil
 }
 
-// warnUnlisted logs the saved positions that no source reads.
+// warnUnlisted logs the saved positions that no source reads, unless they have just been archived.
 func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 	listed := map[batch.Partition]bool{}
 	for _, em := range p.sources.emitters {
@@ -171,7 +185,8 @@ func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 	}
 	for _, at := range saved {
 		isUnused := p.plan.Import() != nil || slices.Contains(p.plan.Following.Unused, at.Source)
-		if !isMarker(at.Partition) && !listed[at.Partition] && !isUnused {
+		_, isCurrent := p.line.position(at.Partition)
+		if isCurrent && !listed[at.Partition] && !isUnused {
 			p.log.Warn("a partition with a saved position is not listed any more; its position is kept",
 				"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 		}

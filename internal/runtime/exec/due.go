@@ -199,8 +199,8 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		p.startDraining(ends)
 		return p.drained.Load()
 	}
-	p.mu.Lock()
 	now, through := p.line.committedThrough(ends)
+	p.mu.Lock()
 	if !through || p.reachedAt == nil {
 		p.reachedAt, p.reachedWhen = now, p.cfg.Now().Truncate(time.Millisecond)
 	}

@@ -95,7 +95,7 @@ func New(cfg Config) *Executor {
 	} else {
 		e.memory = spill.NewPool(cfg.Limits.Spill, cfg.Procs, e.newSpillFile)
 	}
-	line, sources := newTimeline(), newSources(len(cfg.Plan.Sources))
+	line, sources := newTimeline(e.archivedOffset), newSources(len(cfg.Plan.Sources))
 	all := deliver.New(deliver.Config{
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
 		DB:          e.db,
@@ -364,7 +364,7 @@ func (x *Executor) Reopen(ctx context.Context) (batch.Txid, error) {
 		return 0, err
 	}
 	x.current.Store(db)
-	snap, err := db.Store().Load(ctx)
+	snap, err := x.load(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -437,7 +437,7 @@ func (x *Executor) CommittedAt(p batch.Partition) (txstate.SavedPosition, bool) 
 	return x.line.position(p)
 }
 
-// Point returns the last commit, with the position of every partition ever admitted.
+// Point returns the last commit, with the positions that have not been archived.
 func (x *Executor) Point() txstate.Point { return x.line.point(x.Epoch()) }
 
 // Given is the output that one sink has received up to the last committed batch.

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -25,9 +26,9 @@ type ledgerReader interface {
 // checkHead compares the most recently moved positions with the newest ledger entries. A wrong position would silently
 // repeat or skip records. A replay compares all positions.
 func checkHead(ctx context.Context, db ledgerReader, snap *txstate.Snapshot) error {
-	at := make(map[batch.Partition]*txstate.SavedPosition, len(snap.Positions))
-	for i := range snap.Positions {
-		at[snap.Positions[i].Partition] = &snap.Positions[i]
+	at := make(map[batch.Partition]txstate.SavedPosition, len(snap.Positions))
+	for _, p := range snap.Positions {
+		at[p.Partition] = p
 	}
 	first, _ := db.Ledger()
 	moved := map[batch.Partition]bool{}
@@ -45,8 +46,14 @@ func checkHead(ctx context.Context, db ledgerReader, snap *txstate.Snapshot) err
 					continue
 				}
 				moved[r.Partition] = true
-				switch p := at[r.Partition]; {
-				case p == nil:
+				p, found := at[r.Partition]
+				if !found {
+					if p, found, err = archive.Lookup(ctx, db.Store(), r.Partition); err != nil {
+						return err
+					}
+				}
+				switch {
+				case !found:
 					return misplaced(r, txid, "the store has no position of it")
 				case p.Next != r.End || p.Txid != txid:
 					return misplaced(r, txid, fmt.Sprintf("the store has offset %d, moved by txid %d", p.Next, p.Txid))

@@ -27,6 +27,7 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	defer p.mu.Unlock()
 	var idle, active []batch.Partition
 	unread := 0
+	hasArchive := false
 	for i, em := range p.sources.emitters {
 		rule := p.plan.Sources[i].Time
 		if rule == nil {
@@ -34,6 +35,7 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 		}
 		all := withSequences(p.aligner().status(em))
 		unread += p.countUnread(em.ID(), all)
+		hasArchive = hasArchive || p.hasArchive[em.ID()]
 		active = append(active, batch.Partition{Source: em.ID()})
 		for _, st := range all {
 			isQuiet := !moves[st.Partition] && st.AtEnd && st.Err == nil
@@ -46,7 +48,7 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	}
 	sorting.Sort(active, batch.Partition.Compare)
 	b.Active = nil
-	if unread > max(len(active), maxListedUnread) {
+	if hasArchive || unread > max(len(active), maxListedUnread) {
 		b.Active = active
 	} else if unread > 0 {
 		idle = p.timedExcept(active)
@@ -57,7 +59,8 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 }
 
 // maxListedUnread is the number of partitions that are no longer read, such as deleted files, up to which a batch lists
-// them. Beyond it, the batch lists the active partitions instead, if those are fewer.
+// them. Beyond it, the batch lists the active partitions instead, if those are fewer. It always does if some partitions
+// are archived.
 const maxListedUnread = 32
 
 // quietFor returns how long a partition that is at its end has been so, at a batch time.
@@ -136,7 +139,8 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 		}
 		limit := idleTimeout(rule)
 		status := withSequences(p.aligner().status(em))
-		if p.countUnread(em.ID(), status) > 0 { // they are all idle from the same time, so one element stands for them
+		if p.countUnread(em.ID(), status) > 0 || p.hasArchive[em.ID()] {
+			// They are all idle from the same time, so one element stands for them.
 			all = append(all, quiet{source: i, partition: batch.Partition{Source: em.ID()}})
 		}
 		for _, st := range status {

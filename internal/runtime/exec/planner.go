@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -38,6 +39,8 @@ type planner struct {
 	outages outages
 	// patterns is fixed once open has returned.
 	patterns []*topicPattern
+	// shedding has the sources whose partitions can be archived, by name. It is fixed once open has returned.
+	shedding map[string]archive.Source
 	// overflows limits the ranges of a cluster.
 	overflows overflows
 	// suspended has the operators that the next batch skips. Writers hold mu.
@@ -74,6 +77,8 @@ type planner struct {
 	asked   time.Time        // the batch timestamp of the latest call to planBatch
 	waiting bool             // backpressure has delayed a batch
 	first   firstWait
+	// hasArchive is true for the sources that have archived partitions, which have no cursor.
+	hasArchive map[string]bool
 	// heldClocks is batch.Batch.HeldClocks of the latest planning.
 	heldClocks []batch.HeldClock
 
@@ -114,6 +119,7 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		added:    map[string]map[batch.Partition]int64{},
 		cursors:  map[batch.Partition]*cursor{},
 		known:    map[string]int{},
+		shedding: map[string]archive.Source{},
 
 		waitingSkips:    map[batch.Txid][]txstate.Location{},
 		uncombinedUntil: map[string]batch.Txid{},
@@ -130,7 +136,11 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		p.sources.wakeAll()
 	}
 	p.awake = p.sources.appendAwake(p.awake[:0])
-	if err := p.admitDiscovered(ctx); err != nil {
+	waits, err := p.admitDiscovered(ctx)
+	if err == nil && !waits && !recorded {
+		waits, err = p.archiveGone(ctx)
+	}
+	if err != nil || waits && !recorded {
 		return false, err
 	}
 	if err := p.finishLoading(ctx); err != nil {
@@ -244,9 +254,13 @@ func (p *planner) isAt(txid batch.Txid, r batch.Range) bool {
 
 // dropJoined removes the partitions that a recorded batch has joined from p.joining. The caller holds p.mu.
 func (p *planner) dropJoined(joined []batch.Position) {
-	p.joining = slices.DeleteFunc(p.joining, func(a batch.Position) bool {
-		return slices.ContainsFunc(joined, func(b batch.Position) bool { return a.Partition == b.Partition })
-	})
+	for _, at := range joined {
+		// A replay begins with all files that it will read, and these mostly join in the order of their names.
+		if i, found := slices.BinarySearchFunc(p.joining, at, byPartition); found {
+			copy(p.joining[1:], p.joining[:i])
+			p.joining = p.joining[1:]
+		}
+	}
 }
 
 func byPartition(a, b batch.Position) int { return a.Compare(b.Partition) }
@@ -285,7 +299,9 @@ func (p *planner) abort(bs []*batch.Batch) (dropped []*flight) {
 }
 
 // reset sets the cursors and the timeline to what the store holds.
-func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record) {
+func (p *planner) reset(
+	snap *txstate.Snapshot, c compute.Carry, records map[batch.Txid]*compute.Record, hasArchive map[string]bool,
+) {
 	var spaces []*spill.Space
 	defer func() {
 		for _, s := range spaces {
@@ -301,6 +317,7 @@ func (p *planner) reset(snap *txstate.Snapshot, c compute.Carry, records map[bat
 	}
 	clear(p.cursors)
 	clear(p.known)
+	p.hasArchive = hasArchive
 	p.outages.noteAll()
 	p.sources.wakeAll()
 	p.joining = nil

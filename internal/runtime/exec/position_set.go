@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// positionSet holds the position of each partition. A source may have known many thousands of files, and mirrors get all
+// positionSet holds the position of each partition. A source may have many thousands of files, and mirrors get all
 // positions after each batch, so it sorts only the partitions that are new. The zero value is empty.
 type positionSet struct {
 	byPartition map[batch.Partition]*txstate.SavedPosition
@@ -34,6 +34,20 @@ func (s *positionSet) put(p txstate.SavedPosition) {
 		s.added = append(s.added, at)
 	}
 	*at = p
+}
+
+// remove drops partitions, and frees their memory.
+func (s *positionSet) remove(gone []batch.Partition) {
+	for _, p := range gone {
+		delete(s.byPartition, p)
+	}
+	var rest positionSet
+	for _, at := range slices.Concat(s.sorted, s.added) {
+		if s.byPartition[at.Partition] != nil {
+			rest.put(*at)
+		}
+	}
+	*s = rest
 }
 
 // inOrder returns a copy of the positions, in partition order.

@@ -18,7 +18,7 @@ import (
 // store.
 func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	store, c := x.db().Store(), x.committer
-	snap, err := store.Load(ctx)
+	snap, err := x.load(ctx)
 	if err != nil {
 		return snap, err
 	}
@@ -91,8 +91,12 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 		r.DeliveredTo = x.committer.targets.DeliveredTo(e.Txid)
 		records[e.Txid] = r
 	}
+	hasArchive, err := x.sourcesWithArchive(ctx)
+	if err != nil {
+		return err
+	}
 	x.check.corrections.Store(&applied)
-	x.planner.reset(snap, c, records)
+	x.planner.reset(snap, c, records, hasArchive)
 	x.planner.suspend(c.Suspended.Causes()...)
 	for _, e := range snap.Recorded {
 		x.planner.suspend(e.Suspensions...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/tridentd/tridentd/batch"
@@ -24,10 +25,13 @@ import (
 type timeline struct {
 	mu        sync.Mutex
 	head      compute.Head
-	positions positionSet                    // committed, without markers
+	positions positionSet                    // committed, without markers and archived positions
 	flights   map[batch.Txid]*flight         // from Plan until Success or Abort
 	records   map[batch.Txid]*compute.Record // recorded but not committed
 	marks     markLog
+
+	// archived returns the offset of a partition that positions lacks. It reads the store, so the lock is not held.
+	archived func(batch.Partition) int64
 }
 
 // flight is one attempt of a batch between Plan and Success or Abort. The goroutine that runs the batch's current
@@ -87,10 +91,11 @@ func (f *flight) assertCarryUnchanged() {
 	}
 }
 
-func newTimeline() *timeline {
+func newTimeline(archived func(batch.Partition) int64) *timeline {
 	return &timeline{
-		flights: map[batch.Txid]*flight{},
-		records: map[batch.Txid]*compute.Record{},
+		archived: archived,
+		flights:  map[batch.Txid]*flight{},
+		records:  map[batch.Txid]*compute.Record{},
 	}
 }
 
@@ -128,14 +133,53 @@ func (l *timeline) position(p batch.Partition) (txstate.SavedPosition, bool) {
 // committedThrough reports whether every partition has committed up to its offset in ends. If so, it also returns the
 // event times of the last commit.
 func (l *timeline) committedThrough(ends map[batch.Partition]int64) (*watermark.Times, bool) {
+	times, absent, through := l.currentThrough(ends)
+	if !through || slices.ContainsFunc(absent, func(p batch.Partition) bool { return l.archived(p) < ends[p] }) {
+		return nil, false
+	}
+	return times, true
+}
+
+// currentThrough is committedThrough for the partitions that have a current position. It returns the others as absent.
+func (l *timeline) currentThrough(ends map[batch.Partition]int64) (_ *watermark.Times, absent []batch.Partition, _ bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, end := range ends { // order: a conjunction
-		if saved, _ := l.positions.of(p); saved.Next < end { // a new partition need not be admitted while it is empty
-			return nil, false
+		switch saved, isCurrent := l.positions.of(p); {
+		case saved.Next >= end: // a new partition need not be admitted while it is empty
+		case isCurrent:
+			return nil, nil, false
+		default:
+			absent = append(absent, p)
 		}
 	}
-	return l.head.Times, true
+	return l.head.Times, absent, true
+}
+
+// forget drops archived partitions. No batch is in flight.
+func (l *timeline) forget(archived []batch.Partition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.positions.remove(archived)
+	times := *l.head.Times
+	times.Parts = times.Parts.Without(archived)
+	l.head.Times = &times
+}
+
+// restore adds partitions of one source that were archived. No batch is in flight.
+func (l *timeline) restore(returned []txstate.SavedPosition, hasEventTime bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	eventTimes := map[batch.Partition]int64{}
+	for _, at := range returned {
+		l.positions.put(at)
+		eventTimes[at.Partition] = at.EventTime
+	}
+	if hasEventTime {
+		times := *l.head.Times
+		times.Parts = times.Parts.With(eventTimes)
+		l.head.Times = &times
+	}
 }
 
 // admit adds a partition whose start offset is durable.

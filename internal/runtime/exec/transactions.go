@@ -53,10 +53,15 @@ func (p Aligner) beginAligning(saved []txstate.SavedPosition) {
 	}
 }
 
+// cursorOf returns where the next range of a partition starts. It returns batch.NoOffset for an archived one, which makes
+// a group that still has that partition stale.
 func (p *planner) cursorOf(part batch.Partition) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cursors[part].next
+	if c := p.cursors[part]; c != nil {
+		return c.next
+	}
+	return batch.NoOffset
 }
 
 func (p Aligner) isAligned(source string) bool {

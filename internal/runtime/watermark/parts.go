@@ -11,7 +11,7 @@ import (
 
 // Parts holds the largest event time of each joined partition. It is immutable, and the zero value is empty.
 //
-// A source may have known many thousands of files, of which a batch reads a few. So successive versions share most of
+// A source may have many thousands of files, of which a batch reads a few. So successive versions share most of
 // their content.
 type Parts struct {
 	shared  map[batch.Partition]int64
@@ -41,6 +41,16 @@ func (p Parts) With(times map[batch.Partition]int64) Parts {
 		next.highest[q.Source] = max(highest, at)
 	}
 	return next
+}
+
+// Without returns a copy that lacks some partitions. They still count for Highest.
+func (p Parts) Without(gone []batch.Partition) Parts {
+	rest := merged(p.shared, p.recent)
+	for _, q := range gone {
+		delete(rest, q)
+	}
+	shared := maps.Collect(maps.All(rest)) // order: a map is made, because rest does not shrink
+	return Parts{shared: shared, highest: p.highest}
 }
 
 // merged returns a new map with the entries of both, of which the second takes precedence.
