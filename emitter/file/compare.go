@@ -21,6 +21,8 @@ type generation struct {
 	decoding
 	head, mark fingerprint // of the first records, and of all records read; either may be zero
 	gone, lost bool
+	reported   bool
+	committed  bool // some of its records have
 }
 
 // decoding is the part of a dialect that decides which bytes a fingerprint covers.
@@ -44,6 +46,8 @@ func (e *Emitter) unsortedGenerations() []*generation {
 	all := make([]*generation, 0, len(e.parts))
 	for id, f := range e.parts { // order: the callers sort what they choose from
 		g := &generation{f: f, id: id, location: f.location, info: cmp.Or(f.found, f.info), mark: f.mark, gone: f.gone, lost: f.lost}
+		g.reported = f.reported
+		g.committed = f.acked > 0
 		if f.form != nil {
 			g.decoding, g.head = f.form.decoding(), f.form.head
 			if f.form.at.bytes > g.mark.bytes { // a recorded range that has not been read again yet
@@ -73,6 +77,16 @@ func (r *reading) openAny(path string, revision int) (*stream, error) {
 	sniffing := *r
 	sniffing.sniff = true
 	return sniffing.openRevision(path, revision)
+}
+
+// holds reports whether the file at path starts with all that is known of a generation.
+func (r *reading) holds(ctx context.Context, path string, g *generation) bool {
+	for _, of := range []func(*generation) fingerprint{(*generation).beginning, (*generation).position} { // the shorter first
+		if same, _ := r.startsWith(ctx, path, newPrefixIndex([]*generation{g}, of)); len(same) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // isPrefix reports whether the content of the file at long starts with all that can be read of the file at short.

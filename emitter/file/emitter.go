@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/linger"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
@@ -32,10 +33,15 @@ type Emitter struct {
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
 	idle    time.Duration // emitter.Env.Idle
-	// begun has the names of the files that earlier runs have read from. No pattern skips them. Open completes it.
+	// begun has the names of the files that earlier runs have read from. No pattern skips them. Open completes it,
+	// and from then on looking guards it.
 	begun map[string]bool
 	// own has the files that are left out because the pipeline writes them. Open sets it.
 	own ownoutput.Set
+	// archive returns the positions of deleted files that are not in parts. Open sets it, unless there is no store.
+	archive func() archive.Reader
+	// archiveDue is archive.Source.Due.
+	archiveDue atomic.Bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -49,6 +55,7 @@ type Emitter struct {
 	unsettled bool                       // search.unsettled of the last search
 	history   []os.FileInfo              // see search.before
 	stale     staleRows
+	pinned    map[*partition]*os.File // see pin
 
 	mu       sync.Mutex
 	work     sync.Cond // on mu: a worker may find something to do
@@ -63,6 +70,7 @@ type Emitter struct {
 	bounded  bool  // Ends has been called
 	err      error
 	closed   bool
+	oldDirs  map[string][]string // by log: the other directories that have its rotated files
 
 	warned struct{ header, crowded, link, hardLink bool }
 
@@ -90,7 +98,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 	e := &Emitter{
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
-		begun: map[string]bool{}, idle: env.Idle,
+		begun: map[string]bool{}, idle: env.Idle, pinned: map[*partition]*os.File{}, oldDirs: map[string][]string{},
 	}
 	e.work.L = &e.mu
 	e.cursors.most = r.files
@@ -137,6 +145,7 @@ func (e *Emitter) Admit(ps []batch.Position) {
 	for _, p := range ps {
 		if f := e.parts[p.Partition]; f != nil && !f.admitted {
 			f.admitted = true
+			f.archived = false
 			f.acked = p.Next
 			f.planned = p.Next
 			f.from = p.Next
@@ -451,9 +460,15 @@ func (e *Emitter) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("source %s: closing: %w", e.id, context.Cause(ctx))
 	}
+	e.looking.Lock()
+	defer e.looking.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	errs := []error{e.cursors.close()}
+	for _, f := range e.pinned { // order: as below
+		errs = append(errs, f.Close())
+	}
+	clear(e.pinned)
 	for _, f := range e.parts { // order: every file is closed, whatever closing another returns
 		errs = append(errs, f.cut.detach())
 	}

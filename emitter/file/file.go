@@ -22,6 +22,9 @@
 // patterns are also polled every second. A new file becomes a partition; a compressed one does so when it has stopped
 // growing. A damaged file stops the pipeline after all records before the damage have committed. Once the file is
 // repaired, the next start resumes there.
+//
+// A file may be deleted once it has been read. The store keeps its position on disk, so it does not count twice if it
+// returns.
 package file
 
 import (

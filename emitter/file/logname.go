@@ -95,7 +95,8 @@ func (n logName) compareAge(m logName) int {
 	return cmp.Or(nClass-mClass, nIndex-mIndex, strings.Compare(n.suffix, m.suffix), plain(n)-plain(m))
 }
 
-// withRotated returns the files that exist, plus any files in their directories that are named like rotated copies.
+// withRotated returns the files that exist, plus any files that are named like rotated copies, in their directories and
+// in those that findOldDirs has found.
 func (e *Emitter) withRotated(files []found) []found {
 	logs, listed := map[string]bool{}, map[string]bool{}
 	for _, file := range files {
@@ -132,6 +133,11 @@ func (e *Emitter) withRotated(files []found) []found {
 			if info, err := os.Stat(at.path); err == nil && info.Mode().IsRegular() {
 				files = append(files, found{location: at, info: info, kin: kin, like: like})
 			}
+		}
+	}
+	for _, file := range e.inOldDirs(logs) {
+		if !slices.ContainsFunc(files, func(f found) bool { return os.SameFile(f.info, file.info) }) {
+			files = append(files, file)
 		}
 	}
 	sorting.Sort(files, func(a, b found) int { return strings.Compare(a.name, b.name) })

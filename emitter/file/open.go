@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -19,6 +20,7 @@ func (e *Emitter) Recorded(ranges []batch.Range) {
 
 // Open finds the files, and compares those that have a saved position with its fingerprint.
 func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error) {
+	e.attachArchive(ctx)
 	if err := e.find(ctx, saved, first); err != nil {
 		return nil, err
 	}
@@ -34,9 +36,19 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 		f.admitted = true
 		resumed = append(resumed, f)
 	}
+	for _, f := range e.offered() {
+		if !f.archived {
+			continue
+		}
+		if err := e.resume(ctx, f); err != nil {
+			return nil, err
+		}
+		e.offerAgain(f)
+	}
 	starts := e.fresh
 	e.fresh = nil
 	e.list(resumed)
+	e.requestArchiving()
 	for range e.source.workers {
 		e.wg.Go(e.read)
 	}
@@ -84,7 +96,11 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 
 func (e *Emitter) expand() ([]found, error) {
 	return e.listWithoutLinks(func() ([]found, error) {
-		files, err := expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] })
+		files, err := expand(e.dir, e.source.globs, func(string) bool { return true })
+		if err == nil {
+			err = e.recallNamed(e.ctx, files)
+		}
+		files = slices.DeleteFunc(files, func(file found) bool { return file.skipped && !e.begun[file.name] })
 		return e.withoutOwnOutput(files), err
 	})
 }
@@ -121,6 +137,17 @@ func (e *Emitter) add(id batch.Partition, at location, form *identity) *partitio
 	f := e.newPartition(id, at, form)
 	f.active = true
 	return f
+}
+
+// offerAgain announces the position of a file that has returned, which the engine may have archived.
+func (e *Emitter) offerAgain(f *partition) {
+	at := batch.Position{Partition: f.id, Next: f.acked, LeaderEpoch: batch.NoEpoch}
+	if f.form != nil {
+		id := *f.form
+		id.at = f.mark
+		at.Identity = id.String()
+	}
+	e.fresh = append(e.fresh, at)
 }
 
 // restore creates the partition of a saved position.

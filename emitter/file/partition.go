@@ -18,6 +18,7 @@ type partition struct {
 	location
 
 	admitted bool
+	archived bool  // its position is in the archive, so it can be forgotten while it is unlisted
 	acked    int64 // the records before this offset have committed
 	ackedAt  time.Time
 	planned  int64 // where the last range ended
@@ -53,13 +54,14 @@ type partition struct {
 	active   bool   // it is new, or was reported to have grown, and has not been quiet since; see Emitter.isFinal
 	grownTo  int64  // the size that a notification found while the file was being read
 
-	failed  error       // a permanent error at next
-	trouble error       // a transient error; reading is retried after the next poll
-	stalled error       // an open quote has kept further records back for some time
-	unseen  error       // why the last poll could not tell whether the file has changed
-	gone    bool        // the file does not exist any more
-	lost    bool        // the content of a rotated log is no longer at path
-	found   os.FileInfo // of the file in which the poller found the content of a rotated log
+	failed   error       // a permanent error at next
+	trouble  error       // a transient error; reading is retried after the next poll
+	stalled  error       // an open quote has kept further records back for some time
+	unseen   error       // why the last poll could not tell whether the file has changed
+	gone     bool        // the file does not exist any more
+	lost     bool        // the content of a rotated log is no longer at path
+	reported bool        // a warning has said that the generation cannot be found
+	found    os.FileInfo // of the file in which the poller found the content of a rotated log
 
 	// These fields link the files of a sequence, in which a file is planned only after those before it.
 	prev    *partition
@@ -74,6 +76,9 @@ func (f *partition) low() int64 {
 	}
 	return max(f.next, f.from)
 }
+
+// isUnlisted reports whether the file is gone, and the partition is kept only for its position.
+func (f *partition) isUnlisted() bool { return f.gone && !f.admitted }
 
 // readable reports whether a worker may find records in the file.
 func (f *partition) readable() bool {

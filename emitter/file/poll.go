@@ -93,6 +93,7 @@ func (e *Emitter) discoverNow(ctx context.Context) error {
 func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	e.looking.Lock()
 	defer e.looking.Unlock()
+	e.dropArchived()
 	files, err = e.expand()
 	e.mu.Lock()
 	e.listErr = err
@@ -122,7 +123,7 @@ func (e *Emitter) hasAll(files []found) bool {
 // isNew reports whether a file exists and has yet to be added or revived. The caller holds e.mu.
 func (e *Emitter) isNew(file found) bool {
 	f := e.parts[e.partitionOf(file.name)]
-	return file.info != nil && (f == nil || f.gone && !f.admitted)
+	return file.info != nil && (f == nil || f.isUnlisted())
 }
 
 func infosByPath(files []found) map[string]os.FileInfo {
@@ -150,6 +151,7 @@ func (e *Emitter) checkFiles(files []found) {
 		}
 	}
 	e.unlistDeleted()
+	e.requestArchiving()
 }
 
 // unseenFiles returns the error of each file that a listing lacks although it may still exist. Unlike a deleted file,
@@ -211,7 +213,7 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 func (e *Emitter) vanished(f *partition) {
 	f.gone = true
 	if f.waits == forNothing {
-		e.log.Warn("a file is gone; all that it held at the last poll has been read", "path", f.path, "records", f.next)
+		e.log.Warn("a file is gone; it was read to its end at the last poll, and anything written to it since is lost", "path", f.path, "records", f.next)
 		return
 	}
 	e.log.Warn("a file is gone; its last record was incomplete and has not been read", "path", f.path, "records", f.next)
@@ -266,7 +268,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	return nil
 }
 
-// revive resumes a saved partition whose file was missing at the start.
+// revive resumes a saved partition whose file has returned.
 func (e *Emitter) revive(ctx context.Context, f *partition) error {
 	e.mu.Lock()
 	resumed := *f
@@ -280,9 +282,14 @@ func (e *Emitter) revive(ctx context.Context, f *partition) error {
 	f.cut = resumed.cut
 	f.next = resumed.next
 	f.info = resumed.info
-	f.admitted = true
 	f.gone = false
 	f.resumed = resumed.resumed
+	if e.archive != nil {
+		e.offerAgain(f)
+		e.signal()
+		return nil
+	}
+	f.admitted = true
 	e.list([]*partition{f})
 	return nil
 }

@@ -21,10 +21,15 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	if len(starts) == 0 || e.source.rotation != refuseRotation {
 		return nil
 	}
+	for _, p := range starts {
+		if err := e.recallRepeated(ctx, resolve(e.dir, p.Topic)); err != nil {
+			return err
+		}
+	}
 	byStem, listed := map[string][]*generation{}, map[batch.Partition]bool{}
 	var replaced []*generation
 	for _, g := range e.unsortedGenerations() {
-		if g.gone { // there may be many, so nothing else is computed for them
+		if g.gone {
 			replaced = append(replaced, g)
 			continue
 		}

@@ -206,14 +206,17 @@ func (e *Emitter) locateSkipped(name string) location {
 
 // locateContent returns the file of a rotated log that has the content of an identity, or the zero location.
 func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *identity) location {
-	g := []*generation{{id: p, decoding: id.decoding(), head: id.head, mark: id.at}}
+	g := &generation{id: p, decoding: id.decoding(), head: id.head, mark: id.at}
+	holdsIt := func(file found) bool { return e.source.holds(ctx, file.path, g) }
 	files, _ := expand(e.dir, e.source.globs, func(string) bool { return true }) // Open has checked the patterns
-	for _, file := range e.withRotated(files) {
-		if same, _ := e.source.startsWith(ctx, file.path, newPrefixIndex(g, (*generation).beginning)); len(same) == 0 {
-			continue
-		}
-		if same, _ := e.source.startsWith(ctx, file.path, newPrefixIndex(g, (*generation).position)); len(same) > 0 {
-			return file.location
+	files = e.withRotated(files)
+	if i := slices.IndexFunc(files, holdsIt); i >= 0 {
+		return files[i].location
+	}
+	for _, dir := range e.dirsNear(p.Topic) {
+		files = e.rotatedIn(dir, p.Topic)
+		if i := slices.IndexFunc(files, holdsIt); i >= 0 {
+			return files[i].location
 		}
 	}
 	return location{}

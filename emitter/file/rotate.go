@@ -82,7 +82,11 @@ func (e *Emitter) followAtStart(ctx context.Context, first bool) error {
 func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (done bool, err error) {
 	s := &search{reading: e.source, source: e.id, when: when, before: e.history, all: e.generations(), home: map[*generation]*logFile{}}
 	for _, file := range files {
-		s.files = append(s.files, &logFile{found: file, logName: parseLogName(file.name)})
+		name := parseLogName(file.name)
+		if file.kin == rotatedSibling { // it may be in another directory
+			name.log = file.like
+		}
+		s.files = append(s.files, &logFile{found: file, logName: name})
 	}
 	slices.SortStableFunc(s.files, func(a, b *logFile) int { return cmp.Or(cmp.Compare(a.log, b.log), a.compareAge(b.logName)) })
 	s.assignByInode()
@@ -93,7 +97,17 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 	if when == whenNotified && (e.unsettled || s.unsettled) { // only two polls show that a file has stopped growing
 		return false, nil
 	}
+	if err := e.recallGenerations(ctx, s.files); err != nil {
+		return false, err
+	}
+	s.include(e.generations())
 	s.assignByContent(ctx)
+	if e.findOldDirs(ctx, s) {
+		if files, err = e.expand(); err != nil {
+			return false, err
+		}
+		return e.follow(ctx, e.withRotated(files), when)
+	}
 	err = s.findBirths(ctx)
 	if ctx.Err() != nil || !s.isStillValid(e) {
 		return false, context.Cause(ctx)
@@ -111,6 +125,16 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 }
 
 func (s *search) assign(g *generation, file *logFile) { s.home[g], file.owner = file, g }
+
+// include adds the generations that the search lacks. now has all of them, in order.
+func (s *search) include(now []*generation) {
+	for i, g := range now {
+		if at, found := slices.BinarySearchFunc(s.all, g, (*generation).compare); found {
+			now[i] = s.all[at]
+		}
+	}
+	s.all = now
+}
 
 // assignByInode assigns each generation to the file that held it before, unless that file has shrunk. A file that has
 // been renamed must be otherwise unchanged.
@@ -328,7 +352,7 @@ func (s *search) isStillValid(e *Emitter) bool {
 
 // apply moves the generations to their files and adds the new ones.
 func (e *Emitter) apply(ctx context.Context, s *search) error {
-	var back []*partition
+	var back, born []*partition
 	e.mu.Lock()
 	numbers := map[string]int32{}
 	for _, g := range s.all {
@@ -356,10 +380,20 @@ func (e *Emitter) apply(ctx context.Context, s *search) error {
 	for _, b := range s.born {
 		id := batch.Partition{Source: e.id, Topic: b.file.log, Number: numbers[b.file.log]}
 		numbers[id.Topic]++
-		e.add(id, b.file.location, b.form).found = b.file.info
+		f := e.add(id, b.file.location, b.form)
+		f.found = b.file.info
+		born = append(born, f)
 		e.signal()
 	}
+	e.reportLost(s)
 	e.mu.Unlock()
+	e.unpin(s)
+	for g, file := range s.home { // order: any files may be pinned
+		e.pin(g.f, file)
+	}
+	for i, f := range born {
+		e.pin(f, s.born[i].file)
+	}
 	for _, f := range back {
 		if err := e.revive(ctx, f); err != nil {
 			return err

@@ -73,7 +73,9 @@ func (e *Emitter) isFinal(f *partition) bool { return e.bounded && !f.active }
 func (e *Emitter) pick() *partition {
 	for len(e.queue) > 0 && len(e.opened) < e.source.files {
 		f := e.queue[0]
-		f.queued, e.queue = false, e.queue[1:]
+		f.queued = false
+		e.queue[0] = nil // the array would keep a deleted file's partition alive
+		e.queue = e.queue[1:]
 		if f.readable() && !f.open {
 			e.hold(f)
 		}

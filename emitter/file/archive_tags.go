@@ -1,0 +1,156 @@
+package file
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/client/archive"
+)
+
+// tag is the key under which the archive finds a file by its content. Tags sort by kind, and then by length.
+type tag struct {
+	tagKind
+	fingerprint
+}
+
+// tagKind says how a file must be read to compute a tag.
+type tagKind struct {
+	decoding
+	byLine bool // the fingerprint ends with a line
+}
+
+func (k tagKind) encode() []byte {
+	b := enc.AppendKeyString(nil, k.encoding)
+	b = enc.AppendUvarint(b, uint64(k.revision))
+	return enc.AppendBool(b, k.byLine)
+}
+
+func (t tag) encode() string {
+	b := enc.AppendUint64(t.tagKind.encode(), uint64(t.bytes))
+	return string(enc.AppendUint64(b, t.sum))
+}
+
+func decodeTag(text string) (t tag, _ error) {
+	r := enc.NewReader([]byte(text))
+	t.encoding = r.KeyString()
+	t.revision = int(r.Uvarint())
+	t.byLine = r.Bool()
+	t.bytes = int64(r.Uint64())
+	t.sum = r.Uint64()
+	if err := r.Done(); err != nil {
+		return t, fmt.Errorf("the fingerprint %x of a deleted file: %w", text, err)
+	}
+	return t, nil
+}
+
+// tagsOf returns the tags of a position: one for all that was read, and one for the first records of a log.
+func (r *reading) tagsOf(p batch.Position) (tags []string) {
+	id, _ := parseIdentity(p.Identity) // restore has checked it, or Plan has written it
+	kind := tagKind{id.decoding(), r.container == nil && id.byLine()}
+	for _, fp := range slices.Compact([]fingerprint{id.at, id.head}) {
+		if fp.bytes > 0 {
+			tags = append(tags, tag{kind, fp}.encode())
+		}
+	}
+	return tags
+}
+
+// findTagged returns the partitions that have a tag which matches the beginning of a file.
+func (r *reading) findTagged(ctx context.Context, path string, index archive.Index) (all []batch.Partition, _ error) {
+	for from := ""; ; {
+		text, found := index.Next(from)
+		if !found {
+			return all, nil
+		}
+		first, err := decodeTag(text)
+		if err != nil {
+			return nil, err
+		}
+		more, err := r.findOfKind(ctx, path, index, first)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, more...)
+		from = string(enc.PrefixEnd(first.tagKind.encode()))
+	}
+}
+
+// findOfKind is findTagged for the tags of one kind, of which next is the first. It advances in the file and in the
+// index by turns, so the number of seeks is bounded by the file, however many tags there are. Like matchPrefixes, it
+// leaves a read error to the worker that opens the file.
+func (r *reading) findOfKind(ctx context.Context, path string, index archive.Index, next tag) (all []batch.Partition, _ error) {
+	kind := next.tagKind
+	s, err := r.openAny(path, kind.revision)
+	if err != nil {
+		return nil, nil
+	}
+	defer s.close() //nolint:errcheck // nothing was written
+	s.decode(kind.encoding)
+	file := prefixReader{r: bufio.NewReaderSize(s, 16<<10), progress: newProgress()}
+	for next.tagKind == kind && file.advanceTo(ctx, max(next.bytes, file.pos+1)) {
+		if kind.byLine {
+			file.finishLine()
+		}
+		here := tag{kind, file.fingerprint()}.encode()
+		text, found := index.Next(here)
+		if !found {
+			break
+		}
+		if text == here {
+			all = append(all, index.Tagged(here)...)
+		}
+		if next, err = decodeTag(text); err != nil {
+			return nil, err
+		}
+	}
+	return all, context.Cause(ctx)
+}
+
+// prefixReader computes the fingerprints of ever longer beginnings of a file.
+type prefixReader struct {
+	r *bufio.Reader
+	progress
+}
+
+// peek returns the next bytes, or none at the end of the file.
+func (p *prefixReader) peek() []byte {
+	_, _ = p.r.Peek(1) // after an error, nothing is buffered
+	b, _ := p.r.Peek(p.r.Buffered())
+	return b
+}
+
+func (p *prefixReader) take(b []byte) {
+	p.add(b, false)
+	_, _ = p.r.Discard(len(b)) // they are buffered
+}
+
+// advanceTo reads up to a length, and reports whether the file has that many bytes.
+func (p *prefixReader) advanceTo(ctx context.Context, length int64) bool {
+	for p.pos < length {
+		b := p.peek()
+		if len(b) == 0 || ctx.Err() != nil {
+			return false
+		}
+		p.take(b[:min(int64(len(b)), length-p.pos)])
+	}
+	return true
+}
+
+// finishLine reads up to the next line end, unless it has just passed one. A last line may have been read without its end.
+func (p *prefixReader) finishLine() {
+	if p.last == '\n' || p.last == '\r' {
+		return
+	}
+	for b := p.peek(); len(b) > 0; b = p.peek() {
+		if end := bytes.IndexAny(b, "\r\n"); end >= 0 {
+			p.take(b[:end])
+			return
+		}
+		p.take(b)
+	}
+}
