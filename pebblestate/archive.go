@@ -116,7 +116,8 @@ func (s store) Archived(_ context.Context, p batch.Partition) (txstate.SavedPosi
 func (s store) LastArchived(ctx context.Context, source, topic string) (_ txstate.SavedPosition, found bool, _ error) {
 	var e archive.Entry
 	err := readBelow(ctx, s.db, archivedTopicPrefix(source, topic), func(it *pebble.Iterator) (err error) {
-		if found = it.Last(); found {
+		found = it.Last()
+		if found {
 			e, err = decodeArchived(s.db, it.Key(), it.Value())
 		}
 		return err

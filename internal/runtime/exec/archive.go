@@ -121,7 +121,9 @@ func extremes(all []txstate.SavedPosition, source string) []batch.Partition {
 	if len(all) == 0 {
 		return nil
 	}
-	latest, last, first := all[0], all[0], all[0]
+	latest := all[0]
+	last := all[0]
+	first := all[0]
 	for _, at := range all {
 		if at.EventTime > latest.EventTime {
 			latest = at
