@@ -8,8 +8,6 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/bench/workload"
 )
@@ -61,36 +59,13 @@ func (b *bench) withKafkaSink() *program {
 func (b *bench) checkUpdates(ctx context.Context, topic string, want workload.Expected) error {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.kafka.address), kgo.ConsumeTopics(topic),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	last := map[string][]byte{}
+	err := workload.ReadCommitted(ctx, b.kafka.address, topic, func(key, value []byte) error {
+		last[string(key)] = value
+		return nil
+	})
 	if err != nil {
 		return err
-	}
-	defer cl.Close()
-	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
-		return err
-	}
-	unread := map[int32]int64{}
-	ends.Each(func(o kadm.ListedOffset) {
-		if o.Offset > 0 {
-			unread[o.Partition] = o.Offset
-		}
-	})
-	last := map[string][]byte{}
-	for len(unread) > 0 {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("reading topic %s: %w", topic, err)
-		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			if !r.Attrs.IsControl() {
-				last[string(r.Key)] = r.Value
-			}
-			if r.Offset+1 >= unread[r.Partition] {
-				delete(unread, r.Partition)
-			}
-		})
 	}
 	var totals []byte
 	for _, value := range last { // order: the comparison ignores it
