@@ -38,9 +38,11 @@ type bench struct {
 	jsonFile        string
 	nexmark         nexmarkFlags
 	tpch            tpchFlags
+	everyday        everydayFlags
 	baseline, older string
 	kafka           *server
 	beside          *server // of the run at hand; nil if it needs none
+	jvm             *flinkJVM
 	loaded          map[string]workload.Expected
 	runs            int
 	report          Report
@@ -72,16 +74,16 @@ func run(ctx context.Context) (err error) {
 	b := &bench{loaded: map[string]workload.Expected{}, report: newReport()}
 	fs := flag.CommandLine
 	fs.Usage = func() { usageText(fs) }
-	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain; postgres-load: rows")
+	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain; postgres-load: rows; everyday*: orders")
 	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs; a Nexmark query runs once")
 	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency, cluster-idle and postgres-idle")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart, failover: how many distinct keys there are; as many records are drained")
 	fs.Int64Var(&b.limitMiB, "limit", 256, "postgres-memory: the memory limit in MiB")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
-	fs.StringVar(&b.heap, "heap", "4g", "peers, updater, nexmark-flink: maximum JVM heap size")
+	fs.StringVar(&b.heap, "heap", "4g", "peers, updater, nexmark-flink, everyday-flink: maximum JVM heap size")
 	fs.StringVar(&b.baseline, "baseline", "", "outside: a commit to build and compare with")
-	fs.StringVar(&b.older, "older", "", "cluster-tpch-latency, cluster-idle: an older binary to compare with")
+	fs.StringVar(&b.older, "older", "", "cluster-tpch-latency, cluster-idle, everyday*: an older binary to compare with")
 	fs.BoolVar(&b.keepRuns, "keep-runs", false, "leave what each run wrote in -dir")
 	fs.BoolVar(&b.prebuilt, "prebuilt", false, "use the programs that an earlier call has built in -dir")
 	fs.StringVar(&b.profiles, "cpuprofiles", "", "directory for profiles of tridentd's runs")
@@ -90,6 +92,7 @@ func run(ctx context.Context) (err error) {
 	fs.StringVar(&b.jsonFile, "json", "", "file for all results, as JSON")
 	b.nexmark.register(fs)
 	b.tpch.register(fs)
+	b.everyday.register(fs)
 	fs.Parse(os.Args[1:]) //nolint:errcheck // it ends the process instead
 	if b.records < 1 || b.rounds < 1 || b.seconds < 1 || b.rate < 1 || b.keys < 1 {
 		return errors.New("-n, -rounds, -seconds, -rate and -keys must be at least 1")
@@ -125,9 +128,9 @@ func run(ctx context.Context) (err error) {
 			err = errors.Join(err, b.kafka.end(keep))
 		}
 	}()
-	// The Nexmark, cluster, postgres and hourly scenarios build and start what they need.
+	// The Nexmark, cluster, postgres and everyday scenarios build and start what they need.
 	if slices.ContainsFunc(todo, func(s scenario) bool {
-		return !slices.Contains([]string{"nexmark", "cluster", "postgres", "hourly"}, s.family())
+		return !slices.Contains([]string{"nexmark", "cluster", "postgres", "everyday"}, s.family())
 	}) {
 		if err := b.build(ctx); err != nil {
 			return err

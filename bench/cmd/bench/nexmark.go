@@ -31,7 +31,7 @@ func (f *nexmarkFlags) register(fs *flag.FlagSet) {
 	fs.IntVar(&f.events, "events", 0, "nexmark*: number of events (default 1,000,000; nexmark-flink 5,000,000)")
 	fs.IntVar(&f.rate, "event-rate", 10_000, "nexmark*: events per second of event time")
 	fs.StringVar(&f.queries, "queries", "", "nexmark*: the queries to run, such as q4,q7 (default: all that apply)")
-	fs.StringVar(&f.tridentd, "tridentd", "", "nexmark*: the binary to measure (default: a build of the repository)")
+	fs.StringVar(&f.tridentd, "tridentd", "", "nexmark*, everyday*: the binary to measure (default: a build of the repository)")
 	fs.StringVar(&f.reuse, "reuse", "", "nexmark*: an earlier -json file, whose DuckDB and Flink runs are not repeated")
 }
 
@@ -60,6 +60,7 @@ type NexmarkRun struct {
 	Version    string          `json:"version,omitempty"`
 	CPU        float64         `json:"cpu_seconds,omitempty"`
 	Wall       float64         `json:"wall_seconds,omitempty"`
+	Servers    float64         `json:"servers_cpu_seconds,omitempty"`
 	Other      float64         `json:"other_share,omitempty"` // as in Run
 	PeakMemory int64           `json:"peak_memory_bytes,omitempty"`
 	Written    int64           `json:"rows_written,omitempty"` // inserts and deletes
@@ -112,7 +113,6 @@ type suite struct {
 	*bench
 	queries []query
 	duckdb  string // its version
-	jvm     *flinkJVM
 }
 
 func newSuite(ctx context.Context, b *bench, applies func(query) bool) (*suite, error) {
@@ -289,6 +289,7 @@ func (b *bench) timed(r *NexmarkRun, run func() error) error {
 	r.Wall = time.Since(began).Seconds()
 	after, err := b.usage(0)
 	after.own = time.Duration(r.CPU * float64(time.Second))
+	r.Servers = (after.servers - before.servers).Seconds()
 	r.Other = others(before, after)
 	return err
 }

@@ -142,13 +142,18 @@ func (b *bench) record(scenario string, p *program, round int, rq *request, r *R
 	units := max(p.units, 1)
 	r.Records *= units
 	r.Rate = float64(r.Records) / r.Seconds
-	b.report.Runs = append(b.report.Runs, *r)
+	b.keep(*r)
+	return nil
+}
+
+// keep adds a run with the right result to the report.
+func (b *bench) keep(r Run) {
+	b.report.Runs = append(b.report.Runs, r)
 	note := ""
 	if r.Other > quietShare {
 		note = fmt.Sprintf("  (not quiet: others took %.0f %%)", 100*r.Other)
 	}
-	b.say("%-28s round %d: %8s/s  %6.2f s  CPU %6.2f s  peak %4d MB  totals right%s", p.name, round, short(r.Rate), r.Seconds, r.CPU, r.PeakMemory>>20, note)
-	return nil
+	b.say("%-28s round %d: %8s/s  %6.2f s  CPU %6.2f s  peak %4d MB  totals right%s", r.Program, r.Round, short(r.Rate), r.Seconds, r.CPU, r.PeakMemory>>20, note)
 }
 
 // spawn starts the program, reads the machine's figures when it tells its result, and waits for its end.

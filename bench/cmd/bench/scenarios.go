@@ -44,7 +44,9 @@ var scenarios = []scenario{
 	{"postgres-load", "the CPU time of loading a table of PostgreSQL, against a file of Debezium events", withShop(postgresLoad)},
 	{"postgres-memory", "the peak memory for a transaction and a snapshot of five times the limit", withShop(postgresMemory)},
 	{"postgres-idle", "the CPU time while the database is idle, or writes only another table", withShop(postgresIdle)},
-	{"hourly", "deduplicate, enrich and sum by hour: SQL against YAML, and the growth of the savepoint", hourly},
+	{everydayPlain.name, "common jobs from Kafka to Kafka with random ids, against the binary of -older", everydayPlain.run},
+	{everydayBacklog.name, "the same for a backlog after live input in batches of 100", everydayBacklog.run},
+	{everydayFlink.name, "the same jobs against Flink SQL, which Maven fetches", everydayFlink.run},
 	{"nexmark", "the Nexmark queries from files, against DuckDB", nexmarkFloor},
 	{nexmarkScale.scenario, "their CPU per event with 10 times the events", nexmarkScale.run},
 	{nexmarkMemory.scenario, "those with joins, under a memory limit of 256 MiB", nexmarkMemory.run},
@@ -106,28 +108,36 @@ func (b *bench) compare(ctx context.Context, scenario string, programs ...*progr
 			return nil, err
 		}
 	}
-	failed := map[*program]error{}
+	err := b.byTurns(ctx, len(programs), func(i, round int) error {
+		_, err := b.measured(ctx, scenario, programs[i], round)
+		return err
+	})
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return b.finish(scenario, programs), err
+}
+
+// byTurns calls run for each of n programs in each round. Who comes first changes from round to round. A program that
+// fails is left out of the later rounds.
+func (b *bench) byTurns(ctx context.Context, n int, run func(i, round int) error) error {
+	failed := make([]error, n)
 	for round := 1; round <= b.rounds; round++ {
-		for i := range programs {
-			// Who comes first changes from round to round.
-			p := programs[(i+round-1)%len(programs)]
-			if failed[p] != nil {
+		for turn := range n {
+			i := (turn + round - 1) % n
+			if failed[i] != nil {
 				continue
 			}
-			if _, err := b.measured(ctx, scenario, p, round); err != nil {
-				if ctx.Err() != nil {
-					return nil, ctx.Err()
-				}
-				b.say("%v", err)
-				failed[p] = err
+			failed[i] = run(i, round)
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if failed[i] != nil {
+				b.say("%v", failed[i])
 			}
 		}
 	}
-	var err error
-	for _, p := range programs {
-		err = errors.Join(err, failed[p])
-	}
-	return b.finish(scenario, programs), err
+	return errors.Join(failed...)
 }
 
 // drain is the first question: how fast, beside what is possible.

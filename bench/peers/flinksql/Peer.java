@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.runtime.util.EnvironmentInformation;
@@ -25,7 +26,8 @@ import org.apache.flink.table.functions.ScalarFunction;
 public class Peer {
   /**
    * A query, which writes files to work/results. It reads Nexmark's topics, prefix + table, to their present end, or what
-   * its own statements declare. The statements and the settings are optional.
+   * its own statements declare. The statements and the settings are optional. Without a query, the last
+   * statement is an INSERT.
    */
   public record Job(String sql, String brokers, String prefix, String side, String work, boolean updating,
       List<String> statements, Map<String, String> settings) {}
@@ -49,17 +51,41 @@ public class Peer {
 
     @Override
     public void open(FunctionContext context) throws IOException {
-      values = new HashMap<>();
-      ObjectMapper json = new ObjectMapper();
-      for (String line : Files.readAllLines(Path.of(file))) {
-        JsonNode row = json.readTree(line);
-        values.put(row.get("key").asLong(), row.get("value").asText());
-      }
+      values = readSide(file, JsonNode::asLong);
     }
 
     public String eval(Long key) {
       return values.get(key);
     }
+  }
+
+  /** The same for a side input whose keys are text. */
+  public static class SideText extends ScalarFunction {
+    private final String file;
+    private transient Map<String, String> values;
+
+    public SideText(String file) {
+      this.file = file;
+    }
+
+    @Override
+    public void open(FunctionContext context) throws IOException {
+      values = readSide(file, JsonNode::asText);
+    }
+
+    public String eval(String key) {
+      return values.get(key);
+    }
+  }
+
+  static <K> Map<K, String> readSide(String file, Function<JsonNode, K> key) throws IOException {
+    Map<K, String> values = new HashMap<>();
+    ObjectMapper json = new ObjectMapper();
+    for (String line : Files.readAllLines(Path.of(file))) {
+      JsonNode row = json.readTree(line);
+      values.put(key.apply(row.get("key")), row.get("value").asText());
+    }
+    return values;
   }
 
   static Configuration settings(Path work) throws IOException {
@@ -121,10 +147,16 @@ public class Peer {
       job.settings.forEach(settings::setString);
     }
     TableEnvironment env = TableEnvironment.create(settings);
-    if (job.statements != null) {
-      job.statements.forEach(env::executeSql);
-    }
     env.createTemporarySystemFunction("side_value", new SideValue(job.side));
+    env.createTemporarySystemFunction("side_text", new SideText(job.side));
+    if (job.statements != null) {
+      for (String statement : job.statements) {
+        env.executeSql(statement).await();
+      }
+    }
+    if (job.sql == null) {
+      return;
+    }
     for (String table : TABLES.keySet()) {
       if (Pattern.compile("(FROM|JOIN|TABLE) " + table).matcher(job.sql).find()) {
         env.executeSql(declare(table, job));

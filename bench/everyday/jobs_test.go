@@ -1,0 +1,58 @@
+package everyday_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/everyday/everydaytest"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/spec"
+)
+
+// checkSQL runs a job without the given part of its text, and compares its rows with the model's.
+func checkSQL(t *testing.T, job everyday.Job, without string) error {
+	in := everydaytest.Small()
+	if job.Name == "velocity" {
+		in.Customers = 13 // so that they spend about as much as the threshold
+	}
+	return everydaytest.Check(t, job, in, func(broker string, l everyday.Limits) *engine.Pipeline {
+		text, err := job.SQL(l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		env := map[string]string{"KAFKA_BROKERS": broker, "TOPICS": everydaytest.Prefix, "OUTPUT": everydaytest.Output}
+		file, err := spec.Parse("job.sql", bytes.ReplaceAll(text, []byte(without), nil), spec.Options{
+			Env: func(name string) (string, bool) { return env[name], env[name] != "" },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return engine.FromSpec(file)
+	})
+}
+
+func TestJobsHaveTheRowsOfTheModel(t *testing.T) {
+	for _, job := range everyday.Jobs {
+		if job.InGo {
+			continue // it has a test in its own directory
+		}
+		t.Run(job.Name, func(t *testing.T) {
+			t.Parallel()
+			if err := checkSQL(t, job, ""); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// Without its deduplication, the job writes the right number of rows, but some sums are too large.
+func TestTheCheckFindsCountedDuplicates(t *testing.T) {
+	job, err := everyday.Find("hourly")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if checkSQL(t, job, ",\n        dedup.by = 'id', dedup.ttl = '1h'") == nil {
+		t.Error("the check passed")
+	}
+}
