@@ -6,6 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -35,7 +36,8 @@ func (w pointFilterWriter) AddKey(key []byte) {
 	}
 }
 
-// isIndexRow reports whether a key in Pebble is that of a row of an ordered index. Stored filters depend on its results.
+// isIndexRow reports whether a key in Pebble is that of a row of an ordered index, other than a page. Stored filters
+// depend on its results.
 func isIndexRow(key []byte) bool {
 	const shardBytes = 2
 	if len(key) == 0 || key[0] != kindRow {
@@ -43,5 +45,5 @@ func isIndexRow(key []byte) bool {
 	}
 	_, idBytes := binary.Uvarint(key[1:])
 	lead := 1 + idBytes + shardBytes
-	return idBytes > 0 && lead < len(key) && state.IsIndexKey(key[lead:])
+	return idBytes > 0 && lead < len(key) && state.IsIndexKey(key[lead:]) && !stageport.IsPageKey(key[lead:])
 }
