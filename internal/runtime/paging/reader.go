@@ -1,0 +1,223 @@
+package paging
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// Reader reads an operator's state in a snapshot as if each key had a row and a timer of its own.
+type Reader struct {
+	Snapshot *pebblestate.Snapshot
+	Schema   *state.Schema
+}
+
+// eachEntry calls f with each entry or placeholder, in no order, and with the key of the row that has its shard's timer. If key is not
+// nil, it may leave out the entries of other keys.
+func (r Reader) eachEntry(ctx context.Context, key []byte, f func(e *Entry, timerKey []byte) error) error {
+	shards := r.Snapshot.Shards()
+	for shard := range shards {
+		if key != nil && state.ShardOf(key, shards) != shard {
+			continue
+		}
+		if err := r.eachInPages(ctx, shard, f); err != nil {
+			return err
+		}
+	}
+	return r.eachInRuns(ctx, f)
+}
+
+func (r Reader) eachInPages(ctx context.Context, shard int, f func(e *Entry, timerKey []byte) error) error {
+	key := headKey(shard)
+	eachLive := func(p *storedPage) (err error) {
+		for i := 0; i < len(p.entries) && err == nil; i++ {
+			if isLive(p.live, i) {
+				err = f(&p.entries[i], key)
+			}
+		}
+		return err
+	}
+	h, err := scanPages(key, r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, key, enc.PrefixEnd(key)), eachLive)
+	if err != nil {
+		return err
+	}
+	var tail storedPage
+	if tail.entries, err = decodeEntries(nil, key, h.tail); err != nil {
+		return err
+	}
+	tail.live = allLive(len(tail.entries))
+	return eachLive(&tail)
+}
+
+func (r Reader) eachInRuns(ctx context.Context, f func(e *Entry, timerKey []byte) error) error {
+	get := func(ctx context.Context, key []byte) ([]byte, bool, error) {
+		return r.Snapshot.Get(ctx, r.Schema.Name, key)
+	}
+	prefix := RunPrefix(r.Schema)
+	for row, err := range r.Snapshot.Scan(ctx, r.Schema.Name, prefix, enc.PrefixEnd(prefix)) {
+		if err != nil {
+			return err
+		}
+		if directoryOf(r.Schema, row.Key) != nil {
+			continue
+		}
+		runs, err := decodeDirectory(row.Key, row.Value)
+		for i := 0; i < len(runs) && err == nil; i++ {
+			err = runs[i].eachLive(ctx, get, func(e *Entry) error { return f(e, row.Key) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EachValue calls f with the value of each key, and with each node, in no order.
+func (r Reader) EachValue(ctx context.Context, f func(val []byte)) error {
+	for row, err := range r.ownRows(ctx, state.Span{To: []byte{state.IndexMark}}) {
+		if err != nil {
+			return err
+		}
+		f(row.Value)
+	}
+	return r.eachEntry(ctx, nil, func(e *Entry, _ []byte) error {
+		if !e.isPlaceholder() {
+			f(e.Value)
+		}
+		return nil
+	})
+}
+
+// ownRows yields the stored rows in a span, without those of pages and runs.
+func (r Reader) ownRows(ctx context.Context, span state.Span) Rows {
+	runs := RunPrefix(r.Schema)
+	return func(yield func(pebblestate.Row, error) bool) {
+		for row, err := range pebblestate.ScanDetached(ctx, r.Snapshot, r.Schema.Name, span.From, span.To, nil) {
+			isPacked := err == nil && (IsPageKey(row.Key) || bytes.HasPrefix(row.Key, runs))
+			if !isPacked && !yield(row, err) {
+				return
+			}
+		}
+	}
+}
+
+// Rows yields the rows in a span. If the span holds only one of the operator's keys, passing that as key saves reading
+// the pages of the other shards.
+func (r Reader) Rows(ctx context.Context, span state.Span, key []byte) Rows {
+	return merged(r.Snapshot, r.ownRows(ctx, span), func(add func(spill.Entry)) error {
+		return r.eachEntry(ctx, key, func(e *Entry, _ []byte) error {
+			isInSpan := bytes.Compare(e.Key, span.From) >= 0 && (span.To == nil || bytes.Compare(e.Key, span.To) < 0)
+			if isInSpan && !e.isPlaceholder() {
+				add(spill.Entry{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value)})
+			}
+			return nil
+		})
+	})
+}
+
+// Timers yields the rows of the state that indexes all timers, given as stored, as if each key of the readers had a
+// timer of its own. rowKey returns the key of a timer's row.
+//
+// The timer that a shard must have for its entries is left out if it is stored, and is added if it is not. So a store in
+// which it is wrong differs from one in which it is right.
+func Timers(ctx context.Context, stored Rows, readers []Reader, rowKey func(state string, wake int64, key []byte) []byte) Rows {
+	if len(readers) == 0 {
+		return stored
+	}
+	return merged(readers[0].Snapshot, stored, func(add func(spill.Entry)) error {
+		for _, r := range readers {
+			first := map[string]int64{} // by the key that has the timer of a shard
+			err := r.eachEntry(ctx, nil, func(e *Entry, timerKey []byte) error {
+				if !e.isPlaceholder() {
+					add(spill.Entry{Key: rowKey(r.Schema.Name, e.Wake, e.Key), Value: []byte{}})
+				}
+				if wake, ok := first[string(timerKey)]; !ok || e.Wake < wake {
+					first[string(timerKey)] = e.Wake
+				}
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			for key, wake := range first { // order: they are sorted
+				add(spill.Entry{Tag: tagCancels, Key: rowKey(r.Schema.Name, wake, []byte(key)), Value: []byte{}})
+			}
+		}
+		return nil
+	})
+}
+
+// tagCancels marks an added row that removes the stored one with its key, if there is one.
+const tagCancels = 1
+
+// sortedBytes is the memory in which a reader sorts entries. More of them spill.
+const sortedBytes = 8 << 20
+
+var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
+
+// merged yields the stored rows and those that collect adds, in key order.
+func merged(snap *pebblestate.Snapshot, stored Rows, collect func(add func(spill.Entry)) error) Rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		create := func() (spill.File, error) { return stores.NewFillFile(stores.StoreOf(snap)) }
+		pool := spill.NewPool(spill.Limits{Budget: sortedBytes}, 1, create)
+		defer pool.Close()
+		space := pool.NewSpace()
+		added := space.NewSortBuffer()
+		isEmpty := true
+		err := collect(func(e spill.Entry) {
+			isEmpty = false
+			added.Add(0, e)
+		})
+		switch {
+		case err != nil:
+			yield(pebblestate.Row{}, err)
+		case isEmpty:
+			stored(yield)
+		default:
+			merge(stored, added, space, yield)
+		}
+	}
+}
+
+func merge(stored Rows, added *spill.SortBuffer, space *spill.Space, yield func(pebblestate.Row, error) bool) {
+	next, stop := iter.Pull2(stored)
+	defer stop()
+	row, err, more := next()
+	for _, e := range added.All() {
+		for ; more && err == nil && bytes.Compare(row.Key, e.Key) < 0; row, err, more = next() {
+			if !yield(row, nil) {
+				return
+			}
+		}
+		isStored := more && bytes.Equal(row.Key, e.Key)
+		if isStored && e.Tag != tagCancels {
+			err = corrupt(row.Key, errors.New("the key is also in a page"))
+		}
+		if err != nil {
+			break
+		}
+		if isStored {
+			row, err, more = next()
+		} else if !yield(pebblestate.Row{Key: e.Key, Value: e.Value}, nil) {
+			return
+		}
+	}
+	if err == nil {
+		err = space.Err()
+	}
+	for ; more && err == nil; row, err, more = next() {
+		if !yield(row, nil) {
+			return
+		}
+	}
+	if err != nil {
+		yield(pebblestate.Row{}, err)
+	}
+}
