@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -168,10 +167,7 @@ func (k keyedRewrite) rewriteCompanion(role plan.Role, row plan.StoredRow, rewri
 	case role == plan.RoleTimers:
 		err = k.checkWithoutValue(key)
 	}
-	switch {
-	case errors.Is(err, plan.ErrRowDeleted) && row.Packed:
-		return updater.Emptied(row.Value), nil
-	case err != nil || rewrite == nil:
+	if err != nil || rewrite == nil {
 		return row.Value, err
 	}
 	*k.row = convertedRow{key: key}

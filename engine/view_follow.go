@@ -155,6 +155,9 @@ func (f *follower[T]) addChanged(ctx context.Context, d *Delta[string, T], u *ru
 }
 
 func (f *follower[T]) add(d *Delta[string, T], key, stored []byte) error {
+	if err := query.CheckOwnRow(&f.schema, key); err != nil {
+		return err
+	}
 	row, err := f.decoder.decodeStored(f.schema, key, stored)
 	if err != nil {
 		return err

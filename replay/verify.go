@@ -78,7 +78,7 @@ type Report struct {
 	KeptOutputs    int64
 	LastKeptOutput batch.Txid
 	// PrivateDiffers reports that the final states differ only in the form of operators' private rows, as they may in a
-	// store that an earlier release began.
+	// store that an earlier release began, or that has run under another memory limit.
 	PrivateDiffers bool
 	// TextDiffers reports that rows of the final state _rejected differ in their step label or cause, and in nothing else.
 	TextDiffers bool

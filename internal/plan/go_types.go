@@ -108,8 +108,6 @@ type StoredRow struct {
 	Get func(key []byte) ([]byte, bool, error)
 	// GetOwner is like Get for the state that it belongs to.
 	GetOwner func(key []byte) ([]byte, bool, error)
-	// Packed says that the value shares a row with those of other keys, so it cannot be deleted.
-	Packed bool
 }
 
 // RewriteValue returns the new encoding of a value. It does not modify its argument.

@@ -28,7 +28,7 @@ type Legacy struct {
 	FoldsStateDigests bool
 	// DigestsCauses includes the step label and the cause in the digests of rejected rows and dead letters.
 	DigestsCauses bool
-	// OneRowPerKey stores the whole value of each key in one row. It rules out chunks, segments, packed runs and
+	// OneRowPerKey stores the whole value of each key in one row. It rules out chunks, segments and
 	// appending to long lists.
 	OneRowPerKey bool
 	// UncombinedSessions sends each row of a session window as a delta of its own.
@@ -117,6 +117,8 @@ type Legacy struct {
 	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order
 	// then gets those with equal times by the window's key, and in the order of their arrival.
 	OverDropsOrigins bool
+	// OmitsPages gives each key a row, so that the release that recorded the batch could still read the store.
+	OmitsPages bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -170,6 +172,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.KeepsMovedTombstones = true
 		l.DedupsByLatestTime = true
 		l.OverDropsOrigins = true
+		l.OmitsPages = true
 	}
 	return l
 }

@@ -66,13 +66,12 @@ type Nesting interface {
 	Nesting()
 }
 
-// Packable is an Operator whose short-lived keys the executor may store together in one row. Such keys have no row and
-// no timer of their own, so only the operator may read its state. Key may be called without deltas before a timer is
-// due.
-type Packable interface {
+// Pageable is an Operator whose keys the executor may store in pages while they have timers (see package paging). Such
+// keys have no rows of their own, so no other stage may read the operator's state.
+type Pageable interface {
 	Operator
-	// Packable marks the type.
-	Packable()
+	// SetsTimers reports whether new keys can get timers under the operator's settings.
+	SetsTimers() bool
 }
 
 // Segmenting is an Operator that itself stores the rows of many keys together, as nodes with one timer for each shard.

@@ -219,6 +219,9 @@ func (o *Seen) Wake(val []byte) int64 {
 	return opstate.WakeAt(enc.NewReader(val).Varint())
 }
 
+// SetsTimers implements plan.Pageable.
+func (o *Seen) SetsTimers() bool { return o.Window != nil }
+
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Seen) DescribeRetention() (waiting, output string) {
 	if o.Window == nil {

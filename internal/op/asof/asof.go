@@ -264,6 +264,9 @@ func (o *Wait) save(h WaitHeader) []byte {
 // Wake implements plan.Operator.
 func (*Wait) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
 
+// SetsTimers implements plan.Pageable.
+func (*Wait) SetsTimers() bool { return true }
+
 // WaitsWith implements plan.Waiting.
 func (*Wait) WaitsWith() string { return "row" }
 

@@ -126,6 +126,9 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 // Wake implements plan.Operator.
 func (*Operator) Wake(val []byte) int64 { return wakeOf(val) }
 
+// SetsTimers implements plan.Pageable.
+func (o *Operator) SetsTimers() bool { return o.TTL > 0 }
+
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Operator) DescribeRetention() (waiting, output string) {
 	switch {

@@ -52,16 +52,13 @@ type Interval struct {
 	hasLatest bool
 }
 
-// packedJoin is an Interval that emits unmatched rows. It must note their matches and visit them when they expire.
-type packedJoin struct{ *Interval }
-
-// Packable implements plan.Packable.
-func (packedJoin) Packable() {}
+// SetsTimers implements plan.Pageable.
+func (*Interval) SetsTimers() bool { return true }
 
 // IsInterval reports whether an operator is an Interval, in any of its layouts.
 func IsInterval(op plan.Operator) bool {
 	switch op.(type) {
-	case *Interval, packedJoin, innerJoin:
+	case *Interval, innerJoin:
 		return true
 	}
 	return false
@@ -436,7 +433,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 			j.condition = op.NewCondition()
 		}
 		if !op.Pairs || op.Alone != [2]bool{} {
-			return packedJoin{j}
+			return j
 		}
 		j.segments = &segments{keys: keys}
 		return innerJoin{j}

@@ -45,8 +45,8 @@ type Session struct {
 	row     []byte
 }
 
-// Packable implements plan.Packable.
-func (*Session) Packable() {}
+// SetsTimers implements plan.Pageable.
+func (*Session) SetsTimers() bool { return true }
 
 // session is an open session.
 type session struct {

@@ -29,7 +29,7 @@ type Timed struct {
 	waiting opstate.Map // rows by time, by their values if there is a Sorting, and by arrival; see also originIn
 	past    opstate.Map // the time and the arguments of emitted rows, by number
 
-	val, out, cells []byte
+	key, entry, val, out, cells []byte
 }
 
 // timeOverHeader begins the value of a Timed. Emitted rows are numbered from 0.
@@ -111,12 +111,12 @@ func (o *Timed) receive(c *plan.KeyContext) error {
 		if sorts {
 			at = opstate.LastInstant(at, o.sorting.Closes)
 		}
-		key := opstate.AppendTime(nil, at)
+		o.key = opstate.AppendTime(o.key[:0], at)
 		if sorts {
-			key = opstate.ByValues(o.sorting.Descending).AppendSortKey(key, row)
+			o.key = opstate.ByValues(o.sorting.Descending).AppendSortKey(o.key, row)
 		}
-		key = enc.AppendUint64(key, o.head.arrived)
-		o.waiting.Set(append(key, origin...), row)
+		o.key = append(enc.AppendUint64(o.key, o.head.arrived), origin...)
+		o.waiting.Set(o.key, row)
 		o.head.arrived++
 		o.head.latest = max(o.head.latest, at)
 	}
@@ -155,7 +155,11 @@ func (o *Timed) release(c *plan.KeyContext) error {
 	return nil
 }
 
-func numberKey(n uint64) []byte { return enc.AppendUint64(nil, n) }
+// numberKey returns the key of an emitted row in o.past. It is valid until the next call.
+func (o *Timed) numberKey(n uint64) []byte {
+	o.key = enc.AppendUint64(o.key[:0], n)
+	return o.key
+}
 
 // enter adds a row to the frame.
 func (o *Timed) enter(at int64, row []byte, number uint64) error {
@@ -167,7 +171,8 @@ func (o *Timed) enter(at int64, row []byte, number uint64) error {
 	if err != nil {
 		return err
 	}
-	o.past.Set(numberKey(number), append(opstate.AppendTime(nil, at), args[:len(args)-len(fields)]...))
+	o.entry = append(opstate.AppendTime(o.entry[:0], at), args[:len(args)-len(fields)]...)
+	o.past.Set(o.numberKey(number), o.entry)
 	return o.values.add(args, value.IntOf(int64(number)), false)
 }
 
@@ -182,7 +187,7 @@ func (o *Timed) emit(c *plan.KeyContext, at int64, row, origin []byte) (err erro
 		return nil
 	}
 	o.cells, err = o.values.appendCells(o.cells[:0], func(n int64) []byte {
-		if b, ok := o.past.Get(numberKey(h.emitted - 1 - uint64(n))); ok { // a negative number wraps around
+		if b, ok := o.past.Get(o.numberKey(h.emitted - 1 - uint64(n))); ok { // a negative number wraps around
 			return b[opstate.TimeSize:]
 		}
 		return nil
@@ -202,7 +207,7 @@ func (o *Timed) evict(at int64) error {
 		h.first = h.emitted
 	}
 	for ; h.first < h.emitted; h.first++ {
-		b, ok := o.past.Get(numberKey(h.first))
+		b, ok := o.past.Get(o.numberKey(h.first))
 		if !ok {
 			return index.ErrNotInserted
 		}
@@ -214,7 +219,7 @@ func (o *Timed) evict(at int64) error {
 		}
 	}
 	for ; h.oldest < h.first && (v.maxLag == 0 || h.oldest+uint64(v.maxLag)+1 < h.emitted); h.oldest++ {
-		o.past.Delete(numberKey(h.oldest))
+		o.past.Delete(o.numberKey(h.oldest))
 	}
 	return nil
 }
@@ -222,7 +227,7 @@ func (o *Timed) evict(at int64) error {
 // dropPast removes all emitted rows from the accumulators and from the index.
 func (o *Timed) dropPast() error {
 	for n := o.head.oldest; n < o.head.emitted; n++ {
-		b, ok := o.past.Get(numberKey(n))
+		b, ok := o.past.Get(o.numberKey(n))
 		if !ok {
 			return index.ErrNotInserted
 		}
@@ -231,13 +236,16 @@ func (o *Timed) dropPast() error {
 				return err
 			}
 		}
-		o.past.Delete(numberKey(n))
+		o.past.Delete(o.numberKey(n))
 	}
 	return nil
 }
 
 // Wake implements plan.Operator.
 func (*Timed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+
+// SetsTimers implements plan.Pageable.
+func (*Timed) SetsTimers() bool { return true }
 
 // WaitsWith implements plan.Waiting.
 func (*Timed) WaitsWith() string { return "row" }

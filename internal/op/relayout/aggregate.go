@@ -36,7 +36,9 @@ func aggregateSteps(w *plandiff.Rewrite, e *plan.Exchange) ([]Step, error) {
 	}
 	if s := w.Is.Companions[plan.RoleSeen]; s != nil && w.Was.Has(plan.RoleSeen) {
 		counts := newCellEdit(w, empty, func(c state.Column) bool { return c.Agg == aggfunc.CountDistinct.Name })
-		steps = append(steps, ofValues(s, aggregate.RewriteSeen(counts.storedCells(), counts.Origins, w.Is.Rows.Window != nil)))
+		seen := ofValues(s, aggregate.RewriteSeen(counts.storedCells(), counts.Origins, w.Is.Rows.Window != nil))
+		seen.Packed = true
+		steps = append(steps, seen)
 	}
 	if calls == nil {
 		return steps, nil

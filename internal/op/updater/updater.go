@@ -8,8 +8,8 @@
 // The values are the rows of an ordinary table. A second state, which has plan.RoleTimers, has a value for each key
 // with timers: varint time at which the operator wakes, uvarint number of timers, varint time of the last one, and an
 // opstate.Map. Its keys are the times (opstate.AppendTime), and each value is one byte: 1 if the timer's results can be
-// late, and otherwise 0. The rows of the map's tail are in the same state. So are the runs of package packing, which
-// hold the values of keys whose first timer is expected to fire within a few batches.
+// late, and otherwise 0. The rows of the map's tail are in the same state. So are the pages that hold most of
+// these values (see package paging).
 //
 // An updater in time order also keeps its waiting records in that value. Between the time of the last timer and the
 // map, it stores byte 1 and a queue with its length:
@@ -243,11 +243,10 @@ func (*operator) Waits(val []byte) (count, until int64, err error) {
 	return s.count, max(s.last, s.wake), r.Err()
 }
 
-// Packable implements plan.Packable. An early call of Key cannot fire timers that maxCatchUp has postponed: keys are
-// packed only by a batch that advances the clock, so those timers are due in the next one anyway.
-func (*operator) Packable() {}
+// SetsTimers implements plan.Pageable.
+func (*operator) SetsTimers() bool { return true }
 
-// Nesting implements plan.Nesting, for the rows of packed keys.
+// Nesting implements plan.Nesting, for the runs of earlier releases.
 func (*operator) Nesting() {}
 
 // Grows implements plan.Growing.

@@ -170,7 +170,7 @@ func replayLine(rep replay.Report) string {
 	if rep.Adopted > 0 {
 		except = append(except, "the private rows of converted operators")
 	} else if rep.PrivateDiffers {
-		except = append(except, "the layout of operators' private rows, which an earlier release wrote")
+		except = append(except, "the layout of operators' private rows, which depends on the release and the memory limit")
 	}
 	if rep.KeptOutputs > 0 {
 		except = append(except, "the output that sinks have kept")

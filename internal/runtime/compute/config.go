@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,6 +23,8 @@ type Config struct {
 	Procs int
 	// Slots is the number of a cluster's slots, all of which one process may run at once. It is 0 without a cluster.
 	Slots int
+	// Pages configures the pages of operators.
+	Pages paging.Config
 	// Now is the clock for durations. No result depends on it.
 	Now func() time.Time
 	// Notices may be nil.

@@ -11,7 +11,7 @@ import (
 )
 
 // A batch deletes the keys of Job.Deleted from each plan.Deletable exchange. Every such key gets an empty delta, so the
-// shards visit it in its turn, also if it is packed or the deltas spill. They then delete the key in place of applying
+// shards visit it in its turn, also if it is in a page or the deltas spill. They then delete the key in place of applying
 // its deltas. The batch reads no input, so other deltas can come only from the windows and timers of earlier input.
 
 // deletedKeys are the sorted keys that a batch deletes from one state. None is a prefix of another.

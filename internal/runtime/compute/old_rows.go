@@ -19,8 +19,8 @@ func (o *oldRows) open(in *shardInput, shard, keys int) {
 	o.output = o.forShard(in.output, shard, keys)
 }
 
-// expectPacked prepares for keys that have been taken out of packed runs. They have rows only in the output.
-func (o *oldRows) expectPacked(in *shardInput, shard, keys int) {
+// expectPaged prepares for keys that have been found in pages. They have rows only in the output.
+func (o *oldRows) expectPaged(in *shardInput, shard, keys int) {
 	if keys > o.keys {
 		o.output = o.forShard(in.output, shard, keys)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -110,7 +110,7 @@ type expiring struct{}
 
 const expiry = 1
 
-func (expiring) Packable()         {}
+func (expiring) SetsTimers() bool  { return true }
 func (expiring) Wake([]byte) int64 { return expiry }
 
 func (expiring) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) ([]byte, bool, error) {
@@ -125,14 +125,14 @@ func (expiring) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) ([]byte, bo
 func TestKeysWithDueTimersAreReadInBulk(t *testing.T) {
 	const many = 4000
 	for name, c := range map[string]struct {
-		keys           int
-		packed, spills bool
-		want           map[string]int
+		keys          int
+		paged, spills bool
+		want          map[string]int
 	}{
 		"few":     {keys: minBulkKeys - 1},
 		"many":    {keys: many, want: map[string]int{"own": many, "rows": many}},
 		"spilled": {keys: many, spills: true, want: map[string]int{"own": many, "rows": many}},
-		"packed":  {keys: many, packed: true, want: map[string]int{"rows": many}},
+		"paged":   {keys: many, paged: true, want: map[string]int{"rows": many}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			process := &plan.Process{
@@ -140,7 +140,7 @@ func TestKeysWithDueTimersAreReadInBulk(t *testing.T) {
 				Output:      &plan.State{Schema: state.Schema{Name: "rows"}},
 				NewOperator: func() plan.Operator { return expiring{} },
 			}
-			store := bulkCounter{storeWithTimers(t, process, c.keys, c.packed), map[string]int{}}
+			store := bulkCounter{storeWithTimers(t, process, c.keys, c.paged), map[string]int{}}
 			exchanges := []*plan.Exchange{{Name: "rows", Kind: process}}
 			program := NewProgram(&plan.Plan{Computation: plan.Computation{Exchanges: exchanges}}, 1)
 			s := NewStages(Config{Program: program, Procs: 1, Now: time.Now}, nil).On(store)
@@ -166,7 +166,7 @@ func TestKeysWithDueTimersAreReadInBulk(t *testing.T) {
 }
 
 // storeWithTimers returns a store with one shard, which holds keys for the operator expiring.
-func storeWithTimers(t *testing.T, p *plan.Process, keys int, packed bool) *pebblestate.DB {
+func storeWithTimers(t *testing.T, p *plan.Process, keys int, paged bool) *pebblestate.DB {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -175,22 +175,20 @@ func storeWithTimers(t *testing.T, p *plan.Process, keys int, packed bool) *pebb
 	}
 	name := p.State.Schema.Name
 	own, rows, timers := NewRowWriter(1), NewRowWriter(1), NewRowWriter(1)
-	var runs packing.Directory
-	directory := packing.DirectoryKeys(&p.State.Schema, 1)[0]
-	absent := func(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
-	check(runs.Load(t.Context(), absent, directory))
+	var pages paging.Shard
+	st := paging.NewState(paging.Config{}, 1, &p.State.Schema, false, 1)
+	check(pages.Begin(t.Context(), paging.Batch{Txid: 1, Adds: paged}, st, 0, emptyShard{name, own, timers}))
 	for i := range keys {
 		key := userKey(nil, i)
 		rows.Set(key, key)
-		if packed {
-			runs.Added = append(runs.Added, packing.Key{Key: key, Value: key, Wake: expiry})
-			timers.Set(TimerKey(name, expiry, directory), nil)
-		} else {
+		isPaged, err := pages.Add(key, key, expiry)
+		check(err)
+		if !isPaged {
 			own.Set(key, key)
 			timers.Set(TimerKey(name, expiry, key), nil)
 		}
 	}
-	runs.Save(own.Set)
+	check(pages.Save(t.Context()))
 	db, err := pebblestate.Open(t.Context(), pebblestate.Options{
 		Dir: "data", FS: vfs.NewMem(), Pipeline: "bulk", Shards: 1, CreateIfMissing: true,
 	})
@@ -201,4 +199,27 @@ func storeWithTimers(t *testing.T, p *plan.Process, keys int, packed bool) *pebb
 	}
 	check(db.Commit(t.Context(), []pebblestate.Commit{{Entry: txstate.Entry{Txid: 1}, Sets: sets}}))
 	return db
+}
+
+// emptyShard is a paging.Store without rows.
+type emptyShard struct {
+	name        string
+	own, timers RowWriter
+}
+
+func (emptyShard) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
+func (emptyShard) IsCommitted() bool                                 { return true }
+func (emptyShard) EachKey(func([]byte)) error                        { return nil }
+
+func (emptyShard) Scan(context.Context, []byte, []byte) paging.Rows {
+	return func(func(pebblestate.Row, error) bool) {}
+}
+
+func (s emptyShard) Put(key, row []byte) error {
+	s.own.Set(key, row)
+	return nil
+}
+
+func (s emptyShard) MoveTimer(key []byte, _, now int64) {
+	s.timers.Set(TimerKey(s.name, now, key), nil)
 }

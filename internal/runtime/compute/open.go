@@ -1,7 +1,6 @@
 package compute
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"math"
@@ -11,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -53,7 +52,7 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 		if x.OutputState() != nil {
 			own.Name = x.OutputState().Schema.Name
 		}
-		counted, err := own.scan(ctx, db, p.directories[x.OwnState()], waitingIn(x.NewOperator())...)
+		counted, err := own.scan(ctx, db, waitingIn(x.NewOperator())...)
 		if err != nil {
 			return nil, err
 		}
@@ -73,19 +72,18 @@ func waitingIn(op plan.Operator) (kinds []plan.Waiting) {
 	return kinds
 }
 
-// CountPacked counts the pending items in the stored state of a plan.Packable, which need not be part of a program.
-func CountPacked(ctx context.Context, db Store, s state.Schema, shards int, items plan.Waiting) (int64, error) {
+// CountWaiting counts the pending items in the stored state of an operator, which need not be part of a program.
+func CountWaiting(ctx context.Context, db Store, s state.Schema, items plan.Waiting) (int64, error) {
 	o := OpenState{State: &plan.State{Schema: s}}
-	counted, err := o.scan(ctx, db, packing.DirectoryKeys(&s, shards), items)
+	counted, err := o.scan(ctx, db, items)
 	if err != nil {
 		return 0, err
 	}
 	return counted[0].Count, nil
 }
 
-// scan reads the state once, and returns a copy of o with the pending items of each kind. directories has the keys of
-// the state's packing directories, and is nil if its keys are never packed.
-func (o *OpenState) scan(ctx context.Context, db Store, directories [][]byte, kinds ...plan.Waiting) ([]OpenState, error) {
+// scan reads the state once, and returns a copy of o with the pending items of each kind.
+func (o *OpenState) scan(ctx context.Context, db Store, kinds ...plan.Waiting) ([]OpenState, error) {
 	if len(kinds) == 0 {
 		return nil, nil
 	}
@@ -107,17 +105,7 @@ func (o *OpenState) scan(ctx context.Context, db Store, directories [][]byte, ki
 			malformed = cmp.Or(malformed, err)
 		}
 	}
-	runs := packing.Prefix(&o.Schema)
-	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, []byte{state.IndexMark}) {
-		if err != nil {
-			return nil, err
-		}
-		if directories == nil || !bytes.HasPrefix(row.Key, runs) {
-			add(row.Value)
-		}
-	}
-	get := func(ctx context.Context, key []byte) ([]byte, bool, error) { return snap.Get(ctx, o.Schema.Name, key) }
-	if err := packing.Each(ctx, get, directories, add); err != nil || malformed == nil {
+	if err := (paging.Reader{Snapshot: snap, Schema: &o.Schema}).EachValue(ctx, add); err != nil || malformed == nil {
 		return counted, err
 	}
 	return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedy.Restore)

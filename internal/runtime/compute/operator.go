@@ -10,7 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 )
 
 // timerChange is a change of a key's timer. plan.NoWake means that there is none.
@@ -25,6 +26,7 @@ type keyWorker struct {
 	worker  *shardWorker
 	process *plan.Process
 	lasting plan.KeyContext // the fields of the context that are the same in each batch
+	pages   paging.Shard    // of the current shard
 }
 
 // keyBatch is the part of a keyWorker that belongs to one batch.
@@ -36,8 +38,6 @@ type keyBatch struct {
 
 	// The current shard.
 	out   *shardOutput
-	runs  packing.Directory
-	packs bool   // short-lived keys are packed into a new run
 	sweep *sweep // nil unless the operator has asked for one
 
 	// The current key.
@@ -115,7 +115,10 @@ func (k *keyWorker) begin() {
 }
 
 // finish forgets the batch.
-func (k *keyWorker) finish() { k.keyBatch = keyBatch{} }
+func (k *keyWorker) finish() {
+	k.keyBatch = keyBatch{}
+	k.worker.load += k.pages.BufferBytes()
+}
 
 // deferError keeps an error, which may be nil, until the operator returns.
 func (k *keyWorker) deferError(err error) {
@@ -154,33 +157,22 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 	k.out = out
 	k.key = nil
 	defer func() { out.indexRuns, out.indexed = c.Index.Spilled(), c.Index.Writes() }()
+	if pages := w.stages.pages[k.process.State]; pages != nil {
+		defer k.pages.Close()
+		if err := k.beginPages(ctx, pages); err != nil {
+			return err
+		}
+	}
+	var err error
 	if op, ok := k.operator.(plan.Segmenting); ok {
-		return k.withSegments(ctx, op)
+		err = k.withSegments(ctx, op)
+	} else {
+		err = k.eachKey(ctx, nil)
 	}
-	directories := w.stages.directories[k.process.State]
-	if directories == nil {
-		return k.eachKey(ctx, nil)
-	}
-	if err := k.runs.Load(ctx, w.readNode, directories[shard]); err != nil {
+	if err = firstError(err, w.job.Space.Err()); err != nil { // after an error of the space, entries may be missing
 		return err
 	}
-	keys, err := k.runs.Note(&w.sorted)
-	if err == nil {
-		err = k.runs.Take(ctx, w.readNode, w.in.Now)
-	}
-	if err != nil {
-		return err
-	}
-	w.old.expectPacked(w.in, shard, len(k.runs.Taken))
-	k.packs = keys >= packing.MinKeys
-	if err := k.eachKey(ctx, directories[shard]); err != nil {
-		return err
-	}
-	was, now := k.runs.Save(func(key, value []byte) { out.nodes = append(out.nodes, writeOf(key, value)) })
-	if was != now {
-		out.timers = append(out.timers, timerChange{directories[shard], was, now})
-	}
-	return nil
+	return k.pages.Save(ctx)
 }
 
 // withSegments is eachKey for an operator that has a timer for the whole shard.
@@ -209,15 +201,14 @@ func (w *shardWorker) operatorError(key []byte, err error) error {
 	return w.fail("operate", key, err)
 }
 
-// eachKey calls the operator for each key that has deltas, has a timer that is due, or has been taken out of a packed
-// run. It keeps the current key in k.key. shardTimer, unless it is nil, is the key of a timer that belongs to the whole
-// shard.
+// eachKey calls the operator for each key that has deltas or a timer that is due. It keeps the current key in k.key.
+// shardTimer, unless it is nil, is the key of a timer that belongs to the whole shard.
 func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 	w := k.worker
-	due := w.in.due.Queue(w.job.Space, k.out.shard, shardTimer)
+	head, directory := k.pages.TimerKeys()
+	due := w.in.due.Queue(w.job.Space, k.out.shard, exchange.Except{shardTimer, head, directory})
 	defer k.endSweep()
-	taken := k.runs.Taken
-	for i := 0; i < w.sorted.Len() || w.sorted.More() || due.Ok || len(taken) > 0; {
+	for i := 0; i < w.sorted.Len() || w.sorted.More() || due.Ok || k.pages.Peek() != nil; {
 		if i == w.sorted.Len() && w.sorted.More() {
 			if err := w.nextPiece(); err != nil {
 				return err
@@ -234,8 +225,24 @@ func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 			found = true
 			fromDeltas = false
 		}
-		if len(taken) > 0 && (!found || bytes.Compare(taken[0].Key, k.key) < 0) {
-			k.key, fromDeltas = taken[0].Key, false
+		var from *paging.Entry
+		if next := k.pages.Peek(); next != nil {
+			switch order := bytes.Compare(next.Key, k.key); {
+			case !found || order < 0:
+				from = k.pages.Next()
+				k.key = from.Key
+				fromDeltas = false
+			case order == 0:
+				from = k.pages.Next()
+			}
+		}
+		if from != nil && from.Wake <= w.in.Now {
+			w.meter.Timer()
+		} else if from != nil && !fromDeltas {
+			if err := k.keepEntry(from); err != nil {
+				return err
+			}
+			continue
 		}
 		if k.sweep != nil {
 			if err := k.sweepTo(ctx, k.key); err != nil {
@@ -253,11 +260,6 @@ func (k *keyWorker) eachKey(ctx context.Context, shardTimer []byte) error {
 		if due.Ok && bytes.Equal(due.Head, k.key) {
 			w.meter.Timer()
 			due.Pop()
-		}
-		var from *packing.Key
-		if len(taken) > 0 && bytes.Equal(taken[0].Key, k.key) {
-			w.meter.Timer()
-			from, taken = &taken[0], taken[1:]
 		}
 		if err := k.work(ctx, k.key, from); err != nil {
 			return err
@@ -331,16 +333,16 @@ func (k *keyWorker) allDeltas(key []byte) ([][]byte, error) {
 	return deltas, w.job.Space.Err()
 }
 
-// work calls the operator for one key with k.deltas, and records the new value and timer. from is nil unless the key
-// has been taken out of a packed run.
-func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (err error) {
+// work calls the operator for one key with k.deltas, and records the new value and timer. from is the key's entry in
+// the shard's pages, or nil.
+func (k *keyWorker) work(ctx context.Context, key []byte, from *paging.Entry) (err error) {
 	w, out := k.worker, k.out
 	var old []byte
 	hasRow, was := false, int64(plan.NoWake)
 	switch {
 	case from != nil:
 		old = from.Value
-	case !k.process.IndexOnly:
+	case !k.process.IndexOnly && k.pages.MayHaveRows():
 		w.reads++
 		if old, hasRow, err = w.old.state.get(ctx, out.shard, key); err != nil {
 			return err
@@ -364,24 +366,63 @@ func (k *keyWorker) work(ctx context.Context, key []byte, from *packing.Key) (er
 				w.exchange.Name, key, wake, w.in.Now))
 		}
 	}
-	shortLived := wake != plan.NoWake && wake <= w.in.Horizon && (from == nil || !from.Aged)
-	if k.packs && shortLived && !hasRow && len(val) <= packing.MaxValue {
-		if w.in.spilled != nil {
-			key = w.mem.copy(key) // otherwise it would keep its piece in memory
-		}
-		return k.runs.Add(packing.Key{Key: key, Value: w.mem.copy(val), Wake: wake}, &w.pinned)
+	isUnchanged := keep && bytes.Equal(old, val)
+	switch {
+	case isUnchanged && hasRow:
+		return w.spillIfNeeded(out)
+	case isUnchanged && from != nil && from.Wake == wake:
+		return k.keepEntry(from)
+	case from != nil:
+		k.pages.Remove(from)
 	}
-	if wake != was {
-		out.timers = append(out.timers, timerChange{key, was, wake})
+	if keep {
+		isPaged, err := k.pages.Add(key, val, wake)
+		if err != nil {
+			return err
+		}
+		if isPaged {
+			keep = false
+			wake = plan.NoWake
+		}
+	}
+	return k.setRow(key, keyRow{hasRow, was}, keyRow{keep, wake}, val)
+}
+
+// keepEntry keeps an entry of the shard's pages unchanged, there or in a row.
+func (k *keyWorker) keepEntry(e *paging.Entry) error {
+	k.worker.meter.Tick()
+	isKept, err := k.pages.Keep(e)
+	switch {
+	case err != nil:
+		return err
+	case isKept:
+		return k.worker.spillIfNeeded(k.out)
+	}
+	key := k.worker.mem.copy(e.Key) // otherwise its timer would keep the page in memory
+	return k.setRow(key, keyRow{false, plan.NoWake}, keyRow{true, e.Wake}, e.Value)
+}
+
+// keyRow says whether a key has a row of its own, and when its timer fires.
+type keyRow struct {
+	exists bool
+	wake   int64
+}
+
+// setRow writes or deletes the row of a key, and moves its timer.
+func (k *keyWorker) setRow(key []byte, was, now keyRow, val []byte) error {
+	w, out := k.worker, k.out
+	if now.wake != was.wake {
+		out.timers = append(out.timers, timerChange{key, was.wake, now.wake})
 	}
 	switch {
-	case keep && (!hasRow || !bytes.Equal(old, val)):
-		val = w.write(key, val, true, out)
-	case !keep && hasRow:
-		val = w.write(key, nil, false, out)
-	default:
-		return w.spillIfNeeded(out) // it stays as it is
+	case !was.exists && !now.exists:
+		return w.spillIfNeeded(out)
+	case !was.exists:
+		k.pages.CountRows(1)
+	case !now.exists:
+		k.pages.CountRows(-1)
 	}
+	val = w.write(key, val, now.exists, out)
 	out.digest = out.digest.bytes(key).nullable(val)
 	out.changes++
 	return w.spillIfNeeded(out)

@@ -6,27 +6,26 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/state"
 )
 
 // Program is a validated plan and the facts derived from it. It is immutable.
 type Program struct {
-	plan        *plan.Plan
-	Shards      int
-	SourceAt    map[string]int           // index in Sources, by id
-	SinkOf      map[string]string        // the names of Plan.StoredSinks, by state
-	Windowed    []*plan.State            // the states with windows
-	Operators   []*plan.State            // the states that operators keep
-	Trimmed     []TrimmedState           // the states that have a cutoff
-	Calls       []int                    // the indices in Exchanges of the calls
-	directories map[*plan.State][][]byte // of the states whose keys may be packed: see packing.DirectoryKeys
-	visible     map[string]bool          // the states that are not private
-	exchangeOf  map[string]int           // index in Exchanges, by the name of its own state
-	readable    map[string]bool          // the states that later stages can read: batches in flight keep overlays of them
-	totals      map[int]exchange.Due     // the key of each plan.Total, by index in Exchanges
-	Timed       bool                     // a source has event time
-	Loads       bool                     // a source is loaded first
+	plan       *plan.Plan
+	Shards     int
+	SourceAt   map[string]int    // index in Sources, by id
+	SinkOf     map[string]string // the names of Plan.StoredSinks, by state
+	Windowed   []*plan.State     // the states with windows
+	Operators  []*plan.State     // the states that operators keep
+	Trimmed    []TrimmedState    // the states that have a cutoff
+	Calls      []int             // the indices in Exchanges of the calls
+	paged      []pagedState
+	visible    map[string]bool      // the states that are not private
+	exchangeOf map[string]int       // index in Exchanges, by the name of its own state
+	readable   map[string]bool      // the states that later stages can read: batches in flight keep overlays of them
+	totals     map[int]exchange.Due // the key of each plan.Total, by index in Exchanges
+	Timed      bool                 // a source has event time
+	Loads      bool                 // a source is loaded first
 	// OnBad is the policy of later stages, whose rows may come from several sources. It is Stop if any source stops,
 	// otherwise DeadLetter if any source uses that, otherwise Skip.
 	OnBad plan.OnBad
@@ -40,7 +39,8 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 	checkStages(pl)
 	checkTargets(pl)
 	p := &Program{plan: pl, Shards: shards, SourceAt: map[string]int{}, OnBad: plan.Skip}
-	p.directories, p.visible = map[*plan.State][][]byte{}, VisibleStates(pl)
+	p.paged = pagedStates(pl)
+	p.visible = VisibleStates(pl)
 	for i, s := range pl.Sources {
 		p.SourceAt[s.ID] = i
 		p.Timed, p.Loads = p.Timed || s.Time != nil, p.Loads || s.LoadFirst
@@ -78,9 +78,6 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 		}
 		if e.Process() != nil {
 			p.Operators = append(p.Operators, e.OwnState())
-			if _, ok := e.NewOperator().(plan.Packable); ok {
-				p.directories[e.OwnState()] = packing.DirectoryKeys(&e.OwnState().Schema, shards)
-			}
 		}
 	}
 	return p

@@ -30,6 +30,8 @@ type shardInput struct {
 	spilled  []*spill.Run     // the runs of all those deltas, if any have spilled
 	times    *watermark.Times // as the previous batch left them
 
+	inFlight int // the number of earlier batches that may not have committed
+
 	state   *view      // the exchange's state before the batch; nil if it is not read
 	output  *view      // the operator's output state before the batch; nil if it has none
 	visible []Overlays // what the next stage reads: this batch's earlier exchanges, then the batches before it

@@ -31,7 +31,7 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 	cfg.Exchange = nil
 	cfg.Procs = procs
 	cfg.Notices = nil
-	other := NewStages(cfg, recut(s.input, b))
+	other := newStages(cfg, recut(s.input, b), s.pages)
 	other.long = s.long
 	other.serial = serial
 	other.sourceSlots = make([]pool.Permits, len(s.plan.Sources))

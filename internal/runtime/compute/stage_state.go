@@ -238,6 +238,7 @@ func (w *Writes) visible(prior Past) []Overlays {
 // openViews gives the shards of an exchange its states as they were before the batch.
 func (s *Stages) openViews(in *shardInput, prior Past) (release func(), err error) {
 	e := in.exchange
+	in.inFlight = len(prior.Overlays)
 	if own := e.OwnState(); own != nil && !own.Mergeable {
 		if in.state, err = s.viewOf(own.Schema.Name, prior.Overlays); err != nil {
 			return nil, err

@@ -13,18 +13,20 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Stages computes batches. It keeps nothing from one batch to the next except idle tasks, buffers and scheduling
-// limits, so it is safe for several batches at once.
+// Stages computes batches. It keeps nothing from one batch to the next except idle tasks, buffers, scheduling
+// limits and the indexes of pages, so it is safe for several batches at once.
 type Stages struct {
 	*Program
 	cfg   Config
 	input RangeReader
 	long  *longlist.Known
+	pages map[*plan.State]*paging.State
 	// A running task or shard holds a permit. They have separate limits, so that a hanging read cannot keep an earlier
 	// batch from finishing.
 	taskSlots, shardSlots pool.Permits
@@ -57,9 +59,13 @@ func (s *Stages) runnerOf(j *Job) Runner { return cmp.Or[Runner](j.Runner, s) }
 
 // NewStages returns stages that read their ranges from input.
 func NewStages(cfg Config, input RangeReader) *Stages {
+	return newStages(cfg, input, cfg.Program.newPages(cfg.Pages))
+}
+
+func newStages(cfg Config, input RangeReader, pages map[*plan.State]*paging.State) *Stages {
 	pl := cfg.Program.plan
 	s := &Stages{
-		Program: cfg.Program, cfg: cfg, input: input, long: new(longlist.Known),
+		Program: cfg.Program, cfg: cfg, input: input, long: new(longlist.Known), pages: pages,
 		taskSlots: make(pool.Permits, cfg.Procs), shardSlots: make(pool.Permits, cfg.Procs),
 		sourceSlots: make([]pool.Permits, len(pl.Sources)), reuse: new(reuse),
 	}
@@ -76,7 +82,7 @@ func NewStages(cfg Config, input RangeReader) *Stages {
 func (s *Stages) Separate() *Stages {
 	cfg := s.cfg
 	cfg.Exchange = nil
-	other := NewStages(cfg, s.input)
+	other := newStages(cfg, s.input, s.pages)
 	other.long, other.sourceSlots = s.long, s.sourceSlots
 	return other
 }
@@ -85,6 +91,7 @@ func (s *Stages) Separate() *Stages {
 func (s *Stages) On(db Store) *Stages {
 	other := *s
 	other.cfg.Store, other.long = func() Store { return db }, new(longlist.Known)
+	other.pages = s.newPages(s.cfg.Pages)
 	return &other
 }
 

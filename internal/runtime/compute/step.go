@@ -5,7 +5,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -17,7 +16,7 @@ type Bounds struct {
 	Closing      [][]byte  // the encoded starts of the windows to emit
 	ClosingSpans []KeySpan // the key ranges of those windows
 	Now          int64     // the operator's clock
-	Horizon      int64     // the latest timer for which a key is packed: see packing.Horizon
+	Horizon      int64     // see plan.ShardLoad
 }
 
 // Step is the turn of one exchange in a batch.
@@ -56,15 +55,24 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	}
 	if e.Process() != nil {
 		step.Now = p.operatorClock(j, st, prior.Times)
-		step.Horizon = packing.Horizon(j.Legacy(), step.Now, j.clockOf(st, out.times))
-		if st.UserTimers && step.Now == txstate.NoTime { // nothing suggests yet that they will fire soon
-			step.Horizon = txstate.NoTime
-		}
+		step.Horizon = horizon(step.Now, j.clockOf(st, out.times))
 		wake, known := prior.Wakes.Of(st.Schema.Name)
 		step.TimersDue = !known || wake <= step.Now
 	}
 	step.TimersDue = step.TimersDue || e.Total != nil && j.createsTotals(&prior.Carry) || j.deletedFrom(e) != nil
 	return step
+}
+
+// horizonBatches is how many batches plan.ShardLoad.Horizon looks ahead.
+const horizonBatches = 32
+
+// horizon extrapolates a clock from its values at the start and the end of a batch.
+func horizon(before, after int64) int64 {
+	step := uint64(after - before)
+	if before == txstate.NoTime || step > uint64(Never-max(after, 0))/horizonBatches {
+		return Never
+	}
+	return after + int64(step)*horizonBatches
 }
 
 // operatorClock returns the time up to which the timers of a state fire, and its windows close.

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -73,7 +74,7 @@ func checkDueTimers(t *testing.T, now int64) {
 		}
 		var got []string
 		for shard := range shards {
-			for q := due.Queue(space, shard, nil); q.Ok; q.Pop() {
+			for q := due.Queue(space, shard, exchange.Except{}); q.Ok; q.Pop() {
 				if state.ShardOf(q.Head, shards) != shard {
 					t.Errorf("%d slots: %s is in shard %d", c.slots, q.Head, shard)
 				}

@@ -23,7 +23,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 )
 
 // The comment of each function below describes the old value of a key, field by field. A field is given as its encoding
@@ -194,15 +194,15 @@ func afterColumns(key []byte, n int) []byte {
 // packed adapts convert to an operator whose packed keys can have trees.
 func packed(convert func(*keyWriter) ([]byte, error)) func(*keyWriter) ([]byte, error) {
 	return func(k *keyWriter) ([]byte, error) {
-		directory := packing.DirectoryOf(&k.e.OwnState().Schema, k.key)
-		if directory == nil {
+		schema := &k.e.OwnState().Schema
+		if !paging.IsPacked(schema, k.key) {
 			return convert(k)
 		}
 		get := func(_ context.Context, key []byte) ([]byte, bool, error) {
 			row, err := k.row(key)
 			return row, row != nil, err
 		}
-		return packing.Rewrite(k.ctx, get, directory, k.key, k.value.Rest(), func(key, val []byte) ([]byte, error) {
+		return paging.Rewrite(k.ctx, schema, get, k.key, k.value.Rest(), func(key, val []byte) ([]byte, error) {
 			return k.convertKey(k.worker, key, val, convert)
 		})
 	}

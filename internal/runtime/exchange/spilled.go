@@ -188,8 +188,20 @@ func InShard(runs []*spill.Run, shard int) bool {
 	return slices.ContainsFunc(runs, func(r *spill.Run) bool { return r.Has(shard) })
 }
 
-// Queue returns the keys of a shard, except for one.
-func (d *Due) Queue(space *spill.Space, shard int, except []byte) Queue {
+// Except lists the keys of timers that belong to a whole shard. Unused elements are nil.
+type Except [3][]byte
+
+func (e *Except) has(key []byte) bool {
+	for _, listed := range e {
+		if listed != nil && bytes.Equal(listed, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// Queue returns the keys of a shard, except for some.
+func (d *Due) Queue(space *spill.Space, shard int, except Except) Queue {
 	q := Queue{except: except}
 	if d.Runs != nil {
 		q.cursor = space.Sorted(d.Runs, shard)
@@ -207,7 +219,7 @@ type Queue struct {
 
 	rest   [][]byte
 	cursor *spill.Cursor
-	except []byte
+	except Except
 }
 
 // Pop moves to the next key.
@@ -222,7 +234,7 @@ func (q *Queue) Pop() {
 		default:
 			q.Head, q.Ok = nil, false
 		}
-		if !q.Ok || q.except == nil || !bytes.Equal(q.Head, q.except) {
+		if !q.Ok || !q.except.has(q.Head) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -20,12 +21,14 @@ import (
 //
 // Two more fractions limit numbers instead of sizes: a quarter for records in flight, and an eighth for SSTables that
 // wait for compaction. The intermediate results of batches spill to disk once they exceed a fifth. Resident shards get
-// an eighth of the amount by which the limit exceeds smallLimit.
+// an eighth of the amount by which the limit exceeds smallLimit, and the indexes of pages a sixteenth of the limit. The newest
+// pages get half as much, up to their default.
 type Budget struct {
 	Limit     int64 // 0 means no limit, and the other fields have their defaults
 	Cache     int64 // the size of the value cache, and also of the block cache
 	MaxCache  int64 // see pebblestate.Options.MaxCacheBytes
 	Resident  int64 // see pebblestate.Options.ResidentBytes
+	Pages     paging.Config
 	MemTable  int64
 	Sublevels int64 // see pebblestate.Options.MaxSublevels
 	Fetched   int64 // the limit on prefetched bytes, over all sources
@@ -64,6 +67,7 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	b.MemTable = min(b.MemTable, max(limit/16/pebblestate.MemTables, minMemTable))
 	b.Sublevels = min(b.Sublevels, max(limit/8/sublevelBytes, 16))
 	b.Fetched = limit / 16
+	b.Pages = paging.Config{IndexBytes: limit / 16, RecentBytes: min(limit/32, paging.DefaultRecentBytes)}
 	b.Records = limit / 4 / rowBytes
 	b.Spill = spill.Limits{Budget: limit / 5, Ceiling: limit / 8 * 3}
 	// An index has an entry for each shard of each state that spills, so it does not shrink with the buffers.
@@ -132,6 +136,7 @@ func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit
 // Bound sets the memory limits in an executor's configuration from the budget.
 func (b Budget) Bound(c *Config) {
 	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched, Spill: b.Spill}
+	c.Limits.Pages = b.Pages
 	if b.Limit > 0 {
 		c.Limits.Pressed = b.pressed
 	}

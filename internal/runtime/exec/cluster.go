@@ -10,7 +10,7 @@ import (
 
 // WorkerConfig configures the part of a cluster's worker that computes.
 type WorkerConfig struct {
-	Config // only Plan, Shards, Logger, Now, Procs, Notices, Monitor, Fetched, Spill and Sources are used
+	Config // only Plan, Shards, Logger, Now, Procs, Notices, Monitor, Fetched, Spill, Pages and Sources are used
 	// AskTable passes a request to the master's Executor.ServeTable.
 	AskTable func(ctx context.Context, request []byte) ([]byte, error)
 	// NewSpillFile creates a temporary file for what does not fit in memory.

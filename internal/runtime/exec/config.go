@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -94,6 +95,8 @@ type Limits struct {
 	// Spill limits the memory for the intermediate results of batches. Tests force small budgets with it. In a cluster,
 	// the executor uses the memory pool of its worker instead, and only Ceiling applies.
 	Spill spill.Limits
+	// Pages limits the memory for the indexes of pages.
+	Pages paging.Config
 	// Pressed reports that memory is short. The next batch then waits until none is in flight, and is small.
 	Pressed func() bool
 }
@@ -157,7 +160,7 @@ func (c *Config) prepare() compute.Config {
 	program := compute.NewProgram(c.Plan, c.Shards)
 	program.FixedClocks = c.Overrides.Clocks
 	return compute.Config{
-		Program: program, Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices,
+		Program: program, Exchange: c.Exchange, Procs: c.Procs, Now: c.Now, Notices: c.Notices, Pages: c.Limits.Pages,
 		Watermark: c.Overrides.Watermark, WholeRows: c.replaying() && c.Hooks.OnWrites != nil,
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -120,6 +121,9 @@ func (f *follower) note(log *keyLog, input int, set *state.WriteSet) error {
 				return err
 			}
 			for _, w := range writes {
+				if in.results != nil && paging.IsPageKey(w.Key) { // no result is computed from a paged value
+					continue
+				}
 				if in.results != nil && state.IsIndexKey(w.Key) {
 					if w.Key, err = query.OperatorKey(in.results, w.Key); err != nil {
 						return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -26,6 +27,7 @@ type Mapping struct {
 	db       *pebblestate.DB
 	name     string
 	schemas  []state.Schema // set if an executor will open db; otherwise the switch supplies the schema
+	paged    *state.Schema  // nil unless Unpack has been called
 	asReset  bool           // its ledger entries follow those of a replay, and must not count as batches
 
 	// These describe the current piece.
@@ -41,6 +43,10 @@ func NewMapping(env *Env, from Input, convert MapRow, into *pebblestate.DB, name
 		shards: make([][]state.Write, into.Shards()),
 	}
 }
+
+// Unpack makes the step convert the keys that share a row of an operator's state one by one. Its MapRow must not change
+// those keys.
+func (m *Mapping) Unpack(schema *state.Schema) { m.paged = schema }
 
 // Close releases the step's snapshot.
 func (m *Mapping) Close() error {
@@ -64,7 +70,7 @@ func (m *Mapping) Round(ctx context.Context) error {
 		read.show()
 	}
 	err := f.read(ctx, 0, func(key, was, is []byte) error {
-		if err := m.change(key, was, is); err != nil {
+		if err := m.change(ctx, key, was, is); err != nil {
 			return phrase.Errorf("%s: %w", phrase.State(m.name), err)
 		}
 		if !m.env.isFull(m.rows, m.bytes) {
@@ -80,7 +86,10 @@ func (m *Mapping) Round(ctx context.Context) error {
 }
 
 // change adds the writes for one changed row to the piece.
-func (m *Mapping) change(key, was, is []byte) error {
+func (m *Mapping) change(ctx context.Context, key, was, is []byte) error {
+	if m.paged != nil && paging.IsPacked(m.paged, key) {
+		return m.changePacked(ctx, key, is)
+	}
 	var newKey []byte
 	if is != nil {
 		mapped, row, err := m.convert(key, is)
@@ -98,6 +107,24 @@ func (m *Mapping) change(key, was, is []byte) error {
 	oldKey, _, err := m.convert(key, was)
 	if err == nil && (is == nil || !bytes.Equal(oldKey, newKey)) {
 		m.add(state.Delete, oldKey, nil)
+	}
+	return err
+}
+
+func (m *Mapping) changePacked(ctx context.Context, key, row []byte) error {
+	if row == nil {
+		m.add(state.Delete, key, nil)
+		return nil
+	}
+	get := func(ctx context.Context, key []byte) ([]byte, bool, error) {
+		return m.follower.is.Get(ctx, m.follower.inputs[0].State, key)
+	}
+	row, err := paging.Rewrite(ctx, m.paged, get, key, row, func(key, val []byte) ([]byte, error) {
+		_, val, err := m.convert(key, val)
+		return val, err
+	})
+	if err == nil {
+		m.add(state.Set, key, row)
 	}
 	return err
 }

@@ -14,9 +14,11 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // filling computes the new rows of one migration in staged stores. Batches may commit until its last round.
@@ -109,8 +111,22 @@ func (f *filling) followsBatches() bool {
 		f.r.copies.write == nil && len(f.r.Rewrites) == 0
 }
 
+// decidePages turns pages off if the store's semantics version has none. A migration keeps that version, so the release
+// that has written the store would still open it, and would miss the keys in pages.
+func (f *filling) decidePages(ctx context.Context) error {
+	_, last := f.env.Host.Ledger()
+	version, err := txstate.SemanticsOf(ctx, f.env.Host.Store(), last)
+	if plan.LegacyOf(version).OmitsPages {
+		f.env.Memory.Pages.IndexBytes = paging.NoIndex
+	}
+	return err
+}
+
 // addSteps adds the steps for all edits, after any that copy tables from a database.
 func (f *filling) addSteps(ctx context.Context) error {
+	if err := f.decidePages(ctx); err != nil {
+		return err
+	}
 	if err := f.decideSuspended(ctx); err != nil {
 		return err
 	}
@@ -201,17 +217,25 @@ func (f *filling) addIndexes(ctx context.Context) error {
 	return nil
 }
 
-func (f *filling) addMapping(ctx context.Context, from string, to state.Schema, subject string, convert fill.MapRow) (err error) {
+func (f *filling) addMapping(ctx context.Context, from string, to state.Schema, subject string, convert fill.MapRow) error {
+	_, err := f.newMapping(ctx, from, to, subject, convert)
+	return err
+}
+
+// newMapping is addMapping, and returns the step.
+func (f *filling) newMapping(
+	ctx context.Context, from string, to state.Schema, subject string, convert fill.MapRow,
+) (_ *fill.Mapping, err error) {
 	if f.mapped == nil {
 		if f.mapped, err = f.stage(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	m := fill.NewMapping(&f.env, f.inputOf(from), convert, f.mapped, to.Name, subject)
 	f.closers = append(f.closers, m)
 	f.steps = append(f.steps, func(ctx context.Context, _ bool) error { return m.Round(ctx) })
 	f.provide(f.mapped, to)
-	return nil
+	return m, nil
 }
 
 // round runs each step once.

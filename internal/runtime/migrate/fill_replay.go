@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -65,6 +66,9 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	})
 	if err != nil {
 		return nil, nil, f.explainReplay(err)
+	}
+	if f.env.Memory.Pages.IndexBytes == paging.NoIndex {
+		filler.OmitPages()
 	}
 	if filler.Unpaced, err = f.newlyLookedUp(ctx); err != nil {
 		return nil, nil, err

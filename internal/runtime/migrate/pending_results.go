@@ -105,14 +105,14 @@ func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *
 	if sinks == nil {
 		return nil
 	}
-	now, err := compute.CountPacked(ctx, staged, st.Schema, staged.Shards(), items)
+	now, err := compute.CountWaiting(ctx, staged, st.Schema, items)
 	if err != nil {
 		return err
 	}
 	var before int64
 	was := f.r.change.Was.State(f.edits.oldName(name))
 	if was != nil {
-		if before, err = compute.CountPacked(ctx, f.env.Host, was.Schema, staged.Shards(), items); err != nil {
+		if before, err = compute.CountWaiting(ctx, f.env.Host, was.Schema, items); err != nil {
 			return err
 		}
 	}

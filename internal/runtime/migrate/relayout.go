@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/op/relayout"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
@@ -20,12 +19,12 @@ func (f *filling) addRelayouts(ctx context.Context) error {
 	}
 	db, err := f.stage(ctx)
 	for i := 0; i < len(f.r.Rewrites) && err == nil; i++ {
-		err = f.addRelayout(ctx, &f.r.Rewrites[i], db)
+		err = f.addRelayout(&f.r.Rewrites[i], db)
 	}
 	return err
 }
 
-func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pebblestate.DB) error {
+func (f *filling) addRelayout(w *plandiff.Rewrite, into *pebblestate.DB) error {
 	steps, err := relayout.Steps(w, f.Plan)
 	if err != nil {
 		return err
@@ -36,11 +35,10 @@ func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pe
 		return from.Store == f.env.Host && !holds(from.State)
 	})
 	for _, s := range steps {
-		from, convert := f.inputOf(s.From), s.Row
+		m := fill.NewMapping(&f.env, f.inputOf(s.From), s.Row, into, s.To.Name, f.Plan.Outline.Label(w.Is.Rows.Name))
 		if s.Packed {
-			convert = f.unpacking(ctx, from, s)
+			m.Unpack(&s.To)
 		}
-		m := fill.NewMapping(&f.env, from, convert, into, s.To.Name, f.Plan.Outline.Label(w.Is.Rows.Name))
 		f.closers = append(f.closers, m)
 		f.steps = append(f.steps, func(ctx context.Context, _ bool) error { return m.Round(ctx) })
 	}
@@ -49,22 +47,4 @@ func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pe
 		f.provide(into, s.To)
 	}
 	return nil
-}
-
-// unpacking applies a step to each of the values that are packed into a row.
-func (f *filling) unpacking(ctx context.Context, from fill.Input, s relayout.Step) fill.MapRow {
-	r := &reshaper{stored: from.State, schema: s.To, rewrite: func(row plan.StoredRow) ([]byte, error) {
-		_, val, err := s.Row(row.Key, row.Value)
-		return val, err
-	}}
-	return func(key, row []byte) (_, _ []byte, err error) {
-		if r.snap == nil { // only now have the earlier steps written the input
-			if r.snap, err = from.Store.Snapshot(); err != nil {
-				return nil, nil, err
-			}
-			f.closers = append(f.closers, r.snap)
-		}
-		row, err = r.row(ctx, key, row)
-		return key, row, err
-	}
 }

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -59,14 +57,18 @@ func (f *filling) addReshape(ctx context.Context, r *reshaper) error {
 			key, err = r.rekey(key)
 		}
 		if r.rewrite != nil && err == nil {
-			row, err = r.row(ctx, key, row)
+			row, err = r.value(ctx, key, row)
 		}
 		if errors.Is(err, plan.ErrRowDeleted) && !slices.Contains(f.edits.Thinned, name) {
 			f.edits.Thinned = append(f.edits.Thinned, name)
 		}
 		return key, row, err
 	}
-	return f.addMapping(ctx, name, r.schema, f.r.Roles.Owner(name), convert)
+	m, err := f.newMapping(ctx, name, r.schema, f.r.Roles.Owner(name), convert)
+	if err == nil {
+		m.Unpack(&r.schema)
+	}
+	return err
 }
 
 // reshaper rewrites the rows of one state.
@@ -83,24 +85,10 @@ func (r *reshaper) get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	return r.snap.Get(ctx, r.stored, key)
 }
 
-// row rewrites a stored row, which may hold the packed values of many keys.
-func (r *reshaper) row(ctx context.Context, key, row []byte) ([]byte, error) {
-	packed := bytes.HasPrefix(key, packing.Prefix(&r.schema))
-	each := func(key, val []byte) ([]byte, error) { return r.value(ctx, key, val, packed) }
-	if !packed {
-		return each(key, row)
-	}
-	directory := packing.DirectoryOf(&r.schema, key)
-	if directory == nil { // the row is a directory
-		return row, nil
-	}
-	return packing.Rewrite(ctx, r.get, directory, key, row, each)
-}
-
-func (r *reshaper) value(ctx context.Context, key, val []byte, packed bool) ([]byte, error) {
+func (r *reshaper) value(ctx context.Context, key, val []byte) ([]byte, error) {
 	get := func(key []byte) ([]byte, bool, error) { return r.get(ctx, key) }
 	getOwner := func(key []byte) ([]byte, bool, error) { return r.snap.Get(ctx, r.owner, key) }
-	val, err := r.rewrite(plan.StoredRow{Key: key, Value: val, Shards: r.snap.Shards(), Get: get, GetOwner: getOwner, Packed: packed})
+	val, err := r.rewrite(plan.StoredRow{Key: key, Value: val, Shards: r.snap.Shards(), Get: get, GetOwner: getOwner})
 	if err == nil || errors.Is(err, plan.ErrRowDeleted) || ctx.Err() != nil {
 		return val, err
 	}

@@ -29,7 +29,7 @@ func (r *resolution) checkWaitingRecords(ctx context.Context, db *pebblestate.DB
 		if !r.Keeps(table) || r.OldName(table) != old || inTimeOrder(is, table) {
 			continue
 		}
-		count, err := compute.CountPacked(ctx, db, stored, db.Shards(), updater.WaitingRecords{})
+		count, err := compute.CountWaiting(ctx, db, stored, updater.WaitingRecords{})
 		if err != nil {
 			return err
 		}

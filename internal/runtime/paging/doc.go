@@ -1,6 +1,6 @@
 // Package paging stores the keys of a plan.Pageable that have a timer, many to a row. A key with a row and a timer of
 // its own costs the store two reads, two writes and two deletions. A page of such keys is written once and deleted
-// once, and its shard has one timer for all of them. docs/adr/0066-keys-that-expire-are-stored-in-pages.md has the
+// once, and its shard has one timer for all of them. docs/adr/0067-keys-that-expire-are-stored-in-pages.md has the
 // reasons for the design.
 //
 // An index in memory maps the hash of each key to its page, so a new key needs no read. It is derived from the stored

@@ -57,7 +57,7 @@ func SlotReadOf(name string, spans []Span) stageport.SlotRead {
 // ScanSpans is Scan for one span after another.
 func (t *Table) ScanSpans(ctx context.Context, spans []Span) iter.Seq2[pebblestate.Row, error] {
 	switch {
-	case len(spans) > 1 && t.Stream == nil && t.BatchesSpans():
+	case len(spans) > 1 && t.Stream == nil && t.Schema.Kind != "opaque" && t.BatchesSpans(): // an opaque state may have pages
 		read := SlotReadOf(t.Schema.Name, spans)
 		if !slices.ContainsFunc(spans, func(s Span) bool { return !t.isOneRow(s) }) {
 			read.Access = stageport.Points

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
@@ -35,6 +36,11 @@ func Columns(s state.Schema) []state.Column {
 		return append(cols, state.Column{Name: "value", Type: "bytes"})
 	}
 	return append(cols, s.Values...)
+}
+
+// StoredRows yields the encoded rows of a state, in key order.
+func StoredRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) iter.Seq2[pebblestate.Row, error] {
+	return (&Table{Schema: s, snap: snap}).Scan(ctx, Span{}, nil)
 }
 
 // Rows passes the rows whose leading key columns equal keys (all rows if there are none) to emit, in key order. The

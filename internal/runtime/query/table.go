@@ -285,6 +285,12 @@ func (t *Table) Scan(ctx context.Context, span Span, start []byte) iter.Seq2[peb
 	if t.Schema.Kind == "opaque" { // an operator can keep an index after its keys, whose rows Decode cannot read
 		span.Narrow(nil, []byte{state.IndexMark})
 	}
+	switch isPaged, err := t.mayHavePages(); {
+	case err != nil:
+		return func(yield func(pebblestate.Row, error) bool) { yield(pebblestate.Row{}, err) }
+	case isPaged:
+		return t.scanPaged(ctx, span)
+	}
 	if !t.isOneRow(span) {
 		return pebblestate.ScanDetached(ctx, t.snap, t.Schema.Name, span.From, span.To, nil)
 	}

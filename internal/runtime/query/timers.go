@@ -37,10 +37,18 @@ func (t *Table) holdsTimers() (bool, error) {
 func (t *Table) EachTimer(ctx context.Context, prefix []byte, yield func(key []byte, at int64) error) error {
 	n := &enumerator{ctx: ctx, snap: t.snap, indexName: t.Schema.Name, pace: t.Pace}
 	n.index.Open = n.cursor
-	return n.close(t.eachKey(ctx, Span{prefix, enc.PrefixEnd(prefix)}, func(key, stored []byte) error {
-		n.index.Select(state.ShardOf(key, t.snap.Shards()), key)
-		return updater.EachPending(&n.index, stored, func(at int64) error { return yield(key, at) })
-	}))
+	span := Span{prefix, enc.PrefixEnd(prefix)}
+	span.Narrow(nil, []byte{state.IndexMark})
+	for row, err := range t.scanPaged(ctx, span) {
+		if err == nil {
+			n.index.Select(state.ShardOf(row.Key, t.snap.Shards()), row.Key)
+			err = updater.EachPending(&n.index, row.Value, func(at int64) error { return yield(row.Key, at) })
+		}
+		if err != nil {
+			return n.close(err)
+		}
+	}
+	return n.close(nil)
 }
 
 // EachTimerIn is EachTimer for all timers in a state of a snapshot.

@@ -60,7 +60,7 @@ func changes(ctx context.Context, was, now *pebblestate.Snapshot, name string, d
 			yield(Change{}, err)
 			return
 		}
-		for p, err := range differentRows(ctx, was, now, name) {
+		for p, err := range differentRows(query.StoredRows(ctx, was, before), query.StoredRows(ctx, now, after)) {
 			c := Change{Schema: after}
 			if err == nil {
 				err = p.decode(&c, before, decodeRow)

@@ -64,8 +64,17 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 			reformed[c.Schema.Name] = true
 		}
 	}
+	program := compute.NewProgram(r.plan, is.Shards())
 	for _, name := range slices.Sorted(maps.Keys(schemas)) {
-		for p, err := range differentRows(ctx, was, is, name) {
+		different := differentRows(was.Scan(ctx, name, nil, nil), is.Scan(ctx, name, nil, nil))
+		if program.IsPaged(name) { // which keys are in pages depends on the release and on the memory limit
+			if isEmpty(different) {
+				continue
+			}
+			skipped.private = true
+			different = differentRows(program.PlainRows(ctx, was, name), program.PlainRows(ctx, is, name))
+		}
+		for p, err := range different {
 			if err != nil {
 				return nil, skipped, err
 			}
@@ -173,12 +182,19 @@ func schemasOf(snaps ...*pebblestate.Snapshot) (map[string]state.Schema, error) 
 // pair is one key with its two values; nil where there is none.
 type pair struct{ key, was, is []byte }
 
-// differentRows yields the rows of a state that differ between two snapshots, in key order.
-func differentRows(ctx context.Context, was, is *pebblestate.Snapshot, name string) iter.Seq2[pair, error] {
+func isEmpty(pairs iter.Seq2[pair, error]) bool {
+	for range pairs {
+		return false
+	}
+	return true
+}
+
+// differentRows yields the rows that differ between two versions of a state, in key order.
+func differentRows(was, is iter.Seq2[pebblestate.Row, error]) iter.Seq2[pair, error] {
 	return func(yield func(pair, error) bool) {
-		nextA, stopA := iter.Pull2(was.Scan(ctx, name, nil, nil))
+		nextA, stopA := iter.Pull2(was)
 		defer stopA()
-		nextB, stopB := iter.Pull2(is.Scan(ctx, name, nil, nil))
+		nextB, stopB := iter.Pull2(is)
 		defer stopB()
 		a, errA, moreA := nextA()
 		b, errB, moreB := nextB()

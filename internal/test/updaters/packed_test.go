@@ -1,7 +1,6 @@
 package updaters
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/runtime/packing"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -20,11 +19,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// With few shards, each gets enough keys to pack their timers into runs.
+// With few shards, each gets enough keys to fill pages with their timers.
 func TestPackedTimersAgainstTheModel(t *testing.T) {
 	for _, seed := range testenv.Seeds(t, 1) {
 		rounds := randomRounds(seed, 7, 400)
-		rounds[0] = setting(0, 1) // without a watermark, keys get rows of their own
 		in, pl, _ := scriptOf(t, accounts(engine.OnTimer(obeyTimer)), rounds)
 		db := must(pebblestate.Open(t.Context(), pebblestate.Options{
 			Dir: "data", FS: vfs.NewMem(), Pipeline: pl.Name, Shards: 4, CreateIfMissing: true,
@@ -32,13 +30,12 @@ func TestPackedTimersAgainstTheModel(t *testing.T) {
 		t.Cleanup(func() { must(0, db.Close()) })
 
 		packed := false
-		runs := packing.Prefix(&pl.Exchanges[0].OwnState().Schema)
 		results := map[batch.Txid]map[string][]int64{}
 		observed := scripted.Circumstances{Procs: 2, Pending: 3}
 		observed.OnWrites = func(_ batch.Txid, sets []*state.WriteSet) {
 			for _, set := range sets {
 				for _, w := range slices.Concat(set.Shards...) {
-					packed = packed || bytes.HasPrefix(w.Key, runs)
+					packed = packed || paging.IsPageKey(w.Key)
 				}
 			}
 		}
@@ -66,7 +63,7 @@ func TestPackedTimersAgainstTheModel(t *testing.T) {
 
 const packedKeys = 5000
 
-// packingTimers has a second batch with about ten keys in each shard, whose timers are as far ahead as a few batches.
+// packingTimers has two batches with about forty keys in each shard, each of which has a timer.
 func packingTimers(name string, out *sinktest.Memory, opts ...engine.PipelineOption) *engine.Pipeline {
 	timeOf := func(n int64) time.Time { return origin.Add(time.Duration(n+1) * time.Millisecond) }
 	p := engine.New("test", append(opts, engine.WithBatching(engine.Batching{MaxRecords: packedKeys / 2}))...)

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -67,8 +68,8 @@ func joinOf(events []event) (results map[string]int64, waiting int64) {
 	return results, waiting
 }
 
-// Large batches pack their keys into runs. Small ones take keys out of those, and let the runs grow old.
-func TestRunsChangeNoResult(t *testing.T) {
+// Large batches write pages. Small ones take keys out of those, and extend the tails.
+func TestPagesChangeNoResult(t *testing.T) {
 	w := newWorld(t)
 	w.build, w.shards = w.joinedEvents, 2
 	fs, rng := vfs.NewMem(), rand.New(rand.NewPCG(3, 4))
@@ -77,14 +78,13 @@ func TestRunsChangeNoResult(t *testing.T) {
 	for i, phase := range []struct {
 		events, batch int
 		step          time.Duration
-		packs         bool
 		hot           bool // one key gets so many rows that they move into the index
 	}{
-		{400, 50, 20 * time.Millisecond, true, false},
-		{210, 3, time.Millisecond, false, false}, // few rows expire
-		{300, 60, 30 * time.Millisecond, true, false},
-		{20, 2, time.Second, false, false},
-		{200, 20, 20 * time.Millisecond, false, true},
+		{400, 50, 20 * time.Millisecond, false},
+		{210, 3, time.Millisecond, false}, // few rows expire
+		{300, 60, 30 * time.Millisecond, false},
+		{20, 2, time.Second, false},
+		{200, 20, 20 * time.Millisecond, true},
 	} {
 		for range phase.events {
 			at += phase.step
@@ -107,10 +107,10 @@ func TestRunsChangeNoResult(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		results, runs, nodes := w.joinState(fs)
+		results, pages, nodes := w.joinState(fs)
 		want, waiting := joinOf(events)
-		if !maps.Equal(results, want) || (runs > 0) != phase.packs || (nodes > 0) != phase.hot {
-			t.Fatalf("phase %d: %d results, want %d; %d rows of runs, %d nodes", i, len(results), len(want), runs, nodes)
+		if !maps.Equal(results, want) || pages == 0 || (nodes > 0) != phase.hot {
+			t.Fatalf("phase %d: %d results, want %d; %d rows of pages, %d nodes", i, len(results), len(want), pages, nodes)
 		}
 		err = w.driven(fs, nil, func(ctx context.Context, x *exec.Executor) error {
 			open, err := x.StillOpen(ctx)
@@ -137,8 +137,8 @@ func TestRunsChangeNoResult(t *testing.T) {
 	}
 }
 
-// joinState returns the counts of joinedEvents, and the number of rows that hold runs or directories, and those of the index.
-func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs, nodes int) {
+// joinState returns the counts of joinedEvents, and the number of rows that belong to pages, and those of the index.
+func (w *world) joinState(fs vfs.FS) (results map[string]int64, pages, nodes int) {
 	db, err := w.open(fs)
 	if err != nil {
 		w.t.Fatal(err)
@@ -152,8 +152,8 @@ func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs, nodes int)
 	results = map[string]int64{}
 	defer func() {
 		schema, _ := query.Schema(snap, "pairs.join")
-		if err := query.CheckListable(w.t.Context(), snap, schema); (err != nil) != (runs+nodes > 0) {
-			w.t.Errorf("with %d rows of runs, a query gets: %v", runs, err)
+		if err := query.CheckListable(w.t.Context(), snap, schema); (err != nil) != (nodes > 0) {
+			w.t.Errorf("with %d rows of the index, a query gets: %v", nodes, err)
 		}
 	}()
 	for _, name := range []string{"results", "pairs.join"} {
@@ -165,12 +165,12 @@ func (w *world) joinState(fs vfs.FS) (results map[string]int64, runs, nodes int)
 			if name == "results" {
 				n, _ := agg.Results(nil, row.Value)
 				results[key.Str()] = n[0].Int()
+			} else if paging.IsPageKey(row.Key) {
+				pages++
 			} else if state.IsIndexKey(row.Key) {
 				nodes++
-			} else if key.IsNull() {
-				runs++
 			}
 		}
 	}
-	return results, runs, nodes
+	return results, pages, nodes
 }
