@@ -26,6 +26,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
@@ -56,6 +57,8 @@ type Circumstances struct {
 	Spill int64
 	// Ceiling is spill.Limits.Ceiling.
 	Ceiling int64
+	// Pages configures the pages of operators. Unlike the other fields, it changes the bytes of their private rows.
+	Pages paging.Config
 	// Notices may be nil.
 	Notices compute.Notices
 	// OnCommit is called with each batch once it has committed. May be nil.
@@ -94,7 +97,7 @@ func (in *Input) config(pl *plan.Plan, db *pebblestate.DB, c Circumstances) exec
 		// A fixed clock keeps even the informational times equal between two runs.
 		Now:    func() time.Time { return Clock },
 		Hooks:  exec.Hooks{OnCommit: c.OnCommit, OnOutput: c.OnOutput, OnWrites: c.OnWrites},
-		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill, Ceiling: c.Ceiling}},
+		Limits: exec.Limits{Spill: spill.Limits{Budget: c.Spill, Ceiling: c.Ceiling}, Pages: c.Pages},
 	}
 	cfg.Hooks.ReadsSpilled = c.OnWrites != nil
 	cfg.Overrides.Memo = &in.Answers
