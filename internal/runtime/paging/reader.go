@@ -23,15 +23,18 @@ type Reader struct {
 // nil, it may leave out the entries of other keys.
 func (r Reader) eachEntry(ctx context.Context, key []byte, f func(e *Entry, timerKey []byte) error) error {
 	shards := r.Snapshot.Shards()
-	for shard := range shards {
+	for shard, directory := range directoryKeys(r.Schema, shards) {
 		if key != nil && state.ShardOf(key, shards) != shard {
 			continue
 		}
 		if err := r.eachInPages(ctx, shard, f); err != nil {
 			return err
 		}
+		if err := r.eachInRuns(ctx, directory, f); err != nil {
+			return err
+		}
 	}
-	return r.eachInRuns(ctx, f)
+	return nil
 }
 
 func (r Reader) eachInPages(ctx context.Context, shard int, f func(e *Entry, timerKey []byte) error) error {
@@ -56,36 +59,32 @@ func (r Reader) eachInPages(ctx context.Context, shard int, f func(e *Entry, tim
 	return eachLive(&tail)
 }
 
-func (r Reader) eachInRuns(ctx context.Context, f func(e *Entry, timerKey []byte) error) error {
-	get := func(ctx context.Context, key []byte) ([]byte, bool, error) {
-		return r.Snapshot.Get(ctx, r.Schema.Name, key)
+func (r Reader) eachInRuns(ctx context.Context, directory []byte, f func(e *Entry, timerKey []byte) error) error {
+	row, _, err := r.get(ctx, directory)
+	if err != nil {
+		return err
 	}
-	prefix := RunPrefix(r.Schema)
-	for row, err := range r.Snapshot.Scan(ctx, r.Schema.Name, prefix, enc.PrefixEnd(prefix)) {
-		if err != nil {
-			return err
-		}
-		if directoryOf(r.Schema, row.Key) != nil {
-			continue
-		}
-		runs, err := decodeDirectory(row.Key, row.Value)
-		for i := 0; i < len(runs) && err == nil; i++ {
-			err = runs[i].eachLive(ctx, get, func(e *Entry) error { return f(e, row.Key) })
-		}
-		if err != nil {
-			return err
-		}
+	runs, err := decodeDirectory(directory, row)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		err = runs[i].eachLive(ctx, r.get, func(e *Entry) error { return f(e, directory) })
 	}
-	return nil
+	return err
+}
+
+func (r Reader) get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	return r.Snapshot.Get(ctx, r.Schema.Name, key)
 }
 
 // EachValue calls f with the value of each key, and with each node, in no order.
 func (r Reader) EachValue(ctx context.Context, f func(val []byte)) error {
-	for row, err := range r.ownRows(ctx, state.Span{To: []byte{state.IndexMark}}) {
-		if err != nil {
-			return err
+	// A scan of all shards at once has no upper bound in each, so it would step over the deleted pages.
+	for shard := range r.Snapshot.Shards() {
+		for row, err := range r.unpacked(r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, nil, []byte{state.IndexMark})) {
+			if err != nil {
+				return err
+			}
+			f(row.Value)
 		}
-		f(row.Value)
 	}
 	return r.eachEntry(ctx, nil, func(e *Entry, _ []byte) error {
 		if !e.isPlaceholder() {
@@ -95,12 +94,11 @@ func (r Reader) EachValue(ctx context.Context, f func(val []byte)) error {
 	})
 }
 
-// ownRows yields the stored rows in a span, without those of pages and runs.
-func (r Reader) ownRows(ctx context.Context, span state.Span) Rows {
-	runs := RunPrefix(r.Schema)
+// unpacked leaves the rows of pages and runs out of some stored rows.
+func (r Reader) unpacked(stored Rows) Rows {
 	return func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range pebblestate.ScanDetached(ctx, r.Snapshot, r.Schema.Name, span.From, span.To, nil) {
-			isPacked := err == nil && (IsPageKey(row.Key) || bytes.HasPrefix(row.Key, runs))
+		for row, err := range stored {
+			isPacked := err == nil && IsPacked(r.Schema, row.Key)
 			if !isPacked && !yield(row, err) {
 				return
 			}
@@ -111,7 +109,8 @@ func (r Reader) ownRows(ctx context.Context, span state.Span) Rows {
 // Rows yields the rows in a span. If the span holds only one of the operator's keys, passing that as key saves reading
 // the pages of the other shards.
 func (r Reader) Rows(ctx context.Context, span state.Span, key []byte) Rows {
-	return merged(r.Snapshot, r.ownRows(ctx, span), func(add func(spill.Entry)) error {
+	stored := pebblestate.ScanDetached(ctx, r.Snapshot, r.Schema.Name, span.From, span.To, nil)
+	return merged(r.Snapshot, r.unpacked(stored), func(add func(spill.Entry)) error {
 		return r.eachEntry(ctx, key, func(e *Entry, _ []byte) error {
 			isInSpan := bytes.Compare(e.Key, span.From) >= 0 && (span.To == nil || bytes.Compare(e.Key, span.To) < 0)
 			if isInSpan && !e.isPlaceholder() {

@@ -16,7 +16,7 @@ func IsPacked(s *state.Schema, key []byte) bool {
 	if s.Kind != "opaque" {
 		return false
 	}
-	return IsPageKey(key) || bytes.Contains(key, []byte(runsName)) && bytes.HasPrefix(key, RunPrefix(s))
+	return IsPageKey(key) || bytes.Contains(key, []byte(runsName)) && bytes.HasPrefix(key, runPrefix(s))
 }
 
 // RewriteValue returns the new value of a key, or plan.ErrRowDeleted. The result need only be valid until the next call.

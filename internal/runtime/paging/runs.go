@@ -18,8 +18,8 @@ type Getter func(ctx context.Context, key []byte) ([]byte, bool, error)
 
 const runsName = "runs"
 
-// RunPrefix returns the common prefix of the keys of directories and runs.
-func RunPrefix(s *state.Schema) (prefix []byte) {
+// runPrefix returns the common prefix of the keys of directories and runs.
+func runPrefix(s *state.Schema) (prefix []byte) {
 	for range s.Key {
 		prefix = value.AppendKeyNull(prefix)
 	}
@@ -29,7 +29,7 @@ func RunPrefix(s *state.Schema) (prefix []byte) {
 // directoryKeys returns the key of each shard's directory.
 func directoryKeys(s *state.Schema, shards int) [][]byte {
 	keys := make([][]byte, shards)
-	prefix := RunPrefix(s)
+	prefix := runPrefix(s)
 	for n, missing := uint64(0), shards; missing > 0; n++ {
 		key := value.AppendKeyUint(slices.Clip(prefix), n)
 		if shard := state.ShardOf(key, shards); keys[shard] == nil {
@@ -42,7 +42,7 @@ func directoryKeys(s *state.Schema, shards int) [][]byte {
 
 // directoryOf returns the key of the directory that lists a row. It returns nil if the row is not a run.
 func directoryOf(s *state.Schema, key []byte) []byte {
-	numbers, ok := bytes.CutPrefix(key, RunPrefix(s))
+	numbers, ok := bytes.CutPrefix(key, runPrefix(s))
 	if !ok {
 		return nil
 	}
