@@ -15,35 +15,56 @@ const bloomFilter = bloom.FilterPolicy(10)
 
 // pointFilter is a bloomFilter that leaves out the rows of ordered indexes. Those are most rows of a pipeline with
 // joins, and they are read by cursors, which consult no filter.
-type pointFilter struct{}
-
-// Name is stored in each table. Pebble ignores a filter whose name it does not know.
-func (pointFilter) Name() string { return "tridentd.bloom.v1" }
-
-func (pointFilter) MayContain(t pebble.FilterType, filter, key []byte) bool {
-	return isIndexRow(key) || bloomFilter.MayContain(t, filter, key)
+//
+// Each table stores the name of its filter, and Pebble ignores one whose name it does not know. So a filter that leaves
+// out other keys needs another name: an earlier release rewrites tables as soon as it opens a store, even if it then
+// refuses it.
+type pointFilter struct {
+	name     string
+	hasPages bool
 }
 
-func (pointFilter) NewWriter(t pebble.FilterType) pebble.FilterWriter {
-	return pointFilterWriter{bloomFilter.NewWriter(t)}
+var (
+	currentFilter      = pointFilter{name: "tridentd.bloom.v2", hasPages: true}
+	filterWithoutPages = pointFilter{name: "tridentd.bloom.v1"}
+)
+
+// earlierFilters returns the filters that only the tables of earlier releases have, by name.
+func earlierFilters() map[string]pebble.FilterPolicy {
+	return map[string]pebble.FilterPolicy{bloomFilter.Name(): bloomFilter, filterWithoutPages.Name(): filterWithoutPages}
 }
 
-type pointFilterWriter struct{ pebble.FilterWriter }
+func (f pointFilter) Name() string { return f.name }
+
+func (f pointFilter) MayContain(t pebble.FilterType, filter, key []byte) bool {
+	return f.leavesOut(key) || bloomFilter.MayContain(t, filter, key)
+}
+
+func (f pointFilter) NewWriter(t pebble.FilterType) pebble.FilterWriter {
+	return pointFilterWriter{bloomFilter.NewWriter(t), f}
+}
+
+type pointFilterWriter struct {
+	pebble.FilterWriter
+	filter pointFilter
+}
 
 func (w pointFilterWriter) AddKey(key []byte) {
-	if !isIndexRow(key) {
+	if !w.filter.leavesOut(key) {
 		w.FilterWriter.AddKey(key)
 	}
 }
 
-// isIndexRow reports whether a key in Pebble is that of a row of an ordered index, other than a page. Stored filters
-// depend on its results.
-func isIndexRow(key []byte) bool {
+// leavesOut reports whether the filter leaves out a key in Pebble. Stored filters depend on its results.
+func (f pointFilter) leavesOut(key []byte) bool {
 	const shardBytes = 2
 	if len(key) == 0 || key[0] != kindRow {
 		return false
 	}
 	_, idBytes := binary.Uvarint(key[1:])
 	lead := 1 + idBytes + shardBytes
-	return idBytes > 0 && lead < len(key) && state.IsIndexKey(key[lead:]) && !stageport.IsPageKey(key[lead:])
+	if idBytes <= 0 || lead >= len(key) {
+		return false
+	}
+	return state.IsIndexKey(key[lead:]) && (!f.hasPages || !stageport.IsPageKey(key[lead:]))
 }

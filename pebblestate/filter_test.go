@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -15,7 +16,7 @@ func TestFilterLeavesOutIndexRowsAndHidesNoKey(t *testing.T) {
 		key := append(appendShard(rowPrefix(id), 0xff), first)
 		return binary.BigEndian.AppendUint32(key, uint32(n))
 	}
-	var policy pointFilter
+	policy := currentFilter
 	for _, id := range []uint64{1, 0xff, 1 << 20} {
 		for _, first := range []byte{0, state.IndexMark} {
 			w := policy.NewWriter(pebble.TableFilter)
@@ -39,5 +40,27 @@ func TestFilterLeavesOutIndexRowsAndHidesNoKey(t *testing.T) {
 				t.Errorf("state %d: %d of %d absent keys pass the filter", id, falsePositives, keys)
 			}
 		}
+	}
+}
+
+// A release that knows no pages can rewrite their tables before it refuses the store.
+func TestFiltersOfEarlierReleasesHideNoPage(t *testing.T) {
+	page := append(appendShard(rowPrefix(1), 0), state.IndexMark, 0, 0, stageport.PagePart)
+	filterOf := func(policy pebble.FilterPolicy, key []byte) []byte {
+		w := policy.NewWriter(pebble.TableFilter)
+		w.AddKey(rowPrefix(2))
+		w.AddKey(key)
+		return w.Finish(nil)
+	}
+	released := filterOf(bloomFilter, rowPrefix(3)) // as release 250828ac writes it for a table with the page
+	reader := pebbleOptions(&Options{}, nil, nil, nil).Filters["tridentd.bloom.v1"]
+	if currentFilter.Name() == reader.Name() || !reader.MayContain(pebble.TableFilter, released, page) {
+		t.Error("the filter of the release hides the page")
+	}
+	if currentFilter.MayContain(pebble.TableFilter, released, page) {
+		t.Error("the current filter rules out no page")
+	}
+	if !currentFilter.MayContain(pebble.TableFilter, filterOf(currentFilter, page), page) {
+		t.Error("the current filter hides the page")
 	}
 }

@@ -225,7 +225,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		Logger:                      logger,
 		EventListener:               listener,
 		Merger:                      newMerger(o.merge),
-		Filters:                     map[string]pebble.FilterPolicy{bloomFilter.Name(): bloomFilter},
+		Filters:                     earlierFilters(),
 		FormatMajorVersion:          pebbleFormat,
 		ErrorIfNotExists:            true,
 		CacheSize:                   o.blockCacheBytes(),
@@ -250,7 +250,7 @@ func pebbleOptions(o *Options, fs vfs.FS, logger pebble.Logger, listener *pebble
 		p.Levels[i].BlockSize = 8 << 10
 		p.Levels[i].IndexBlockSize = 32 << 10
 		p.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
-		p.Levels[i].FilterPolicy = pointFilter{}
+		p.Levels[i].FilterPolicy = currentFilter
 		p.Levels[i].FilterType = pebble.TableFilter
 	}
 	return p
