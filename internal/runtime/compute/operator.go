@@ -418,9 +418,9 @@ func (k *keyWorker) setRow(key []byte, was, now keyRow, val []byte) error {
 	case !was.exists && !now.exists:
 		return w.spillIfNeeded(out)
 	case !was.exists:
-		k.pages.CountRows(1)
+		k.pages.CountRow(key, 1)
 	case !now.exists:
-		k.pages.CountRows(-1)
+		k.pages.CountRow(key, -1)
 	}
 	val = w.write(key, val, now.exists, out)
 	out.digest = out.digest.bytes(key).nullable(val)

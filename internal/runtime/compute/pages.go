@@ -54,7 +54,10 @@ func (p *Program) newPages(cfg paging.Config) map[*plan.State]*paging.State {
 
 // IsPaged reports whether a state can have keys in pages, or the timers of such keys.
 func (p *Program) IsPaged(name string) bool {
-	return slices.ContainsFunc(p.paged, func(st pagedState) bool { return name == st.Schema.Name || name == TimersState })
+	if name == TimersState {
+		return len(p.paged) > 0
+	}
+	return slices.ContainsFunc(p.paged, func(st pagedState) bool { return st.Schema.Name == name })
 }
 
 // PlainRows yields the rows of a state as they would be without pages.

@@ -1,6 +1,7 @@
 package paging
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"runtime"
@@ -176,3 +177,36 @@ func TestAMissingPageIsReported(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheRowsOfAnEarlierReleaseAreCountedInSeveralBatches(t *testing.T) {
+	l := newLiveShard(t, Config{})
+	for n := range int64(2*maxCounted + 1) {
+		l.store.rows[uuidOf(n)] = nil
+	}
+	for _, want := range []int64{maxCounted, 2 * maxCounted, 2*maxCounted + 1} {
+		l.run(0, nil)
+		if h := l.head(); h.rows != want || (h.uncounted == nil) != (want > 2*maxCounted) {
+			t.Errorf("%d rows before %q are counted, want %d", h.rows, h.uncounted, want)
+		}
+	}
+}
+
+func TestPagesOfAnotherVersionAreNotLoaded(t *testing.T) {
+	l := newLiveShard(t, Config{})
+	l.addKeys(0, 100, 100, func(int64) int64 { return 1000 })
+	stale := &staleHead{memStore: &l.store, head: l.store.rows[string(headKey(0))]}
+	l.addKeys(0, 100, 100, func(int64) int64 { return 2000 })
+	l.restart(Config{})
+	err := l.shard.Begin(t.Context(), Batch{Txid: 3, Adds: true}, l.state, 0, stale)
+	if batch.CodeOf(err) != batch.CodeStoreDamaged || !strings.Contains(err.Error(), "another version") {
+		t.Error(err)
+	}
+}
+
+// staleHead answers each read with an earlier head.
+type staleHead struct {
+	*memStore
+	head []byte
+}
+
+func (s *staleHead) Get(context.Context, []byte) ([]byte, bool, error) { return s.head, true, nil }

@@ -17,7 +17,8 @@
 //
 //	row    key after the part   value
 //	head   none                 u64 stamp, uvarint next page number, uvarint live entries in pages, uvarint pages,
-//	                            varint number of ordinary rows (-1 if unknown), varint timer, and the tail
+//	                            uvarint ordinary rows, nullable key from which they are not counted yet, varint timer,
+//	                            and the tail
 //	mask   u64 page number, 0   u64 with a bit for each live entry. Without a mask, all entries are live
 //	page   u64 page number, 1   up to 64 entries
 //

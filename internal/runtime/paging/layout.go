@@ -28,8 +28,7 @@ const (
 	headKeyBytes = 4
 	pageKeyBytes = headKeyBytes + 8 + 1
 
-	never       = math.MaxInt64
-	unknownRows = -1
+	never = math.MaxInt64
 )
 
 func headKey(shard int) []byte { return index.AppendPart(nil, shard, stageport.PagePart) }
@@ -65,12 +64,16 @@ type head struct {
 	next    uint64 // the number of the next page
 	entries int64  // the live entries in pages
 	pages   int64
-	rows    int64 // the keys that have rows of their own, or unknownRows
-	wake    int64 // plan.NoWake if there is no entry
-	tail    []byte
+	rows    int64 // the keys before uncounted that have rows of their own
+	// uncounted is the key from which rows are not counted yet. It is nil once all are, and empty if none is.
+	uncounted []byte
+	wake      int64 // plan.NoWake if there is no entry
+	tail      []byte
 }
 
-var noHead = head{rows: unknownRows, wake: plan.NoWake}
+var noHead = head{uncounted: []byte{}, wake: plan.NoWake}
+
+func (h *head) mayHaveRows() bool { return h.rows > 0 || h.uncounted != nil }
 
 func decodeHead(key, row []byte) (head, error) {
 	r := enc.NewReader(row)
@@ -79,7 +82,8 @@ func decodeHead(key, row []byte) (head, error) {
 	h.next = r.Uvarint()
 	h.entries = int64(r.Uvarint())
 	h.pages = int64(r.Uvarint())
-	h.rows = r.Varint()
+	h.rows = int64(r.Uvarint())
+	h.uncounted = r.Nullable()
 	h.wake = r.Varint()
 	h.tail = r.Rest()
 	if r.Err() != nil {
@@ -93,7 +97,8 @@ func (h *head) append(dst []byte) []byte {
 	dst = enc.AppendUvarint(dst, h.next)
 	dst = enc.AppendUvarint(dst, uint64(h.entries))
 	dst = enc.AppendUvarint(dst, uint64(h.pages))
-	dst = enc.AppendVarint(dst, h.rows)
+	dst = enc.AppendUvarint(dst, uint64(h.rows))
+	dst = enc.AppendNullable(dst, h.uncounted)
 	dst = enc.AppendVarint(dst, h.wake)
 	return append(dst, h.tail...)
 }

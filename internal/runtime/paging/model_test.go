@@ -174,7 +174,7 @@ func (j *job) run(ctx context.Context, st *State, from shardVersion, store *memS
 func keep(s *Shard, store *memStore, e *Entry) error {
 	isKept, err := s.Keep(e)
 	if !isKept {
-		s.CountRows(1)
+		s.CountRow(e.Key, 1)
 		store.writes[string(e.Key)] = plain{string(e.Value), e.Wake}.row()
 	}
 	return err
@@ -204,7 +204,7 @@ func (j *job) call(s *Shard, store *memStore, key string, e *Entry, model map[st
 		s.Remove(e)
 	}
 	if hasRow {
-		s.CountRows(-1)
+		s.CountRow([]byte(key), -1)
 		store.writes[key] = nil
 	}
 	if !exists {
@@ -212,7 +212,7 @@ func (j *job) call(s *Shard, store *memStore, key string, e *Entry, model map[st
 	}
 	isPaged, err := s.Add([]byte(key), []byte(now.val), now.wake)
 	if !isPaged {
-		s.CountRows(1)
+		s.CountRow([]byte(key), 1)
 		store.writes[key] = now.row()
 	}
 	return err
@@ -221,11 +221,11 @@ func (j *job) call(s *Shard, store *memStore, key string, e *Entry, model map[st
 // check compares what is stored with the plain rows, and returns the head.
 func (v *shardVersion) check(ctx context.Context) (head, error) {
 	stored := map[string]plain{}
-	var rows int64
+	var rows []string
 	for key, row := range v.rows {
 		if !IsPageKey([]byte(key)) {
 			stored[key] = plainOf(row)
-			rows++
+			rows = append(rows, key)
 		}
 	}
 	timer := int64(plan.NoWake)
@@ -248,6 +248,7 @@ func (v *shardVersion) check(ctx context.Context) (head, error) {
 	}
 	key := headKey(0)
 	h, err := scanPages(key, (&memStore{rows: v.rows}).Scan(ctx, key, enc.PrefixEnd(key)), add)
+	rows = slices.DeleteFunc(rows, func(key string) bool { return h.uncounted != nil && key >= string(h.uncounted) })
 	tail, tailErr := decodeEntries(nil, key, h.tail)
 	switch err = errors.Join(err, tailErr, add(&storedPage{entries: tail, live: allLive(len(tail))})); {
 	case err != nil:
@@ -256,9 +257,9 @@ func (v *shardVersion) check(ctx context.Context) (head, error) {
 		return h, fmt.Errorf("the shard holds %v, want %v", stored, v.model)
 	case timer != v.timer:
 		return h, fmt.Errorf("the timer is at %d, want %d", v.timer, timer)
-	case h.rows != unknownRows && h.rows != rows:
-		return h, fmt.Errorf("the head counts %d of %d rows", h.rows, rows)
-	case len(stored) == 0 && timer == plan.NoWake && len(v.rows) > 0:
+	case h.rows != int64(len(rows)):
+		return h, fmt.Errorf("the head counts %d of %d rows", h.rows, len(rows))
+	case len(stored) == 0 && timer == plan.NoWake && h.uncounted == nil && len(v.rows) > 0:
 		return h, fmt.Errorf("an empty shard has %d rows", len(v.rows))
 	}
 	return h, nil
@@ -366,7 +367,7 @@ func (h *history) compute(j job, after int) (shardVersion, bool) {
 	}
 	for event, happened := range map[string]bool{
 		"spill": j.Space.Written() > 0, "pages": stored.pages > 2, "rows and pages": stored.rows > 0 && stored.pages > 0,
-		"empty": len(v.rows) == 0,
+		"empty": len(v.rows) == 0, "partial count": len(stored.uncounted) > 0,
 	} {
 		if happened {
 			h.seen[event]++
@@ -482,7 +483,7 @@ func TestPagesEqualPlainRows(t *testing.T) {
 			h := &history{t: t, rng: rng, seen: seen, withRows: seed%2 == 0, versions: []shardVersion{emptyShard()}}
 			h.sizes = Sizes{
 				Page: 64 << rng.IntN(6), Tail: 1 << rng.IntN(9), Chunk: 16 << rng.IntN(8), Evicted: 1 + rng.IntN(20),
-				DroppedHashBits: []int{0, 24, 29, 32}[rng.IntN(4)],
+				Counted: 1 + rng.IntN(20), DroppedHashBits: []int{0, 24, 29, 32}[rng.IntN(4)],
 			}
 			h.restart()
 			for i := range 400 {
@@ -496,7 +497,7 @@ func TestPagesEqualPlainRows(t *testing.T) {
 			}
 		})
 	}
-	for _, event := range []string{"failure", "spill", "pages", "rows and pages", "empty", "erasure", "repetition", "migration"} {
+	for _, event := range []string{"failure", "spill", "pages", "rows and pages", "empty", "erasure", "repetition", "migration", "partial count"} {
 		if seen[event] == 0 {
 			t.Errorf("no seed has had the event %q", event)
 		}

@@ -52,7 +52,8 @@ func rewriteHead(key, row []byte, f RewriteValue) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.rows = unknownRows // the migration may delete some
+	h.rows = 0 // the migration may delete some
+	h.uncounted = noHead.uncounted
 	if h.pages > 0 {
 		h.stamp = nextStamp(h.stamp, key, nil)
 	}

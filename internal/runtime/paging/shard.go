@@ -1,6 +1,7 @@
 package paging
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
@@ -14,7 +15,7 @@ type Batch struct {
 	Committed batch.Txid // no batch up to this one is in flight
 	Epoch     batch.Epoch
 	Now       int64 // the operator's clock
-	// Adds is false if the batch must give all keys rows. It must not follow a batch of the same epoch that adds.
+	// Adds is false if the batch must give all keys rows.
 	Adds bool
 	// Erases says that the batch deletes keys on request. It then leaves no earlier value of any key in the shard.
 	Erases bool
@@ -112,11 +113,11 @@ func (s *Shard) Peek() *Entry { return s.found.peek() }
 func (s *Shard) Next() *Entry { return s.found.pop() }
 
 // MayHaveRows reports whether a key without an entry can have a row.
-func (s *Shard) MayHaveRows() bool { return s.state == nil || s.was.rows != 0 }
+func (s *Shard) MayHaveRows() bool { return s.state == nil || s.was.mayHaveRows() }
 
-// CountRows notes that the batch has created n rows of keys, or has deleted some.
-func (s *Shard) CountRows(n int64) {
-	if s.state != nil && s.was.rows != unknownRows {
+// CountRow notes that the batch has created the row of a key, for which n is 1, or has deleted it, for which n is -1.
+func (s *Shard) CountRow(key []byte, n int64) {
+	if s.head.uncounted == nil || bytes.Compare(key, s.head.uncounted) < 0 {
 		s.head.rows += n
 	}
 }

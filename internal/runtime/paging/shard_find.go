@@ -32,8 +32,8 @@ func (s *Shard) readHead(ctx context.Context) error {
 		s.was.next = uint64(s.Txid) << firstPageShift
 		err = s.takeRuns(ctx)
 	}
-	if err == nil && s.limit > 0 {
-		err = s.ensureCount(ctx)
+	if err == nil {
+		err = s.countRows(ctx)
 	}
 	if err != nil {
 		return err
@@ -48,27 +48,38 @@ func (s *Shard) readHead(ctx context.Context) error {
 	return nil
 }
 
-// ensureCount finds out how many keys have rows, unless the head says so.
-func (s *Shard) ensureCount(ctx context.Context) error {
+// countRows counts the next of the rows that the head does not cover yet. A shard that has been written without a head
+// can have any number of those, so a batch counts only some.
+func (s *Shard) countRows(ctx context.Context) error {
 	countedIn := &s.state.indexes[s.number].countedIn
+	if s.limit == 0 { // this batch can leave rows without a head
+		countedIn.Store(0)
+		return nil
+	}
 	epoch := uint64(s.Epoch) + 1
 	isEmptyWithoutHead := countedIn.Load() == epoch
-	switch {
-	case s.was.rows != unknownRows:
-	case s.stored == nil && isEmptyWithoutHead:
-		s.was.rows = 0
-	default:
-		s.was.rows = 0
-		for row, err := range s.store.Scan(ctx, nil, []byte{state.IndexMark}) {
+	if s.stored == nil && isEmptyWithoutHead {
+		s.was.uncounted = nil
+	}
+	if from := s.was.uncounted; from != nil {
+		s.was.uncounted = nil
+		counted := 0
+		for row, err := range s.store.Scan(ctx, from, []byte{state.IndexMark}) {
 			if err != nil {
 				return err
 			}
-			if !s.state.isNode(row.Key) {
-				s.was.rows++
+			if s.state.isNode(row.Key) {
+				continue
 			}
+			if counted == s.state.sizes.Counted {
+				s.was.uncounted = row.Key
+				break
+			}
+			counted++
 		}
+		s.was.rows += int64(counted)
 	}
-	if !isEmptyWithoutHead && (s.stored != nil || s.was.rows == 0) && s.store.IsCommitted() {
+	if !isEmptyWithoutHead && (s.stored != nil || !s.was.mayHaveRows()) && s.store.IsCommitted() {
 		countedIn.Store(epoch)
 	}
 	return nil
@@ -142,7 +153,10 @@ func (s *Shard) isOversized() bool {
 
 func (s *Shard) scan(ctx context.Context, f func(*storedPage) error) error {
 	key := s.headKey
-	_, err := scanPages(key, s.store.Scan(ctx, key, enc.PrefixEnd(key)), f)
+	h, err := scanPages(key, s.store.Scan(ctx, key, enc.PrefixEnd(key)), f)
+	if err == nil && h.stamp != s.was.stamp {
+		return corrupt(key, errors.New("a scan finds another version of it than a read"))
+	}
 	return err
 }
 

@@ -160,7 +160,7 @@ func (s *Shard) saveHead() error {
 	}
 	var row []byte
 	// Without entries, the head only counts rows. That is of no use to a state that cannot get entries.
-	if s.head.wake != plan.NoWake || s.head.rows > 0 && s.limit > 0 {
+	if s.head.wake != plan.NoWake || s.head.mayHaveRows() && s.limit > 0 {
 		const maxFieldBytes = 64
 		row = s.head.append(make([]byte, 0, maxFieldBytes+len(s.head.tail)))
 	}

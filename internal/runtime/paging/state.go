@@ -36,6 +36,8 @@ type Sizes struct {
 	Chunk int
 	// Evicted is the least number of entries that a batch moves out of a shard whose index would be too large.
 	Evicted int
+	// Counted is how many rows of a shard a batch counts, if the head does not cover them.
+	Counted int
 	// DroppedHashBits makes hashes collide.
 	DroppedHashBits int
 }
@@ -45,6 +47,7 @@ const (
 	tailBytes  = 1 << 10
 	chunkBytes = 256 << 10
 	minEvicted = 4096
+	maxCounted = 8192
 )
 
 func (s Sizes) withDefaults() Sizes {
@@ -52,6 +55,7 @@ func (s Sizes) withDefaults() Sizes {
 	s.Tail = cmp.Or(s.Tail, tailBytes)
 	s.Chunk = cmp.Or(s.Chunk, chunkBytes)
 	s.Evicted = cmp.Or(s.Evicted, minEvicted)
+	s.Counted = cmp.Or(s.Counted, maxCounted)
 	return s
 }
 

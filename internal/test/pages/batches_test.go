@@ -108,7 +108,7 @@ func contentOf(t *testing.T, pl *plan.Plan, db *pebblestate.DB) map[string][]str
 func tinyPages(rng *rand.Rand) paging.Config {
 	return paging.Config{Sizes: paging.Sizes{
 		Page: 512 << rng.IntN(3), Tail: 1 << rng.IntN(8), Chunk: 64 << rng.IntN(6), Evicted: 1 + rng.IntN(8),
-		DroppedHashBits: []int{0, 27, 32}[rng.IntN(3)],
+		Counted: 1 + rng.IntN(8), DroppedHashBits: []int{0, 27, 32}[rng.IntN(3)],
 	}}
 }
 
