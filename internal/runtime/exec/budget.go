@@ -133,10 +133,15 @@ const programBytes = 44 << 20
 // blocks and memtables that the store keeps outside the heap.
 func HeapLimit(limit int64) int64 { return max(limit-limit/4-programBytes, limit/2) }
 
+// OfWorker returns the limits of the process that computes, which in a cluster is each worker.
+func (b Budget) OfWorker() Limits { return Limits{Fetched: b.Fetched, Spill: b.Spill, Pages: b.Pages} }
+
 // Bound sets the memory limits in an executor's configuration from the budget.
 func (b Budget) Bound(c *Config) {
-	c.Limits = Limits{MaxBytes: b.InFlight, BacklogBytes: b.Backlog, MaxRecords: b.Records, Fetched: b.Fetched, Spill: b.Spill}
-	c.Limits.Pages = b.Pages
+	c.Limits = b.OfWorker()
+	c.Limits.MaxBytes = b.InFlight
+	c.Limits.BacklogBytes = b.Backlog
+	c.Limits.MaxRecords = b.Records
 	if b.Limit > 0 {
 		c.Limits.Pressed = b.pressed
 	}

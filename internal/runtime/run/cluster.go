@@ -48,7 +48,7 @@ func newMembership(s *Supervisor) (_ *membership, err error) {
 		Plan: s.cfg.Plan, Name: name, Store: slotOptions(&s.cfg, s.store.options), Procs: s.cfg.Procs,
 		Build: s.cfg.Build, Revision: s.cfg.Revision, Dir: s.cfg.Dir, Pause: m.ownPause, Report: m.report,
 		CheckDisk: func() error { return checkWritable(SlotsDir(s.cfg.Dir)) },
-		Limits:    exec.Limits{Fetched: s.cfg.Memory.Fetched, Spill: s.cfg.Memory.Spill},
+		Limits:    s.cfg.Memory.OfWorker(),
 		Notices:   s.notices, Logger: s.log, Failed: m.slotFailed, Monitor: &s.monitor,
 		Stopping: func() bool { return isClosed(s.shutdown.draining.c) },
 		Finished: func() {
