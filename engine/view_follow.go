@@ -102,7 +102,7 @@ func (f *follower[T]) bind(ctx context.Context, answers *query.Answers, snap *pe
 }
 
 func (f *follower[T]) deltaOf(ctx context.Context, u *run.Update) (Delta[string, T], error) {
-	if !u.Reset && len(u.Dropped) == 0 {
+	if !u.Reset && len(u.Dropped) == 0 && !query.ChangesPages(&f.schema, u.Keys) {
 		d := Delta[string, T]{Txid: u.Snapshot.Txid()}
 		err := f.addChanged(ctx, &d, u)
 		if !f.decoder.overLimit() {
@@ -124,7 +124,7 @@ func (f *follower[T]) addAll(ctx context.Context, d *Delta[string, T], u *run.Up
 	if err := query.CheckListable(ctx, snap, f.schema); err != nil {
 		return err
 	}
-	for row, err := range snap.Scan(ctx, f.schema.Name, nil, nil) {
+	for row, err := range query.StoredRows(ctx, snap, f.schema) {
 		if err != nil {
 			return err
 		}
@@ -155,9 +155,6 @@ func (f *follower[T]) addChanged(ctx context.Context, d *Delta[string, T], u *ru
 }
 
 func (f *follower[T]) add(d *Delta[string, T], key, stored []byte) error {
-	if err := query.CheckOwnRow(&f.schema, key); err != nil {
-		return err
-	}
 	row, err := f.decoder.decodeStored(f.schema, key, stored)
 	if err != nil {
 		return err

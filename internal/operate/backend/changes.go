@@ -144,6 +144,7 @@ func (f *changeFeed) take(ctx context.Context, c *server.Changes) error {
 			return err
 		}
 	}
+	u.Reset = u.Reset || query.ChangesPages(&f.view.schema, u.Keys)
 	u.Keys = slices.DeleteFunc(u.Keys, func(key []byte) bool { return !f.view.Has(key) })
 	u.Reset = u.Reset || !f.initial && len(u.Keys) > f.limit
 	f.update = u

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -73,6 +74,17 @@ func (r Reader) eachInRuns(ctx context.Context, directory []byte, f func(e *Entr
 
 func (r Reader) get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	return r.Snapshot.Get(ctx, r.Schema.Name, key)
+}
+
+// SharesRows reports whether the shard of a key has any entries.
+func (r Reader) SharesRows(ctx context.Context, key []byte) (bool, error) {
+	head := headKey(state.ShardOf(key, r.Snapshot.Shards()))
+	row, exists, err := r.get(ctx, head)
+	if !exists {
+		return false, err
+	}
+	h, err := decodeHead(head, row)
+	return err == nil && h.wake != plan.NoWake, err
 }
 
 // EachValue calls f with the value of each key, and with each node, in no order.

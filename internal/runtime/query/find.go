@@ -11,9 +11,12 @@ import (
 )
 
 // Find returns the row of a state that has the given key columns, with its stored key. If several rows match, it
-// returns the first.
+// returns the first. It fails for a key that may be in the pages of an operator.
 func Find(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, key []byte) (_ pebblestate.Row, found bool, _ error) {
 	val, found, err := snap.Get(ctx, s.Name, key)
+	if !found && err == nil {
+		err = checkOwnRow(ctx, snap, s, key)
+	}
 	if found || err != nil || !view.MayExtendKeys(s) {
 		return pebblestate.Row{Key: key, Value: val}, found, err
 	}

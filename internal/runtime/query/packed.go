@@ -57,12 +57,22 @@ func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Sche
 	return nil
 }
 
-// CheckOwnRow fails if a stored row belongs to an operator's pages. It is for readers that do not use Table.Scan.
-func CheckOwnRow(s *state.Schema, key []byte) error {
-	if paging.IsPacked(s, key) {
-		return errUnlistable(*s)
+// ChangesPages reports whether any of the written keys of a state belongs to its pages. Those do not say which of the
+// operator's keys have changed.
+func ChangesPages(s *state.Schema, written [][]byte) bool {
+	return slices.ContainsFunc(written, func(key []byte) bool { return paging.IsPacked(s, key) })
+}
+
+// checkOwnRow fails if a key may be in a page, so that it has no row and no writes of its own.
+func checkOwnRow(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, key []byte) error {
+	if s.Kind != "opaque" {
+		return nil
 	}
-	return nil
+	isPaged, err := paging.Reader{Snapshot: snap, Schema: &s}.SharesRows(ctx, key)
+	if isPaged {
+		return errUnlistable(s)
+	}
+	return err
 }
 
 func errUnlistable(s state.Schema) error {
