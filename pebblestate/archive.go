@@ -30,8 +30,10 @@ const archiveVersion = 2
 
 func archivePrefix(source string) []byte { return enc.AppendKeyString([]byte{kindArchive}, source) }
 
+func namesPrefix(source string) []byte { return append(archivePrefix(source), archivedByName) }
+
 func archivedTopicPrefix(source, topic string) []byte {
-	return enc.AppendKeyString(append(archivePrefix(source), archivedByName), topic)
+	return enc.AppendKeyString(namesPrefix(source), topic)
 }
 
 func archivedKey(p batch.Partition) []byte {
@@ -117,6 +119,18 @@ func (s store) LastArchived(ctx context.Context, source, topic string) (_ txstat
 	var e archive.Entry
 	err := readBelow(ctx, s.db, archivedTopicPrefix(source, topic), func(it *pebble.Iterator) (err error) {
 		found = it.Last()
+		if found {
+			e, err = decodeArchived(s.db, it.Key(), it.Value())
+		}
+		return err
+	})
+	return e.SavedPosition, found && err == nil, err
+}
+
+func (s store) NextArchived(ctx context.Context, source, from string) (_ txstate.SavedPosition, found bool, _ error) {
+	var e archive.Entry
+	err := readBelow(ctx, s.db, namesPrefix(source), func(it *pebble.Iterator) (err error) {
+		found = it.SeekGE(archivedTopicPrefix(source, from))
 		if found {
 			e, err = decodeArchived(s.db, it.Key(), it.Value())
 		}

@@ -69,6 +69,11 @@ func TestArchivedPositionsAreFoundByNameAndTag(t *testing.T) {
 	if got, found, err := (store{db}).LastArchived(t.Context(), "s", "a"); got != second || !found || err != nil {
 		t.Errorf("the last partition of a is %v, %t, %v", got, found, err)
 	}
+	for from, want := range map[string]txstate.SavedPosition{"": first, "a": first, "a\x00": {}} {
+		if got, found, err := (store{db}).NextArchived(t.Context(), "s", from); got != want || found != (want == first) || err != nil {
+			t.Errorf("the first position from %q is %v, %t, %v", from, got, found, err)
+		}
+	}
 	if _, found, err := archive.Lookup(t.Context(), db.Store(), other.Partition); found || err != nil {
 		t.Errorf("a current position is archived: %t, %v", found, err)
 	}

@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
@@ -201,6 +205,33 @@ func (e *Emitter) adopt(at txstate.SavedPosition, found bool, err error) error {
 	}
 	e.parts[at.Partition].archived = true
 	return nil
+}
+
+// hasArchivedIn reports whether records were read from an archived file that has dir among its hive.DirsOf. dir is
+// spelled as in the source's paths.
+func (e *Emitter) hasArchivedIn(ctx context.Context, dir string) (bool, error) {
+	if e.archive == nil {
+		return false, nil
+	}
+	prefix := strings.TrimSuffix(filepath.ToSlash(dir), "/") + "/"
+	if dir == "." {
+		prefix = ""
+	}
+	for from := prefix; ; {
+		at, found, err := e.archive().NextArchived(ctx, e.id, from)
+		switch {
+		case err != nil:
+			return false, unreadableArchive(err)
+		case !found || !strings.HasPrefix(at.Topic, prefix):
+			return false, nil
+		case !slices.Contains(hive.DirsOf(at.Topic), dir): // skip the whole subdirectory, which is no partition
+			from = max(at.Topic+"\x00", string(enc.PrefixEnd([]byte(path.Dir(at.Topic)+"/"))))
+		case at.Next == 0:
+			from = at.Topic + "\x00"
+		default:
+			return true, nil
+		}
+	}
 }
 
 // unreadableArchive classifies an error of the store. Unless the store is corrupt, the engine is reopening it.

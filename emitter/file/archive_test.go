@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -42,6 +45,17 @@ func (a *memoryArchive) LastArchived(_ context.Context, _, topic string) (last t
 		}
 	}
 	return last, found, nil
+}
+
+func (a *memoryArchive) NextArchived(_ context.Context, _, from string) (next txstate.SavedPosition, found bool, _ error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for p, e := range a.entries {
+		if p.Topic >= from && (!found || p.Compare(next.Partition) < 0) {
+			next, found = e.SavedPosition, true
+		}
+	}
+	return next, found, nil
 }
 
 func (a *memoryArchive) OpenIndex(context.Context, string) (archive.Index, error) {
@@ -232,5 +246,64 @@ func TestOneDeletedFileOfASinkStaysInMemory(t *testing.T) {
 	}
 	if got, want := em.toArchive(), []batch.Partition{part(name(1)), part(name(2))}; !slices.Equal(got, want) {
 		t.Errorf("%v are to be archived, want %v", got, want)
+	}
+}
+
+func TestOverwriteOfArchivedFilesGetsAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		archived, kept, added string
+		warnings              int32
+	}{
+		"a partition":              {"t/d=1/a", "t/d=2/a", "t/d=1/part-0", 1},
+		"the table":                {"t/d=1/a", "", "t/d=2/part-0", 1},
+		"a later marker":           {"t/d=1/a", "t/d=2/a", "t/d=1/c t/_SUCCESS", 1},
+		"after an empty file":      {"t/d=1/empty t/d=1/z", "t/d=2/a", "t/d=1/part-0", 1},
+		"after a subdirectory":     {"t/sub/a t/z", "", "t/part-0", 1},
+		"the oldest file":          {"t/d=1/a", "t/d=1/b", "t/d=1/part-0", 0},
+		"a partition of like name": {"t/d=10/a", "t/d=2/a", "t/d=1/part-0", 0},
+		"only an empty file":       {"t/d=1/empty", "t/d=2/a", "t/d=1/part-0", 0},
+		"only a subdirectory":      {"t/sub/a", "", "t/part-0", 0},
+		"files of no job":          {"t/d=1/a", "t/d=2/a", "t/d=1/c", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := logDir{t, t.TempDir()}
+			create := func(name string) {
+				d.must(os.MkdirAll(filepath.Dir(d.path(name)), 0o755))
+				d.deliver(name, name+"\n")
+			}
+			d.must(os.Mkdir(d.path("t"), 0o755))
+			a := &memoryArchive{entries: map[batch.Partition]archive.Entry{}}
+			for name := range strings.FieldsSeq(c.archived) {
+				at := batch.Position{Partition: part(name), Next: 1}
+				if filepath.Base(name) == "empty" {
+					at.Next = 0
+				}
+				a.entries[at.Partition] = archive.Entry{SavedPosition: txstate.AdmittedAt(at)}
+			}
+			saved := map[batch.Partition]batch.Position{}
+			for name := range strings.FieldsSeq(c.kept) {
+				create(name)
+				saved[part(name)] = batch.Position{Partition: part(name), Next: 1}
+			}
+			var warnings atomic.Int32
+			start := func() *run {
+				em := open(t, d.dir, emitter.Lines, "t")
+				em.log = statuslog.Attach(em.log, func(statuslog.Warning) { warnings.Add(1) })
+				r, err := a.begin(t, em, saved)
+				d.must(err)
+				return r
+			}
+			r := start()
+			for name := range strings.FieldsSeq(c.added) {
+				create(name)
+				r.em.pollOnce()
+			}
+			r.close()
+			running := warnings.Swap(0)
+			start().close()
+			if resumed := warnings.Load(); running != c.warnings || resumed != c.warnings {
+				t.Errorf("%d warnings in a run and %d between two, want %d", running, resumed, c.warnings)
+			}
+		})
 	}
 }

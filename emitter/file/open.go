@@ -70,7 +70,9 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		return err
 	}
 	e.warnOfIgnoredLogs()
-	e.warnOfStaleRows(files)
+	if err := e.warnOfStaleRows(ctx, files); err != nil {
+		return err
+	}
 	if len(files) == 0 {
 		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
 	}

@@ -101,7 +101,9 @@ func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	if err != nil {
 		return files, false, err
 	}
-	e.warnOfStaleRows(files)
+	if err := e.warnOfStaleRows(e.ctx, files); err != nil {
+		return files, false, err
+	}
 	if e.rotates() {
 		files = e.withRotated(files)
 		settled, err = e.follow(e.ctx, files, when)

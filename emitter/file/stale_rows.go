@@ -1,6 +1,7 @@
 package file
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
 
 // warnOfStaleRows warns about skipped files that are still read, and about overwritten directories. It must be called
 // with the current files, before the new ones among them are added.
-func (e *Emitter) warnOfStaleRows(files []found) {
+func (e *Emitter) warnOfStaleRows(ctx context.Context, files []found) error {
 	s := &e.stale
 	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 && !s.warnedOfSkipped {
 		s.warnedOfSkipped = true
@@ -35,9 +36,13 @@ func (e *Emitter) warnOfStaleRows(files []found) {
 			"a position in it", phrase.Of("if its rows do not belong in the results, %s", cmdline.StartOver))
 	}
 	if s.warnedOfOverwrite || e.rotates() {
-		return
+		return nil
 	}
-	if path := e.findReplacement(files); path != "" {
+	path, err := e.findReplacement(ctx, files)
+	if err != nil {
+		return err
+	}
+	if path != "" {
 		s.replacement = path
 	}
 	if s.replacement != "" && hive.IsJobOutput(s.replacement) {
@@ -46,18 +51,47 @@ func (e *Emitter) warnOfStaleRows(files []found) {
 			" have taken their place; the results have the rows of both",
 			phrase.Of("if the new rows replace the old ones, let the job only append, and %s", cmdline.StartOver))
 	}
+	return nil
 }
 
 // findReplacement looks for a table or partition directory in which all files that were read are gone. It returns the
 // path of a new file there, or "". Removing only the oldest files does not count as an overwrite.
-func (e *Emitter) findReplacement(files []found) string {
+func (e *Emitter) findReplacement(ctx context.Context, files []found) (string, error) {
+	added, lost, kept := e.compareDirs(files)
+	isEmptied := func(dir string) bool { return lost[dir] && !kept[dir] }
+	sought := map[string]bool{}
+	for _, file := range added {
+		if slices.ContainsFunc(hive.DirsOf(file.path), isEmptied) {
+			return file.path, nil
+		}
+		for _, dir := range hive.DirsOf(file.name) {
+			if sought[dir] || kept[resolve(e.dir, dir)] {
+				continue
+			}
+			sought[dir] = true
+			if has, err := e.hasArchivedIn(ctx, dir); has || err != nil {
+				return file.path, err
+			}
+		}
+	}
+	return "", nil
+}
+
+// compareDirs returns the new files. If there are any, it also returns the paths of the directories that have lost a file
+// which was read, and of those that have kept a file. It does not consult the archive.
+func (e *Emitter) compareDirs(files []found) (added []found, lost, kept map[string]bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !slices.ContainsFunc(files, e.isNew) {
-		return ""
+	for _, file := range files {
+		if e.isNew(file) {
+			added = append(added, file)
+		}
+	}
+	if len(added) == 0 {
+		return nil, nil, nil
 	}
 	present := infosByPath(files)
-	lost, kept := map[string]bool{}, map[string]bool{}
+	lost, kept = map[string]bool{}, map[string]bool{}
 	for _, f := range e.parts { // order: sets are made
 		for _, dir := range hive.DirsOf(f.path) {
 			if present[f.path] != nil {
@@ -67,13 +101,7 @@ func (e *Emitter) findReplacement(files []found) string {
 			}
 		}
 	}
-	isEmptied := func(dir string) bool { return lost[dir] && !kept[dir] }
-	for _, file := range files {
-		if e.isNew(file) && slices.ContainsFunc(hive.DirsOf(file.path), isEmptied) {
-			return file.path
-		}
-	}
-	return ""
+	return added, lost, kept
 }
 
 func (e *Emitter) warnOfIgnoredLogs() {

@@ -31,6 +31,8 @@ type Reader interface {
 	Archived(ctx context.Context, p batch.Partition) (_ txstate.SavedPosition, found bool, _ error)
 	// LastArchived returns the position of a topic's partition with the highest number.
 	LastArchived(ctx context.Context, source, topic string) (_ txstate.SavedPosition, found bool, _ error)
+	// NextArchived returns the first position of a source whose topic is not below from.
+	NextArchived(ctx context.Context, source, from string) (_ txstate.SavedPosition, found bool, _ error)
 	// OpenIndex returns the tags of a source. The caller closes it.
 	OpenIndex(ctx context.Context, source string) (Index, error)
 }
