@@ -152,15 +152,17 @@ func (e *Emitter) recallGenerations(ctx context.Context, files []*logFile) error
 				return err
 			}
 		}
-		if err := e.recallRepeated(ctx, file.path); err != nil {
+		// Only a rotated file can be a partial copy of a generation that is gone: see isCopy.
+		if err := e.recallRepeated(ctx, file.path, file.rotated()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// recallRepeated recalls the partitions with whose content a file begins.
-func (e *Emitter) recallRepeated(ctx context.Context, path string) error {
+// recallRepeated recalls the partitions with whose content a file begins. withHeads adds the generations that share only
+// their first records with it.
+func (e *Emitter) recallRepeated(ctx context.Context, path string, withHeads bool) error {
 	if e.archive == nil {
 		return nil
 	}
@@ -168,7 +170,7 @@ func (e *Emitter) recallRepeated(ctx context.Context, path string) error {
 	if err != nil {
 		return unreadableArchive(err)
 	}
-	repeated, err := e.source.findTagged(ctx, path, index)
+	repeated, err := e.source.findTagged(ctx, path, index, withHeads)
 	if err := errors.Join(err, index.Close()); err != nil {
 		return unreadableArchive(err)
 	}

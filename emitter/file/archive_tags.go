@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -22,12 +21,14 @@ type tag struct {
 type tagKind struct {
 	decoding
 	byLine bool // the fingerprint ends with a line
+	isHead bool // it covers only the first records of a log, which many logs may share
 }
 
 func (k tagKind) encode() []byte {
 	b := enc.AppendKeyString(nil, k.encoding)
 	b = enc.AppendUvarint(b, uint64(k.revision))
-	return enc.AppendBool(b, k.byLine)
+	b = enc.AppendBool(b, k.byLine)
+	return enc.AppendBool(b, k.isHead)
 }
 
 func (t tag) encode() string {
@@ -40,6 +41,7 @@ func decodeTag(text string) (t tag, _ error) {
 	t.encoding = r.KeyString()
 	t.revision = int(r.Uvarint())
 	t.byLine = r.Bool()
+	t.isHead = r.Bool()
 	t.bytes = int64(r.Uint64())
 	t.sum = r.Uint64()
 	if err := r.Done(); err != nil {
@@ -48,20 +50,28 @@ func decodeTag(text string) (t tag, _ error) {
 	return t, nil
 }
 
-// tagsOf returns the tags of a position: one for all that was read, and one for the first records of a log.
+// tagsOf returns the tags of a position: one for all that is known of the file, and one for the first records of a log.
 func (r *reading) tagsOf(p batch.Position) (tags []string) {
 	id, _ := parseIdentity(p.Identity) // restore has checked it, or Plan has written it
-	kind := tagKind{id.decoding(), r.container == nil && id.byLine()}
-	for _, fp := range slices.Compact([]fingerprint{id.at, id.head}) {
-		if fp.bytes > 0 {
-			tags = append(tags, tag{kind, fp}.encode())
-		}
+	kind := tagKind{decoding: id.decoding(), byLine: r.container == nil && id.byLine()}
+	known := id.at
+	if id.head.bytes > known.bytes {
+		known = id.head
+	}
+	if known.bytes > 0 {
+		tags = append(tags, tag{kind, known}.encode())
+	}
+	if id.head.bytes > 0 && id.head != known {
+		kind.isHead = true
+		tags = append(tags, tag{kind, id.head}.encode())
 	}
 	return tags
 }
 
 // findTagged returns the partitions that have a tag which matches the beginning of a file.
-func (r *reading) findTagged(ctx context.Context, path string, index archive.Index) (all []batch.Partition, _ error) {
+func (r *reading) findTagged(
+	ctx context.Context, path string, index archive.Index, withHeads bool,
+) (all []batch.Partition, _ error) {
 	for from := ""; ; {
 		text, found := index.Next(from)
 		if !found {
@@ -71,12 +81,15 @@ func (r *reading) findTagged(ctx context.Context, path string, index archive.Ind
 		if err != nil {
 			return nil, err
 		}
+		from = string(enc.PrefixEnd(first.tagKind.encode()))
+		if first.isHead && !withHeads {
+			continue
+		}
 		more, err := r.findOfKind(ctx, path, index, first)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, more...)
-		from = string(enc.PrefixEnd(first.tagKind.encode()))
 	}
 }
 

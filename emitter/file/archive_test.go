@@ -27,12 +27,16 @@ type memoryArchive struct {
 
 	mu      sync.Mutex
 	entries map[batch.Partition]archive.Entry
+	hits    int // the calls of Archived that have found a position
 }
 
 func (a *memoryArchive) Archived(_ context.Context, p batch.Partition) (txstate.SavedPosition, bool, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e, found := a.entries[p]
+	if found {
+		a.hits++
+	}
 	return e.SavedPosition, found, nil
 }
 
@@ -115,11 +119,16 @@ func (a *memoryArchive) shed(r *run) {
 
 // archivedSpool reads and deletes many files, and archives them after a restart. upload-N has the line "line N".
 func archivedSpool(t *testing.T, source Source) (logDir, *memoryArchive, *run) {
+	return archivedWithBanner(t, source, "")
+}
+
+// archivedWithBanner is archivedSpool with the same text at the beginning of each file.
+func archivedWithBanner(t *testing.T, source Source, banner string) (logDir, *memoryArchive, *run) {
 	d := logDir{t, t.TempDir()}
 	var names []string
 	for i := range maxKeptDeleted + 1 {
 		names = append(names, fmt.Sprint("upload-", i))
-		put(t, d.path(names[i]), fmt.Sprintln("line", i))
+		put(t, d.path(names[i]), banner+fmt.Sprintln("line", i))
 	}
 	r := mustBegin(t, openSource(t, d.dir, source, emitter.Lines), nil)
 	r.drain()
@@ -214,7 +223,7 @@ func TestTagsFindExactlyTheFilesThatANewOneRepeats(outer *testing.T) {
 				want = append(want, p)
 			}
 		}
-		got, err := source.findTagged(outer.Context(), path, index)
+		got, err := source.findTagged(outer.Context(), path, index, false)
 		slices.SortFunc(got, batch.Partition.Compare)
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatalf("found %v, %v; want %v", got, err, want)
@@ -231,7 +240,7 @@ func TestSeeksForANewFileAreBoundedByItsLines(t *testing.T) {
 	const lines = 10
 	path := t.TempDir() + "/new"
 	put(t, path, strings.Repeat(strings.Repeat("x", 99)+"\n", lines))
-	if got, err := source.findTagged(t.Context(), path, index); err != nil || len(got) > 0 || index.seeks > 2*lines+2 {
+	if got, err := source.findTagged(t.Context(), path, index, false); err != nil || len(got) > 0 || index.seeks > 2*lines+2 {
 		t.Errorf("found %v, %v, with %d seeks", got, err, index.seeks)
 	}
 }
@@ -305,5 +314,30 @@ func TestOverwriteOfArchivedFilesGetsAWarning(t *testing.T) {
 				t.Errorf("%d warnings in a run and %d between two, want %d", running, resumed, c.warnings)
 			}
 		})
+	}
+}
+
+func TestSharedBannerRecallsNoArchivedLog(t *testing.T) {
+	banner := strings.Repeat("#", headBytes)
+	d, a, r := archivedWithBanner(t, Paths("*").Rotate(true), banner+"\n")
+	defer r.close()
+	d.deliver("job", banner+"\nnew\n")
+	r.expect(banner, "new")
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.hits > 0 {
+		t.Errorf("a new log has recalled %d positions", a.hits)
+	}
+}
+
+func TestPartialCopyOfAnArchivedLogIsNotRead(t *testing.T) {
+	banner := strings.Repeat("#", headBytes) + "\n"
+	d, _, r := archivedWithBanner(t, Paths("*").Rotate(true), banner)
+	defer r.close()
+	d.deliver("copy.1", banner)
+	d.deliver("job", "new\n")
+	r.expect("new")
+	if _, got := r.drain(); len(got) > 0 {
+		t.Errorf("%d records of the copy were read", len(got))
 	}
 }

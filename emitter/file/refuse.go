@@ -22,7 +22,7 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		return nil
 	}
 	for _, p := range starts {
-		if err := e.recallRepeated(ctx, resolve(e.dir, p.Topic)); err != nil {
+		if err := e.recallRepeated(ctx, resolve(e.dir, p.Topic), false); err != nil {
 			return err
 		}
 	}
