@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/archive"
 )
 
 var _ emitter.Surveyed = Source{}
@@ -19,6 +20,7 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 	}
 	e := em.(*Emitter)
 	defer e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing has been started
+	e.archive = archive.FromContext(ctx).Reader
 	for _, p := range q.Saved {
 		if p.Topic != "" {
 			_ = e.restore(p) // a position with a corrupt identity can still be reset

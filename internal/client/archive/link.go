@@ -25,13 +25,13 @@ type Source interface {
 type Link struct {
 	// Reader returns the archive. The result must not be kept, because the store can be reopened.
 	Reader func() Reader
-	// Attach is called by the Open of an emitter that uses the archive.
+	// Attach is called by the Open of an emitter that uses the archive. It is nil in a survey, which only reads.
 	Attach func(Source)
 }
 
 type linkKey struct{}
 
-// NewContext returns the context for an emitter's Open.
+// NewContext returns the context for an emitter's Open, or for a survey.
 func NewContext(ctx context.Context, l Link) context.Context {
 	return context.WithValue(ctx, linkKey{}, l)
 }

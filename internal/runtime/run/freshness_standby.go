@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/reuse"
+	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -80,6 +81,12 @@ func (f *freshness) surveyEnds(ctx context.Context, sources []*plan.Source) (map
 	if err != nil {
 		return nil, err
 	}
+	db, err := f.s.store.current()
+	if err != nil {
+		return nil, err
+	}
+	// A source needs the archive to number its partitions as the leader does.
+	ctx = archive.NewContext(ctx, archive.Link{Reader: func() archive.Reader { return db.Store().(archive.Reader) }})
 	ends, committed := map[batch.Partition]int64{}, nextOffsets(head.Positions)
 	for _, source := range exec.Survey(ctx, sources, head.Positions, emitter.SurveyQuery{}) {
 		if source.Err != nil {
