@@ -101,7 +101,7 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 			e.Watermarks = append(e.Watermarks, w)
 		}
 	}
-	positions, err := m.retime(ctx, &e, store)
+	positions, err := m.retime(ctx, &e, store, snap.Positions)
 	if err != nil {
 		return e, err
 	}
@@ -167,15 +167,13 @@ func describeImport(ctx context.Context, db *pebblestate.DB) error {
 }
 
 // retime copies watermarks from the replayed store into e, for the retimed sources and for sources that have no
-// watermark yet. It returns the positions of those sources, with the event times from the replayed store. It also
-// raises the watermarks that the fill has passed: see newlyLookedUp.
-func (m *Edits) retime(ctx context.Context, e *txstate.Entry, store txstate.Store) ([]txstate.SavedPosition, error) {
+// watermark yet. It returns the positions of those sources that get another event time from the replayed store. It also
+// raises the watermarks that the fill has passed: see newlyLookedUp. current has the store's current positions.
+func (m *Edits) retime(
+	ctx context.Context, e *txstate.Entry, store txstate.Store, current []txstate.SavedPosition,
+) ([]txstate.SavedPosition, error) {
 	if m.Replayed == nil {
 		return nil, nil
-	}
-	head, err := archive.LoadAll(ctx, store)
-	if err != nil {
-		return nil, err
 	}
 	from, err := archive.LoadAll(ctx, m.Replayed.Store())
 	if err != nil {
@@ -196,28 +194,64 @@ func (m *Edits) retime(ctx context.Context, e *txstate.Entry, store txstate.Stor
 			e.Watermarks = raiseWatermarks(e.Watermarks, last.Watermarks)
 		}
 	}
-	seen := map[batch.Partition]int64{}
-	for _, p := range from.Positions {
-		seen[p.Partition] = p.EventTime
+	// The position with a source's latest event time is never archived, so the current ones show whether it has any.
+	mayChange := func(p txstate.SavedPosition) bool { return !stays[p.Source] && p.EventTime != txstate.NoTime }
+	if !slices.ContainsFunc(from.Positions, mayChange) && !slices.ContainsFunc(m.withNewSources(current), mayChange) {
+		return nil, nil
 	}
-	var positions []txstate.SavedPosition
+	head, err := archive.LoadAll(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	return m.retimedPositions(m.withNewSources(head.Positions), from.Positions, stays), nil
+}
+
+// withNewSources returns positions under the names that their sources have after the migration.
+func (m *Edits) withNewSources(saved []txstate.SavedPosition) (positions []txstate.SavedPosition) {
 	renamed := slices.Sorted(maps.Values(m.Sources))
-	for _, p := range head.Positions {
+	for _, p := range saved {
 		if to, ok := m.Sources[p.Source]; ok {
 			p.Source = to
 		} else if slices.Contains(renamed, p.Source) { // a removed source had this name; its position is dropped
 			continue
 		}
+		positions = append(positions, p)
+	}
+	return positions
+}
+
+// retimedPositions returns the saved positions whose event times the replay has changed. The others are left out,
+// because writing a position takes it out of the archive. The exception is the latest one of a changed source, which must
+// be current: see package archive.
+func (m *Edits) retimedPositions(saved, replayed []txstate.SavedPosition, stays map[string]bool) []txstate.SavedPosition {
+	seen := map[batch.Partition]int64{}
+	for _, p := range replayed {
+		seen[p.Partition] = p.EventTime
+	}
+	var positions []txstate.SavedPosition
+	latest := map[string]txstate.SavedPosition{}
+	changed := map[string]bool{}
+	for _, p := range saved {
 		at, read := seen[p.Partition]
 		if !read {
 			at = txstate.NoTime
 		}
-		if read && !stays[p.Source] || slices.Contains(m.Retimed, p.Source) {
+		followsReplay := read && !stays[p.Source] || slices.Contains(m.Retimed, p.Source)
+		if followsReplay && at != p.EventTime {
 			p.EventTime = at
+			positions = append(positions, p)
+			changed[p.Source] = true
+		}
+		if before, found := latest[p.Source]; !found || p.EventTime > before.EventTime {
+			latest[p.Source] = p
+		}
+	}
+	for _, source := range slices.Sorted(maps.Keys(changed)) {
+		if p := latest[source]; p.EventTime != txstate.NoTime && !slices.Contains(positions, p) {
 			positions = append(positions, p)
 		}
 	}
-	return positions, nil
+	return positions
 }
 
 // raiseWatermarks returns the higher watermark of each source in either list. It reuses marks.
