@@ -143,6 +143,7 @@ func (p *planner) forget(source string, archived []batch.Partition) {
 	if len(archived) == 0 {
 		return
 	}
+	p.remote.Forget(archived)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, part := range archived {

@@ -48,6 +48,18 @@ func (r *Dispatcher) Bound(p batch.Partition, from int64, limit emitter.Limit) e
 	return limit
 }
 
+// Forget drops what is known about partitions that have been archived.
+func (r *Dispatcher) Forget(archived []batch.Partition) {
+	if r == nil {
+		return
+	}
+	r.sizer.mu.Lock()
+	defer r.sizer.mu.Unlock()
+	for _, p := range archived {
+		delete(r.sizer.samples, p)
+	}
+}
+
 // noteRead learns from the source stage of a batch. It returns an error if the batch must be planned again.
 func (s *sizer) noteRead(ranges []batch.Range, tasks []compute.Task, cuts []cut) error {
 	s.mu.Lock()

@@ -37,3 +37,13 @@ func TestLaterBatchDoesNotReplaceACut(t *testing.T) {
 	read(40, 45)
 	expect(45, 100)
 }
+
+func TestArchivedPartitionsLeaveNoSample(t *testing.T) {
+	var d Dispatcher
+	gone, kept := batch.Partition{Topic: "gone"}, batch.Partition{Topic: "kept"}
+	d.sizer.samples = map[batch.Partition]sample{gone: {recordBytes: 1}, kept: {recordBytes: 1}}
+	d.Forget([]batch.Partition{gone})
+	if _, isKept := d.sizer.samples[kept]; !isKept || len(d.sizer.samples) != 1 {
+		t.Errorf("the samples are %v", d.sizer.samples)
+	}
+}
