@@ -56,6 +56,7 @@ type Emitter struct {
 	history   []os.FileInfo              // see search.before
 	stale     staleRows
 	pinned    map[*partition]*os.File // see pin
+	unbegun   map[string]time.Time    // by log without a generation: the time of the newest rotated file seen nearby
 
 	mu       sync.Mutex
 	work     sync.Cond // on mu: a worker may find something to do
@@ -71,6 +72,7 @@ type Emitter struct {
 	err      error
 	closed   bool
 	oldDirs  map[string][]string // by log: the other directories that have its rotated files
+	doubts   []doubt             // see findDoubts
 
 	warned struct{ header, crowded, link, hardLink bool }
 
@@ -99,6 +101,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
 		begun: map[string]bool{}, idle: env.Idle, pinned: map[*partition]*os.File{}, oldDirs: map[string][]string{},
+		unbegun: map[string]time.Time{},
 	}
 	e.work.L = &e.mu
 	e.cursors.most = r.files
@@ -132,6 +135,7 @@ func (e *Emitter) Discovered() []batch.Position {
 		e.signal()
 	}
 	e.replaying = false
+	e.reportDoubts()
 	fresh := e.fresh
 	e.fresh = nil
 	return fresh

@@ -187,3 +187,48 @@ func TestRotatedFilesOfAnotherLogAreNotTaken(t *testing.T) {
 		t.Errorf("records %q", values(got))
 	}
 }
+
+func TestLogThatIsRotatedBeforeItsFirstRecordGetsAWarning(t *testing.T) {
+	for _, isStopped := range []bool{true, false} {
+		l := newMovedLog(t, "old")
+		put(t, l.path("app.log"), "")
+		r := mustBegin(t, l.open(), nil)
+		rotate := func() {
+			l.log("a")
+			l.rotate("create")
+			l.log("b")
+		}
+		if isStopped {
+			r.close()
+			rotate()
+			r = &run{t: t, em: l.open(), at: r.at}
+			starts, err := r.em.Open(t.Context(), nil, false)
+			l.must(err)
+			r.admit(starts)
+		} else {
+			between(r, rotate)
+		}
+		r.expect("b")
+		if !l.hasWarned("lines may have been lost: old/app.log.1 ") {
+			t.Errorf("stopped: %t; warnings %q", isStopped, l.warnings)
+		}
+		r.close()
+
+		r = mustBegin(t, l.open("old/app.log*"), r.at)
+		r.expect("a")
+		r.close()
+	}
+}
+
+func TestHistoryOfAnEmptyLogGetsNoWarning(t *testing.T) {
+	l := newMovedLog(t, "old")
+	l.log("history")
+	l.rotate("copytruncate")
+	r := mustBegin(t, l.open(), nil)
+	defer r.close()
+	l.log("a")
+	r.expect("a")
+	if l.hasWarned("") {
+		t.Errorf("warnings %q", l.warnings)
+	}
+}

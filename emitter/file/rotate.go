@@ -115,6 +115,7 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 	if err != nil {
 		return false, err
 	}
+	e.findDoubts(s)
 	e.seen, e.unsettled = s.ignored, s.unsettled
 	for _, file := range s.files {
 		if when == firstStart && file.kin == rotatedSibling {
