@@ -24,6 +24,7 @@ type spoolCosts struct {
 
 // BenchmarkDeletedFiles reports how many times the memory, the idle CPU and the CPU for a new file a pipeline takes after
 // 100,000 deleted files, compared with 1,000. It measures the process that has read them, and then one after a restart.
+// It fails if any of them is more than twice as high.
 func BenchmarkDeletedFiles(b *testing.B) {
 	for b.Loop() {
 		few, fewRestarted := costsAfter(b, 1_000)
@@ -35,9 +36,16 @@ func BenchmarkDeletedFiles(b *testing.B) {
 
 func reportRatios(b *testing.B, prefix string, few, many spoolCosts) {
 	b.Logf("%s1,000: %+.3v; 100,000: %+.3v", prefix, few, many)
-	b.ReportMetric(many.memory/few.memory, prefix+"memory-times")
-	b.ReportMetric(many.idle/few.idle, prefix+"idle-times")
-	b.ReportMetric(many.newFile/few.newFile, prefix+"file-times")
+	report := func(ratio float64, unit string) {
+		const most = 2
+		b.ReportMetric(ratio, prefix+unit)
+		if ratio > most {
+			b.Errorf("%s%s is %.3f, want at most %d", prefix, unit, ratio, most)
+		}
+	}
+	report(many.memory/few.memory, "memory-times")
+	report(many.idle/few.idle, "idle-times")
+	report(many.newFile/few.newFile, "file-times")
 }
 
 func costsAfter(b *testing.B, deleted int) (running, restarted spoolCosts) {
