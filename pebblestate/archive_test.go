@@ -70,7 +70,8 @@ func TestArchivedPositionsAreFoundByNameAndTag(t *testing.T) {
 		t.Errorf("the last partition of a is %v, %t, %v", got, found, err)
 	}
 	for from, want := range map[string]txstate.SavedPosition{"": first, "a": first, "a\x00": {}} {
-		if got, found, err := (store{db}).NextArchived(t.Context(), "s", from); got != want || found != (want == first) || err != nil {
+		got, found, err := store{db}.NextArchived(t.Context(), "s", from)
+		if got != want || found != (want == first) || err != nil {
 			t.Errorf("the first position from %q is %v, %t, %v", from, got, found, err)
 		}
 	}

@@ -51,7 +51,9 @@ func (a *memoryArchive) LastArchived(_ context.Context, _, topic string) (last t
 	return last, found, nil
 }
 
-func (a *memoryArchive) NextArchived(_ context.Context, _, from string) (next txstate.SavedPosition, found bool, _ error) {
+func (a *memoryArchive) NextArchived(
+	_ context.Context, _, from string,
+) (next txstate.SavedPosition, found bool, _ error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for p, e := range a.entries {
@@ -240,7 +242,8 @@ func TestSeeksForANewFileAreBoundedByItsLines(t *testing.T) {
 	const lines = 10
 	path := t.TempDir() + "/new"
 	put(t, path, strings.Repeat(strings.Repeat("x", 99)+"\n", lines))
-	if got, err := source.findTagged(t.Context(), path, index, false); err != nil || len(got) > 0 || index.seeks > 2*lines+2 {
+	got, err := source.findTagged(t.Context(), path, index, false)
+	if err != nil || len(got) > 0 || index.seeks > 2*lines+2 {
 		t.Errorf("found %v, %v, with %d seeks", got, err, index.seeks)
 	}
 }

@@ -77,8 +77,8 @@ func (e *Emitter) findReplacement(ctx context.Context, files []found) (string, e
 	return "", nil
 }
 
-// compareDirs returns the new files. If there are any, it also returns the paths of the directories that have lost a file
-// which was read, and of those that have kept a file. It does not consult the archive.
+// compareDirs returns the new files. If there are any, it also returns the paths of the directories that have lost a
+// file which was read, and of those that have kept a file. It does not consult the archive.
 func (e *Emitter) compareDirs(files []found) (added []found, lost, kept map[string]bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

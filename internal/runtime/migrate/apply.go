@@ -221,9 +221,11 @@ func (m *Edits) withNewSources(saved []txstate.SavedPosition) (positions []txsta
 }
 
 // retimedPositions returns the saved positions whose event times the replay has changed. The others are left out,
-// because writing a position takes it out of the archive. The exception is the latest one of a changed source, which must
-// be current: see package archive.
-func (m *Edits) retimedPositions(saved, replayed []txstate.SavedPosition, stays map[string]bool) []txstate.SavedPosition {
+// because writing a position takes it out of the archive. The exception is the latest one of a changed source,
+// which must be current: see package archive.
+func (m *Edits) retimedPositions(
+	saved, replayed []txstate.SavedPosition, stays map[string]bool,
+) []txstate.SavedPosition {
 	seen := map[batch.Partition]int64{}
 	for _, p := range replayed {
 		seen[p.Partition] = p.EventTime
