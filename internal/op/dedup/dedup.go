@@ -7,8 +7,8 @@
 // The first rows under a TTL in event time also have the forms below. They can be told from a varint because they have
 // at least 9 bytes, of which the first is below 128. The next 8 are the time at which the key is forgotten, big endian.
 //
-//   - One row that was on time, which is the usual case: the bit length of the TTL, and those 8 bytes. The row's time
-//     is the TTL before them. If the bit length shows that the TTL has been edited since, that time is unknown.
+//   - One row that was on time, under a TTL of whole seconds, which is the usual case: byte 1, those 8 bytes, and the
+//     uvarint number of seconds. The row's time is that long before it is forgotten.
 //   - Any other rows: byte 0, those 8 bytes, and the latest row as its varint time and its lifetime. Two opstate.Maps
 //     with their lengths follow if there are earlier rows. The first maps their times to their lifetimes. The keys of
 //     the second are the time at which a row is forgotten, and its own time. The maps' tails are in the operator's own

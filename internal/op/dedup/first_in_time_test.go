@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	second = int64(time.Second)
+	minute = int64(time.Minute)
 	hour   = int64(time.Hour)
 	noon   = 1_800_000_000 * second
 )
@@ -122,9 +122,9 @@ func TestAKeyThatNeverExpiresStaysSmall(t *testing.T) {
 	}
 }
 
-func TestOneTimeTakesNoMoreSpaceThanAVarint(t *testing.T) {
-	val, _ := call(t, withTTL(hour), txstate.CurrentSemantics, nil, noon, noon+1, noon+2)
-	if want := len(binary.AppendVarint(nil, noon)); len(val) > want {
+func TestOneTimeTakesLittleMoreSpaceThanAVarint(t *testing.T) {
+	val, _ := call(t, withTTL(24*hour), txstate.CurrentSemantics, nil, noon, noon+1, noon+2)
+	if want := len(binary.AppendVarint(nil, noon)) + 3; len(val) > want {
 		t.Errorf("the value has %d bytes, want %d", len(val), want)
 	}
 }
@@ -150,6 +150,27 @@ func TestValuesOfEarlierVersionsDropAllRowsBeforeTheirExpiry(t *testing.T) {
 		}
 		if _, passed := call(t, op, txstate.CurrentSemantics, val, c.now, append(retries, noon+hour)...); passed > 0 {
 			t.Errorf("%s: %d retries pass in the next batch", name, passed)
+		}
+	}
+}
+
+// A stored row keeps its time and its expiry. An earlier record is measured with the new TTL.
+func TestAnEditOfTheTTLKeepsTheTimeOfARow(t *testing.T) {
+	const now = noon - 100*hour
+	ttls := []int64{second / 2, 40 * minute, hour, hour + 1, 70 * minute, 24 * hour}
+	for _, was := range ttls {
+		stored, _ := call(t, withTTL(was), txstate.CurrentSemantics, nil, now, noon)
+		for _, is := range ttls {
+			op := withTTL(is)
+			savedAgain, _ := call(t, op, txstate.CurrentSemantics, stored, now, noon)
+			for at, want := range map[int64]int{noon - is: 1, noon - is + 1: 0, noon + was - 1: 0, noon + was: 1} {
+				for _, old := range [][]byte{stored, savedAgain} {
+					if _, passed := call(t, op, txstate.CurrentSemantics, old, now, at); passed != want {
+						t.Errorf("from %s to %s: %d rows pass at a distance of %s, want %d",
+							time.Duration(was), time.Duration(is), passed, time.Duration(at-noon), want)
+					}
+				}
+			}
 		}
 	}
 }

@@ -2,7 +2,7 @@ package dedup
 
 import (
 	"encoding/binary"
-	"math/bits"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -12,17 +12,18 @@ import (
 
 // This file reads and writes the forms of a key's value that the package's comment describes.
 
+const headerSize = 1 + 8
+
+// The first byte of a value that has a header.
 const (
-	headerSize = 1 + 8
-	longForm   = 0 // the first byte of a value that has its rows in full
+	longForm  = 0 // the rows in full
+	shortForm = 1 // one row that was on time, under a TTL of whole seconds
 )
+
+const second = int64(time.Second)
 
 // hasHeader reports whether a value begins with the byte of a form, and not with a varint.
 func hasHeader(val []byte) bool { return len(val) >= headerSize && val[0] < 0x80 }
-
-// shortForm returns the first byte of a value with one row under a TTL. TTLs with the same byte differ by less than a
-// factor of two. After such a small edit, the time that is computed for the row is still less than a TTL from its own.
-func shortForm(ttl int64) byte { return byte(bits.Len64(uint64(ttl))) }
 
 // wakeOf returns the time at which a key with the given value is forgotten, or plan.NoWake.
 func wakeOf(val []byte) int64 {
@@ -53,22 +54,23 @@ func (p *passedRows) load(val []byte) error {
 			p.latest.expires = r.Varint()
 		}
 		return r.Done()
-	case val[0] == longForm:
+	case val[0] == shortForm:
 		r := enc.NewReader(val[headerSize:])
-		p.latest = readLifetime(r, r.Varint())
-		if len(r.Rest()) > 0 {
-			p.openMaps(r.Bytes(), r.Bytes())
-		}
+		p.latest.at = p.wake - int64(r.Uvarint())*second
 		return r.Done()
-	case val[0] == shortForm(p.ttl):
-		p.latest.at = p.wake - p.ttl
 	}
-	return nil
+	r := enc.NewReader(val[headerSize:])
+	p.latest = readLifetime(r, r.Varint())
+	if len(r.Rest()) > 0 {
+		p.openMaps(r.Bytes(), r.Bytes())
+	}
+	return r.Done()
 }
 
 func (p *passedRows) save(dst []byte) []byte {
 	row := p.latest
 	isSingle := !p.usesMaps || p.earlier.Empty()
+	ttl := row.expires - row.at // which differs from p.ttl after an edit
 	switch {
 	case isSingle && row.at == unknownTime:
 		dst = enc.AppendVarint(dst, row.forgotten)
@@ -76,8 +78,9 @@ func (p *passedRows) save(dst []byte) []byte {
 			dst = enc.AppendVarint(dst, row.expires)
 		}
 		return dst
-	case isSingle && row.expires == row.forgotten && row.expires-row.at == p.ttl:
-		return enc.AppendUint64(append(dst, shortForm(p.ttl)), uint64(row.forgotten))
+	case isSingle && row.expires == row.forgotten && ttl%second == 0:
+		dst = enc.AppendUint64(append(dst, shortForm), uint64(row.forgotten))
+		return enc.AppendUvarint(dst, uint64(ttl/second))
 	}
 	dst = enc.AppendUint64(append(dst, longForm), uint64(p.wake))
 	dst = appendLifetime(enc.AppendVarint(dst, row.at), row)
