@@ -83,6 +83,9 @@ func TestHistoriesWithTombstonesOfAnEarlierReleaseWarnUntilTheyAreRebuilt(t *tes
 	must(definition.CheckFaults(t.Context(), aged, current, logger))
 	must(db.Close())
 	run(nil, true)
+	if !strings.Contains(log.String(), "sinks may have received wrong rows, which a rebuild does not correct") {
+		t.Errorf("the warning does not mention sinks:\n%s", &log)
+	}
 	var advised []string
 	for _, flag := range regexp.MustCompile(`MigrateOptions.Rebuild ([\w.]+)`).FindAllStringSubmatch(log.String(), -1) {
 		advised = append(advised, flag[1])

@@ -15,7 +15,8 @@ var tombstoneOrder = fault{
 	exposed:    historiesAndTheirReaders,
 	marked:     func(d *plan.Definition) *[]string { return &d.MisorderedTables },
 	warning: "in a table with a history, releases up to 250828ac lost a key if a tombstone deleted it and " +
-		"the same batch set it again, and may have computed these",
+		"the same batch set it again, and may have computed these; sinks may have received wrong rows, " +
+		"which a rebuild does not correct",
 }
 
 // historiesAndTheirReaders returns the tables that tombstoneOrder applies to, and the states that read them or look
