@@ -95,6 +95,8 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 		language      language
 		with, without []string
 		rejects       bool
+		// needsBacklog requires that live input is right. That rules out the faults that do not depend on batches.
+		needsBacklog bool
 	}{
 		"no order across branches": {
 			semantics: txstate.Semantics7, language: inGo, without: []string{deadlines, asOf, tombstones, racing, ttl},
@@ -104,6 +106,7 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 		},
 		"tombstones follow the other records of a batch": {
 			semantics: txstate.Semantics8, language: inYAML, with: []string{tombstones}, without: []string{racing, ttl},
+			needsBacklog: true,
 		},
 		"a dedup drops earlier rows beyond its TTL": {
 			semantics: txstate.Semantics8, language: inGo,
@@ -121,6 +124,9 @@ func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
 				}
 				j := judge{tally: new(tally)}
 				j.run(t, c, fault.semantics)
+				if fault.needsBacklog && j.liveDiffers {
+					continue
+				}
 				if fault.rejects && len(j.rejected) > 0 || !fault.rejects && len(j.differences) > 0 {
 					return
 				}
@@ -137,6 +143,7 @@ type tally struct{ withModel, withLive, excused int }
 type judge struct {
 	tally                 *tally
 	differences, rejected []string
+	liveDiffers           bool // there were differences by the end of the live run
 }
 
 func (c *chain) plan() (*released.Plan, error) {
@@ -179,6 +186,9 @@ func (j *judge) run(t *testing.T, c *chain, semantics txstate.Semantics) {
 				j.tally.withLive += len(live.results[k.name])
 				j.compare(where+", against the live run", pl, k, got.results[k.name], live.results[k.name])
 			}
+		}
+		if i == 0 {
+			j.liveDiffers = len(j.differences) > 0
 		}
 	}
 }
