@@ -7,7 +7,7 @@
 // Both keep an opstate.Map for each key.
 //
 //   - History: varint clock of the batch that last wrote the key, and the map. It maps the complement of an event time,
-//     so that the newest comes first, to a delta of plan.Table or to movedTombstone.
+//     so that the newest comes first, to a delta of plan.Table or to tombstone.
 //   - Wait: varint next timer, uvarint number of rows, varint latest of their times, uvarint highest row number, and the
 //     map. It maps time and row number to the row. Type follow describes how it differs for rows that can be retracted.
 package asof
@@ -104,35 +104,39 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	return o.save(c.Now), true, cmp.Or(c.RetractRow(key), o.publish(c, key, last))
 }
 
-// movedTombstone is the version of a tombstone that takes effect a nanosecond after the version that it removes.
-var movedTombstone = []byte{plan.TableRemoves, 1}
+// tombstone is the version of a removal that has no event time. Its timestamp comes from another clock, so it can lie
+// after a version that follows it in the input. At most one lies between two other versions.
+var tombstone = []byte{plan.TableRemoves, 1}
+
+// timeOf returns the time at which a version begins.
+func timeOf(version opstate.Entry) int64 { return ^opstate.TimeOf(version.Key) }
 
 // addTombstone removes the newest version, whatever the tombstone's timestamp. It returns the time of the removal.
 func (o *History) addTombstone(c *plan.KeyContext, at int64) int64 {
-	version := []byte{plan.TableRemoves}
-	if newest, ok := o.versions.Front(); ok && at <= ^opstate.TimeOf(newest.Key) {
-		at = opstate.Plus(^opstate.TimeOf(newest.Key), 1)
-		if !c.Legacy.KeepsMovedTombstones {
-			if newest.Value[0] == plan.TableRemoves {
-				return at
-			}
-			version = movedTombstone
+	if newest, ok := o.versions.Front(); ok {
+		if bytes.Equal(newest.Value, tombstone) {
+			return max(at, timeOf(newest))
 		}
+		at = max(at, opstate.Plus(timeOf(newest), 1))
+	}
+	version := tombstone
+	if c.Legacy.KeepsMovedTombstones {
+		version = []byte{plan.TableRemoves}
 	}
 	o.versions.Set(versionKey(at), version)
 	return at
 }
 
-// addVersion replaces any version with the same time. A tombstone that was moved behind that one came before the new
-// version, and so must not remove it.
+// addVersion replaces any version with the same time. It also drops a tombstone that is next in time, because that came
+// earlier in the input and must not remove it. A tombstone beyond another version stays, since it removes that one.
 func (o *History) addVersion(at int64, delta []byte) {
-	if newest, ok := o.versions.Front(); ok && at < ^opstate.TimeOf(newest.Key) {
-		next := versionKey(at + 1)
-		if version, _ := o.versions.Get(next); bytes.Equal(version, movedTombstone) {
-			o.versions.Delete(next)
+	key := versionKey(at)
+	if newest, ok := o.versions.Front(); ok && at < timeOf(newest) {
+		if next, _ := o.versions.Preceding(key); bytes.Equal(next.Value, tombstone) {
+			o.versions.Delete(next.Key)
 		}
 	}
-	o.versions.Set(versionKey(at), delta)
+	o.versions.Set(key, delta)
 }
 
 // trim drops the versions that had been replaced by the cutoff. written is the clock of the key's previous write. It

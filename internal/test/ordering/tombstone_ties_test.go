@@ -12,6 +12,86 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
+// priceRecord is a version with its event time, or a tombstone with its timestamp. Both count from start.
+type priceRecord struct {
+	at        time.Duration
+	tombstone bool
+}
+
+// priceSequences returns all sequences of n records whose versions do not go back in time.
+func priceSequences(n int, from time.Duration) (all [][]priceRecord) {
+	if n == 0 {
+		return [][]priceRecord{nil}
+	}
+	for _, first := range []priceRecord{
+		{0, false}, {time.Second, false},
+		{0, true}, {300 * time.Millisecond, true}, {time.Second, true}, {time.Minute, true},
+	} {
+		next := from
+		if !first.tombstone {
+			next = first.at
+		}
+		if next < from {
+			continue
+		}
+		for _, rest := range priceSequences(n-1, next) {
+			all = append(all, append([]priceRecord{first}, rest...))
+		}
+	}
+	return all
+}
+
+func TestALookupAfterAllRecordsFindsTheLastOne(t *testing.T) {
+	const length = 4
+	// Each sequence has its own key. The price of a version is its position.
+	sequences := priceSequences(length, 0)
+	prices := batch.Partition{Source: "prices", Topic: "prices"}
+	live := make([]scripted.Step, length)
+	for i := range live {
+		live[i].Records = map[batch.Partition][]batch.Record{}
+	}
+	var orders []batch.Record
+	var want []string
+	for id, sequence := range sequences {
+		item := fmt.Sprint("item", id)
+		var price int
+		for i, p := range sequence {
+			r := batch.Record{Key: []byte(item), Timestamp: start.Add(p.at).UnixMilli()}
+			price = -1
+			if !p.tombstone {
+				price = i
+				at := start.Add(p.at).Format(time.RFC3339)
+				r.Value = fmt.Appendf(nil, `{"item":%q,"price":%d,"at":%q}`, item, price, at)
+			}
+			live[i].Records[prices] = append(live[i].Records[prices], r)
+		}
+		order := fmt.Appendf(nil, `{"id":%d,"item":%q,"at":%q}`, id, item, start.Add(time.Hour).Format(time.RFC3339))
+		orders = append(orders, batch.Record{Value: order})
+		want = append(want, fmt.Sprintf(`{"id":%d,"price":%d}`, id, price))
+	}
+	lookUp := []scripted.Step{
+		{Records: map[batch.Partition][]batch.Record{{Source: "orders", Topic: "orders"}: orders}},
+		{Watermark: scripted.Clock},
+	}
+	for name, pl := range pricedPlans(t) {
+		for _, steps := range [][]scripted.Step{live, {together(live...)}} {
+			got := run(t, pl, slices.Concat(steps, lookUp), txstate.CurrentSemantics)["priced/"]
+			for id, row := range want {
+				if !slices.Contains(got, row) {
+					t.Fatalf("%s, %d batches: after %v, no order has %s", name, len(steps), sequences[id], row)
+				}
+			}
+		}
+	}
+}
+
+func pricedPlans(t *testing.T) map[string]*plan.Plan {
+	return map[string]*plan.Plan{
+		"SQL":  parse(t, "order.sql", fmt.Sprintf(pricesInSQL, ", history = '30d'")+pricedInSQL),
+		"YAML": parse(t, "order.yaml", fmt.Sprintf(pricesInYAML, ", history: 30d")+pricedInYAML),
+	}
+}
+
 func TestAVersionReplacesATombstoneWithTheSameTime(t *testing.T) {
 	const tombstone = -1 // which is also the price of an order that finds none
 	versions := func(prices []int) (steps []scripted.Step) {
@@ -30,10 +110,14 @@ func TestAVersionReplacesATombstoneWithTheSameTime(t *testing.T) {
 		{Records: map[batch.Partition][]batch.Record{{Source: "orders", Topic: "orders"}: {{Value: order}}}},
 		{Watermark: scripted.Clock},
 	}
-	for name, pl := range map[string]*plan.Plan{
-		"SQL":  parse(t, "order.sql", fmt.Sprintf(pricesInSQL, ", history = '30d'")+pricedInSQL),
-		"YAML": parse(t, "order.yaml", fmt.Sprintf(pricesInYAML, ", history: 30d")+pricedInYAML),
-	} {
+	var afterOrder []batch.Record // so many that the tombstone moves to the index
+	for n := range time.Duration(100) {
+		at := start.Add((2 + n) * time.Minute).Format(time.RFC3339)
+		version := fmt.Appendf(nil, `{"item":"tea","price":9,"at":%q}`, at)
+		afterOrder = append(afterOrder, batch.Record{Key: []byte("tea"), Value: version})
+	}
+	newer := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "prices", Topic: "prices"}: afterOrder}}
+	for name, pl := range pricedPlans(t) {
 		finds := func(steps []scripted.Step, semantics txstate.Semantics, price int) {
 			t.Helper()
 			got := run(t, pl, slices.Concat(steps, lookUp), semantics)["priced/"]
@@ -48,6 +132,7 @@ func TestAVersionReplacesATombstoneWithTheSameTime(t *testing.T) {
 			finds(live, txstate.CurrentSemantics, prices[len(prices)-1])
 			finds([]scripted.Step{together(live...)}, txstate.CurrentSemantics, prices[len(prices)-1])
 		}
+		finds(slices.Insert(versions([]int{5, tombstone, 7}), 2, newer), txstate.CurrentSemantics, 7)
 		finds(versions([]int{5, tombstone, 7}), txstate.Semantics8, tombstone)
 	}
 }

@@ -31,6 +31,8 @@ type record struct {
 	At        int64 `json:"at"`
 	Tombstone bool  `json:"-"`
 	LSN       int   `json:"-"` // of a change event
+	// Delay is how much later than At the record's timestamp is.
+	Delay time.Duration `json:"-"`
 }
 
 var closingRecord = record{K: -1, At: end, LSN: end}
@@ -39,9 +41,11 @@ func (r record) event() event    { return event{r.Lane, r.K, r.V} }
 func (r record) time() time.Time { return time.Unix(r.At, 0) }
 func (r record) isData() bool    { return r.K >= 0 && !r.Tombstone }
 
+func (r record) timestamp() time.Time { return r.time().Add(r.Delay) }
+
 func (r record) String() string {
 	if r.Tombstone {
-		return fmt.Sprintf("%d=null@%d", r.K, r.At-start)
+		return fmt.Sprintf("%d=null@%g", r.K, float64(r.At-start)+r.Delay.Seconds())
 	}
 	return fmt.Sprintf("%d=%d@%d", r.K, r.V, r.At-start)
 }
@@ -49,7 +53,7 @@ func (r record) String() string {
 // encoded returns the record with its key and its timestamp. The value is JSON, which has the time in a nested field too.
 func (r record) encoded() batch.Record {
 	const format = `{"lane":%d,"k":%d,"v":%d,"at":%d,"meta":{"at":%[4]d}}`
-	encoded := batch.Record{Key: strconv.AppendInt(nil, r.K, 10), Timestamp: r.time().UnixMilli()}
+	encoded := batch.Record{Key: strconv.AppendInt(nil, r.K, 10), Timestamp: r.timestamp().UnixMilli()}
 	if !r.Tombstone {
 		encoded.Value = fmt.Appendf(nil, format, r.Lane, r.K, r.V, r.At)
 	}

@@ -183,10 +183,10 @@ func (c *sqlChain) declareTable(needsHistory bool) {
 	c.rules = t
 	columns, options, _ := c.eventTime(t.captured)
 	options += fmt.Sprintf(", lateness = '%ds'", t.lateness)
-	deletes := "tombstone"
+	deletes := "false"
 	if t.removes {
 		options += ", remove = '" + removal + "'"
-		deletes += " OR v % 4 = 1"
+		deletes = "v % 4 = 1"
 	}
 	if t.history > 0 {
 		options += fmt.Sprintf(", history = '%s'", t.history)
@@ -203,12 +203,13 @@ func (c *sqlChain) declareTable(needsHistory bool) {
 	c.table(rules, "k bigint PRIMARY KEY, v bigint, "+columns, format, options)
 	c.bounded.WriteString("CREATE MATERIALIZED VIEW current_rules AS\n" +
 		"  SELECT k, v, 0::bigint AS at FROM rules WHERE k >= 0;\n")
-	// A tombstone that is not later than its key's newest version takes effect just after the beginning of that.
+	// The first tombstone that follows a version ends it: at its timestamp, but after all versions that precede it.
 	fmt.Fprintf(&c.plain, `CREATE VIEW versions AS
-		SELECT k, v, position, %s AS deletes, coalesce(tombstone AND at <= newest, false) AS just_after,
-			CASE WHEN tombstone THEN greatest(at, newest) ELSE at END AS since
-		FROM (SELECT *, max(at) OVER (PARTITION BY k ORDER BY position ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW) AS newest
-			FROM rules) r;
+		SELECT k, v, position, at AS since, %s AS deletes, (
+			SELECT greatest(t.stamp, interval '1 microsecond' + (
+				SELECT max(e.at) FROM rules e WHERE e.k = t.k AND e.position < t.position AND NOT e.tombstone))
+			FROM rules t WHERE t.k = r.k AND t.position > r.position AND t.tombstone ORDER BY t.position LIMIT 1) AS until
+		FROM rules r WHERE NOT tombstone;
 		`, deletes)
 }
 
@@ -218,8 +219,8 @@ func (c *sqlChain) lookUpAsOf() (bounded, plain string) {
 		c.declareTable(true)
 	}
 	const version = `LATERAL (SELECT k, v FROM (
-		SELECT DISTINCT ON (k) * FROM versions WHERE since < s.at OR since = s.at AND NOT just_after
-		ORDER BY k, since DESC, position DESC) found WHERE NOT deletes)`
+		SELECT DISTINCT ON (k) * FROM versions WHERE since <= s.at
+		ORDER BY k, since DESC, position DESC) found WHERE NOT deletes AND (until IS NULL OR until > s.at))`
 	query := c.joined()
 	on := c.lookupCondition()
 	return query + "rules FOR SYSTEM_TIME AS OF s.at" + on, query + version + on

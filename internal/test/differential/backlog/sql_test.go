@@ -47,19 +47,20 @@ func (c *sqlChain) rowsIn(t *testing.T, pg *pgx.Conn) []record {
 	tx := must(pg.Begin(ctx))
 	defer tx.Rollback(ctx)
 	must(tx.Exec(ctx, "SET LOCAL jit = off;"+
-		"CREATE TABLE records (source text, position int, lane bigint, k bigint, v bigint, at timestamptz, tombstone bool);"+
+		"CREATE TABLE records (source text, position int, lane bigint, k bigint, v bigint, at timestamptz,"+
+		"stamp timestamptz, tombstone bool);"+
 		c.plain.String()))
 	var records [][]any
 	add := func(source string, all []record) {
 		for position, r := range all {
-			records = append(records, []any{source, position, r.Lane, r.K, r.V, r.time(), r.Tombstone})
+			records = append(records, []any{source, position, r.Lane, r.K, r.V, r.time(), r.timestamp(), r.Tombstone})
 		}
 	}
 	add(fixed, fixedRows)
 	for _, p := range c.input.partitions() {
 		add(p.Source, p.records)
 	}
-	columns := []string{"source", "position", "lane", "k", "v", "at", "tombstone"}
+	columns := []string{"source", "position", "lane", "k", "v", "at", "stamp", "tombstone"}
 	must(tx.CopyFrom(ctx, pgx.Identifier{"records"}, columns, pgx.CopyFromRows(records)))
 	return must(pgx.CollectRows(must(tx.Query(ctx, "SELECT * FROM result")), pgx.RowToStructByNameLax[record]))
 }

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -72,6 +73,9 @@ func (in *input) addTable(d dice, needsHistory bool) *table {
 	return t
 }
 
+// delays are those of the records of a table with a history. None is negative, which could make a tombstone late.
+var delays = []time.Duration{0, 0, 300 * time.Millisecond, 2 * time.Second, 7 * time.Second, time.Hour}
+
 func (t *table) addVersions(d dice) {
 	var byPartition [2][]record
 	partitions := pick[int64](d.r, 1, 2)
@@ -81,8 +85,12 @@ func (t *table) addVersions(d dice) {
 		now += pick[int64](d.r, 0, 0, 1, 3, 6, 12)
 		k = pick(d.r, k, d.r.Int64N(keys))
 		r := record{K: k, V: d.r.Int64N(modulus), At: now - d.r.Int64N(t.lateness+1)}
+		if t.history > 0 {
+			r.Delay = delays[r.V%int64(len(delays))]
+		}
 		if t.tombstones && d.r.IntN(3) == 0 {
-			r = record{K: k, At: r.At, Tombstone: true}
+			r = record{K: k, At: r.At, Delay: r.Delay, Tombstone: true}
+			d.drawn.note("delayed tombstones", r.Delay > 0)
 		}
 		r.LSN = 1 + i
 		number := r.K % partitions
@@ -100,6 +108,16 @@ func (t *table) addVersions(d dice) {
 	}
 }
 
+// useTimestamps makes the timestamp of each record its event time, even for a tombstone.
+func (t *table) useTimestamps() {
+	t.timedTombstones = true
+	for _, p := range t.partitions {
+		for i := range p.records {
+			p.records[i].Delay = 0
+		}
+	}
+}
+
 func (t *table) deletes(r record) bool { return r.Tombstone || t.removes && isRemoval(r.V) }
 func (t *table) isTimed(r record) bool { return !r.Tombstone || t.timedTombstones }
 
@@ -110,10 +128,14 @@ func (t *table) records() (all []record) {
 	return all
 }
 
+func (t *table) recordsOf(k int64) []record {
+	return slices.DeleteFunc(t.records(), func(r record) bool { return r.K != k })
+}
+
 // rows returns the rows that the table has in the end, without that of the closing records.
 func (t *table) rows() (rows []event) {
 	for k := range int64(keys) {
-		versions := slices.DeleteFunc(t.records(), func(r record) bool { return r.K != k })
+		versions := t.recordsOf(k)
 		if len(versions) == 0 {
 			continue
 		}
@@ -126,27 +148,48 @@ func (t *table) rows() (rows []event) {
 	return rows
 }
 
-// valueAt returns the value that a key had at a time. Of the versions that begin together, the last one counts. A
-// tombstone that is not later than its key's newest version takes effect just after the beginning of that.
+// valueAt returns the value that a key had at a time. That is the newest version until then, and of several the last.
+// Only the first tombstone that follows it in the input can delete it: from its timestamp on, but only after the
+// versions that precede the tombstone have begun.
 func (t *table) valueAt(k int64, at time.Time) (v int64, ok bool) {
-	var newest, found time.Time
-	for _, r := range t.records() {
-		if r.K != k {
-			continue
-		}
-		since := r.time()
-		applies := !since.After(at)
-		if !t.isTimed(r) && !since.After(newest) {
-			since = newest
-			applies = since.Before(at)
-		}
-		if since.After(newest) {
-			newest = since
-		}
-		if applies && !since.Before(found) {
-			found = since
-			v, ok = r.V, !t.deletes(r)
+	records := t.recordsOf(k)
+	found := -1
+	for i, r := range records {
+		if t.isTimed(r) && !r.time().After(at) && (found < 0 || r.At >= records[found].At) {
+			found = i
 		}
 	}
-	return v, ok
+	if found < 0 || t.deletes(records[found]) {
+		return 0, false
+	}
+	isTooNew := func(r record) bool { return t.isTimed(r) && !r.time().Before(at) }
+	for i := found + 1; i < len(records); i++ {
+		if !t.isTimed(records[i]) {
+			return records[found].V, records[i].timestamp().After(at) || slices.ContainsFunc(records[:i], isTooNew)
+		}
+	}
+	return records[found].V, true
+}
+
+// The engine is compared with both valueAt and rows, so this keeps its lookups and its rows from disagreeing. They may
+// only if a key's last record is older than another of its versions.
+func TestALookupAfterAllVersionsFindsTheCurrentRow(t *testing.T) {
+	for seed := range uint64(300) {
+		model := new(input).addTable(newDice(seed, 1), true)
+		for k := range int64(keys) {
+			records := model.recordsOf(k)
+			if len(records) == 0 {
+				continue
+			}
+			last := records[len(records)-1]
+			isNewer := func(r record) bool { return !r.Tombstone && r.At > last.At }
+			if !last.Tombstone && slices.ContainsFunc(records, isNewer) {
+				continue
+			}
+			v, ok := model.valueAt(k, closingRecord.time())
+			if ok != slices.Contains(model.rows(), last.event()) || ok && v != last.V {
+				t.Errorf("seed %d: after %v, a lookup finds %d, %t", seed, records, v, ok)
+			}
+		}
+	}
 }

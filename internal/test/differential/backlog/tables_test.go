@@ -40,7 +40,9 @@ func entryOf(r batch.Record) codec.Entry[int64, rule] {
 // declareTable adds the table that changes, and the checks of its rows.
 func (c *chain) declareTable(needsHistory bool) {
 	t := c.input.addTable(c.dice, needsHistory)
-	t.timedTombstones = c.language == inGo && !t.captured
+	if c.language == inGo && !t.captured {
+		t.useTimestamps()
+	}
 	c.rules = t
 	settings := "fields: [v], " + c.readTable(t)
 	if t.removes {
