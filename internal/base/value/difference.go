@@ -46,7 +46,9 @@ type comparer struct {
 	skipsCaches bool
 	// skipsDefaults ignores whatever replaces a zero value.
 	skipsDefaults bool
-	visited       map[visit]bool
+	// onlyErasures ignores every difference but a part that has become zero or empty.
+	onlyErasures bool
+	visited      map[visit]bool
 }
 
 // visit is a pair of pointers or maps, either of which can form a cycle.
@@ -65,6 +67,14 @@ func differsUnless(equal bool, was, is reflect.Value) *difference {
 }
 
 func (c *comparer) compare(was, is reflect.Value) *difference {
+	d := c.firstDifference(was, is)
+	if d != nil && c.onlyErasures && !d.isErasure() {
+		return nil
+	}
+	return d
+}
+
+func (c *comparer) firstDifference(was, is reflect.Value) *difference {
 	if c.skipsDefaults && was.IsZero() {
 		return nil
 	}
@@ -81,6 +91,9 @@ func (c *comparer) compare(was, is reflect.Value) *difference {
 		}
 		return d
 	case reflect.Map:
+		if c.onlyErasures {
+			return c.erasedEntries(was, is)
+		}
 		return c.entries(was, is)
 	case reflect.Pointer, reflect.Interface:
 		if was.IsNil() || is.IsNil() || was.Elem().Type() != is.Elem().Type() {

@@ -10,7 +10,7 @@ import (
 // Releases up to 8657f48b called every unmarshaler, and their stores keep doing so: see Reading. An unmarshaler that
 // applies a default or normalizes a value leaves its own result unchanged. One that expects another format, such as
 // euros for cents, changes the value again in each round trip. It may still keep some values, such as zero, so each
-// value is tested. Only stable results are used, and all other parts are read by their fields.
+// value is tested. Only stable results that erase nothing are used, and all other parts are read by their fields.
 
 // hasLoneUnmarshaler reports whether those releases read the form through an unmarshaler whose marshaler has not
 // written it.
@@ -68,14 +68,15 @@ func (f *JSONForm) storedText(v reflect.Value) ([]byte, error) {
 // the unmarshaler, and others as they are stored.
 func (f *JSONForm) readChanged(text []byte, first roundTrip, target reflect.Value) (isMixed bool, _ error) {
 	second, ok := f.roundTripOf(first.text)
-	if ok && bytes.Equal(second.text, first.text) && !f.traits.Has(extendsJSON) {
+	erases := ok && f.erases(text, first.value)
+	if ok && !erases && bytes.Equal(second.text, first.text) && !f.traits.Has(extendsJSON) {
 		target.Set(first.value)
 		return false, nil
 	}
 	if err := (jsonReader{}).value(f, text, target); err != nil || !ok {
 		return false, err
 	}
-	f.takeStable(target, first.value, second.value)
+	f.takeStable(target, first.value, second.value, erases)
 	return !f.isScalar(), nil
 }
 
@@ -95,46 +96,50 @@ func (f *JSONForm) isStableMixture(v reflect.Value) bool {
 }
 
 // takeStable copies to stored each part of first that the second round trip has kept. A struct thus gets its defaults
-// even if another field is an amount that its unmarshaler would multiply.
-func (f *JSONForm) takeStable(stored, first, second reflect.Value) {
+// even if another field is an amount that its unmarshaler would multiply. If erases is set, it leaves out the parts
+// that first has lost.
+func (f *JSONForm) takeStable(stored, first, second reflect.Value, erases bool) {
 	mayHaveRawParts := f.traits.Has(extendsJSON) && !f.Opaque && !f.message
+	isErased := erases && erasures().compare(stored, first) != nil
 	switch kind := stored.Kind(); {
 	case f.raw:
-	case !mayHaveRawParts && f.writesSame(first, second):
+	case !mayHaveRawParts && !isErased && f.writesSame(first, second):
 		stored.Set(first)
 	case f.Marshaler != "" || f.isScalar():
 	case kind == reflect.Struct:
-		f.takeStableMembers(stored, first, second)
+		f.takeStableMembers(stored, first, second, erases)
 	case kind == reflect.Pointer:
 		if !stored.IsNil() && !first.IsNil() && !second.IsNil() {
-			f.Elem.takeStable(stored.Elem(), first.Elem(), second.Elem())
+			f.Elem.takeStable(stored.Elem(), first.Elem(), second.Elem(), erases)
 		}
 	case stored.Len() != first.Len() || first.Len() != second.Len():
 	case kind == reflect.Map:
-		f.takeStableEntries(stored, first, second)
+		f.takeStableEntries(stored, first, second, erases)
 	default:
 		for i := range stored.Len() {
-			f.Elem.takeStable(stored.Index(i), first.Index(i), second.Index(i))
+			f.Elem.takeStable(stored.Index(i), first.Index(i), second.Index(i), erases)
 		}
 	}
 }
 
-func (f *JSONForm) takeStableMembers(stored, first, second reflect.Value) {
+func (f *JSONForm) takeStableMembers(stored, first, second reflect.Value, erases bool) {
 	for i := range f.Members {
 		m := &f.Members[i]
 		if member, err := stored.FieldByIndexErr(m.Index); err == nil {
-			m.Form.takeStable(mem.Unlocked(member), allocatedField(first, m.Index), allocatedField(second, m.Index))
+			once := allocatedField(first, m.Index)
+			twice := allocatedField(second, m.Index)
+			m.Form.takeStable(mem.Unlocked(member), once, twice, erases)
 		}
 	}
 }
 
-func (f *JSONForm) takeStableEntries(stored, first, second reflect.Value) {
+func (f *JSONForm) takeStableEntries(stored, first, second reflect.Value, erases bool) {
 	for _, key := range stored.MapKeys() { // order: the entries are independent of each other
 		once := first.MapIndex(key)
 		twice := second.MapIndex(key)
 		if once.IsValid() && twice.IsValid() {
 			element := addressable(stored.MapIndex(key))
-			f.Elem.takeStable(element, addressable(once), addressable(twice))
+			f.Elem.takeStable(element, addressable(once), addressable(twice), erases)
 			stored.SetMapIndex(key, element)
 		}
 	}

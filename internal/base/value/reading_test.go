@@ -181,3 +181,57 @@ func TestFixedReadingDoesNotChange(t *testing.T) {
 		t.Error("another store has changed the reading")
 	}
 }
+
+// These have an unmarshaler for another format, which finds no N.
+type (
+	tally     struct{ N, Max int }
+	tallyPair struct{ N, Max int }
+)
+
+func (c *tally) UnmarshalJSON(b []byte) error     { return readQuota(b, &c.Max) }
+func (c tallyPair) MarshalJSON() ([]byte, error)  { return json.Marshal(tally(c)) }
+func (c *tallyPair) UnmarshalJSON(b []byte) error { return readQuota(b, &c.Max) }
+
+// stock is never negative.
+type stock int
+
+func (s *stock) UnmarshalJSON(b []byte) error {
+	err := json.Unmarshal(b, (*int)(s))
+	*s = max(*s, 0)
+	return err
+}
+
+func TestPairMayNotEraseAPart(t *testing.T) {
+	cell := valid(value.CellOf[Holder[tallyPair]]())
+	valid(cell.Encode(nil, Holder[tallyPair]{}))
+	for _, v := range []tallyPair{{N: 1234}, {N: -1, Max: 7}} {
+		_, err := cell.Encode(nil, Holder[tallyPair]{v})
+		expectError(t, err, "reads another value")
+	}
+}
+
+func TestOldReadingErasesNothing(t *testing.T) {
+	for _, n := range []int{1234, -5} {
+		stored := tally{N: n}
+		want := tally{N: n, Max: 100}
+		if got := storedAndRead(t, stored, oldReading()); !reflect.DeepEqual(got, &want) {
+			t.Errorf("%+v is read as %+v", stored, got)
+		}
+		expectOldReading(t, &stored, &want)
+		expectOldReading(t, []tally{stored}, []tally{want})
+		expectOldReading(t, map[string]tally{"a": stored}, map[string]tally{"a": want})
+	}
+	expectAsStandard(t, oldReading(), positions(stock(-5)))
+}
+
+func TestHasDefaults(t *testing.T) {
+	if !valid(value.RowOf[Holder[map[string][]*quotaPair]]()).HasDefaults() {
+		t.Error("the default of a pair is not found")
+	}
+	if !valid(value.RowOf[Holder[entry]]()).HasDefaults() {
+		t.Error("the default of a lone unmarshaler is not found")
+	}
+	if valid(value.RowOf[Holder[[]growingPair]]()).HasDefaults() {
+		t.Error("methods that keep zero count as a default")
+	}
+}

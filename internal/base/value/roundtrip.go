@@ -39,8 +39,9 @@ func recoverMethod(err *error) {
 }
 
 // check returns an error if the bytes that were written for v cannot be read, or if the value keeps changing. A pair of
-// methods may change it in the first round trip, as by rounding or by applying a default. If exact is set, it may only
-// mask strings and replace zeros. Only the errors of exact show values, because the others reach logs and dead letters.
+// methods may change it in the first round trip, as by rounding or by applying a default, but the unmarshaler may not
+// erase a part. If exact is set, the pair may only mask strings and replace zeros. Only the errors of exact show values,
+// because the others reach logs and dead letters.
 func (p methodPair) check(v reflect.Value, written []byte, exact bool) error {
 	back := reflect.New(v.Type()).Elem()
 	if err := p.read(bytes.Clone(written), back); err != nil {
@@ -64,7 +65,10 @@ func (p methodPair) check(v reflect.Value, written []byte, exact bool) error {
 		return nil
 	}
 	d := p.compare(comparer{skipsStrings: p.oneWay}, v, back)
-	if d == nil || err == nil && !p.oneWay && p.isStable(back, again) {
+	if d != nil && err == nil && !p.oneWay && p.isStable(back, again) {
+		d = p.compare(*erasures(), v, back)
+	}
+	if d == nil {
 		return nil
 	}
 	return within(d.path, fmt.Errorf("%s reads another value than its marshaler has written; %s", v.Type(), p.remedy()))

@@ -198,7 +198,13 @@ func TestUnstableResultOfAnUnmarshalerNeverCommits(t *testing.T) {
 	s.verify(defaults.Deposits(6), 1)
 }
 
-// An unmarshaler that loses each value is stable too. The warning says how to stop calling it.
+func TestUnmarshalerThatErasesAValueIsIgnored(t *testing.T) {
+	t.Parallel()
+	s := openOldStore(t, "tallies")
+	expectLines(t, s.run(defaults.Tallies(4)), []string{"0 1", "1 1", "2 2", "3 3"})
+}
+
+// The earlier release has already lost counts. The warning says how to repair them.
 func TestTagAndRebuildRepairAnUnmarshalerThatMisreads(t *testing.T) {
 	t.Parallel()
 	type tagged struct {
