@@ -22,6 +22,7 @@ import (
 func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggregation[T] {
 	c := &combiner[T, A]{name: name, lift: lift, combine: combine, mutable: isMutable(reflect.TypeFor[A]())}
 	c.row, c.err = value.RowOf[A](scalarName[A](name)...)
+	c.settler = newSettler(c.row, nil)
 	return c
 }
 
@@ -49,6 +50,7 @@ func columnsOf[A any](row *value.Row[A], fn string) []state.Column {
 type combiner[T, A any] struct {
 	name    string
 	row     *value.Row[A]
+	settler settler[A]
 	err     error
 	lift    func(T) A
 	combine func(A, A) A
@@ -145,8 +147,9 @@ type combineTable[T, A any] struct {
 }
 
 type combined[A any] struct {
-	a   A
-	has bool
+	a       A
+	has     bool
+	isLarge bool // see settler.settle
 }
 
 func (t *combineTable[T, A]) Reset() {
@@ -173,7 +176,14 @@ func (t *combineTable[T, A]) Add(slot int, v T) error {
 
 func (t *combineTable[T, A]) add(s *combined[A], a A) {
 	if s.has {
-		a = t.c.combine(s.a, a)
+		sum := s.a
+		if t.c.settler.isNeeded() {
+			a, _ = t.c.settler.settle(a)
+			if !s.isLarge {
+				sum, s.isLarge = t.c.settler.settle(sum)
+			}
+		}
+		a = t.c.combine(sum, a)
 	}
 	s.a, s.has = a, true
 }
@@ -216,6 +226,7 @@ func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T)) Aggr
 	f := &folder[T, A]{name: name, fn: fn, step: step}
 	var err error
 	f.row, f.err = value.RowOf[A](scalarName[A](name)...)
+	f.settler = newSettler(f.row, nil)
 	if f.items, err = value.RowOf[T](); f.err == nil {
 		f.err = err
 	}
@@ -226,6 +237,7 @@ type folder[T, A any] struct {
 	name, fn string
 	row      *value.Row[A]
 	items    *value.Row[T]
+	settler  settler[A]
 	err      error
 	step     func(acc *A, has bool, v T) // has is false for the first value of a key
 }
@@ -271,6 +283,7 @@ func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 // fold applies encoded values to acc. has is false for a new key.
 func (f *folder[T, A]) fold(acc *A, has bool, items []byte) error {
 	var v, zero T
+	settles := f.settler.isNeeded()
 	for ; len(items) > 0; has = true {
 		encoded, rest, err := readSized(items)
 		if err != nil {
@@ -282,6 +295,11 @@ func (f *folder[T, A]) fold(acc *A, has bool, items []byte) error {
 		}
 		f.step(acc, has, v)
 		items = rest
+		if settles && len(items) > 0 {
+			var isLarge bool
+			*acc, isLarge = f.settler.settle(*acc)
+			settles = !isLarge
+		}
 	}
 	return nil
 }

@@ -21,7 +21,11 @@ func (c *combiner[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, er
 	if err != nil {
 		return dst, err
 	}
-	for _, delta := range deltas {
+	isLarge := false
+	for i, delta := range deltas {
+		if i > 0 && !isLarge && c.settler.isNeeded() {
+			sum, isLarge = c.settler.settle(sum)
+		}
 		next, err := readCustom(c.name, c.row, delta)
 		if err != nil {
 			return dst, err

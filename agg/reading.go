@@ -24,12 +24,14 @@ func init() {
 func (c *combiner[T, A]) with(r *value.Reading) any {
 	other := *c
 	other.row = c.row.With(r)
+	other.settler = newSettler(other.row, r)
 	return &other
 }
 
 func (f *folder[T, A]) with(r *value.Reading) any {
 	other := *f
 	other.row = f.row.With(r)
+	other.settler = newSettler(other.row, r)
 	other.items = f.items.With(r)
 	return &other
 }

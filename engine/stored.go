@@ -27,6 +27,7 @@ type goTypes struct {
 	conversions []Conversion
 	marshaled   []reflect.Type // see plan.GoTypes
 	corrected   bool           // the correction roundTrips applies
+	settles     bool           // the correction accumulatorDefaults applies
 	reading     value.Reading
 }
 

@@ -20,6 +20,17 @@ import (
 // roundTrips is the correction by which values come back as they were set, or are refused.
 var roundTrips = plan.Correction{Name: "go-round-trips", Since: txstate.Semantics8}
 
+// accumulatorDefaults is the correction by which an unmarshaler changes an accumulator after each value, and not only
+// between batches.
+var accumulatorDefaults = plan.Correction{Name: "accumulator-defaults", Since: txstate.Semantics9}
+
+// noteAccumulator registers the type of a custom aggregate's accumulator, which is nil for any other aggregate.
+func (g *goTypes) noteAccumulator(t reflect.Type) {
+	if t != nil && gotype.TraitsOf(t, gotype.Row).Has(value.CallsMarshaler|value.SkipsUnmarshaler) {
+		g.settles = true
+	}
+}
+
 // noteTraits registers a type that the pipeline encodes.
 func (g *goTypes) noteTraits(t reflect.Type, e gotype.Encoding) {
 	traits := gotype.TraitsOf(t, e)
@@ -36,6 +47,9 @@ func (g *goTypes) noteTraits(t reflect.Type, e gotype.Encoding) {
 func (g *goTypes) planMethods(pl *plan.Plan) {
 	if g.corrected {
 		pl.Correct(roundTrips)
+	}
+	if g.settles {
+		pl.Correct(accumulatorDefaults)
 	}
 	pl.Reading = &g.reading
 	types := &pl.Definition.Types

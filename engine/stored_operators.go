@@ -84,6 +84,7 @@ func cellTypes[T any](a agg.Aggregation[T]) aggport.Types {
 
 // sendsCells registers the types in the deltas of an aggregate that has no state.
 func (p *Pipeline) sendsCells(cells aggport.Types) {
+	p.types.noteAccumulator(cells.Result)
 	for _, v := range append(cells.Values, aggport.Value{Type: cells.Result}) {
 		if v.Type != nil {
 			p.sends(v.Type)
@@ -96,6 +97,7 @@ func (p *Pipeline) storesCells(e *plan.Exchange, key reflect.Type, cells aggport
 	rows := e.Rows()
 	s := p.stores(&rows.Schema.Name, key)
 	s.folded = cells.Input
+	p.types.noteAccumulator(cells.Result)
 	switch {
 	case cells.Result != nil:
 		s.add(storedValue, cells.Result, gotype.Row, rows.Schema.Values)
