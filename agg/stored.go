@@ -32,8 +32,10 @@ func (*combineTable[T, A]) StoredTypes() aggport.Types {
 	return aggport.Types{Result: reflect.TypeFor[A](), Rewrite: rewriteCustom}
 }
 
-func (*foldTable[T, A]) StoredTypes() aggport.Types {
-	return aggport.Types{Result: reflect.TypeFor[A](), Input: reflect.TypeFor[T](), Rewrite: rewriteCustom}
+func (t *foldTable[T, A]) StoredTypes() aggport.Types {
+	return aggport.Types{
+		Result: reflect.TypeFor[A](), Input: reflect.TypeFor[T](), Rewrite: rewriteCustom, FoldsTo: t.f.foldsTo,
+	}
 }
 
 func (t *table[T, A]) StoredTypes() aggport.Types {

@@ -34,8 +34,8 @@ type Conversion struct {
 // values of a [KeyedMap], pass TABLE.MAP as the state.
 //
 // An agg.Fold in session windows or with a TTL in event time also stores its input, and folds that again. A migration
-// that converts its accumulator must therefore convert its input too, or it is refused. If both have the same type, f
-// is applied to both.
+// that converts its accumulator must therefore convert its input too. It is refused unless the converted input folds
+// to the converted accumulator. If both have the same type, f is applied to both.
 //
 // The converted values are not emitted, so the states and sinks downstream keep their rows. f must depend only on its
 // argument. If it fails or panics, the migration stops and leaves the store unchanged.

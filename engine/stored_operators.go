@@ -169,6 +169,13 @@ func (r reshaping) cells(e *plan.Exchange, cells aggport.Types) rewriters {
 			all[plan.RoleOpen] = keyedwindow.Rewrite(windows, whole, lists)
 		}
 	}
+	if r.convertsFold() {
+		if sessions, ok := e.NewOperator().(*keyedwindow.Session); ok {
+			all[plan.RoleOpen] = checkingFolds(all[plan.RoleOpen], sessions.Folds, whole, cells)
+		} else {
+			all[plan.RoleTTL] = checkingFolds(all[plan.RoleTTL], ttl.Folds, whole, cells)
+		}
+	}
 	return all
 }
 

@@ -5,7 +5,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/shape"
+	"github.com/tridentd/tridentd/state"
 )
 
 // GoTypes describes the Go types whose values a pipeline stores. It is zero for a pipeline file, and in the definitions
@@ -108,6 +110,22 @@ type StoredRow struct {
 	Get func(key []byte) ([]byte, bool, error)
 	// GetOwner is like Get for the state that it belongs to.
 	GetOwner func(key []byte) ([]byte, bool, error)
+	// Cursor reads the index rows of the state, as they were before. It only moves forward.
+	Cursor func() index.Cursor
+}
+
+// Index returns the index of the row's key.
+func (r *StoredRow) Index() *index.Index {
+	x := &index.Index{Open: r.Cursor}
+	x.Select(state.ShardOf(r.Key, r.Shards), r.Key)
+	return x
+}
+
+// StoredFold is an accumulator, with the stored cells from which its operator can compute it again.
+type StoredFold struct {
+	Result []byte
+	Start  []byte // the accumulator before the deltas, or nil
+	Deltas [][]byte
 }
 
 // RewriteValue returns the new encoding of a value. It does not modify its argument.

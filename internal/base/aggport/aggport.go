@@ -15,6 +15,9 @@ type Types struct {
 	Values []Value
 	// Rewrite returns a value or a delta with its cells edited.
 	Rewrite func(cells []byte, e Edit) ([]byte, error)
+	// FoldsTo reports whether the deltas, applied to start, give the accumulator want. start may be nil. Only a fold
+	// has this function.
+	FoldsTo func(want, start []byte, deltas [][]byte) (bool, error)
 }
 
 // Value is the argument of a built-in aggregate.

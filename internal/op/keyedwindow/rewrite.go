@@ -88,3 +88,42 @@ func (o *Count) rewriteOpen(key, val []byte, cells plan.RewriteValue) ([]byte, e
 	stored.N = o.wasN // the migration may also change the size
 	return stored.store(nil), err
 }
+
+// Folds calls visit for each open session of a key, if the row is that key's own. The aggregate must be a fold.
+func (o *Session) Folds(row plan.StoredRow, visit func(plan.StoredFold) error) error {
+	if state.IsIndexKey(row.Key) || opstate.IsNode(row.Value) {
+		return nil
+	}
+	o.chunks = chunker{key: row.Key}
+	if err := o.load(row.Value); err != nil {
+		return err
+	}
+	visitOpen := func() error {
+		for i := range o.open {
+			s := &o.open[i]
+			result, exists, err := row.GetOwner(sessionKey(nil, s.start, s.end, row.Key))
+			if err == nil && exists {
+				err = visit(plan.StoredFold{Result: result, Deltas: [][]byte{s.cells}})
+			}
+			if err != nil {
+				return err
+			}
+		}
+		o.open = o.open[:0]
+		return nil
+	}
+	if o.indexed.count == 0 {
+		return visitOpen()
+	}
+	x := row.Index()
+	o.byEnd.Open(x, openMap, o.indexed.saved)
+	for e := range o.byEnd.All() {
+		if err := o.loadEntry(e); err != nil {
+			return err
+		}
+		if err := visitOpen(); err != nil {
+			return err
+		}
+	}
+	return x.Err()
+}

@@ -286,8 +286,7 @@ func (r *resolver) checkLasts(c plan.Conversion, e *TypeEdit) error {
 		c.GoName, phrase.State(c.State))
 	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "", err, fmt.Sprintf(
 		"convert that input too, so that folding it gives the converted accumulator: add "+
-			"engine.Convert(%q, func(old Old) (%s, error) { ... }) to the migration; "+
-			"if the input is right as it is, return it unchanged", c.State, e.input.Is.GoName))
+			"engine.Convert(%q, func(old Old) (%s, error) { ... }) to the migration", c.State, e.input.Is.GoName))
 }
 
 // isConverted reports whether a user's function settles a difference.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updater"
@@ -88,7 +89,10 @@ func (r *reshaper) get(ctx context.Context, key []byte) ([]byte, bool, error) {
 func (r *reshaper) value(ctx context.Context, key, val []byte) ([]byte, error) {
 	get := func(key []byte) ([]byte, bool, error) { return r.get(ctx, key) }
 	getOwner := func(key []byte) ([]byte, bool, error) { return r.snap.Get(ctx, r.owner, key) }
-	val, err := r.rewrite(plan.StoredRow{Key: key, Value: val, Shards: r.snap.Shards(), Get: get, GetOwner: getOwner})
+	cursor := func() index.Cursor { return forwardCursor{ctx, r} }
+	val, err := r.rewrite(plan.StoredRow{
+		Key: key, Value: val, Shards: r.snap.Shards(), Get: get, GetOwner: getOwner, Cursor: cursor,
+	})
 	if err == nil || errors.Is(err, plan.ErrRowDeleted) || ctx.Err() != nil {
 		return val, err
 	}
@@ -103,4 +107,24 @@ func (r *reshaper) value(ctx context.Context, key, val []byte) ([]byte, error) {
 		e.Err = fmt.Errorf("key %s: %w", value.KeyText(key), e.Err)
 	}
 	return nil, e
+}
+
+// forwardCursor reads the index rows of a reshaper's state. Unlike a pebblestate.Cursor, it also finds those that the
+// slots of a cluster hold.
+type forwardCursor struct {
+	ctx context.Context
+	r   *reshaper
+}
+
+// Seek implements index.Cursor.
+func (c forwardCursor) Seek(shard int, from []byte) (key, val []byte, _ error) {
+	for row, err := range c.r.snap.ScanShard(c.ctx, c.r.stored, shard, from, nil) {
+		return row.Key, append([]byte{}, row.Value...), err // an empty value must not be nil
+	}
+	return nil, nil, nil
+}
+
+// SeekBefore implements index.Cursor.
+func (forwardCursor) SeekBefore(int, []byte) (key, val []byte, _ error) {
+	return nil, nil, errors.ErrUnsupported
 }

@@ -105,13 +105,68 @@ func TestAdviceForAnEditedAccumulatorIncludesItsInput(t *testing.T) {
 	edited := billing(sessions, 1, func(b *newBill) *int64 { return &b.Sum.Amount })
 	expectText(t, s.refusal(edited), "(shapes.newBill, error)", "(shapes.charge, error)")
 	nest := engine.Convert("bills", func(old bill) (newBill, error) { return newBill{old}, nil })
-	keep := engine.Convert("bills", func(old charge) (charge, error) { return old, nil })
-	s.expectBill(s.pipeline(edited, converting(nest, keep)), "10")
+	s.expectBill(s.pipeline(edited, converting(nest, sameCharge)), "10")
 }
 
-func TestInputOfAFoldCanBeConvertedAlone(t *testing.T) {
+// refolding has the kinds of states that store their input.
+var refolding = map[string]billed{
+	"sessions": {windows: window.Session(10 * time.Second)},
+	"ttl":      {ttl: 10 * time.Second},
+}
+
+const disagreement = "does not fold to its accumulator"
+
+var sameCharge = engine.Convert("bills", func(c charge) (charge, error) { return c, nil })
+
+func TestConvertedInputMustFoldToTheAccumulator(t *testing.T) {
 	t.Parallel()
-	sessions := billed{windows: window.Session(10 * time.Second)}
-	s := afterThreeCharges(t, sessions)
-	s.expectBill(s.pipeline(billing(sessions, 100, billAmount), converting(chargeInCents)), "1000")
+	for name, b := range refolding {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := afterThreeCharges(t, b)
+			cents := billing(b, 100, billAmount)
+			expectText(t, s.refusal(cents, converting(billInCents, sameCharge)), disagreement)
+			expectText(t, s.refusal(cents, converting(chargeInCents)), disagreement)
+			s.expectBill(s.pipeline(billing(b, 1, billAmount), converting(sameCharge)), "10")
+		})
+	}
+}
+
+// The early charges are a session or a period each, and the later ones are one. So many do not fit in the key's row.
+// Only the last has an amount, so a check that misses it finds nothing wrong.
+func TestConversionChecksAllInputOfALargeKey(t *testing.T) {
+	t.Parallel()
+	const charges = 800
+	for name, b := range refolding {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, charges)
+			s.eventTime = func(p payment) time.Time { return time.Unix(1e9+20*min(p.N, charges/2), 0) }
+			declare := func(s *service, in engine.Stream[payment]) []engine.Stream[string] {
+				onlyLast := engine.Map(in, func(p payment) payment { return payment{N: 2*(p.N/(charges-1)) - 2} })
+				return billing(b, 1, billAmount)(s, onlyLast)
+			}
+			s.run(declare)
+			expectText(t, s.refusal(declare, converting(billInCents, sameCharge)), disagreement)
+			succeeded(0, s.try(s.pipeline(declare, converting(billInCents, chargeInCents))))
+		})
+	}
+}
+
+func TestOneFunctionMustSuitInputAndAccumulator(t *testing.T) {
+	t.Parallel()
+	sums := func(_ *service, in engine.Stream[payment]) []engine.Stream[string] {
+		amounts := engine.Map(in, func(p payment) float64 { return float64(p.N+1) / 10 })
+		groups := engine.GroupByWindow(amounts, window.Session(time.Minute), func(float64) int { return 1 }, "key")
+		rows := engine.Aggregate(groups, "bills", agg.Reduce("v", func(a, b float64) float64 { return a + b }))
+		text := func(r engine.Result[int, float64]) string { return fmt.Sprintf("%.2f", r.Value) }
+		return []engine.Stream[string]{engine.Map(engine.Updates[float64](rows), text)}
+	}
+	s := newService(t, 3)
+	s.run(sums)
+	s.produceOnly(1)
+	bonus := engine.Convert("bills", func(v float64) (float64, error) { return v + 10, nil })
+	expectText(t, s.refusal(sums, converting(bonus)), disagreement)
+	cents := engine.Convert("bills", func(v float64) (float64, error) { return 100 * v, nil }) // it rounds differently
+	s.expectBill(s.pipeline(sums, converting(cents)), "60.40")
 }
