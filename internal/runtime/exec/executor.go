@@ -219,6 +219,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkLookups(res); err != nil {
 		return err
 	}
+	if err := x.checkWatermarks(f, &before, &res.Carry); err != nil {
+		return err
+	}
 	if err := x.checkFailingSinks(res); err != nil {
 		return err
 	}

@@ -32,6 +32,7 @@ type lookupGuards struct {
 
 	blocking     sync.Mutex    // held by blockLookups, so that an older commit never overrides a newer one
 	withoutInput atomic.Uint64 // the txid of a batch that must read nothing, or 0
+	afterFutile  atomic.Uint64 // the txid after such a batch that has looked nothing up, or 0
 
 	// These are for a bounded run.
 	retriedAtEnd atomic.Bool
@@ -42,12 +43,13 @@ type guardedLookup struct {
 	*plan.LookupGuard
 	name     string
 	exchange int
+	timed    []*plan.State // see timedBefore
 }
 
 func (g *lookupGuards) init(p *plan.Plan) {
 	for i, e := range p.Exchanges {
 		if e.Guard() != nil && !p.Skipped[e.Name] {
-			g.all = append(g.all, guardedLookup{e.Guard(), e.Name, i})
+			g.all = append(g.all, guardedLookup{e.Guard(), e.Name, i, timedBefore(p, i)})
 		}
 	}
 	for _, s := range p.Sources {
@@ -140,17 +142,41 @@ func (p *planner) blockLookups() {
 
 // checkLookups fails a batch that breaks the invariant.
 func (x *Executor) checkLookups(res *compute.Result) error {
+	x.planner.guards.noteProgress(res)
 	for _, l := range x.planner.guards.all {
 		if l.failure(&res.Carry, true) == nil || !hasCounted(res, l.exchange) {
 			continue
 		}
 		if failed := l.failure(&res.Carry, hasCounted(res, plan.MissesOf(l.exchange))); failed != nil {
-			cause := fmt.Errorf("a view that is looked up fails: %w", failed)
-			err := phrase.NewError(batch.Permanent, plan.CodeAfterLookup, "", cause, remedyFailingLookup)
-			return err.At(batch.Partition{Source: l.name}, batch.NoOffset)
+			return l.errorFor(failed)
 		}
 	}
 	return nil
+}
+
+func (l guardedLookup) errorFor(failed *failing.Error) error {
+	cause := fmt.Errorf("a view that is looked up fails: %w", failed)
+	err := phrase.NewError(batch.Permanent, plan.CodeAfterLookup, "", cause, remedyFailingLookup)
+	return err.At(batch.Partition{Source: l.name}, batch.NoOffset)
+}
+
+// noteProgress notes whether a batch that has run again without input has looked up any row.
+func (g *lookupGuards) noteProgress(res *compute.Result) {
+	txid := uint64(res.Job.Txid)
+	hasRows := func(l guardedLookup) bool { return hasCounted(res, l.exchange) }
+	if g.withoutInput.Load() == txid && !slices.ContainsFunc(g.all, hasRows) {
+		g.afterFutile.Store(txid + 1)
+	}
+}
+
+// retryWithoutInput makes a failed batch run again without input, and reports whether that can help. It cannot if the
+// batch before has tried the same and looked nothing up. The input is then the cause, and would never be read.
+func (g *lookupGuards) retryWithoutInput(b *batch.Batch) bool {
+	if len(b.Ranges) == 0 || g.afterFutile.Load() == uint64(b.Txid) {
+		return false
+	}
+	g.withoutInput.Store(uint64(b.Txid))
+	return true
 }
 
 // asLookupFailure reports whether an error has plan.CodeAfterLookup, and gives it the code that users know.
@@ -167,16 +193,17 @@ func asLookupFailure(failure error) (at batch.Partition, ok bool) {
 // that is possible.
 func (x *Executor) avoidLookup(f *flight, at batch.Partition, failure error) bool {
 	guards, b := &x.planner.guards, f.job.Batch
-	if f.fixed || !x.cfg.Delivery.Deliver || len(b.Ranges) == 0 {
+	if f.fixed || !x.cfg.Delivery.Deliver {
 		return false
 	}
-	streams := guards.streamsAt(at)
-	streams = slices.DeleteFunc(guards.readBy(b), func(name string) bool { return !slices.Contains(streams, name) })
+	streams := f.mustWait
+	if len(streams) == 0 {
+		streams = intersection(guards.readBy(b), guards.streamsAt(at))
+	}
 	if len(streams) == 0 {
 		// The rows come from a state, such as that of a window which has closed. They may succeed before the input of
 		// this batch changes what they look up.
-		guards.withoutInput.Store(uint64(b.Txid))
-		return true
+		return guards.retryWithoutInput(b)
 	}
 	detail := x.describeLookupFailure(f, failure)
 	for _, a := range x.planner.holds.step(lifecycle.LookupFailed{Streams: streams, Detail: detail, Now: x.cfg.Now()}) {
@@ -184,6 +211,10 @@ func (x *Executor) avoidLookup(f *flight, at batch.Partition, failure error) boo
 			"table", a.Name, "error", detail, "retry_in", a.RetryIn)
 	}
 	return true
+}
+
+func intersection(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return !slices.Contains(b, name) })
 }
 
 // describeLookupFailure returns the text of an error with the remedy for a run that continues.

@@ -158,6 +158,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.forCalls = 0
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
+	running := p.runningBeforeWindows()
 	if !recorded {
 		p.restartIdleCounts(b.Time)
 		p.forCalls = p.clients.Limit(math.MaxInt64)
@@ -197,7 +198,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	f := &flight{job: j, read: make(chan struct{}), done: make(chan struct{}), committed: make(chan struct{})}
 	f.trial = p.holds.now().Batch(b.Txid, j.HeldSinks, p.onTrial(b))
-	f.trial.Streams = p.guards.readBy(b)
+	f.trial.Streams = slices.Compact(slices.Sorted(slices.Values(append(running, p.guards.readBy(b)...))))
 	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
 	f.shrunkTo = p.shrunkTo

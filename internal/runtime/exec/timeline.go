@@ -57,6 +57,7 @@ type flight struct {
 	entry  *txstate.Entry  // set by Commit
 
 	screened []string        // see forgetRefusals
+	mustWait []string        // the streams that checkWatermarks wants paused
 	trial    lifecycle.Batch // fixed by Plan
 	fixed    bool            // the batch had its ranges before it was planned, and must keep them
 

@@ -66,7 +66,7 @@ type Batch struct {
 	Held []string
 	// Sinks and Tables are on trial: if the batch fails on their rows, it is planned again without those.
 	Sinks, Tables []string
-	// Streams are those that the batch reads, and that a LookupFailed event can name.
+	// Streams are those that the batch reads or may find idle, and that a LookupFailed event can name.
 	Streams []string
 }
 
