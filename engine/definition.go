@@ -139,9 +139,7 @@ func (p *Pipeline) definition() *plan.Definition {
 	p.defineVersions(d.Roles)
 	d.ShadowedColumns = map[string][]string{}
 	for _, s := range p.sinks {
-		if s.shadowed != nil {
-			d.ShadowedColumns[s.plan.Name] = s.shadowed
-		}
+		d.ShadowedColumns[s.plan.Name] = s.shadowed
 	}
 	d.Reads = map[string][]string{}
 	for i := range p.defined {

@@ -3,6 +3,7 @@ package sinks_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,22 +88,83 @@ func TestEditMustNotAddAShadowedColumn(t *testing.T) {
 	j.FailsWith(batch.CodeConfiguration, "migrate", "--accept").Says("sink second", "column day")
 }
 
+func TestUpgradeMustNotAddAShadowedColumn(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ options, column, old, edited string }{
+		"a directory":     {"dir = 'out'", "day", "dir = 'out'", byDay},
+		"a column":        {byDay, "other", "id AS other", "id AS other, id + 1 AS day"},
+		"a column's name": {byDay, "other", "id AS other", "id AS day"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := lakeJob(t, c.options, c.column)
+			j.Run(0)
+			j.RemoveFromDefinition("shadowed_columns") // as release 250828ac leaves it
+			j.Replace(c.old, c.edited)
+			j.FailsWith(batch.CodeConfiguration, "migrate", "--accept").Says("column day", "once without the edit")
+		})
+	}
+}
+
+func TestRedirectedSinkMustNotHaveAShadowedColumn(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("lake", 1)
+	const toKafka = "connector = 'kafka', topic = 'lake', format = 'json'"
+	j := e2e.SQLJob(t, "SET connections.kafka.brokers = '"+strings.Join(b.Addrs, ",")+"';\n"+lakeSales+
+		"CREATE TABLE lake WITH ("+toKafka+") AS SELECT at, id AS day FROM sales;")
+	j.Put("sales.csv", lakeRows)
+	j.Run(0)
+	j.Replace(toKafka, "connector = 'file', "+byDay)
+	j.FailsWith(batch.CodeConfiguration, "migrate", "--accept").Says("sink lake", "column day")
+}
+
 func TestExistingSinkWithAShadowedColumnContinuesWithAWarning(t *testing.T) {
 	t.Parallel()
-	j := lakeJob(t, "dir = 'out'", "day")
+	type dated struct{ Day int }
+	dir := t.TempDir()
+	pipelineTo := func(target engine.Target[dated]) *engine.Pipeline {
+		p := engine.New("shop")
+		engine.To(engine.From(p, "sales", file.Paths(filepath.Join(dir, "*.jsonl")), codec.StdJSON[dated]()), "lake", target)
+		return p
+	}
+	sell := func(name string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(`{"Day":7}`+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lake := filesink.JSON[dated](filepath.Join(dir, "out")).By(filesink.Day, func(dated) time.Time { return time.Unix(0, 0) })
+	unchecked := struct{ engine.Target[dated] }{lake} // it hides the columns from the check, which release 250828ac lacks
+	j := e2e.GoJob(t, pipelineTo(unchecked))
+	sell("1.jsonl")
 	j.Run(0)
-	j.RemoveFromDefinition("shadowed_columns") // as release 250828ac leaves it
-	j.Replace("'out'", "'day=1'")
-	if err := os.Rename(filepath.Join(j.Dir, "out"), filepath.Join(j.Dir, "day=1")); err != nil {
-		t.Fatal(err)
+	j.RemoveFromDefinition("shadowed_columns")
+
+	for _, name := range []string{"2.jsonl", "3.jsonl"} {
+		sell(name)
+		j.Pipelines = []*engine.Pipeline{pipelineTo(lake)}
+		j.Tells(j.Run(0), "sink lake writes the column day", "read the existing files without Hive partitioning")
 	}
-	for _, name := range []string{"sales2.csv", "sales3.csv"} {
-		j.Put(name, lakeRows)
-		j.Tells(j.Run(0), "sink lake writes the column day")
-	}
-	if files, err := filepath.Glob(filepath.Join(j.Dir, "day=1", "*.jsonl")); len(files) != 3 {
+	if files, err := filepath.Glob(filepath.Join(dir, "out", "day=1970-01-01", "*.jsonl")); len(files) != 3 {
 		t.Errorf("files %q, %v", files, err)
 	}
+}
+
+func TestUpgradeMustNotAddAShadowedColumnInYAML(t *testing.T) {
+	t.Parallel()
+	j := e2e.NewJob(t, nil, `pipeline: shop
+sources:
+  sales: {file: {paths: [sales.csv]}, decode: csv, types: {id: int, at: timestamp}}
+streams:
+  dated: {from: sales, steps: [{set: {other: id}}]}
+sinks:
+  lake: {from: dated, file: {dir: out, by: {field: at, unit: day}}}
+`)
+	j.Put("sales.csv", lakeRows)
+	j.Run(0)
+	j.RemoveFromDefinition("shadowed_columns")
+	j.Replace("other: id", "day: id")
+	j.HaltsWith(batch.CodeConfiguration).Says("column day", "once without the edit")
 }
 
 func TestShadowedColumnInGo(t *testing.T) {
