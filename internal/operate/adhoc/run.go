@@ -58,6 +58,7 @@ func (e *Engine) run(
 		return err
 	}
 	staleness.FromContext(ctx).WarnOfDrift(q.named...)
+	e.answers.WarnOfPauses(ctx, staleness.FromContext(ctx), snap, q.sources)
 	clock, err := value.FromTime(now.Truncate(time.Microsecond))
 	if err != nil {
 		return err

@@ -296,6 +296,11 @@ func (s *subject) trouble(ctx context.Context, report staleness.Report, snap *pe
 	if s.replaced != "" {
 		return staleness.Stale, s.replaced
 	}
+	for _, name := range s.sources {
+		if source := report.Sources[name]; source.Condition == staleness.Stale { // it is paused
+			return staleness.Stale, source.Cause
+		}
+	}
 	return "", ""
 }
 

@@ -182,6 +182,7 @@ func (b *Backend) Query(ctx context.Context, name string, keys []string, w serve
 		return cmp.Or(t.Check(ctx), err)
 	}
 	reader.WarnOfDrift(t.Schema.Name)
+	t.WarnOfPauses(ctx, reader)
 	return t.Write(ctx, keys, w)
 }
 

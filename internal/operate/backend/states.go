@@ -134,6 +134,7 @@ func (b *Backend) withRows(ctx context.Context, sel server.Selection, f func(vie
 			return err
 		}
 		reader.WarnOfDrift(v.schema.Name)
+		v.table.WarnOfPauses(ctx, reader)
 		return f(v)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -29,6 +30,7 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 				if err != nil {
 					return err
 				}
+				table.WarnOfPauses(ctx, offlineReader(w))
 				return table.Write(ctx, keys, w)
 			})
 		}
@@ -38,6 +40,11 @@ func Query(ctx context.Context, t *Target, name string, keys []string, w server.
 		}
 		return t.withRows(ctx, db, read)
 	})
+}
+
+// offlineReader returns the reader of a stopped pipeline, whose warnings go to w.
+func offlineReader(w server.RowWriter) *staleness.Reader {
+	return &staleness.Reader{Warn: func(text string) { query.Warn(w, text) }}
 }
 
 // States returns the schemas of the states in a data directory.

@@ -3,6 +3,7 @@ package datadir
 import (
 	"context"
 
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -21,7 +22,7 @@ func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server
 		}
 		budget := query.NewBudget(2 * t.MemoryLimit) // no batch runs, so the query gets that half too
 		sql := query.NewSQL(answers, query.SQLOptions{Memory: budget})
-		return sql.Answer(ctx, query.SQLRequest{
+		return sql.Answer(staleness.NewContext(ctx, offlineReader(w)), query.SQLRequest{
 			Text: q.Text, Timeout: q.Timeout, MaxRows: q.MaxRows, Snapshot: func() (*pebblestate.Snapshot, error) { return snap, nil },
 		}, w)
 	}

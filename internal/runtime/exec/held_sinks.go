@@ -198,5 +198,10 @@ func (x *Executor) WhyHeld(sink string) string {
 	return x.planner.holds.now().Why(sink, tables...).String()
 }
 
+// IsPausedForLookup reports whether a source is paused because a lookup fails, or is being retried after that.
+func (x *Executor) IsPausedForLookup(source string) bool {
+	return x.planner.holds.now().Why(source).Kind == lifecycle.LookupFails
+}
+
 // WhyPaused says why a source is paused, or returns "".
 func (x *Executor) WhyPaused(source string) string { return x.planner.holds.now().Why(source).String() }

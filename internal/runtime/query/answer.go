@@ -46,6 +46,8 @@ type Answers struct {
 	loaded     atomic.Pointer[completeSince]
 	states     func() map[string]bool // the names of the states of plan
 	totals     func() map[string][]*total
+	findGuards sync.Once
+	guards     []*plan.LookupGuard // see lookupGuards
 
 	mu     sync.Mutex
 	tables map[string]builtTable // the most recently requested version of each static table

@@ -126,6 +126,10 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 				applied = marks.Reached
 			}
 		}
+		if source.Condition == "" && x.IsPausedForLookup(em.ID()) {
+			source.Condition = staleness.Stale
+			source.Cause = cmp.Or(x.WhyPaused(em.ID()), source.Cause)
+		}
 		source.Applied = applied
 		sources[em.ID()] = source
 	}
