@@ -142,7 +142,7 @@ func readAll[K comparable, V any](
 		return nil, readError(name, err)
 	}
 	rows := map[K]V{}
-	for row, err := range snap.Scan(ctx, name, nil, nil) {
+	for row, err := range query.StoredRows(ctx, snap, schema) {
 		if err != nil {
 			return nil, err
 		}
@@ -207,9 +207,6 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 func valueDecoder[V any](
 	schema state.Schema, stored plan.StoredTypes, r *value.Reading,
 ) (func([]byte, *V) error, error) {
-	if schema.Kind == "opaque" {
-		return nil, errors.New("it holds an operator's private rows; read a state that holds the results")
-	}
 	written := writersIn(stored, schema.Values, r)
 	if schema.Kind == "aggregate" {
 		return decoderOf[V](schema.Values, written)

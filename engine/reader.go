@@ -46,6 +46,9 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 	if err != nil {
 		return nil, err
 	}
+	if schema.Kind == "opaque" { // its keys need not have rows of their own
+		return nil, readError(name, errors.New("it holds an operator's private rows; read a state that holds the results"))
+	}
 	stored := run.PlanOf(h.run).Types().States[name]
 	d, err := newRowDecoder[K, V](schema, stored, run.PlanOf(h.run).Reading)
 	if err != nil && run.PlanOf(h.run).InSQL {

@@ -40,6 +40,9 @@ func Columns(s state.Schema) []state.Column {
 
 // StoredRows yields the encoded rows of a state, in key order.
 func StoredRows(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) iter.Seq2[pebblestate.Row, error] {
+	if s.Kind != "opaque" {
+		return snap.Scan(ctx, s.Name, nil, nil)
+	}
 	return (&Table{Schema: s, snap: snap}).Scan(ctx, Span{}, nil)
 }
 

@@ -93,7 +93,7 @@ func TestAFollowerOfADedupSeesItsKeys(t *testing.T) {
 	if len(seen) != keys {
 		t.Errorf("the follower has seen %d keys", len(seen))
 	}
-	if _, _, err := engine.ReadState[string, struct{ N int64 }](ctx, h, "first"); err == nil || !strings.Contains(err.Error(), "private rows") {
+	if _, err := engine.NewReader[string, []byte](h, "first"); err == nil || !strings.Contains(err.Error(), "private rows") {
 		t.Errorf("a typed read gives %v", err)
 	}
 }
