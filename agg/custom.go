@@ -277,7 +277,7 @@ func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 	if err != nil {
 		return dst, damaged([]string{f.name}, 0, err)
 	}
-	return appendCustom(dst, f.name, f.row, acc)
+	return f.settler.appendChecked(dst, f.name, acc)
 }
 
 // fold applies encoded values to acc. has is false for a new key.

@@ -14,6 +14,11 @@ func (c *combiner[T, A]) MergeAll(dst []byte, deltas [][]byte) ([]byte, error) {
 }
 
 func (c *combiner[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, error) {
+	for _, delta := range deltas {
+		if err := c.settler.checkLarge(c.name, delta); err != nil {
+			return dst, err
+		}
+	}
 	if old == nil {
 		old, deltas = deltas[0], deltas[1:]
 	}
@@ -34,7 +39,7 @@ func (c *combiner[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, er
 			return dst, err
 		}
 	}
-	return appendCustom(dst, c.name, c.row, sum)
+	return c.settler.appendChecked(dst, c.name, sum)
 }
 
 func (f *folder[T, A]) MergeAll(dst []byte, deltas [][]byte) ([]byte, error) {

@@ -2,8 +2,10 @@ package agg
 
 import (
 	"bytes"
+	"fmt"
 	"sync"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -53,4 +55,32 @@ func (s *settler[A]) settle(a A) (_ A, isLarge bool) {
 		return a, false
 	}
 	return back, false
+}
+
+// checkLarge fails if the cells of an accumulator that is too large to be settled change when they are read back. The
+// result would depend on where batches end. A store that calls lone unmarshalers keeps accepting that, as its release did.
+func (s *settler[A]) checkLarge(name string, cells []byte) error {
+	if len(cells) <= maxSettledBytes || !s.traits.Has(value.CallsMarshaler) || s.reading.CallsUnmarshalers() || s.hasDefaults() {
+		return nil
+	}
+	back, err := readCustom(name, s.row, cells)
+	if err != nil {
+		return err
+	}
+	again, err := appendCustom(nil, name, s.row, back)
+	if err != nil || bytes.Equal(again, cells) {
+		return err
+	}
+	return batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name,
+		fmt.Errorf("an unmarshaler changes an accumulator of %d bytes, which is read back only between batches", len(cells)),
+		"make that change in the aggregate's function")
+}
+
+// appendChecked is appendCustom followed by checkLarge.
+func (s *settler[A]) appendChecked(dst []byte, name string, a A) ([]byte, error) {
+	out, err := appendCustom(dst, name, s.row, a)
+	if err != nil {
+		return out, err
+	}
+	return out, s.checkLarge(name, out[len(dst):])
 }

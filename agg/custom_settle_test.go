@@ -112,3 +112,27 @@ func TestUnmarshalerChangesABacklogLikeLiveInput(t *testing.T) {
 	expectBacklogLikeLive[allowance](t, nil, "", []int64{0, 0, 1}, `{"N":201}`)
 	expectBacklogLikeLive[capped](t, nil, "", []int64{90, 90, -30}, `{"N":70}`)
 }
+
+func TestAnUnmarshalerMayNotChangeALargeAccumulator(t *testing.T) {
+	add := func(a, b budget[capped]) budget[capped] {
+		b.Left.N += a.Left.N
+		return b
+	}
+	v := budget[capped]{Note: strings.Repeat("large ", 1000)}
+	v.Left.N = 90
+	for name, a := range map[string]agg.Aggregation[budget[capped]]{
+		"Reduce":  agg.Reduce("v", add),
+		"Combine": agg.Combine("v", func(b budget[capped]) budget[capped] { return b }, add),
+	} {
+		stored := inBatches(t, a, []budget[capped]{v}, 1, true)
+		table := a.NewTable()
+		slot := table.New()
+		if err := table.Add(slot, v); err != nil {
+			t.Fatal(err)
+		}
+		_, err := a.Update(nil, stored, table.Append(nil, slot))
+		if err == nil || !strings.Contains(err.Error(), "make that change in the aggregate's function") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
