@@ -168,7 +168,7 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 	def.plan.Open = func(env plan.Env) (sink.Sink, error) { return open(name, env) }
 	def.indivisible = def.plan.Divide(target, open)
 	p.ownOutput.Add(p.name, name, target)
-	def.shadowed, _ = hive.Shadowed(target)
+	def.shadowed = hive.Shadowed(target)
 	for _, column := range def.shadowed {
 		p.report.warnings = append(p.report.warnings,
 			hive.DescribeShadowed(name, column)+", so a run refuses the sink if it is new; "+hive.RemedyShadowed)

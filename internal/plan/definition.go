@@ -65,8 +65,8 @@ type Definition struct {
 	// SinkForms says how each sink of a pipeline file writes its rows, by name. The definitions of d8447103 and earlier
 	// releases lack it.
 	SinkForms map[string]sinkport.Form `json:"sink_forms,omitempty"`
-	// ShadowedColumns has the result of hive.Shadowed for each sink that writes files, by name. The definitions of 250828ac
-	// and earlier releases lack it. A change to it is not a change of the pipeline.
+	// ShadowedColumns has the result of hive.Shadowed for every sink, by name. The definitions of 250828ac and
+	// earlier releases lack it. A change to it is not a change of the pipeline.
 	ShadowedColumns map[string][]string `json:"shadowed_columns,omitempty"`
 
 	// Adopted lists the columns that have their database's type in place of the declared one, oldest first. A query whose

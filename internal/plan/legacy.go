@@ -108,8 +108,7 @@ type Legacy struct {
 	// DefersTombstones gives a table with a history the tombstones of each block of records after the block's other
 	// records.
 	DefersTombstones bool
-	// KeepsMovedTombstones lets a tombstone that a history has placed just after a version also delete a later version
-	// with the same time.
+	// KeepsMovedTombstones lets a tombstone in a history also delete a version that follows it in the input.
 	KeepsMovedTombstones bool
 	// DedupsByLatestTime lets a dedup with a TTL in event time drop every row that is before its key's latest expiry,
 	// however long before. It also forgets a key before it takes the rows that the same watermark has released.

@@ -25,11 +25,11 @@ func InFolders(o Output, example string) Output {
 func (o Output) hiveOutput() Output { return o }
 
 // Shadowed returns the sorted columns of a sink that have the name of one of its directories NAME=VALUE. Hive, Spark and
-// DuckDB give such a column the value of the directory. ok is false unless the target is or embeds an Output.
-func Shadowed(target any) (columns []string, ok bool) {
+// DuckDB give such a column the value of the directory. It returns nil unless the target is or embeds an Output.
+func Shadowed(target any) (columns []string) {
 	embeds, ok := target.(interface{ hiveOutput() Output })
 	if !ok {
-		return nil, false
+		return nil
 	}
 	o := embeds.hiveOutput()
 	dir := strings.ReplaceAll(o.dir, `\`, "/")
@@ -44,7 +44,7 @@ func Shadowed(target any) (columns []string, ok bool) {
 		}
 	}
 	slices.Sort(columns)
-	return slices.Compact(columns), true
+	return slices.Compact(columns)
 }
 
 // RemedyShadowed is the remedy for a column that Shadowed returns.

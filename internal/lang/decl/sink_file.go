@@ -137,9 +137,9 @@ func (s *Sink) fileColumns(r *diag.Reporter, fields []schemacodec.Field, from st
 }
 
 // ShadowedColumns returns the result of hive.Shadowed. It is complete once CheckFields has seen all paths.
-func (s *Sink) ShadowedColumns() (columns []string, ok bool) {
+func (s *Sink) ShadowedColumns() []string {
 	if s.File == nil {
-		return nil, false
+		return nil
 	}
 	out := hive.OutputOf(s.Settings.Get("dir").Str(), s.File.written)
 	if s.File.By != nil {

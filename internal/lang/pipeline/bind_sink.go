@@ -70,7 +70,7 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 		from = "rows of " + e.Source.Scan.Source
 	}
 	s.CheckFields(b.Reporter, s.EncodedFields(w.Fields), from)
-	shadowed, _ := s.ShadowedColumns()
+	shadowed := s.ShadowedColumns()
 	for _, column := range shadowed {
 		b.Warn("%s, so a run refuses the sink if it is new; %s", hive.DescribeShadowed(s.Name, column), hive.RemedyShadowed)
 	}

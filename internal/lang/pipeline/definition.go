@@ -55,7 +55,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 	d.ShadowedColumns = map[string][]string{}
 	for _, s := range p.Decl.Sinks {
 		d.SinkForms[s.Name] = s.Form()
-		d.ShadowedColumns[s.Name], _ = s.ShadowedColumns()
+		d.ShadowedColumns[s.Name] = s.ShadowedColumns()
 	}
 	d.Reads = p.Binder.reads()
 	p.Computation.Define(d)
