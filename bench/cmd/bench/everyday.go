@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
 
 // everydayFlags are the settings of the everyday scenarios.

@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
 
 // liveBatch is the size of the batches that stand for live input.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
 
 // gen runs bench/everyday/gen for an input. The generator and the model have a process of their own because Linux

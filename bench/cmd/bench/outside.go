@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tridentd/tridentd/bench/internal/committed"
 	"github.com/tridentd/tridentd/bench/workload"
 )
 
@@ -60,7 +61,7 @@ func (b *bench) checkUpdates(ctx context.Context, topic string, want workload.Ex
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	last := map[string][]byte{}
-	err := workload.ReadCommitted(ctx, b.kafka.address, topic, func(key, value []byte) error {
+	err := committed.Read(ctx, b.kafka.address, topic, func(key, value []byte) error {
 		last[string(key)] = value
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
 
 func main() {

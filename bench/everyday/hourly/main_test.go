@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"github.com/tridentd/tridentd/bench/everyday"
-	"github.com/tridentd/tridentd/bench/everyday/everydaytest"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday/everydaytest"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
 )

@@ -1,5 +1,5 @@
 // Package everyday has the jobs of the everyday benchmark, the generator of their input, and a model of their results.
-// It imports nothing of the engine, so that the model is an independent check. See README.md.
+// It imports nothing of the engine, so that the model is an independent check. See bench/everyday/README.md.
 package everyday
 
 import (

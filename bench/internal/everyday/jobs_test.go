@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/tridentd/tridentd/bench/everyday"
-	"github.com/tridentd/tridentd/bench/everyday/everydaytest"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday/everydaytest"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/spec"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/tridentd/tridentd/bench/everyday"
+	"github.com/tridentd/tridentd/bench/internal/everyday"
 	"github.com/tridentd/tridentd/engine"
 )
 

@@ -1,4 +1,5 @@
-package workload
+// Package committed reads the output that a benchmark has written to Kafka.
+package committed
 
 import (
 	"context"
@@ -9,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ReadCommitted passes each committed record of a topic to visit, up to the topic's present end.
-func ReadCommitted(ctx context.Context, broker, topic string, visit func(key, value []byte) error) error {
+// Read passes each committed record of a topic to visit, up to the topic's present end.
+func Read(ctx context.Context, broker, topic string, visit func(key, value []byte) error) error {
 	// Fetches are small because Linux counts this process's peak memory in that of each process that it starts later.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(topic), kgo.FetchMaxBytes(1<<20),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tridentd/tridentd/bench/workload"
+	"github.com/tridentd/tridentd/bench/internal/committed"
 )
 
 // Partitions is the number of partitions of each topic.
@@ -54,6 +54,6 @@ func Send(ctx context.Context, broker, prefix string, records iter.Seq[Record]) 
 // ReadOutput sums up the committed records of a topic.
 func ReadOutput(ctx context.Context, broker, topic string) (Output, error) {
 	var out Output
-	err := workload.ReadCommitted(ctx, broker, topic, func(_, value []byte) error { return out.Add(value) })
+	err := committed.Read(ctx, broker, topic, func(_, value []byte) error { return out.Add(value) })
 	return out, err
 }
