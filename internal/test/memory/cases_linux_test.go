@@ -255,7 +255,7 @@ streams:
 sinks:
   out: {from: sessions, file: {dir: out}}
 `)
-	n := p.size(1_000_000, 3000)
+	n := p.size(1_000_000, 9000)
 	p.add("a.jsonl", n, func(i int) string {
 		return fmt.Sprintf(`{"k":"%d%s","v":%[1]d,"at":%[3]d}`, i, p.pad, 1_700_000_000+i/1000)
 	})
