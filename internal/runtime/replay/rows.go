@@ -68,7 +68,10 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 	for _, name := range slices.Sorted(maps.Keys(schemas)) {
 		different := differentRows(was.Scan(ctx, name, nil, nil), is.Scan(ctx, name, nil, nil))
 		if program.IsPaged(name) { // which keys are in pages depends on the release and on the memory limit
-			if isEmpty(different) {
+			switch differs, err := hasAny(different); {
+			case err != nil:
+				return nil, skipped, err
+			case !differs:
 				continue
 			}
 			skipped.private = true
@@ -182,11 +185,11 @@ func schemasOf(snaps ...*pebblestate.Snapshot) (map[string]state.Schema, error) 
 // pair is one key with its two values; nil where there is none.
 type pair struct{ key, was, is []byte }
 
-func isEmpty(pairs iter.Seq2[pair, error]) bool {
-	for range pairs {
-		return false
+func hasAny(pairs iter.Seq2[pair, error]) (bool, error) {
+	for _, err := range pairs {
+		return true, err
 	}
-	return true
+	return false, nil
 }
 
 // differentRows yields the rows that differ between two versions of a state, in key order.
