@@ -24,8 +24,12 @@ func priceSequences(n int, from time.Duration) (all [][]priceRecord) {
 		return [][]priceRecord{nil}
 	}
 	for _, first := range []priceRecord{
-		{0, false}, {time.Second, false},
-		{0, true}, {300 * time.Millisecond, true}, {time.Second, true}, {time.Minute, true},
+		{0, false},
+		{time.Second, false},
+		{0, true},
+		{300 * time.Millisecond, true},
+		{time.Second, true},
+		{time.Minute, true},
 	} {
 		next := from
 		if !first.tombstone {
