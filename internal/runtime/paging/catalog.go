@@ -40,6 +40,9 @@ type catalog struct {
 	recent  recentPages
 }
 
+// fewPages is the length of lists on the stack. A small batch rarely needs more pages of a shard.
+const fewPages = 8
+
 type catalogPage struct {
 	pageState
 	number uint64
@@ -87,27 +90,31 @@ func (c *catalog) set(handle uint32, to pageState) {
 // add adds a stored page. The hash table must have room for its entries.
 func (c *catalog) add(p *storedPage, sizes *Sizes) {
 	handle := c.handleOf(p.number)
+	slots := make([]uint64, 0, maxEntries)
 	for i := range p.entries {
 		if isLive(p.live, i) {
-			c.entries.insert(uint64(sizes.hash(p.entries[i].Key))<<32 | uint64(handle)<<positionBits | uint64(i))
+			slots = append(slots, sizes.hash(p.entries[i].Key)|uint64(handle)<<positionBits|uint64(i))
 		}
+	}
+	c.entries.prefetch(slots)
+	for _, slot := range slots {
+		c.entries.insert(slot)
 	}
 	c.set(handle, pageState{p.live, p.wake()})
 }
 
 // apply applies a change, or undoes it. recentBytes limits the memory of the recent pages.
 func (c *catalog) apply(ch *change, undo bool, recentBytes int64) {
-	handles := make([]uint32, len(ch.pages))
-	targets := make([]pageState, len(ch.pages))
+	var few [fewPages]pageTarget
+	targets := slices.Grow(few[:0], len(ch.pages))[:len(ch.pages)]
 	for i := range ch.pages {
 		p := &ch.pages[i]
 		if p.before == p.after {
 			continue
 		}
-		handles[i] = c.handleOf(p.number)
-		targets[i] = p.after
+		targets[i] = pageTarget{p.after, c.handleOf(p.number)}
 		if undo {
-			targets[i] = p.before
+			targets[i].pageState = p.before
 		}
 		if targets[i].live == 0 {
 			c.recent.set(p.number, nil, recentBytes)
@@ -115,27 +122,44 @@ func (c *catalog) apply(ch *change, undo bool, recentBytes int64) {
 			c.recent.set(p.number, p.row, recentBytes)
 		}
 	}
-	added := make([]uint64, 0, len(ch.entries))
-	for _, e := range ch.entries {
-		page, position := splitPlace(uint32(e))
-		slot := e>>32<<32 | uint64(handles[page])<<positionBits | uint64(position)
-		if isLive(targets[page].live, position) {
-			added = append(added, slot)
-		} else {
-			c.entries.remove(slot)
-		}
-	}
-	c.entries.fit(c.entries.used + len(added))
-	for _, slot := range added {
-		c.entries.insert(slot)
-	}
-	for i, handle := range handles {
-		if handle != 0 {
-			c.set(handle, targets[i])
+	c.applyEntries(ch.entries, targets)
+	for _, t := range targets {
+		if t.handle != 0 {
+			c.set(t.handle, t.pageState)
 		}
 	}
 	if len(c.handles) == 0 {
 		*c = catalog{}
+	}
+}
+
+// pageTarget is the state that a page of a change is to get. Its handle is 0 if the page stays as it is.
+type pageTarget struct {
+	pageState
+	handle uint32
+}
+
+// applyEntries adds those of a change's entries that are live in their pages' targets, and removes the others.
+func (c *catalog) applyEntries(entries []uint64, targets []pageTarget) {
+	slotOf := func(e uint64) (slot uint64, live bool) {
+		page, position := splitPlace(uint32(e))
+		t := &targets[page]
+		return e>>32<<32 | uint64(t.handle)<<positionBits | uint64(position), isLive(t.live, position)
+	}
+	c.entries.prefetch(entries)
+	added := 0
+	for _, e := range entries {
+		if slot, live := slotOf(e); live {
+			added++
+		} else {
+			c.entries.remove(slot)
+		}
+	}
+	c.entries.fit(c.entries.used + added)
+	for _, e := range entries {
+		if slot, live := slotOf(e); live {
+			c.entries.insert(slot)
+		}
 	}
 }
 
@@ -146,18 +170,20 @@ func splitPlace(place uint32) (page, position int) {
 
 // find returns the pages that have one of the hashes or a timer that is due, by number. It also returns the earliest
 // timer of the other pages.
-func (c *catalog) find(hashes []uint32, now int64) (found []pageChange, otherWake int64) {
+func (c *catalog) find(hashes []uint64, now int64) (found []pageChange, otherWake int64) {
+	visited := make([]*catalogPage, 0, fewPages)
 	visit := func(p *catalogPage) *pageChange {
 		if p.visit == 0 {
 			found = append(found, pageChange{number: p.number, before: p.pageState, row: c.recent.get(p.number)})
+			visited = append(visited, p)
 			p.visit = int32(len(found))
 		}
 		return &found[p.visit-1]
 	}
-	for _, location := range c.entries.appendLocations(nil, hashes) {
+	c.entries.eachLocation(hashes, func(location uint32) {
 		handle, position := splitPlace(location)
 		visit(&c.pages[handle]).wanted |= 1 << position
-	}
+	})
 	otherWake = never
 	var descend func(node int)
 	descend = func(node int) {
@@ -174,8 +200,8 @@ func (c *catalog) find(hashes []uint32, now int64) (found []pageChange, otherWak
 		descend(2*node + 2)
 	}
 	descend(0)
-	for i := range found {
-		c.pages[c.handles[found[i].number]].visit = 0
+	for _, p := range visited {
+		p.visit = 0
 	}
 	slices.SortFunc(found, func(a, b pageChange) int { return cmp.Compare(a.number, b.number) })
 	return found, otherWake

@@ -36,7 +36,7 @@ type version struct {
 // find calls catalog.find in the version with a stamp. load must fill an empty catalog with that version. Batches up
 // to committed will not be computed again.
 func (x *shardIndex) find(
-	stamp uint64, committed batch.Txid, load func(*catalog) error, hashes []uint32, now int64,
+	stamp uint64, committed batch.Txid, load func(*catalog) error, hashes []uint64, now int64,
 ) (pages []pageChange, otherWake int64, _ error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
+	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/stageport"
@@ -121,6 +122,7 @@ func appendEntry(dst []byte, e *Entry, previousWake int64) []byte {
 
 // decodeEntries appends the entries of a page or a tail to dst. They refer to row.
 func decodeEntries(dst []Entry, key, row []byte) ([]Entry, error) {
+	mem.Prefetch(row) // otherwise each entry would wait for its cache line
 	first := len(dst)
 	r := enc.NewReader(row)
 	for wake := int64(0); len(r.Rest()) > 0 && r.Err() == nil; {

@@ -46,7 +46,7 @@ type Shard struct {
 	shardBatch
 	found   sortedEntries
 	fresh   newEntries
-	hashes  []uint32 // of the keys that have deltas
+	hashes  []uint64 // of the keys that have deltas
 	decoded []Entry  // the current page
 	buf     []byte
 }
@@ -95,7 +95,7 @@ func (s *Shard) Close() {
 
 // BufferBytes returns about how much memory a closed shard keeps.
 func (s *Shard) BufferBytes() int {
-	return heldEntryBytes*cap(s.found.held) + cap(s.fresh.data) + newEntryBytes*cap(s.fresh.entries) + 4*cap(s.hashes)
+	return heldEntryBytes*cap(s.found.held) + cap(s.fresh.data) + newEntryBytes*cap(s.fresh.entries) + 8*cap(s.hashes)
 }
 
 // TimerKeys returns the keys whose timers belong to the pages. The operator must not be called for them.
@@ -144,7 +144,7 @@ func (s *Shard) Remove(e *Entry) {
 
 // noteEntry notes that the batch adds or removes the entry at a place.
 func (s *Shard) noteEntry(key []byte, place int) {
-	s.entries = append(s.entries, uint64(s.state.sizes.hash(key))<<32|uint64(place))
+	s.entries = append(s.entries, s.state.sizes.hash(key)|uint64(place))
 }
 
 // Add adds a copy of an entry for a key that has neither an entry nor a row. If it returns false, the caller must give

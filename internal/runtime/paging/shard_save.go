@@ -105,11 +105,12 @@ func (s *Shard) writePages(last bool) error {
 		n := 0
 		for previous := int64(0); n < len(order) && n < maxEntries; n++ {
 			e := s.fresh.entry(order[n])
-			longer := appendEntry(s.buf, &e, previous)
-			if len(longer) > sizes.Page && n > 0 {
+			size := len(s.buf)
+			s.buf = appendEntry(s.buf, &e, previous)
+			if len(s.buf) > sizes.Page && n > 0 {
+				s.buf = s.buf[:size]
 				break
 			}
-			s.buf = longer
 			previous = e.Wake
 			wake = min(wake, e.Wake)
 		}

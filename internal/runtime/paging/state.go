@@ -59,9 +59,10 @@ func (s Sizes) withDefaults() Sizes {
 	return s
 }
 
-// hash uses the upper half of the hash whose lower bits choose the shard.
-func (s *Sizes) hash(key []byte) uint32 {
-	return uint32(xxhash.Sum64(key)>>32) >> s.DroppedHashBits << s.DroppedHashBits
+// hash returns a word with the hash of a key in its upper half. The lower bits of the same hash choose the shard.
+func (s *Sizes) hash(key []byte) uint64 {
+	dropped := 32 + s.DroppedHashBits
+	return xxhash.Sum64(key) >> dropped << dropped
 }
 
 // The memory that the index takes, at most.

@@ -1,5 +1,7 @@
 package paging
 
+import "runtime"
+
 // hashTable is a multimap from the 32-bit hash of a key to a location of 32 bits, which is never 0. It has no pointers.
 // A slot holds the hash in its upper half. Collisions are resolved by linear probing.
 type hashTable struct {
@@ -76,17 +78,30 @@ func (t *hashTable) distance(from, to int) int {
 	return to - from
 }
 
-// appendLocations appends the locations that have one of the hashes.
-func (t *hashTable) appendLocations(dst, hashes []uint32) []uint32 {
+// eachLocation calls f with each location that has one of the hashes. Those are slots without a location.
+func (t *hashTable) eachLocation(hashes []uint64, f func(location uint32)) {
 	if t.used == 0 {
-		return dst
+		return
 	}
+	t.prefetch(hashes)
 	for _, hash := range hashes {
-		for i := t.home(uint64(hash) << 32); t.slots[i] != 0; i = t.after(i) {
-			if uint32(t.slots[i]>>32) == hash {
-				dst = append(dst, uint32(t.slots[i]))
+		for i := t.home(hash); t.slots[i] != 0; i = t.after(i) {
+			if t.slots[i]>>32 == hash>>32 {
+				f(uint32(t.slots[i]))
 			}
 		}
 	}
-	return dst
+}
+
+// prefetch loads the homes of some slots into the processor's cache. These misses overlap, whereas those of searches
+// follow one another.
+func (t *hashTable) prefetch(slots []uint64) {
+	if len(t.slots) == 0 {
+		return
+	}
+	var sum uint64
+	for _, slot := range slots {
+		sum += t.slots[t.home(slot)]
+	}
+	runtime.KeepAlive(sum)
 }
