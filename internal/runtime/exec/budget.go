@@ -21,8 +21,8 @@ import (
 //
 // Two more fractions limit numbers instead of sizes: a quarter for records in flight, and an eighth for SSTables that
 // wait for compaction. The intermediate results of batches spill to disk once they exceed a fifth. Resident shards get
-// an eighth of the amount by which the limit exceeds smallLimit, and the indexes of pages a sixteenth of the limit. The newest
-// pages get half as much, up to their default.
+// an eighth of the amount by which the limit exceeds smallLimit. The indexes of pages get a sixteenth of the limit, and
+// the newest pages half as much.
 type Budget struct {
 	Limit     int64 // 0 means no limit, and the other fields have their defaults
 	Cache     int64 // the size of the value cache, and also of the block cache
@@ -67,7 +67,7 @@ func NewBudget(limit, cache, inFlight int64) Budget {
 	b.MemTable = min(b.MemTable, max(limit/16/pebblestate.MemTables, minMemTable))
 	b.Sublevels = min(b.Sublevels, max(limit/8/sublevelBytes, 16))
 	b.Fetched = limit / 16
-	b.Pages = paging.Config{IndexBytes: limit / 16, RecentBytes: min(limit/32, paging.DefaultRecentBytes)}
+	b.Pages = paging.Config{IndexBytes: limit / 16, RecentBytes: limit / 32}
 	b.Records = limit / 4 / rowBytes
 	b.Spill = spill.Limits{Budget: limit / 5, Ceiling: limit / 8 * 3}
 	// An index has an entry for each shard of each state that spills, so it does not shrink with the buffers.

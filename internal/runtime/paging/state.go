@@ -14,14 +14,13 @@ type Config struct {
 	// IndexBytes is the memory for the indexes of all states, which each shard gets an equal part of. A shard that has
 	// used its part gives further keys rows of their own. 0 means no limit, and NoIndex gives all keys rows.
 	IndexBytes int64
-	// RecentBytes is the memory for the newest pages of all states. 0 means DefaultRecentBytes.
+	// RecentBytes is the memory for the newest pages of all states. 0 means defaultRecentBytes.
 	RecentBytes int64
 	// Sizes is zero except in tests.
 	Sizes Sizes
 }
 
-// DefaultRecentBytes is the default of Config.RecentBytes.
-const DefaultRecentBytes = 128 << 20
+const defaultRecentBytes = 128 << 20
 
 // NoIndex is the Config.IndexBytes that turns pages off.
 const NoIndex = -1
@@ -94,7 +93,7 @@ func NewState(cfg Config, n int, schema *state.Schema, nests bool, shards int) *
 	}
 	for shard := range shards {
 		s.heads = append(s.heads, headKey(shard))
-		s.indexes[shard].recentBytes = cmp.Or(cfg.RecentBytes, DefaultRecentBytes) / int64(n*shards)
+		s.indexes[shard].recentBytes = cmp.Or(cfg.RecentBytes, defaultRecentBytes) / int64(n*shards)
 	}
 	if nests {
 		s.directories = directoryKeys(schema, shards)
