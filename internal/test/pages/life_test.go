@@ -54,6 +54,9 @@ type life struct {
 	updater string // its name
 	options []engine.PipelineOption
 	out     sinktest.Memory
+	// open, unless it is nil, opens a sink that replaces out. beforeOutput, likewise, is called for each output of a batch.
+	open         func() (sink.Sink, error)
+	beforeOutput func()
 
 	batchSize int64
 	calls     atomic.Int64
@@ -123,11 +126,18 @@ func (picky) Encode(v string, r *sink.Record) error {
 }
 
 func (p picky) Open(string, string, emitter.Env) (_ sink.Sink, err error) {
-	p.Sink, err = p.l.out.Open()
+	open := p.l.out.Open
+	if p.l.open != nil {
+		open = p.l.open
+	}
+	p.Sink, err = open()
 	return p, err
 }
 
 func (p picky) Screen(ctx context.Context, out *sink.Output, _ int) (refused []sink.Refusal, _ error) {
+	if p.l.beforeOutput != nil {
+		p.l.beforeOutput()
+	}
 	if p.l.failEvery > 0 && p.l.calls.Add(1)%p.l.failEvery == 0 {
 		return nil, batch.NewError(batch.Transient, batch.CodeInternal, "screen", errors.New("injected"), "")
 	}
@@ -229,20 +239,30 @@ var placements = map[string]placement{
 	}, anyDisk},
 }
 
+// plainResults returns the results of a single batch without pages.
+func plainResults(t *testing.T, seed uint64) []string {
+	plain := &life{t: t, seed: seed, padding: strings.Repeat("p", plainPadding), updater: "timers", batchSize: events}
+	dir := t.TempDir()
+	plain.run(plain.pipeline(events), engine.Options{DataDir: dir})
+	if n := pagesIn(t, dir); n != 0 {
+		t.Fatalf("the longer keys are in %d pages", n)
+	}
+	plain.run(plain.pipeline(events), engine.Options{DataDir: dir, Drain: true})
+	results := plain.results()
+	if len(results) < 3*events {
+		t.Fatalf("there are only %d results", len(results))
+	}
+	return results
+}
+
 func TestPagesEqualPlainRowsOverManyRuns(t *testing.T) {
 	for _, seed := range testenv.Seeds(t, 1) {
-		plain := &life{t: t, seed: seed, padding: strings.Repeat("p", plainPadding), updater: "timers", batchSize: events}
-		dir := t.TempDir()
-		plain.run(plain.pipeline(events), engine.Options{DataDir: dir})
-		if n := pagesIn(t, dir); n != 0 {
-			t.Fatalf("the longer keys are in %d pages", n)
-		}
-		plain.run(plain.pipeline(events), engine.Options{DataDir: dir, Drain: true})
+		want := plainResults(t, seed)
 		for name, place := range placements {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
 				l := &life{t: t, seed: seed, padding: strings.Repeat("p", pagedPadding), updater: "timers", options: place.options(t), failEvery: 7}
 				l.live(place)
-				if got, want := l.results(), plain.results(); !slices.Equal(got, want) || len(want) < 3*events {
+				if got := l.results(); !slices.Equal(got, want) {
 					t.Errorf("%d results differ from the %d of plain rows", len(got), len(want))
 				}
 			})
