@@ -250,6 +250,8 @@ type Setting struct {
 // StateDefinition describes a state and how it is computed.
 type StateDefinition struct {
 	Schema state.Schema `json:"schema"`
+	// Settings is State.Settings. The definitions of 250828ac and earlier releases lack it.
+	Settings OperatorSettings `json:"settings,omitempty"`
 	// Paths are the chains of steps that lead to the state, sorted by source.
 	Paths []Path `json:"ways,omitempty"`
 	// Tables names the static tables that those steps look up.
@@ -322,6 +324,12 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	for i := range slices.Backward(d.States) {
 		described[d.States[i].Schema.Name] = &d.States[i]
 	}
+	settings := map[string]OperatorSettings{}
+	for _, e := range p.Exchanges {
+		if process := e.Process(); process != nil {
+			settings[process.State.Schema.Name] = process.State.Settings
+		}
+	}
 	d.States = slices.Grow([]StateDefinition(nil), len(schemas))
 	for _, s := range sortedByName(schemas) {
 		def := StateDefinition{Schema: *s}
@@ -332,6 +340,7 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 			sorting.Stable(def.Paths, func(a, b Path) int { return strings.Compare(a.Source, b.Source) })
 			def.Tables = slices.Compact(slices.Sorted(slices.Values(def.Tables)))
 		}
+		def.Settings = settings[s.Name]
 		d.States = append(d.States, def)
 	}
 	return d

@@ -12,6 +12,8 @@ import (
 type State struct {
 	// Schema gives the state's name, its columns and its windows.
 	Schema state.Schema
+	// Settings are those of the operator whose own state this is. It is nil if the Schema describes them all.
+	Settings OperatorSettings
 
 	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the
 	// key is removed.

@@ -187,7 +187,7 @@ func (v *version) describeOperator(op rel.Operator) {
 	if l, ok := op.(*rel.StateLookup); ok {
 		parts = append(parts, v.rows[l.In])
 	}
-	v.rows[op] = combine(settingsOf(op), parts...)
+	v.rows[op] = combine(settingsOf(op)+intervalOf(op), parts...)
 }
 
 // onInputs returns the term of a column that each input of an operator may send.
@@ -311,7 +311,15 @@ func (v *version) arguments(op rel.Operator, i int, describe func(*scalar.Expr) 
 	return oneOf(paths)
 }
 
-// settingsOf describes the kind of an operator, and its settings that name no column.
+// intervalOf describes the bounds of an interval join. An edit of them changes its results, but it can keep its rows.
+func intervalOf(op rel.Operator) string {
+	if j, ok := op.(*rel.Join); ok && j.Interval() {
+		return textOf(j.Within, j.Between)
+	}
+	return ""
+}
+
+// settingsOf describes the kind of an operator, and those of its settings that name no column and must not change.
 func settingsOf(op rel.Operator) string {
 	var own []any
 	switch op := op.(type) {
@@ -321,8 +329,9 @@ func settingsOf(op rel.Operator) string {
 			own = append(own, op.Windows.Shape.String())
 		}
 	case *rel.Join:
-		own = []any{
-			op.Outer, op.Within, op.Between, op.Window, op.Unbounded, op.Pairs, op.Semi, op.NullsDistinct, op.Limits,
+		own = []any{op.Outer, op.Window, op.Unbounded, op.Pairs, op.Semi, op.NullsDistinct, op.Limits}
+		if !op.Interval() {
+			own = append(own, op.Between)
 		}
 	case *rel.TopN:
 		own = []any{op.Order.Descending, op.Rows, op.Offset, op.Ranking, op.Spaced, op.Closes}

@@ -107,8 +107,11 @@ func (ls *labels) digestOver(e *scalar.Expr, column func(algebra.ID) digest) dig
 }
 
 // key covers what decides where an operator stores a row: its kind, its settings, its key and its order.
-func (o *origins) key(c *class) digest {
-	parts := []any{c.node.Op, c.node.Settings}
+func (o *origins) key(c *class) digest { return o.keyWith(c, c.node.Settings) }
+
+// keyWith is key for an operator with other settings.
+func (o *origins) keyWith(c *class, settings algebra.Settings) digest {
+	parts := []any{c.node.Op, settings}
 	for _, s := range c.node.Order {
 		parts = append(parts, s.Descending)
 	}

@@ -2,6 +2,7 @@ package lower
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 )
@@ -22,7 +23,8 @@ type Outlined struct {
 	Intake
 	// States names its state. For a lookup, that of the table's versions comes first.
 	States []string
-	// Key covers its kind, its settings, its key and its streams. Only an operator with the same Key can take its rows.
+	// Key covers its kind, its fixedSettings, its key and its streams. Only an operator with the same Key can take its
+	// rows.
 	Key string
 	// Counts covers the steps from the tables to the operator.
 	Counts string
@@ -97,7 +99,7 @@ func (o outliner) operator(n *algebra.Node) *Outlined {
 	c := o.ofNode[n]
 	x := &Outlined{
 		Inheritance: *n.Inherits, States: []string{o.stateOf(c)},
-		Key: string(digestOf(o.origins.key(c), o.streams[c])), Counts: string(o.origins.rows(c)),
+		Key: string(digestOf(o.origins.keyWith(c, fixedSettings(c.node)), o.streams[c])), Counts: string(o.origins.rows(c)),
 		CanFail: n.CanFail() || slices.ContainsFunc(stepsBefore(n), (*algebra.Node).CanFail),
 	}
 	if n.Op == algebra.Lookup && !n.FindsInTable() {
@@ -129,6 +131,15 @@ func (o outliner) operator(n *algebra.Node) *Outlined {
 	}
 	x.Updates = string(digestOf(updates...))
 	return x
+}
+
+// fixedSettings returns the settings of an operator without those that an edit may change while it keeps its rows.
+func fixedSettings(n *algebra.Node) algebra.Settings {
+	fixed := n.Settings
+	if fixed.Between != nil {
+		fixed.Between = new([2]time.Duration)
+	}
+	return fixed
 }
 
 // receive adds the producers of a class's rows to an intake. It returns a digest of the steps of the updating rows.

@@ -36,6 +36,7 @@ func (a Retracting) InstallKeyed(e *plan.Exchange, k Keyed) {
 	rows.Appends = false
 	groups, index := a.KeyedSchemas(rows.Schema, k.Windows)
 	process.State.Schema = groups
+	process.State.Settings = nil // that schema has the windows, and the values have their timers
 	process.Index = &plan.State{Schema: index}
 	process.Changes = plan.Consolidated
 	process.NewOperator = func() plan.Operator {

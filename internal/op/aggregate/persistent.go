@@ -68,7 +68,7 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 	}
 	if a.Windows.Keyed() {
 		e.Kind = &plan.Process{
-			State: &plan.State{Schema: open}, Output: rows,
+			State: &plan.State{Schema: open, Settings: plan.SettingsOf("keyed windows", a.operator(0))}, Output: rows,
 			NewOperator: func() plan.Operator { return a.operator(rows.Emit) },
 		}
 		if a.Windows.Shape.Kind() == window.OfSession {

@@ -34,8 +34,8 @@ import (
 // by a delta of plan.Table. A tombstone has its record's timestamp instead, and no table delta. The table's rows are the operator's output.
 type History struct {
 	opstate.NoTimers
-	Keep int64 // for how long of event time a replaced version is kept
-	Emit plan.Emit
+	Keep int64     `edit:"usable"` // for how long of event time a replaced version is kept
+	Emit plan.Emit `edit:"-"`
 
 	table string
 	// captured makes the operator report late versions. For other tables the sender does, because only it can tell
@@ -65,6 +65,7 @@ func InstallHistory(e *plan.Exchange, keep time.Duration, captured bool) *plan.S
 			return &History{Keep: int64(keep), Emit: rows.Emit, table: rows.Schema.Name, captured: captured}
 		},
 	}
+	e.OwnState().Settings = plan.SettingsOf("history", e.NewOperator())
 	return e.OwnState()
 }
 

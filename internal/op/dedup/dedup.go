@@ -35,8 +35,8 @@ type Operator struct {
 	Last bool
 	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means
 	// indefinitely.
-	TTL   int64
-	Clock plan.Clock // the clock that measures the TTL
+	TTL   int64      `edit:"usable"`
+	Clock plan.Clock `edit:"usable"` // the clock that measures the TTL
 
 	val []byte
 }
@@ -62,7 +62,7 @@ func readDelta(b []byte) (delta, error) {
 // Install makes e the exchange of a dedup with the settings of op. It returns the state of the keys; the caller sets
 // its TimeSources.
 func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
-	own := &plan.State{Schema: keys, Clock: op.Clock}
+	own := &plan.State{Schema: keys, Clock: op.Clock, Settings: plan.SettingsOf("dedup", op)}
 	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator { return new(op) }}
 	return own
 }

@@ -28,6 +28,9 @@
 // deadlines, uvarint last serial number, and bytes opstate.Map of each side. That maps time and serial number to the
 // byte and the row.
 //
+// After an edit to shorter bounds, the value of a key whose unmatched rows are overdue begins with byte 6 and a varint
+// watermark, until the next batch emits them.
+//
 // A segment holds rows that one batch brings to one side of a shard of an inner join, up to about 1 MiB, of keys with
 // at most 256 KiB in the batch. It is deleted when its last row expires. A batch with 8 rows or more in the shard
 // writes segments if the join's bound is within 32 times its advance of the watermark, and the shard has room (128

@@ -23,9 +23,9 @@ import (
 // are processed in order of time and then of content, so the order of their arrival within a batch has no effect.
 type Interval struct {
 	// Within is the largest distance between matching times, in nanoseconds.
-	Within int64
+	Within int64 `edit:"retimed"`
 	// Between, if not nil, bounds the time of side 1 minus the time of side 0.
-	Between *Bounds
+	Between *Bounds `edit:"retimed"`
 	// Window, if not nil, matches rows in the same window. The windows must tumble in event time.
 	Window *window.Windows
 	// Pairs emits the matching pairs.
@@ -36,7 +36,7 @@ type Interval struct {
 	NewCondition func() Condition
 	// ConditionCanFail keeps matched rows until their deadline. Every pair is then tested, so the pairs that fail do not
 	// depend on batch boundaries.
-	ConditionCanFail bool
+	ConditionCanFail bool `edit:"-"`
 
 	condition Condition
 	kept      []joinRow // the rows that were waiting before the batch
@@ -47,6 +47,7 @@ type Interval struct {
 	maps            [2]opstate.Map // by side, for a key with many rows
 	segments        *segments      // nil unless this is an innerJoin
 	val, row        []byte
+	earliest        int64 // the earliest event time of the current key's unmatched rows: see joinOverdue
 	// latest is the closed interval of the window that reach has found last.
 	latest    span
 	hasLatest bool
@@ -173,7 +174,16 @@ func ReadMatch(b []byte) (j Match, err error) {
 }
 
 // Key implements plan.Operator.
-func (o *Interval) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
+func (o *Interval) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (val []byte, keep bool, err error) {
+	o.earliest, old = splitOverdue(old)
+	val, keep, err = o.key(c, key, old, deltas)
+	if keep && c.Now < o.earliest { // a new source has lowered the watermark
+		val = withOverdue(o.earliest, val)
+	}
+	return val, keep, err
+}
+
+func (o *Interval) key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
 	for i, b := range deltas {
 		r := enc.NewReader(b)
@@ -230,7 +240,7 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 		}
 		drop(r)
 		if o.unmatched(r) && deadline >= c.Cutoff { // the match of an earlier row may be among the missing input
-			j := Match{Time: deadline}
+			j := Match{Time: max(deadline, o.earliest)}
 			j.Has[r.side], j.Rows[r.side] = true, r.wire
 			if err := o.send(c, &j); err != nil {
 				return nil, err
@@ -323,6 +333,7 @@ func (o *Interval) merge() []joinRow {
 
 // Wake implements plan.Operator.
 func (o *Interval) Wake(val []byte) int64 {
+	_, val = splitOverdue(val)
 	if inMaps(val) {
 		if h, err := readMapsHead(val); err == nil && h.wake != math.MaxInt64 {
 			return h.wake
@@ -399,6 +410,7 @@ func (o *Interval) WaitsWith() string {
 // Waits implements plan.Waiting.
 func (o *Interval) Waits(val []byte) (count, until int64, err error) {
 	until = math.MinInt64
+	_, val = splitOverdue(val)
 	switch {
 	case opstate.IsNode(val):
 		return 0, until, nil
@@ -439,6 +451,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		return innerJoin{j}
 	}
 	st := &plan.State{Schema: waiting, Reach: op.longestReach(), Withholds: op.Alone != [2]bool{}}
+	st.Settings = plan.SettingsOf("interval join", op)
 	e.Kind = &plan.Process{State: st, NewOperator: newOperator}
 	return st
 }

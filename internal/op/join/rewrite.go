@@ -45,10 +45,14 @@ func RewriteInterval(keyColumns int, sides [2]plan.RewriteValue) plan.RewriteRow
 			return w.mapEntry(row.Value)
 		case bytes.HasPrefix(row.Key, w.segments.keys.prefix):
 			return w.segmentRow(row)
-		case inMaps(row.Value):
-			return w.maps(row.Value)
 		}
-		return w.list(row.Value)
+		earliest, val := splitOverdue(row.Value)
+		rewrite := w.list
+		if inMaps(val) {
+			rewrite = w.maps
+		}
+		val, err := rewrite(val)
+		return withOverdue(earliest, val), err
 	}
 }
 

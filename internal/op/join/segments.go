@@ -31,7 +31,7 @@ const (
 // segment is an entry of a directory.
 type segment struct {
 	slot, side  int
-	first, last int64 // the times of its rows
+	first, last int64 // the times of its rows; an edit of the bounds raises first to hide those that have expired
 
 	index, entries []byte // nil until they have been read
 }
@@ -110,11 +110,16 @@ func (s *segments) end(c *plan.KeyContext, expired func(*segment) bool) {
 		c.PutNode(s.directory, nil)
 		return
 	}
+	c.PutNode(s.directory, s.encodeDirectory())
+}
+
+// encodeDirectory returns the row that lists s.stored. It is valid until s is used again.
+func (s *segments) encodeDirectory() []byte {
 	s.buf = s.buf[:0]
 	for _, g := range s.stored {
 		s.buf = binary.AppendVarint(binary.AppendVarint(append(s.buf, byte(g.slot), byte(g.side)), g.first), g.last)
 	}
-	c.PutNode(s.directory, s.buf)
+	return s.buf
 }
 
 func (s *segments) indexKey(c *plan.KeyContext, g *segment) []byte {
@@ -192,7 +197,7 @@ func (s *segments) find(
 ) (_ []joinRow, err error) {
 	for i := 0; i < len(s.stored) && err == nil; i++ {
 		if g := &s.stored[i]; g.side == side && g.first <= times.end && g.last >= times.start {
-			dst, err = s.findIn(c, dst, g, key, hash, times)
+			dst, err = s.findIn(c, dst, g, key, hash, span{max(times.start, g.first), times.end})
 		}
 	}
 	return dst, err

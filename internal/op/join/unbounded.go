@@ -22,31 +22,31 @@ import (
 // With a TTL, the fields begin with a stamp (AppendStamp). A row is retracted when the clock of the state is TTL
 // past its stamp, and a later retraction of it is ignored.
 type Unbounded struct {
-	Pairs bool       // emit matching rows together
-	Outer [2]bool    // the sides whose rows are emitted alone while they have no match
-	Semi  bool       // emit the rows of side 0 alone while they have a match
-	TTL   int64      // in nanoseconds; 0 means that rows do not expire
-	Clock plan.Clock // the clock that measures the TTL
+	Pairs bool       `edit:"void"`   // emit matching rows together
+	Outer [2]bool    `edit:"void"`   // the sides whose rows are emitted alone while they have no match
+	Semi  bool       `edit:"void"`   // emit the rows of side 0 alone while they have a match
+	TTL   int64      `edit:"usable"` // in nanoseconds; 0 means that rows do not expire
+	Clock plan.Clock `edit:"usable"` // the clock that measures the TTL
 	// AppendOnly says that neither a row nor a result is ever removed.
-	AppendOnly bool
+	AppendOnly bool `edit:"-"`
 	// Distinct promises, for each side, that no two of a key's current rows are equal. Its rows are then inserted and
 	// retracted without a read. It has no effect with a TTL or a horizon, because a retracted row may be gone already.
-	Distinct [2]bool
+	Distinct [2]bool `edit:"-"`
 	// NullsDistinct makes a key with a null match nothing, as in SQL.
-	NullsDistinct bool
+	NullsDistinct bool `edit:"void"`
 	// NewCondition, if set, returns a further test of the pairs.
-	NewCondition func() Condition
+	NewCondition func() Condition `edit:"void"`
 	// Times, if set, matches only rows whose event times it would match. The fields then begin with the time
 	// (AppendStamp), so the rows that can match are adjacent. It excludes a TTL.
-	Times *Interval
+	Times *Interval `edit:"-"`
 	// Horizon bounds the state of a join with Times. RightUpstream replaces its Upstream for side 1.
-	Horizon       opstate.Horizon
-	RightUpstream opstate.Expiry
+	Horizon       opstate.Horizon `edit:"-"`
+	RightUpstream opstate.Expiry  `edit:"-"`
 	// Range, if set, matches only rows whose ends satisfy it. The fields are then those of AppendRanged. It excludes a TTL
 	// and Times.
 	Range *Range
 	// Shared, if set, is a side that the join does not store. It excludes a TTL, Times and a Range.
-	Shared *SharedSide
+	Shared *SharedSide `edit:"-"`
 
 	numbered  bool // a copy downstream tells results apart by their identities, and needs their deletes
 	condition Condition
@@ -81,6 +81,7 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		}
 		return o
 	})
+	own.Settings = plan.SettingsOf("join", op)
 	process := e.Process()
 	process.IndexOnly = op.keepsRows()
 	if op.Shared != nil {

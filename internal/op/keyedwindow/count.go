@@ -14,10 +14,10 @@ import (
 // numbered in ledger order: by batch, then by source, partition and offset. A window closes in the batch that brings
 // its last row. A delta is the cells of one row.
 type Count struct {
-	Aggregate
-	N, Every  int64 // 0 < Every <= N
-	Retention int64 // nanoseconds of batch time for which the rows of a closed window are kept
-	Emit      plan.Emit
+	Aggregate `edit:"-"`
+	N, Every  int64     // 0 < Every <= N
+	Retention int64     `edit:"usable"` // nanoseconds of batch time for which the rows of a closed window are kept
+	Emit      plan.Emit `edit:"-"`
 
 	seen   int64
 	open   []counted

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Session is the operator of session windows. Rows of a key that are less than Gap apart form one session, which lasts
@@ -21,14 +22,14 @@ import (
 // Sessions that grow together are merged in the order of their times. That shows only in functions that depend on
 // order.
 type Session struct {
-	Aggregate
-	Step      string // the step label of the rows that it rejects
-	Gap       int64  // nanoseconds, above 0
-	Retention int64  // nanoseconds of event time for which the rows of a closed session are kept
-	ByBatch   bool   // a value has the time of its batch, and the retention is in batch time
-	Emit      plan.Emit
-	SendLate  bool // late values are emitted instead of rejected
-	DropLate  bool // late values are discarded, because another operator over the same values emits them
+	Aggregate `edit:"-"`
+	Step      string    `edit:"-"` // the step label of the rows that it rejects
+	Gap       int64     // nanoseconds, above 0
+	Retention int64     `edit:"retimed"` // nanoseconds of event time for which the rows of a closed session are kept
+	ByBatch   bool      // a value has the time of its batch, and the retention is in batch time
+	Emit      plan.Emit `edit:"-"`
+	SendLate  bool      `edit:"-"` // late values are emitted instead of rejected
+	DropLate  bool      `edit:"-"` // late values are discarded, because another operator over the same values emits them
 
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
@@ -295,6 +296,14 @@ func (o *Session) Wake(val []byte) int64 {
 		first = min(first, indexed.firstEnd)
 	}
 	return opstate.WakeAt(first)
+}
+
+// Retime implements plan.Retiming.
+func (o *Session) Retime(row plan.StoredRow, _ plan.Retimed) (val []byte, wake int64, _ error) {
+	if state.IsIndexKey(row.Key) || opstate.IsNode(row.Value) {
+		return row.Value, plan.NoWake, nil
+	}
+	return row.Value, o.Wake(row.Value), nil
 }
 
 func (o *Session) store(dst []byte) []byte {

@@ -26,18 +26,18 @@ import (
 // timestamp. It then applies its values, so a value for an expired key starts a new row. A value that is older than the
 // clock and starts a row counts as of the clock: no row expires in the batch that changed it, and nothing is rejected.
 type Operator struct {
-	TTL int64 // nanoseconds, above 0
+	TTL int64 `edit:"usable"` // nanoseconds, above 0
 	// Timed says that a delta begins with the latest event time of its values (AppendTimed), and that the clock is the watermark.
-	Timed bool
+	Timed bool `edit:"usable"`
 	// Merge combines the deltas of an aggregate in event time, which begin with a span (Runs.AppendSpan) instead. It is nil
-	// for all other states.
+	// for all other states. Only with it does the state hold Periods, so an aggregate cannot change the clock of its TTL.
 	Merge func(dst, a, b []byte) ([]byte, error)
 	// Update is the state's update function; see plan.State.
-	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
-	Emit   plan.Emit
-	Lists  bool // see plan.State
+	Update func(dst, old, delta []byte) (value []byte, keep bool, err error) `edit:"-"`
+	Emit   plan.Emit                                                         `edit:"-"`
+	Lists  bool                                                              `edit:"-"` // see plan.State
 	// Custom is set for a user's aggregate. Tasks then send a custom.Delta in the place of cells.
-	Custom *custom.Aggregate
+	Custom *custom.Aggregate `edit:"-"`
 
 	val       []byte
 	cur, next []byte
@@ -60,6 +60,7 @@ func Install(e *plan.Exchange, ttl time.Duration, clock plan.Clock) *plan.State 
 			Custom: aggregate,
 		}
 	}
+	kept.Settings = plan.SettingsOf("ttl", newOperator())
 	e.Kind = &plan.Process{State: kept, Output: rows, NewOperator: newOperator, NewRecombiner: recombinerOf(e, int64(ttl), clock)}
 	return kept
 }

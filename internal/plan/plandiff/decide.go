@@ -114,6 +114,8 @@ type Resolution struct {
 
 	// Rewrites lists the aggregates and views that keep their rows with other columns.
 	Rewrites []Rewrite
+	// Timers lists the kept states whose timers are set again.
+	Timers []MovedTimers
 	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.
 	SharedAccumulators []string
 
@@ -182,6 +184,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.hideFollowers()
 	r.explainAmbiguous()
 	r.listRewrites()
+	r.moveTimers()
 	r.drop()
 	r.listFilled()
 	r.resend()

@@ -243,6 +243,7 @@ func (c *comparison) states() {
 			c.add(Difference{Kind: State, Name: name, Aspect: "removed", Was: schemaText(&w.Schema), States: []string{name}, Means: "its rows are kept, and nothing changes them any more"})
 		default:
 			c.schema(c.withoutEditedColumns(w, i))
+			c.operator(w, i)
 			c.retraction(name)
 			c.paths(w, i)
 			c.versions(w, i)
@@ -301,16 +302,25 @@ func sameSetting(a, b plan.Setting) bool { return a.Name == b.Name && a.Value ==
 func (c *comparison) removedLike(s *plan.StateDefinition) string {
 	for i := range c.was.States {
 		w := &c.was.States[i]
-		samePaths := len(s.Paths) > 0 && slices.EqualFunc(w.Paths, s.Paths, c.samePath) // far cheaper than the rest
-		if samePaths && c.is.State(w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) {
+		isAlike := len(s.Paths) > 0 && slices.EqualFunc(w.Paths, s.Paths, c.looksAlike) // far cheaper than the rest
+		if isAlike && c.is.State(w.Schema.Name) == nil && sameForm(&w.Schema, &s.Schema) {
 			return w.Schema.Name
 		}
 	}
 	return ""
 }
 
-func (c *comparison) samePath(was, is plan.Path) bool {
+// looksAlike is samePath, but also takes a new source for the removed one that it looks like.
+func (c *comparison) looksAlike(was, is plan.Path) bool {
 	return (was.Source == is.Source || was.Source == c.like[is.Source]) && slices.Equal(was.Steps, is.Steps)
+}
+
+func samePath(was, is plan.Path) bool {
+	return was.Source == is.Source && slices.Equal(was.Steps, is.Steps)
+}
+
+func samePaths(was, is *plan.StateDefinition) bool {
+	return slices.EqualFunc(was.Paths, is.Paths, samePath)
 }
 
 // isIdentical reports whether two schemas differ at most in the state's name. Most do, and need no costlier comparison.
@@ -434,8 +444,7 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 	if len(was.Paths) == 0 || len(is.Paths) == 0 {
 		return // one of the definitions does not record its paths
 	}
-	isSame := func(a, b plan.Path) bool { return a.Source == b.Source && slices.Equal(a.Steps, b.Steps) }
-	if slices.EqualFunc(was.Paths, is.Paths, isSame) {
+	if samePaths(was, is) {
 		return
 	}
 	d := Difference{Kind: State, Name: is.Schema.Name, Need: Accept, States: []string{is.Schema.Name}}

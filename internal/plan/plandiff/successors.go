@@ -81,10 +81,6 @@ func (s *succession) results(next *plan.Successor) {
 	}
 }
 
-func samePaths(was, is *plan.StateDefinition) bool {
-	return slices.EqualFunc(was.Paths, is.Paths, new(comparison).samePath)
-}
-
 // isUnchanged reports whether a view or a sink has the query, the operators and the columns that it had.
 func (s *succession) isUnchanged(is *plan.StateDefinition) bool {
 	was := s.was.State(is.Schema.Name)
@@ -211,6 +207,7 @@ func (s *succession) redefine(old, name string) {
 		def.Schema = was.Schema
 		def.Schema.Name = is.Schema.Name
 		def.Cells = was.Cells
+		def.Settings = was.Settings
 		if old == name {
 			*was = def
 		} else {

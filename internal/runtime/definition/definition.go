@@ -108,6 +108,11 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
 		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
 	}
+	for i := range d.States {
+		if old := was.State(d.States[i].Schema.Name); old != nil && old.Settings == nil {
+			d.States[i].Settings = nil
+		}
+	}
 	was.States = withoutFailures(&was)
 	d.States = withoutFailures(&d)
 	d.Roles = was.Roles
@@ -262,7 +267,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(r.Reshaped)+len(r.Rewrites) > 0 { // a run has migrated the store by now, unlike other users of the executor
+	if r.EditsStore() { // a run has migrated the store by now, unlike other users of the executor
 		return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			errors.New("a state has been edited, and its stored values have not been rewritten yet"), remedy.Migrate())
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -44,11 +46,17 @@ func hasTypesOf(encoded []byte, p *plan.Plan) bool {
 	return err == nil && (was.Types.Digest == "" || was.Types.Digest == p.Types().Digest)
 }
 
-// Reshapes reports whether a start of p first has to rewrite stored values, for an edit that needs no decision. It
-// refuses one that would delete values.
-func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
-	if _, last := db.Ledger(); last == 0 || p.InSQL {
-		return false, nil
+// Reshapes reports whether a start of p first has to rewrite stored values or timers, or to rename a state, for an edit
+// that needs no decision. It refuses one that would delete values.
+func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (_ bool, err error) {
+	hasSessions := func(e *plan.Exchange) bool { return e.Rows() != nil && e.Rows().Gap > 0 }
+	if _, last := db.Ledger(); last == 0 || p.InSQL && !slices.ContainsFunc(p.Exchanges, hasSessions) {
+		return false, nil // in SQL, the only such edit is another retention of sessions
+	}
+	if p.InSQL {
+		if p, err = Continuing(ctx, db, p, hclog.NewNullLogger()); err != nil {
+			return false, err
+		}
 	}
 	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
@@ -58,7 +66,7 @@ func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 	if err == nil {
 		err = c.CheckKeepsColumns(r)
 	}
-	return err == nil && len(r.Reshaped)+len(r.Rewrites) > 0, err
+	return err == nil && r.EditsStore(), err
 }
 
 // restoreRecordedTypes lets the version that has recorded a batch return to finish it. Another version may have stored

@@ -49,6 +49,8 @@ type Edits struct {
 	Alter []Altered
 	// Thinned names the states from which a conversion has deleted rows.
 	Thinned []string
+	// Timers names the kept states whose timers are taken from Staged.
+	Timers []string
 	// Reindex lists the indexes that are filled from the rows that their views have afterwards.
 	Reindex []Reindexed
 	// Begin lists the new states that are created without rows, so that they can be read before the next batch.

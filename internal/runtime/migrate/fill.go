@@ -108,7 +108,7 @@ func (f *filling) inputOf(name string) fill.Input {
 // cannot.
 func (f *filling) followsBatches() bool {
 	return !f.o.FromInput && f.r.fills.FollowsBatches() && len(f.r.correctedTables()) == 0 &&
-		f.r.copies.write == nil && len(f.r.Rewrites) == 0
+		f.r.copies.write == nil && len(f.r.Rewrites)+len(f.r.Timers) == 0
 }
 
 // decidePages turns pages off if the store's semantics version has none. A migration keeps that version, so the release
@@ -130,7 +130,7 @@ func (f *filling) addSteps(ctx context.Context) error {
 	if err := f.decideSuspended(ctx); err != nil {
 		return err
 	}
-	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addDuplicates, f.addComputation, f.addIndexes} {
+	for _, add := range []func(context.Context) error{f.addEmptied, f.addCopies, f.addRewrites, f.addDuplicates, f.addTimers, f.addComputation, f.addIndexes} {
 		if err := add(ctx); err != nil {
 			return err
 		}

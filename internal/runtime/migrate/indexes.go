@@ -59,6 +59,9 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	if index.Name == compute.CutoffsSchema().Name {
 		entering = concat(withoutStates(entering, slices.Sorted(maps.Keys(f.Cutoffs))), cutoffRows(f.Cutoffs))
 	}
+	if index.Name == compute.TimersState {
+		entering = f.withMovedTimers(entering)
+	}
 	err = eachRow(concat(leaving...), add(state.Delete))
 	if err == nil {
 		err = eachRow(entering, add(state.Set))
@@ -71,7 +74,7 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 }
 
 // leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones,
-// and those whose cutoff is replaced.
+// and those whose cutoff or timers are replaced.
 func (f *switchRows) leaving(index string) []string {
 	names := slices.Concat(f.Drop, f.Thinned, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Filled {
@@ -79,6 +82,9 @@ func (f *switchRows) leaving(index string) []string {
 	}
 	if index == compute.CutoffsSchema().Name {
 		names = append(names, slices.Sorted(maps.Keys(f.Cutoffs))...)
+	}
+	if index == compute.TimersState {
+		names = append(names, f.Timers...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
