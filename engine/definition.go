@@ -145,6 +145,7 @@ func (p *Pipeline) definition() *plan.Definition {
 	for i := range p.defined {
 		d.Reads[p.defined[i].Schema.Name] = p.lineages[i].states()
 	}
+	p.defineSinksOfJoins(d)
 	for _, s := range p.sources {
 		part := plan.Part{Name: s.plan.ID, Settings: []plan.Setting{
 			{Name: "input", Value: s.desc, Items: s.inputs},
@@ -173,6 +174,17 @@ func (p *Pipeline) definition() *plan.Definition {
 		d.Sources = append(d.Sources, part)
 	}
 	return d
+}
+
+// defineSinksOfJoins sets plan.StateDefinition.Sinks. The sinks are sorted by now.
+func (p *Pipeline) defineSinksOfJoins(d *plan.Definition) {
+	for _, s := range p.sinks {
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(s.trail.joins()))) {
+			if d.Roles.Is(name, plan.RoleJoin) {
+				d.State(name).Sinks = append(d.State(name).Sinks, s.plan.Name)
+			}
+		}
+	}
 }
 
 func or(d, def time.Duration) time.Duration {

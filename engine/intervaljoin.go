@@ -175,7 +175,7 @@ func joinInTime[K comparable, A, B, R any](
 	out.trail.join = &e.OwnState().Schema
 	out.n.renamed = func() {
 		stream := strings.ReplaceAll(out.n.step, " ", "_")
-		was, name := e.OwnState().Schema.Name, stream+".join"
+		was, name := e.OwnState().Schema.Name, plan.JoinState(stream)
 		delete(p.states, was)
 		if _, taken := p.states[name]; taken {
 			p.errorf("%s: another join keeps a state %s; give one of them a name of its own", out.n.step, name)

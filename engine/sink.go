@@ -53,6 +53,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	}
 	def := addSink(p, name, target)
 	def.order = newSinkOrder(s.flow, target)
+	def.trail = s.trail
 	p.report.sink(name, s.trail)
 	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, s))
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
@@ -126,8 +127,9 @@ type transactor interface {
 type sinkDef struct {
 	plan   *plan.Sink
 	order  *sinkOrder
-	index  int  // in Plan.Sinks; known once the pipeline is compiled
-	upsert bool // it was added by UpsertTo
+	trail  *trail // of its stream
+	index  int    // in Plan.Sinks; known once the pipeline is compiled
+	upsert bool   // it was added by UpsertTo
 	// These are set only by UpsertTo. rows names the state that holds the sink's rows. table is the name of its SQL
 	// table, if it has one, in lower case and without the schema.
 	rows, table string

@@ -259,6 +259,8 @@ type StateDefinition struct {
 	// Joins names the states in which rows wait before they reach this one, such as those of joins. Their order does
 	// not depend on their names.
 	Joins []string `json:"joins,omitempty"`
+	// Sinks names the sinks that an interval join in Go feeds, sorted. A definition without Settings lacks it.
+	Sinks []string `json:"sinks,omitempty"`
 	// Versions are those of the steps in Go that its rows depend on, sorted by subject.
 	Versions []StepVersion `json:"versions,omitempty"`
 	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the

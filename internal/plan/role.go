@@ -62,6 +62,9 @@ func (r Role) IsCompanion() bool { return r >= RoleOpen }
 // has no such companion, a table or a view in SQL may have that name, so use Definition.Companion to look for one.
 func (r Role) Of(owner string) string { return owner + suffixes[r] }
 
+// JoinState returns the name of the state of a stream's first join.
+func JoinState(stream string) string { return stream + ".join" }
+
 // Identity is the role and the owner of a state.
 type Identity struct {
 	Role Role `json:"role,omitempty"`

@@ -148,6 +148,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.followSinks()
 	r.replanAppendingSinks()
 	r.followSourceRenames() // first, or a dropped reader would take the keys of its renamed stream along
+	ofJoins := r.followUnnamedJoins()
 	r.followDrops()
 	r.followRenames()
 	if err := r.renames(); err != nil {
@@ -165,7 +166,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	if slices.ContainsFunc(r.out.Alterations, func(a Alteration) bool { return a.Emptied }) { // r.was has changed
 		differences = Compare(r.was, r.is)
 	}
-	r.out.Differences = slices.Concat(differences, ofAggregates, stale, r.renamedWithOtherRows())
+	r.out.Differences = slices.Concat(differences, ofAggregates, ofJoins, stale, r.renamedWithOtherRows())
 	r.left()
 	r.followViews()
 	r.compareSinks()

@@ -73,6 +73,9 @@ func (r *resolver) followRenames() {
 			if r.roles.IsOperator(old) && r.roles.Owner(old) != owner { // its name says what it computes
 				continue
 			}
+			if isUnnamedJoin(&r.was, old) && isUnnamedJoin(&r.is, to[i]) { // followUnnamedJoins has decided
+				continue
+			}
 			canRename := old != to[i] && r.holds(old) && !r.leaves(old) && r.is.State(to[i]) != nil
 			if canRename && !r.staysInUse(old) && !r.staysInUse(to[i]) {
 				r.d.Rename[old] = to[i]

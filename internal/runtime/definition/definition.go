@@ -110,7 +110,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	}
 	for i := range d.States {
 		if old := was.State(d.States[i].Schema.Name); old != nil && old.Settings == nil {
-			d.States[i].Settings = nil
+			d.States[i].Settings, d.States[i].Sinks = nil, nil
 		}
 	}
 	was.States = withoutFailures(&was)

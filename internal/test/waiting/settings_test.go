@@ -41,6 +41,7 @@ func (s *site) forgetSettings() {
 	}
 	for i := range d.States {
 		d.States[i].Settings = nil
+		d.States[i].Sinks = nil
 	}
 	s.check(db.SetPlan(ctx, definition.PlanFor(stored.Sum, d)))
 }
