@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -39,7 +40,8 @@ var (
 	_ spill.SparseFile = (*SpillFile)(nil)
 )
 
-// NewSpillFile creates an empty file on the device of the database. It stays usable after the database is closed.
+// NewSpillFile creates an empty file on the device of the database, or with Options.ReadOnly in the system's temporary
+// directory. It stays usable after the database is closed.
 func (db *DB) NewSpillFile() (*SpillFile, error) {
 	if db.hosting != nil {
 		return newFillFile(db)
@@ -56,6 +58,9 @@ func newFillFile(db *DB) (*SpillFile, error) {
 }
 
 func newSpillFile(o *Options) (*SpillFile, error) {
+	if o.ReadOnly {
+		o = &Options{FS: vfs.Default, Dir: os.TempDir(), MinFreeBytes: o.MinFreeBytes}
+	}
 	f := &SpillFile{opts: o, path: o.FS.PathJoin(o.Dir, fmt.Sprintf("%s%016x", spillPrefix, random()))}
 	var err error
 	if f.file, err = o.FS.Create(f.path, vfs.WriteCategoryUnspecified); err != nil {

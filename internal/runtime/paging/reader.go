@@ -3,12 +3,9 @@ package paging
 import (
 	"bytes"
 	"context"
-	"errors"
-	"iter"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -122,15 +119,15 @@ func (r Reader) unpacked(stored Rows) Rows {
 // the pages of the other shards.
 func (r Reader) Rows(ctx context.Context, span state.Span, key []byte) Rows {
 	stored := pebblestate.ScanDetached(ctx, r.Snapshot, r.Schema.Name, span.From, span.To, nil)
-	return merged(r.Snapshot, r.unpacked(stored), func(add func(spill.Entry)) error {
+	return merged(r.unpacked(stored), inKeyOrder(r.Snapshot, func(add func(spill.Entry)) error {
 		return r.eachEntry(ctx, key, func(e *Entry, _ []byte) error {
 			isInSpan := bytes.Compare(e.Key, span.From) >= 0 && (span.To == nil || bytes.Compare(e.Key, span.To) < 0)
 			if isInSpan && !e.isPlaceholder() {
-				add(spill.Entry{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value)})
+				add(spill.Entry{Key: e.Key, Value: e.Value})
 			}
 			return nil
 		})
-	})
+	}))
 }
 
 // Timers yields the rows of the state that indexes all timers, given as stored, as if each key of the readers had a
@@ -142,7 +139,7 @@ func Timers(ctx context.Context, stored Rows, readers []Reader, rowKey func(stat
 	if len(readers) == 0 {
 		return stored
 	}
-	return merged(readers[0].Snapshot, stored, func(add func(spill.Entry)) error {
+	return merged(stored, inKeyOrder(readers[0].Snapshot, func(add func(spill.Entry)) error {
 		for _, r := range readers {
 			first := map[string]int64{} // by the key that has the timer of a shard
 			err := r.eachEntry(ctx, nil, func(e *Entry, timerKey []byte) error {
@@ -162,73 +159,5 @@ func Timers(ctx context.Context, stored Rows, readers []Reader, rowKey func(stat
 			}
 		}
 		return nil
-	})
-}
-
-// tagCancels marks an added row that removes the stored one with its key, if there is one.
-const tagCancels = 1
-
-// sortedBytes is the memory in which a reader sorts entries. More of them spill.
-const sortedBytes = 8 << 20
-
-var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
-
-// merged yields the stored rows and those that collect adds, in key order.
-func merged(snap *pebblestate.Snapshot, stored Rows, collect func(add func(spill.Entry)) error) Rows {
-	return func(yield func(pebblestate.Row, error) bool) {
-		create := func() (spill.File, error) { return stores.NewFillFile(stores.StoreOf(snap)) }
-		pool := spill.NewPool(spill.Limits{Budget: sortedBytes}, 1, create)
-		defer pool.Close()
-		space := pool.NewSpace()
-		added := space.NewSortBuffer()
-		isEmpty := true
-		err := collect(func(e spill.Entry) {
-			isEmpty = false
-			added.Add(0, e)
-		})
-		switch {
-		case err != nil:
-			yield(pebblestate.Row{}, err)
-		case isEmpty:
-			stored(yield)
-		default:
-			merge(stored, added, space, yield)
-		}
-	}
-}
-
-func merge(stored Rows, added *spill.SortBuffer, space *spill.Space, yield func(pebblestate.Row, error) bool) {
-	next, stop := iter.Pull2(stored)
-	defer stop()
-	row, err, more := next()
-	for _, e := range added.All() {
-		for ; more && err == nil && bytes.Compare(row.Key, e.Key) < 0; row, err, more = next() {
-			if !yield(row, nil) {
-				return
-			}
-		}
-		isStored := more && bytes.Equal(row.Key, e.Key)
-		if isStored && e.Tag != tagCancels {
-			err = corrupt(row.Key, errors.New("the key is also in a page"))
-		}
-		if err != nil {
-			break
-		}
-		if isStored {
-			row, err, more = next()
-		} else if !yield(pebblestate.Row{Key: e.Key, Value: e.Value}, nil) {
-			return
-		}
-	}
-	if err == nil {
-		err = space.Err()
-	}
-	for ; more && err == nil; row, err, more = next() {
-		if !yield(row, nil) {
-			return
-		}
-	}
-	if err != nil {
-		yield(pebblestate.Row{}, err)
-	}
+	}))
 }
