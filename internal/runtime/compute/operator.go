@@ -172,6 +172,7 @@ func (k *keyWorker) runShard(ctx context.Context, out *shardOutput) error {
 	if err = firstError(err, w.job.Space.Err()); err != nil { // after an error of the space, entries may be missing
 		return err
 	}
+	k.warnOfFullIndex()
 	return k.pages.Save(ctx)
 }
 

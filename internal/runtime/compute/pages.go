@@ -96,6 +96,19 @@ func (k *keyWorker) beginPages(ctx context.Context, st *paging.State) error {
 	return nil
 }
 
+// warnOfFullIndex warns if keys of the current shard have got rows for lack of memory.
+func (k *keyWorker) warnOfFullIndex() {
+	notices := k.worker.stages.cfg.Notices
+	if notices == nil || !k.pages.OverflowsFirst() {
+		return
+	}
+	notices.Warn(plan.Warning{
+		Subject: "memory for keys that expire",
+		Text:    "their index is full, so further keys take several times as long to process; the results are the same",
+		Remedy:  "raise the memory limit; docs/reference/limits.md says how much such keys need",
+	})
+}
+
 // pageStore implements paging.Store for the current shard.
 type pageStore keyWorker
 

@@ -20,6 +20,8 @@ type liveShard struct {
 	store memStore
 	shard Shard
 	txid  batch.Txid
+
+	overflows int
 }
 
 func newLiveShard(tb testing.TB, cfg Config) *liveShard {
@@ -55,6 +57,9 @@ func (l *liveShard) run(now int64, timers map[string]int64) map[string][]byte {
 	}
 	for _, key := range l.store.keys {
 		l.check(keep(s, &l.store, &Entry{Key: []byte(key), Value: []byte("a value"), Wake: timers[key], place: unplaced}))
+	}
+	if s.OverflowsFirst() {
+		l.overflows++
 	}
 	l.check(s.Save(l.tb.Context()))
 	for key, row := range l.store.writes {
@@ -210,3 +215,13 @@ type staleHead struct {
 }
 
 func (s *staleHead) Get(context.Context, []byte) ([]byte, bool, error) { return s.head, true, nil }
+
+func TestAFullIndexIsReportedOnce(t *testing.T) {
+	for limit, want := range map[int64]int{NoIndex: 0, 1000 * entryCost: 0, 10 * entryCost: 1} {
+		l := newLiveShard(t, Config{IndexBytes: limit})
+		l.addKeys(0, 100, 10, func(int64) int64 { return 1000 })
+		if l.overflows != want {
+			t.Errorf("%d reports under a limit of %d, want %d", l.overflows, limit, want)
+		}
+	}
+}

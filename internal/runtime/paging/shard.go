@@ -60,9 +60,10 @@ type shardBatch struct {
 	headKey      []byte
 	directoryKey []byte // nil unless the shard can have runs
 
-	stored    []byte // the row of the head before the batch, or nil
-	was, head head
-	limit     int64 // the memory for the index; 0 if the batch adds no entries
+	stored     []byte // the row of the head before the batch, or nil
+	was, head  head
+	limit      int64 // the memory for the index; 0 if the batch adds no entries
+	overflowed bool  // the index has lacked room for a key
 	change
 	written   int64 // the bytes of the new pages
 	otherWake int64 // the earliest timer of the pages that are not in the change
@@ -150,11 +151,18 @@ func (s *Shard) noteEntry(key []byte, place int) {
 // Add adds a copy of an entry for a key that has neither an entry nor a row. If it returns false, the caller must give
 // the key a row instead.
 func (s *Shard) Add(key, val []byte, wake int64) (bool, error) {
-	if s.indexCost()+entryCost > s.limit || wake == plan.NoWake || 2*(len(key)+len(val)) > s.state.sizes.Page {
+	if s.limit == 0 || wake == plan.NoWake || 2*(len(key)+len(val)) > s.state.sizes.Page {
+		return false, nil
+	}
+	if s.indexCost()+entryCost > s.limit {
+		s.overflowed = true
 		return false, nil
 	}
 	return true, s.add(key, val, wake)
 }
+
+// OverflowsFirst reports whether this is the first shard of its State in which the index has lacked room for a key.
+func (s *Shard) OverflowsFirst() bool { return s.overflowed && !s.state.overflowed.Swap(true) }
 
 func (s *Shard) add(key, val []byte, wake int64) error {
 	s.fresh.add(key, val, wake)

@@ -2,6 +2,7 @@ package paging
 
 import (
 	"cmp"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -75,9 +76,11 @@ const (
 // State is what a process keeps in memory about the pages of one state in one store. It is safe for concurrent use.
 type State struct {
 	sizes   Sizes
-	limit   int64 // the memory for the index of a shard
+	limit   int64 // the memory for the index of a shard; 0 if the state gets no pages
 	indexes []shardIndex
 	heads   [][]byte // the keys, by shard
+
+	overflowed atomic.Bool
 
 	// These are set if the operator is a plan.Nesting. Only those have had runs.
 	directories [][]byte // by shard
