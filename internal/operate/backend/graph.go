@@ -66,10 +66,17 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 	}
 	defer snap.Close() //nolint:errcheck // nothing was written
 	c.byState = map[string]pebblestate.Size{}
-	for _, schema := range compute.SchemasOf(b.target().Plan) {
-		if size, err := snap.Size(ctx, schema.Name); err == nil {
-			c.byState[schema.Name] = size
+	pl := b.target().Plan
+	paged := compute.PagedStates(pl)
+	for _, schema := range compute.SchemasOf(pl) {
+		size, err := snap.Size(ctx, schema.Name)
+		if err != nil {
+			continue
 		}
+		if slices.Contains(paged, schema.Name) {
+			size.Keys = -1 // one of its rows can hold many keys
+		}
+		c.byState[schema.Name] = size
 	}
 	const duty = 200 // estimates take at most this fraction of one core
 	c.until = began.Add(max(sizesFor, min(duty*time.Since(began), time.Minute)))

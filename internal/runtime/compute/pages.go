@@ -33,6 +33,16 @@ func pagedStates(p *plan.Plan) (all []pagedState) {
 	return all
 }
 
+// PagedStates returns the names of the states whose operators put keys in pages.
+func PagedStates(p *plan.Plan) (names []string) {
+	for _, st := range pagedStates(p) {
+		if st.setsTimers {
+			names = append(names, st.Schema.Name)
+		}
+	}
+	return names
+}
+
 // newPages returns the pages of the program's states, with empty indexes.
 func (p *Program) newPages(cfg paging.Config) map[*plan.State]*paging.State {
 	indexed := 0

@@ -3,6 +3,7 @@ package pages
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -149,8 +150,9 @@ func TestTinyPagesEqualPlainRows(t *testing.T) {
 			paged := newStore(t, pl)
 			must(0, in.Run(t.Context(), pl, paged, c))
 			compare("with pages", paged)
-			if len(withPages) != pagedOperators {
-				t.Errorf("only these states have had pages: %v", withPages)
+			listed := slices.Sorted(slices.Values(compute.PagedStates(pl)))
+			if len(listed) != pagedOperators || !slices.Equal(slices.Sorted(maps.Keys(withPages)), listed) {
+				t.Errorf("these states have had pages: %v, but these are listed: %v", withPages, listed)
 			}
 			spilling := scripted.Circumstances{Procs: 3, Pending: 3, Wire: true, Spill: 4 << 10, Pages: c.Pages}
 			if diff := must(in.OnSlots(t.Context(), pl, paged, 2, spilling)); diff != "" {
