@@ -290,3 +290,42 @@ func (l *life) live(place placement) {
 	}
 	l.run(l.pipeline(events), engine.Options{DataDir: dir, Drain: true})
 }
+
+func TestSlotsWithPagesMoveBetweenRunningWorkers(t *testing.T) {
+	for _, seed := range testenv.Seeds(t, 1) {
+		l := &life{t: t, seed: seed, padding: strings.Repeat("p", pagedPadding), updater: "timers", batchSize: 60, failEvery: 7}
+		l.options = []engine.PipelineOption{newJournal(t), engine.WithCluster(engine.Cluster{Slots: 2})}
+		halfway := make(chan struct{})
+		resume := make(chan struct{})
+		var outputs atomic.Int64
+		l.beforeOutput = func() {
+			if outputs.Add(1) == events/l.batchSize/2 {
+				close(halfway)
+				<-resume
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		t.Cleanup(cancel)
+		first := must(engine.Start(ctx, l.pipeline(events), engine.Options{DataDir: t.TempDir(), Worker: "first"}))
+		select {
+		case <-halfway:
+		case <-first.Done():
+			t.Fatal(first.Wait())
+		}
+		dir := t.TempDir()
+		second := must(engine.Start(ctx, l.pipeline(events), engine.Options{DataDir: dir, Worker: "second"}))
+		first.Drain()
+		close(resume)
+		must(0, first.Wait())
+		if outputs.Load() >= events/l.batchSize {
+			t.Error("the first worker has left nothing for the second")
+		}
+		must(0, second.WaitCaughtUp(ctx))
+		second.Drain()
+		must(0, second.Wait())
+		l.run(l.pipeline(events), engine.Options{DataDir: dir, Drain: true})
+		if got, want := l.results(), plainResults(t, seed); !slices.Equal(got, want) {
+			t.Errorf("%d results differ from the %d of plain rows", len(got), len(want))
+		}
+	}
+}
