@@ -21,6 +21,7 @@ import (
 
 // TimersState is the state that indexes the operators' timers by time. It is derived from the operators' own states
 // and changes in the same commits: a key has one row if Operator.Wake returns a time for its value, and none otherwise.
+// The keys in the pages of a shard share one row, with the earliest of their times (see package paging).
 const TimersState = "_timers"
 
 // TimersSchema describes TimersState. Its rows have only keys.

@@ -135,9 +135,9 @@ func (s *Shard) findInPages(ctx context.Context) error {
 	load := func(c *catalog) error { return s.loadCatalog(ctx, c) }
 	s.pages, s.otherWake, err = s.state.indexes[s.number].find(s.was.stamp, s.Committed, load, s.hashes, s.Now)
 	for i := 0; i < len(s.pages) && err == nil; i++ {
-		var size int
-		if size, err = s.readPage(ctx, &s.pages[i]); err == nil {
-			s.take(i, s.decoded, size, false)
+		var rowBytes int
+		if rowBytes, err = s.readPage(ctx, &s.pages[i]); err == nil {
+			s.take(i, s.decoded, rowBytes, false)
 		}
 	}
 	return err
@@ -206,7 +206,7 @@ func (s *Shard) findByScan(ctx context.Context) error {
 }
 
 // readPage reads the entries of a page into s.decoded, and returns the size of its row.
-func (s *Shard) readPage(ctx context.Context, p *pageChange) (size int, err error) {
+func (s *Shard) readPage(ctx context.Context, p *pageChange) (rowBytes int, err error) {
 	key := numberedKey(s.headKey, p.number, pageSuffix)
 	row := p.row
 	if row == nil {
@@ -226,7 +226,7 @@ func (s *Shard) readPage(ctx context.Context, p *pageChange) (size int, err erro
 
 // take takes the wanted and the due entries out of the page s.pages[page], or all of them if whole is set. They refer to
 // a row with the given size.
-func (s *Shard) take(page int, entries []Entry, size int, whole bool) {
+func (s *Shard) take(page int, entries []Entry, rowBytes int, whole bool) {
 	p := &s.pages[page]
 	p.after = pageState{wake: never}
 	for i := range entries {
@@ -246,5 +246,5 @@ func (s *Shard) take(page int, entries []Entry, size int, whole bool) {
 			p.after.wake = min(p.after.wake, e.Wake)
 		}
 	}
-	s.found.hold(size)
+	s.found.hold(rowBytes)
 }
