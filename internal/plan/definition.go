@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"time"
 
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -95,44 +94,8 @@ type Definition struct {
 	// Script is Plan.Script, and is set only in a stored definition. A change to it is not a change of the pipeline.
 	Script Script `json:"script,omitempty"`
 
-	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
-	// name. It belongs to the store, so each stored definition takes it over from the previous one.
-	Migrations map[string]string `json:"migrations,omitempty"`
-	// Revision is the newest revision that has written to the store. Like Migrations, it belongs to the store.
-	Revision Revision `json:"revision,omitzero"`
-	// RemovedViews has the QueryPlan.Query of each view in SQL that was removed and whose rows are kept, by its name. Like
-	// Migrations, it belongs to the store.
-	RemovedViews map[string]string `json:"removed_views,omitempty"`
-	// Retired describes those of RemovedViews that read a stream, sorted by name.
-	Retired []RetiredView `json:"retired,omitempty"`
-	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
-	IncompleteViews []string `json:"incomplete_views,omitempty"`
-	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
-	// rebuilt. It belongs to the store too.
-	Split []string `json:"split,omitempty"`
-	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
-	// they are rebuilt. It belongs to the store too. Once all are rebuilt, it is empty but not nil.
-	MixedFrames []string `json:"mixed_frames,omitzero"`
-	// MisreadValues is like MixedFrames, for the correction json-methods.
-	MisreadValues []string `json:"misread_values,omitzero"`
-	// CallsUnmarshalers records Plan.Reading, which the ledger shows only until the first batch after an upgrade. It
-	// belongs to the store too.
-	CallsUnmarshalers bool `json:"calls_unmarshalers,omitempty"`
-	// MixedJoins is like MixedFrames, for the correction large-join-keys.
-	MixedJoins []string `json:"mixed_joins,omitzero"`
-	// MisorderedTables is like MixedFrames, for the correction tombstone-order.
-	MisorderedTables []string `json:"misordered_tables,omitzero"`
-	// Marks has the states with an accepted or a partial history, and those that read them. It belongs to the store too.
-	Marks map[string]Mark `json:"marks,omitempty"`
-	// Unrepeatable has the last change of each kind that a rebuild of a state would undo. It belongs to the store too.
-	Unrepeatable map[string][]Undone `json:"unrepeatable,omitempty"`
-	// Deletions lists the states from which keys have been deleted on request. It belongs to the store too.
-	Deletions []FirstDeletion `json:"deletions,omitempty"`
-	// WindowsSince has a time before which no window has closed, for each state that had dropped none when the definition
-	// was stored. It belongs to the store too. Nothing is known about the states of release 8657f48b and earlier ones.
-	WindowsSince map[string]time.Time `json:"windows_since,omitempty"`
-	// SinkHistories is keyed by the name of a sink, and also belongs to the store.
-	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
+	// History is complete only in a stored definition.
+	History
 }
 
 // RecordVersions has the versions of the Go functions that compute the parts of a sink's records.

@@ -10,7 +10,7 @@ import (
 const EveryState = "all"
 
 // Migration is a migration that a pipeline file or program declares, so that a run applies it automatically. The fields
-// mean the same as the flags of the command migrate. A store applies each Name once: see Definition.Migrations.
+// mean the same as the flags of the command migrate. A store applies each Name once: see History.Migrations.
 type Migration struct {
 	Name      string
 	Accept    bool

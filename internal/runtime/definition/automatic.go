@@ -100,7 +100,7 @@ func (c *Change) replacesKeptRows(name string) bool {
 }
 
 // RemovedViews returns the queries of the views that are no longer in the pipeline but still have stored rows, by name.
-// The result becomes plan.Definition.RemovedViews. stays reports whether a state's rows survive the change.
+// The result becomes plan.History.RemovedViews. stays reports whether a state's rows survive the change.
 func (c *Change) RemovedViews(stays func(name string) bool) map[string]string {
 	removed := map[string]string{}
 	maps.Copy(removed, c.Was.RemovedViews)

@@ -146,7 +146,7 @@ func Pending(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
 	return !done, nil
 }
 
-// Migrations returns plan.Definition.Migrations of a store. known is false if no pipeline has committed to it.
+// Migrations returns plan.History.Migrations of a store. known is false if no pipeline has committed to it.
 func Migrations(ctx context.Context, db Reader) (applied map[string]string, known bool, err error) {
 	have, known, err := storedPlan(ctx, db)
 	if _, last := db.Ledger(); err != nil || !known || last == 0 {
@@ -157,16 +157,6 @@ func Migrations(ctx context.Context, db Reader) (applied map[string]string, know
 		return nil, false, undecodable(have.Sum, err)
 	}
 	return maps.Clone(was.Migrations), true, nil
-}
-
-// Applied returns the migrations that the store has applied, plus the one that the pipeline declares.
-func (c *Change) Applied() map[string]string {
-	applied := map[string]string{}
-	maps.Copy(applied, c.Was.Migrations)
-	if m := c.Plan.Migration; m != nil {
-		applied[m.Name] = storedDecisions(m)
-	}
-	return applied
 }
 
 // resolveAlone resolves the differences as a start of p does, without any decisions. It returns an error if they need a

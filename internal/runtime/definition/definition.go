@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -76,26 +75,12 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Types = was.Types
 	d.Logical = was.Logical
 	d.Producers = was.Producers
-	d.Migrations = was.Migrations
-	d.Revision = was.Revision
+	d.History = was.History
 	d.TimeZone = was.TimeZone
 	d.UnicodeCase = was.UnicodeCase
-	d.RemovedViews = was.RemovedViews
-	d.Retired = was.Retired
-	d.SinkForms, d.SinkHistories = was.SinkForms, was.SinkHistories
-	d.ShadowedColumns = was.ShadowedColumns
 	d.Collation = was.Collation
-	d.IncompleteViews = was.IncompleteViews
-	d.Marks = was.Marks
-	d.Unrepeatable = was.Unrepeatable
-	d.Deletions = was.Deletions
-	d.WindowsSince = was.WindowsSince
-	d.Split = was.Split
-	d.MixedFrames = was.MixedFrames
-	d.MisreadValues = was.MisreadValues
-	d.CallsUnmarshalers = was.CallsUnmarshalers
-	d.MixedJoins = was.MixedJoins
-	d.MisorderedTables = was.MisorderedTables
+	d.SinkForms = was.SinkForms
+	d.ShadowedColumns = was.ShadowedColumns
 	if was.RecordVersions == nil {
 		d.RecordVersions = nil
 	}
@@ -227,32 +212,14 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	txid := a.Txid
-	everyState := func(string) bool { return true }
-	c.Is.Migrations = c.Was.Migrations
-	c.Is.Revision = c.Was.Revision.Advance(a.Plan.Revision)
-	c.Is.RemovedViews = c.RemovedViews(everyState)
-	c.Is.Retired = c.Retired(everyState, nil, txid)
-	if c.Is.IncompleteViews, err = c.IncompleteViews(ctx, db, everyState); err != nil {
+	start := &Transition{
+		Resolution: &plandiff.Resolution{Types: c.adoptedTypes()}, Txid: txid, Time: a.Now(), Sinks: c.Was.SinkHistories,
+		Applies: txid == 0 || !known, // see Pending
+	}
+	if start.Incomplete, err = c.IncompleteViews(ctx, db, start.Stays); err != nil {
 		return nil, err
 	}
-	c.Is.SinkHistories = c.Was.SinkHistories
-	c.Is.Marks = maps.Clone(c.Was.Marks)
-	c.Is.PassMarks()
-	c.Is.Unrepeatable = c.Was.Unrepeatable
-	c.Is.Deletions = c.Was.Deletions
-	c.Is.WindowsSince = c.WindowsSince(new(plandiff.Resolution), a.Now())
-	c.Is.Split = c.Was.Split
-	c.Is.MixedFrames = c.Was.MixedFrames
-	c.Is.MisreadValues = c.Was.MisreadValues
-	c.Is.MixedJoins = c.Was.MixedJoins
-	c.Is.MisorderedTables = c.Was.MisorderedTables
-	c.Is.Script = a.Plan.Script()
-	if txid == 0 || !known { // see Pending
-		c.Is.Migrations = c.Applied()
-	}
-	recorded := c.Is
-	recorded.Roles = c.RolesAfter(everyState)
-	recorded.Types = c.adoptedTypes()
+	recorded := c.After(start)
 	if known && have.Sum == a.Sum && isStoredAs(recorded, have.Definition) {
 		return schemas, nil
 	}

@@ -13,7 +13,7 @@ import (
 // The keys of a deletion are trimmed with its ledger entry. The definition remembers that there was one, so that a fill
 // can say that it brings those keys back.
 
-// NoteDeletion adds a deletion to plan.Definition.Deletions, unless its state has had an earlier one. Call it before the
+// NoteDeletion adds a deletion to plan.History.Deletions, unless its state has had an earlier one. Call it before the
 // batch with the given txid begins.
 func NoteDeletion(ctx context.Context, db Store, d txstate.Deletion, txid batch.Txid) error {
 	stored, known, err := storedPlan(ctx, db)
@@ -35,7 +35,7 @@ func NoteDeletion(ctx context.Context, db Store, d txstate.Deletion, txid batch.
 	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
 }
 
-// Deletions returns plan.Definition.Deletions with the names after a migration. They outlast their states, because the
+// Deletions returns plan.History.Deletions with the names after a migration. They outlast their states, because the
 // input may still have the records of the keys.
 func (c *Change) Deletions(r *plandiff.Resolution) (all []plan.FirstDeletion) {
 	for _, was := range c.Was.Deletions {

@@ -56,8 +56,8 @@ func CheckFaults(ctx context.Context, db Store, p *plan.Plan, log hclog.Logger) 
 	return nil
 }
 
-// KeepFaults records in a migration's new definition which states still need a rebuild.
-func (c *Change) KeepFaults(is *plan.Definition, r *plandiff.Resolution) {
+// keepFaults records in a migration's new definition which states still need a rebuild.
+func (c *Change) keepFaults(is *plan.Definition, r *plandiff.Resolution) {
 	for _, f := range faults {
 		if states := *f.marked(&c.Was); states != nil {
 			left := append([]string{}, notRebuilt(states, r)...)

@@ -31,7 +31,7 @@ func StoredReplicas(d *plan.Definition) (all []*plan.Received) {
 	return all
 }
 
-// IncompleteViews returns plan.Definition.IncompleteViews of the store after the change. See RemovedViews for stays.
+// IncompleteViews returns plan.History.IncompleteViews of the store after the change. See RemovedViews for stays.
 func (c *Change) IncompleteViews(ctx context.Context, db Reader, stays func(name string) bool) (views []string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(c.RemovedViews(stays))) {
 		incomplete, err := c.isIncomplete(ctx, db, name)
@@ -81,7 +81,7 @@ func (c *Change) isIncomplete(ctx context.Context, db Reader, name string) (bool
 	return false, nil
 }
 
-// IncompleteAt returns plan.Definition.IncompleteViews of a snapshot, which the caller must not modify. p is
+// IncompleteAt returns plan.History.IncompleteViews of a snapshot, which the caller must not modify. p is
 // Version.Plan. A reader without a pipeline gets none, so that it can dump their rows.
 func IncompleteAt(snap *pebblestate.Snapshot, p *plan.Plan) ([]string, error) {
 	sum, encoded, err := stores.PlanOf(snap)

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// MarksAt returns plan.Definition.Marks of a snapshot, which the caller must not modify.
+// MarksAt returns plan.History.Marks of a snapshot, which the caller must not modify.
 func MarksAt(snap *pebblestate.Snapshot) (map[string]plan.Mark, error) {
 	d, err := sharedAt(snap)
 	if err != nil {

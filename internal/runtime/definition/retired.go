@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// Retired returns plan.Definition.Retired after the change. renamed has the new names of sources, and txid is the last one
+// retired returns plan.History.Retired after the change. renamed has the new names of sources, and txid is the last one
 // of the store by then. See RemovedViews for stays.
-func (c *Change) Retired(stays func(name string) bool, renamed map[string]string, txid batch.Txid) (all []plan.RetiredView) {
+func (c *Change) retired(stays func(name string) bool, renamed map[string]string, txid batch.Txid) (all []plan.RetiredView) {
 	ofStreams := c.Was.StreamQueries()
 	for _, name := range slices.Sorted(maps.Keys(c.RemovedViews(stays))) {
 		v := c.Was.RetiredView(name)
@@ -78,7 +78,7 @@ func (c *Change) noteReturningViews(head *txstate.Snapshot) {
 // withoutRetiredOperators removes the operators that a retired view needs from a list of states to drop. stays reports
 // whether a state survives the change apart from that list.
 func (c *Change) withoutRetiredOperators(dropped []string, stays func(name string) bool) []string {
-	retired := c.Retired(func(name string) bool { return stays(name) && !slices.Contains(dropped, name) }, nil, 0)
+	retired := c.retired(func(name string) bool { return stays(name) && !slices.Contains(dropped, name) }, nil, 0)
 	return slices.DeleteFunc(dropped, func(name string) bool {
 		return stays(name) && slices.ContainsFunc(retired, func(v plan.RetiredView) bool { return slices.Contains(v.Operators, name) })
 	})

@@ -6,9 +6,9 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// RolesAfter returns the identities that the store records after the change: those of the pipeline's states, and those of
+// rolesAfter returns the identities that the store records after the change: those of the pipeline's states, and those of
 // the removed states for which stays is true.
-func (c *Change) RolesAfter(stays func(name string) bool) plan.Roles {
+func (c *Change) rolesAfter(stays func(name string) bool) plan.Roles {
 	all := plan.Roles{}
 	for _, s := range c.Stored {
 		if stays(s.Name) && !plan.IsEngineState(s.Name) {

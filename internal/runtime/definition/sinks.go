@@ -12,7 +12,7 @@ type PlanReader interface {
 	Plan(ctx context.Context) (pebblestate.Plan, bool, error)
 }
 
-// SinkHistories returns plan.Definition.SinkHistories of a store.
+// SinkHistories returns plan.History.SinkHistories of a store.
 func SinkHistories(ctx context.Context, db PlanReader) (map[string]plan.SinkHistory, error) {
 	have, known, err := storedPlan(ctx, db)
 	if err != nil || !known {

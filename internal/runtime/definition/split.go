@@ -61,9 +61,6 @@ func unmarkedSplit(ctx context.Context, snap *pebblestate.Snapshot, was *plan.De
 	return found, nil
 }
 
-// SplitAfter returns the states that are still split after a migration, by their new names.
-func (c *Change) SplitAfter(r *plandiff.Resolution) []string { return notRebuilt(c.Was.Split, r) }
-
 // notRebuilt returns the new names of those states whose rows a migration keeps.
 func notRebuilt(states []string, r *plandiff.Resolution) (kept []string) {
 	for _, old := range states {

@@ -9,13 +9,9 @@ import (
 )
 
 // A batch does not record that it has dropped a window. But no window is dropped until its state is as old as its
-// retention, so the definition has the age of each state that is known to have all: see plan.Definition.WindowsSince.
+// retention, so the definition has the age of each state that is known to have all: see plan.History.WindowsSince.
 
-// WindowsSince returns plan.Definition.WindowsSince after the change. now counts only if the ledger is empty.
-func (c *Change) WindowsSince(r *plandiff.Resolution, now time.Time) map[string]time.Time {
-	return c.windowsSince(&c.Is, r, now.UTC().Truncate(time.Millisecond))
-}
-
+// windowsSince returns plan.History.WindowsSince after the change. now counts only if the ledger is empty.
 func (c *Change) windowsSince(is *plan.Definition, r *plandiff.Resolution, now time.Time) map[string]time.Time {
 	first := now
 	if c.HasCommitted {

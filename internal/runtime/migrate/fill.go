@@ -33,9 +33,10 @@ type filling struct {
 	closers []io.Closer
 	mapped  *pebblestate.DB // has the results of all mappings; nil if there are none
 
-	partial  map[string]time.Time // see notePartial
-	cutoffs  plan.Cutoffs         // see cutWindows
-	restored map[string]bool      // the filled updaters that have got their stored rows back
+	partial    map[string]time.Time // see notePartial
+	cutoffs    plan.Cutoffs         // see cutWindows
+	cutReaders []string             // see cutKeptReaders
+	restored   map[string]bool      // the filled updaters that have got their stored rows back
 
 	wasSuspended runaway.Record // what is suspended before the migration
 	suspended    *runaway.Set   // what is suspended after the migration

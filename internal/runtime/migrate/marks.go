@@ -20,27 +20,46 @@ func (f *filling) notePartial(name string, until time.Time) {
 	f.partial[f.r.Roles.Owner(name)] = until
 }
 
-// markHistories adds plan.Definition.Marks and Unrepeatable to the definition that the switch stores.
+// transition describes the migration with the given txid and timestamp, without the results of its fill.
+func (r *resolution) transition(txid batch.Txid, now time.Time) *definition.Transition {
+	replaces := func(name string) bool {
+		return slices.Contains(r.Filled, name) && !r.corrects(name) || r.Empties(name) || r.isCopied(name)
+	}
+	return &definition.Transition{
+		Resolution: r.Resolution, Sources: r.decisions.Sources, Txid: txid, Time: now, Applies: true,
+		Incomplete: r.incomplete, Sinks: r.histories, Replaces: replaces,
+	}
+}
+
+// transition is like that of the resolution, but knows which updaters have got their stored rows back.
+func (f *filling) transition(txid batch.Txid, now time.Time) *definition.Transition {
+	t := f.r.transition(txid, now)
+	replaces := t.Replaces
+	t.Replaces = func(name string) bool { return replaces(name) && !f.restored[name] }
+	return t
+}
+
+// markHistories adds the results of the fill to the definition that the switch stores.
 func (f *filling) markHistories(ctx context.Context) error {
 	head, err := f.env.Host.Store().Load(ctx)
 	if err != nil {
 		return err
 	}
-	d := f.r.after
-	d.Marks = f.marks(head.Txid+1, entryTime(f.now, &head))
-	d.PassMarks()
-	d.Unrepeatable = f.unrepeatable(head.Txid + 1)
-	if len(d.Marks)+len(d.Unrepeatable)+len(f.cutoffs) > 0 { // batches wait for the encoding
-		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, d)
+	t := f.transition(head.Txid+1, entryTime(f.now, &head))
+	t.Marks = f.newMarks(t.Txid, t.Time)
+	t.Undone = f.unrepeatable()
+	t.Cut = f.cutReaders
+	if len(t.Marks)+len(t.Undone)+len(t.Cut)+len(f.restored) > 0 { // batches wait for the encoding
+		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, f.r.change.After(t))
 	}
 	return nil
 }
 
-// marks returns the marks after a migration with the given txid and timestamp, before they pass to new readers.
-func (f *filling) marks(txid batch.Txid, now time.Time) map[string]plan.Mark {
-	marks := ofKeptRows(f, f.r.change.Was.Marks)
+// newMarks returns definition.Transition.Marks for a migration with the given txid and timestamp.
+func (f *filling) newMarks(txid batch.Txid, now time.Time) map[string]plan.Mark {
+	marks := map[string]plan.Mark{}
 	for _, name := range f.r.acceptedStates() {
-		marks[name] = marks[name].Merge(plan.Mark{Kind: plan.Accepted, Txid: txid, Time: now})
+		marks[name] = plan.Mark{Kind: plan.Accepted, Txid: txid, Time: now}
 	}
 	for name, until := range f.partial { // order: the states are independent
 		if until.IsZero() {
@@ -51,47 +70,26 @@ func (f *filling) marks(txid batch.Txid, now time.Time) map[string]plan.Mark {
 	return marks
 }
 
-// unrepeatable returns plan.Definition.Unrepeatable after a migration with the given txid.
-func (f *filling) unrepeatable(txid batch.Txid) map[string][]plan.Undone {
-	all := ofKeptRows(f, f.r.change.Was.Unrepeatable)
-	note := func(name string, kind plan.UndoneKind) {
-		others := slices.DeleteFunc(slices.Clone(all[name]), func(u plan.Undone) bool { return u.Kind == kind })
-		all[name] = append(others, plan.Undone{Kind: kind, Txid: txid})
-	}
+// unrepeatable returns definition.Transition.Undone.
+func (f *filling) unrepeatable() map[string][]plan.UndoneKind {
+	all := map[string][]plan.UndoneKind{}
 	for _, name := range f.r.acceptedStates() {
-		note(name, plan.UndoneAccept)
+		all[name] = append(all[name], plan.UndoneAccept)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.r.Reshaped)) {
 		if f.r.Converts(name) {
-			note(name, plan.UndoneConversion)
+			all[name] = append(all[name], plan.UndoneConversion)
 		}
 	}
 	for _, call := range f.Plan.Calls() {
 		for _, name := range call.Dependents {
 			if f.o.FromInput && slices.Contains(f.r.filledFromInput(), name) {
-				note(f.r.Roles.Owner(name), plan.UndoneAnswers)
+				owner := f.r.Roles.Owner(name)
+				all[owner] = append(all[owner], plan.UndoneAnswers)
 			}
 		}
 	}
 	return all
-}
-
-// ofKeptRows returns the elements for the states whose rows survive the migration, under their new names.
-func ofKeptRows[T any](f *filling, byState map[string]T) map[string]T {
-	kept := map[string]T{}
-	for old, element := range byState { // order: the states are independent
-		name := f.edits.newName(old)
-		replaced := f.edits.fills(name) && !f.r.corrects(name) || f.r.Empties(name) || f.r.isCopied(name)
-		if (!replaced || f.restored[name]) && !slices.Contains(f.edits.Drop, old) {
-			kept[name] = element
-		}
-	}
-	for name, old := range f.edits.Duplicates { // order: the states are independent
-		if element, ok := byState[old]; ok && !f.edits.fills(name) {
-			kept[name] = element
-		}
-	}
-	return kept
 }
 
 // acceptedStates names the states that keep their rows although they count something else from now on.

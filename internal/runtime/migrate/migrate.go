@@ -332,22 +332,9 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 
 // edits translates a resolution into changes to the store.
 func (m *migration) edits(r *resolution) Edits {
-	is, copies := r.change.Is, &r.copies
-	is.Migrations = r.change.Applied()
-	is.Revision = r.change.Was.Revision.Advance(m.Plan.Revision)
-	is.RemovedViews = r.change.RemovedViews(r.stays)
 	_, last := m.db.Ledger()
-	is.Retired = r.change.Retired(r.stays, r.decisions.Sources, last+1)
-	is.IncompleteViews = r.incomplete
-	is.Roles = r.change.RolesAfter(r.stays).With(r.RenamedRoles())
-	is.SinkHistories = r.histories
-	is.Types = r.Types
-	is.Script = m.Plan.Script()
-	is.Split = r.change.SplitAfter(r.Resolution)
-	is.Deletions = r.change.Deletions(r.Resolution)
-	is.WindowsSince = r.change.WindowsSince(r.Resolution, m.now)
-	r.change.KeepFaults(&is, r.Resolution)
-	r.after = is
+	is := r.change.After(r.transition(last+1, m.now))
+	copies := &r.copies
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),

@@ -37,10 +37,8 @@ type resolution struct {
 	earlyTables []string
 	// suspended names the sources whose tables are suspended.
 	suspended []string
-	// incomplete is plan.Definition.IncompleteViews after the change.
+	// incomplete is plan.History.IncompleteViews after the change.
 	incomplete []string
-	// after is the definition in Edits.Plan.
-	after plan.Definition
 
 	given     []compute.Given             // indexed like Plan.Sinks
 	histories map[string]plan.SinkHistory // the history of each sink after the change

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -85,11 +86,10 @@ func (f *filling) cutKeptReaders(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stored, err := compute.StoredCutoffs(ctx, f.env.Host)
+	earlier, err := f.keptCutoffs(ctx)
 	if err != nil {
 		return err
 	}
-	earlier := ofKeptRows(f, stored)
 	kept := map[string]bool{}
 	for _, s := range f.r.change.Is.States {
 		kept[s.Schema.Name] = !f.edits.fills(s.Schema.Name)
@@ -99,10 +99,16 @@ func (f *filling) cutKeptReaders(ctx context.Context) error {
 		if was, wasCut := earlier[name]; kept[name] && (!wasCut || was < cutoffs[name]) {
 			f.cutWindows(name, cutoffs[name])
 			// The cutoff also covers the complete windows that it has emitted, so a fill cannot take those from its rows.
-			delete(f.r.after.WindowsSince, name)
+			f.cutReaders = append(f.cutReaders, name)
 		}
 	}
 	return nil
+}
+
+// keptCutoffs returns the stored cutoffs of the states that keep their rows.
+func (f *filling) keptCutoffs(ctx context.Context) (plan.Cutoffs, error) {
+	stored, err := compute.StoredCutoffs(ctx, f.env.Host)
+	return definition.OfKeptRows(f.transition(0, f.now), stored), err
 }
 
 // pendingCutoffs returns those of the fill's cutoffs that withhold results which no batch has emitted yet.
@@ -129,11 +135,10 @@ func (f *filling) pendingCutoffs(ctx context.Context) (plan.Cutoffs, error) {
 // inheritCutoffs cuts the windows of states that are computed from the rows of incomplete ones. It returns the cutoffs
 // with which they must be computed.
 func (f *filling) inheritCutoffs(ctx context.Context, states []string) (plan.Cutoffs, error) {
-	stored, err := compute.StoredCutoffs(ctx, f.env.Host)
+	known, err := f.keptCutoffs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known := ofKeptRows(f, stored)
 	maps.Copy(known, f.cutoffs)
 	owners := map[string]bool{}
 	for _, name := range states {
