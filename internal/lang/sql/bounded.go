@@ -48,7 +48,24 @@ func (s *script) boundedSpellings() map[rel.Operator]string {
 			}
 		}
 	}
+	for op, advice := range all { // order: the operators are independent
+		if advice != "" {
+			all[op] += costOfEdit(op)
+		}
+	}
 	return all
+}
+
+// costOfEdit says what the bounded spelling of an operator costs in a pipeline that has run.
+func costOfEdit(op rel.Operator) string {
+	switch op.(type) {
+	case *rel.Dedup: // it keeps its keys
+		return ""
+	case *rel.View:
+		return " (in a pipeline that has run, the sink lacks the earlier rows)"
+	default:
+		return " (in a pipeline that has run, that edit replaces these rows, which costs history if their input has expired)"
+	}
 }
 
 func hasWindows(op rel.Operator) bool {

@@ -232,6 +232,9 @@ func TestAGrowingStateNamesItsBoundedSpelling(t *testing.T) {
 			t.Errorf("%s: %q is missing in:\n%s", query, want, got)
 		}
 	}
+	if got := growth("", "SELECT k, sum(x) FROM sales GROUP BY k"); !strings.Contains(got, "costs history") {
+		t.Errorf("the advice does not say what the edit costs:\n%s", got)
+	}
 	once := compileText(t, `CREATE TABLE s (id int) WITH (connector = 'file', paths = 's', format = 'json', dedup.by = 'id');
 		CREATE MATERIALIZED VIEW v AS SELECT id FROM s;`)
 	if got := fmt.Sprint(once.Explain(1).Unbounded); !strings.Contains(got, "add the option dedup.ttl") {
