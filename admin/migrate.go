@@ -40,6 +40,9 @@ type MigrateOptions struct {
 	// StartEmpty names new or changed states that count only the records that are read from now on. Their stored rows
 	// are deleted, and windows that have already begun are not emitted.
 	StartEmpty []string
+	// AcceptLoss names sinks and states that may miss results, or get them twice, because the change affects rows that
+	// wait in an operator before them. The refusal of such a change says which.
+	AcceptLoss []string
 }
 
 // Migration is the result of [Migrate].
@@ -48,13 +51,14 @@ type Migration struct {
 	Steps []string
 	// Txid is that of the migration's ledger entry. It is 0 if nothing was written.
 	Txid batch.Txid
-	// Warnings lists effects that you may not have intended, such as a field that gets the values of another.
+	// Warnings lists what the migration loses, and effects that you may not have intended, such as a field that gets
+	// the values of another.
 	Warnings []string
 }
 
 // Migrate adapts the store of a stopped pipeline to its changed definition. It first creates a savepoint, and a crash
 // leaves the store either unchanged or migrated. If a change still needs a decision, the error has the code
-// batch.CodePlanChanged and names the options that would settle it.
+// batch.CodePlanChanged and lists the options that would settle it, each with what it keeps and loses.
 //
 // For a pipeline in SQL, empty options fill the views that are new or changed, and delete the removed ones that can be
 // computed from its tables. That loses nothing, so it creates no savepoint.
@@ -76,7 +80,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 		}
 		return m.Undecided()
 	})
-	result := Migration{Warnings: m.Warnings}
+	result := Migration{Warnings: m.Notices()}
 	for i := range m.Steps {
 		result.Steps = append(result.Steps, m.Steps[i].Ledger().String())
 	}
@@ -89,7 +93,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 func (o *MigrateOptions) decisions() (migrate.Options, error) {
 	d := migrate.Options{
 		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
-		Drop: o.Drop, StartEmpty: o.StartEmpty,
+		Drop: o.Drop, StartEmpty: o.StartEmpty, AcceptLoss: o.AcceptLoss,
 	}
 	if o.FromInput && !o.RebuildAll && len(o.Rebuild)+len(o.Backfill) == 0 {
 		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")

@@ -169,7 +169,9 @@ func (e *Error) Error() string {
 	} else {
 		b.WriteString(string(e.Code))
 	}
-	if e.Remedy != "" {
+	if strings.Contains(e.Remedy, "\n") { // it lists choices
+		b.WriteString("\n" + e.Remedy)
+	} else if e.Remedy != "" {
 		fmt.Fprintf(&b, " (%s)", e.Remedy)
 	}
 	return b.String()

@@ -86,8 +86,8 @@ func TestTheCommandAndTheDeclarationOfPlanChangedWork(t *testing.T) {
 			fresh.Run(0)
 
 			stop := j.HaltsWith(batch.CodePlanChanged).Says(j.File + " " + c.flags + " --data")
-			if n := strings.Count(stop.Line, "`tridentd migrate "); n != 1 {
-				t.Errorf("%d commands in the advice: %s", n, stop.Line)
+			if before, _, _ := strings.Cut(stop.Line, " "+c.flags+" --data"); strings.Count(before, "`tridentd migrate ") != 1 {
+				t.Errorf("another command comes first: %s", stop.Line)
 			}
 			stop.Follow("migrate")
 			j.Run(0)
@@ -159,7 +159,7 @@ func TestADeclaredMigrationIsAppliedOnce(t *testing.T) {
 	j.Add("migration: {name: large-only, accept: true, rebuild: sum}")
 	j.HaltsWith(batch.CodePlanChanged).Says("does not fit the store", "did you mean sums?")
 	j.Replace("rebuild: sum}", "rebuild: sums}")
-	if code, out, errs := j.Command("migrate", "--dry-run"); code != 0 || !strings.Contains(out, "rebuild   state sums") {
+	if code, out, errs := j.Command("migrate", "--dry-run"); code != 0 || !strings.Contains(out, "filled   state sums") {
 		t.Errorf("--dry-run: exit %d\n%s%s", code, out, errs)
 	}
 
@@ -271,7 +271,7 @@ func TestThePlanOfAMigrationFitsATerminal(t *testing.T) {
 		columns = append(columns, fmt.Sprintf("column_%d: sum(v)", n))
 	}
 	j.Replace("total: sum(v)", strings.Join(columns, ", "))
-	code, out, _ := j.Command("migrate", "--dry-run")
+	code, out, _ := j.Command("migrate", "--dry-run", "--internals")
 	j.Tells(out, "decide    state sums", "column_19")
 	if code != 3 {
 		t.Errorf("exit %d", code)

@@ -195,7 +195,7 @@ func TestMigrationKilled(t *testing.T) {
 		if got := command(t, 0, "query", file, "totals", "--data", data, "--format", "csv"); got != before {
 			t.Fatalf("killed after %s: totals are\n%s", wait, got)
 		}
-		if strings.Contains(command(t, 0, "migrate", file, "--data", data, "--dry-run"), "begin") {
+		if strings.Contains(command(t, 0, "migrate", file, "--data", data, "--dry-run"), "added") {
 			olds++
 			if done {
 				t.Fatal("the migration has ended, and the store is as it was")

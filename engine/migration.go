@@ -38,6 +38,9 @@ type Migration struct {
 	// StartEmpty names new or changed states that count only the records that are read from now on. Their stored rows
 	// are deleted, and windows that have already begun are not emitted.
 	StartEmpty []string
+	// AcceptLoss names sinks and states that may miss results, or get them twice, because the change affects rows that
+	// wait in an operator before them. The refusal of such a change says which.
+	AcceptLoss []string
 }
 
 // WithMigration declares the migration from the previous version of the pipeline. The first run that leads applies it
@@ -52,7 +55,8 @@ func WithMigration(m Migration) PipelineOption {
 		p.migration = &plan.Migration{
 			Name: m.Name, Accept: m.Accept, FromInput: m.FromInput, StartEmpty: slices.Clone(m.StartEmpty),
 			Rebuild: slices.Clone(m.Rebuild), Backfill: slices.Clone(m.Backfill), Drop: slices.Clone(m.Drop),
-			Convert: make([]plan.Conversion, len(m.Convert)), // see planConversions
+			AcceptLoss: slices.Clone(m.AcceptLoss),
+			Convert:    make([]plan.Conversion, len(m.Convert)), // see planConversions
 		}
 		p.types.conversions = slices.Clone(m.Convert)
 		for _, old := range slices.Sorted(maps.Keys(m.Rename)) {
@@ -99,6 +103,7 @@ func spellMigration(m *plan.Migration) string {
 	add(len(m.Drop) > 0, "Drop: %#v", m.Drop)
 	add(len(dropped) > 0, "DropFields: %#v", dropped)
 	add(len(m.Convert) > 0, "Convert: %s", spellConversions(m.Convert))
+	add(len(m.AcceptLoss) > 0, "AcceptLoss: %#v", m.AcceptLoss)
 	add(m.FromInput, "FromInput: true")
 	return "engine.WithMigration(engine.Migration{" + strings.Join(fields, ", ") + "})"
 }

@@ -94,6 +94,10 @@ type Definition struct {
 	// Script is Plan.Script, and is set only in a stored definition. A change to it is not a change of the pipeline.
 	Script Script `json:"script,omitempty"`
 
+	// Holders is set only in a stored definition, and is nil in those of 250828ac and earlier releases. A change to it
+	// is not a change of the pipeline.
+	Holders []Holder `json:"holders,omitzero"`
+
 	// History is complete only in a stored definition.
 	History
 }

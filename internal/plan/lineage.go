@@ -37,6 +37,29 @@ func (d *Definition) Lineage(states []string) map[string]bool {
 	return found
 }
 
+// Dependents returns the inverse of Lineage. Given a state, that function returns its owner and the owners of all states
+// that depend on it.
+func (d *Definition) Dependents() func(name string) map[string]bool {
+	readers := map[string][]string{}
+	for i := range d.States {
+		reader := d.Roles.Owner(d.States[i].Schema.Name)
+		for _, input := range d.inputsOf(&d.States[i]) {
+			owner := d.Roles.Owner(input)
+			readers[owner] = append(readers[owner], reader)
+		}
+	}
+	return func(name string) map[string]bool {
+		found := map[string]bool{}
+		for pending := []string{d.Roles.Owner(name)}; len(pending) > 0; pending = pending[1:] {
+			if next := pending[0]; !found[next] {
+				found[next] = true
+				pending = append(pending, readers[next]...)
+			}
+		}
+		return found
+	}
+}
+
 // SourcesFor returns, sorted, the sources whose records the given states depend on. Unlike the paths of a state, that
 // includes the sources of the tables that it looks up. d is the plan's definition.
 func (p *Plan) SourcesFor(d *Definition, states []string) (sources []string) {

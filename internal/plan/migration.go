@@ -23,15 +23,17 @@ type Migration struct {
 
 	DropFields []StoredField
 	StartEmpty []string
+	AcceptLoss []string
 }
 
 // Check returns an error if the migration cannot be applied to any store.
 func (m *Migration) Check() error {
 	fills := len(m.Rebuild)+len(m.Backfill) > 0
+	named := len(m.Rename) + len(m.Drop) + len(m.DropFields) + len(m.Convert) + len(m.StartEmpty) + len(m.AcceptLoss)
 	switch {
 	case m.FromInput && !fills:
 		return errors.New("it reads from the input, but rebuilds and backfills no state")
-	case !fills && !m.Accept && len(m.Rename)+len(m.Drop)+len(m.DropFields)+len(m.Convert)+len(m.StartEmpty) == 0:
+	case !fills && !m.Accept && named == 0:
 		return errors.New("it decides nothing")
 	}
 	return nil

@@ -45,6 +45,7 @@ var (
 	Doctor            = Command{name: "doctor"}
 	Pause             = Command{name: "pause"}
 	Query             = Command{name: "query"}
+	Reload            = Command{name: "reload"}
 	Status            = Command{name: "status"}
 
 	// StartOver discards a pipeline's results, and computes them again from what the sources still hold. A program

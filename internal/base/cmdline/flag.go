@@ -10,8 +10,8 @@ import (
 // Flag is a flag of a command, and the field that does the same in Go. Its methods return changed copies.
 type Flag struct {
 	name, field string
-	value       string // quoted for a shell
-	placeholder string // stands for a value that the user has to choose; only the command line shows it
+	value       *string // nil if it has none
+	placeholder string  // stands for a value that the user has to choose; only the command line shows it
 }
 
 // The flags that messages advise. Messages write a flag as plain text if its command has no equivalent in Go.
@@ -23,6 +23,7 @@ var (
 	Timeout = Flag{name: "--timeout", field: "Target.Timeout"}
 
 	Accept     = Flag{name: "--accept", field: "MigrateOptions.Accept"}
+	AcceptLoss = Flag{name: "--accept-loss", field: "MigrateOptions.AcceptLoss"}
 	Backfill   = Flag{name: "--backfill", field: "MigrateOptions.Backfill"}
 	Drop       = Flag{name: "--drop", field: "MigrateOptions.Drop"}
 	DropField  = Flag{name: "--drop-field", field: "MigrateOptions.DropFields"}
@@ -61,7 +62,7 @@ var (
 
 // Set gives the flag a value.
 func (f Flag) Set(value any) Flag {
-	f.value = Quote(fmt.Sprint(value))
+	f.value = new(fmt.Sprint(value))
 	return f
 }
 
@@ -87,8 +88,8 @@ func (f Flag) Spell(s phrase.Speller) string {
 	} else if f.placeholder != "" {
 		text += " " + f.placeholder
 	}
-	if f.value != "" {
-		text += " " + f.value
+	if f.value != nil {
+		text += " " + Quote(*f.value)
 	}
 	return text
 }
@@ -108,6 +109,18 @@ func (all Flags) Spell(s phrase.Speller) string {
 		return strings.Join(texts, ", ")
 	}
 	return strings.Join(texts, " ")
+}
+
+// Args returns the flags as the arguments of a process, which need no quotes.
+func (all Flags) Args() []string {
+	args := []string{}
+	for _, f := range all {
+		args = append(args, strings.Fields(f.name)...)
+		if f.value != nil {
+			args = append(args, *f.value)
+		}
+	}
+	return args
 }
 
 func (all Flags) String() string { return all.Spell(phrase.Speller{}) }

@@ -41,6 +41,7 @@ func migrationField() *setting.Field {
 			},
 			names("rename", "States and sources that have a new name, each as `OLD=NEW`. If a state and a source have the same name, put `state:` or `source:` in front."),
 			names("drop", "States that are no longer in the pipeline, and whose rows are deleted."),
+			names("accept_loss", "Sinks and states that may miss results or get them twice, because the change affects rows that wait before them."),
 		},
 	}
 }
@@ -57,7 +58,7 @@ func (b *reader) migration(n *setting.Node) *plan.Migration {
 	m := &plan.Migration{
 		Name: n.Get("name").Str(), Accept: yes("accept"), FromInput: yes("from_input"),
 		Rebuild: n.Get("rebuild").Texts(), Backfill: n.Get("backfill").Texts(), Drop: n.Get("drop").Texts(),
-		StartEmpty: n.Get("start_empty").Texts(),
+		StartEmpty: n.Get("start_empty").Texts(), AcceptLoss: n.Get("accept_loss").Texts(),
 	}
 	if renames := n.Get("rename"); renames != nil {
 		for _, item := range renames.List {
@@ -101,6 +102,7 @@ func MigrationSettings(m *plan.Migration, rename func(plan.Rename) string) (all 
 	add("backfill", m.Backfill...)
 	add("start_empty", m.StartEmpty...)
 	add("drop", m.Drop...)
+	add("accept_loss", m.AcceptLoss...)
 	if m.FromInput {
 		add("from_input", "true")
 	}

@@ -2,18 +2,26 @@ package command
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/state"
 )
+
+// formatPlan is the format in which migrate prints a planReport.
+const formatPlan = "plan-json"
 
 // migrateFlags are the settings of migrate.
 type migrateFlags struct {
@@ -23,7 +31,7 @@ type migrateFlags struct {
 	internals               bool
 	rename                  []string
 	rebuild, backfill, drop []string
-	startEmpty              []string
+	startEmpty, acceptLoss  []string
 	dropFields              []string
 }
 
@@ -45,8 +53,8 @@ func migrateCommand(a *app) *cobra.Command {
 			a.help.example("migrate", "orders.yaml", "--rename revenue=revenue_hourly --backfill refunds --drop old_totals"),
 		),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := CheckFormat(f.format); err != nil {
-				return err
+			if f.format != formatPlan && CheckFormat(f.format) != nil {
+				return usage.Errorf("--format %q: expected table, json, csv or %s", f.format, formatPlan)
 			}
 			t, err := a.target(args, f.data)
 			if err != nil {
@@ -58,8 +66,9 @@ func migrateCommand(a *app) *cobra.Command {
 	}
 	a.dataFlag(cmd, &f.data)
 	FormatFlag(cmd, &f.format)
+	cmd.Flags().Lookup("format").Usage += "; or " + formatPlan + ": the plan, its losses and the offers of a refusal as one JSON object"
 	a.internalsFlag(cmd)
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be done, and change nothing")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be kept, filled and lost, and change nothing")
 	cmd.Flags().BoolVar(&f.accept, "accept", false, "accept changed steps: downstream states keep their rows, and anything that looks renamed is treated as new")
 	NamesFlag(cmd, &f.rename, "rename", "OLD=NEW: rename a state or source (state:OLD=NEW or source:OLD=NEW if that is ambiguous)")
 	NamesFlag(cmd, &f.rebuild, "rebuild", "recompute an existing state from the recorded batches (all: every state)")
@@ -67,6 +76,7 @@ func migrateCommand(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&f.fromInput, "from-input", false, "rebuild and backfill from what the sources still hold, if the ledger or the input is incomplete")
 	NamesFlag(cmd, &f.startEmpty, "start-empty", "let a new or changed state count only the records that are read from now on")
 	NamesFlag(cmd, &f.drop, "drop", "delete a removed state or map (TABLE.MAP), with its rows")
+	NamesFlag(cmd, &f.acceptLoss, "accept-loss", "let a sink or a state miss or repeat the results that the plan lists for it")
 	cmd.Flags().StringArrayVar(&f.dropFields, "drop-field", nil, "STATE:FIELD: delete the values of a field that was removed from a stored Go type")
 	return cmd
 }
@@ -74,7 +84,7 @@ func migrateCommand(a *app) *cobra.Command {
 func (f *migrateFlags) options() (o migrate.Options, err error) {
 	m := plan.Migration{
 		Accept: f.accept, Rebuild: f.rebuild, Backfill: f.backfill, Drop: f.drop, FromInput: f.fromInput,
-		StartEmpty: f.startEmpty,
+		StartEmpty: f.startEmpty, AcceptLoss: f.acceptLoss,
 	}
 	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
 		return o, usage.Errorf("--from-input is for --rebuild and --backfill")
@@ -102,8 +112,8 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 		if err != nil {
 			return err
 		}
-		c.printWarnings(&m)
-		if err := f.print(c.out, &m); err != nil || m.Undecided() == nil {
+		f.printWarnings(c, &m)
+		if err := f.print(c.out, t, &m); err != nil || m.Undecided() == nil {
 			return err
 		}
 		return &exitError{exitDifferent, m.Undecided()}
@@ -119,12 +129,17 @@ func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target
 	default:
 		fmt.Fprintf(c.err, "%s is migrated: txid %d\n", m.Dir, m.Txid)
 	}
-	c.printWarnings(&m)
-	return f.print(c.out, &m)
+	f.printWarnings(c, &m)
+	return f.print(c.out, t, &m)
 }
 
-func (c console) printWarnings(m *migrate.Result) {
-	for _, text := range m.Warnings {
+// printWarnings also prints the losses, unless the output has them.
+func (f *migrateFlags) printWarnings(c console, m *migrate.Result) {
+	texts := m.Notices()
+	if f.format == formatPlan || f.format == FormatTable && !f.internals {
+		texts = m.Warnings
+	}
+	for _, text := range texts {
 		fmt.Fprintln(c.err, "warning:", text)
 	}
 }
@@ -138,14 +153,36 @@ var migrationColumns = []state.Column{
 	{Name: "means", Type: "string"},
 }
 
-// print prints the steps, then the differences that no decision settles.
-func (f *migrateFlags) print(w io.Writer, m *migrate.Result) error {
-	if f.format == FormatTable {
-		text := m.String()
-		if f.internals {
-			text = migrate.Report(m.Rows())
-		}
-		_, err := io.WriteString(w, text)
+// planReport is the plan of a change for programs.
+type planReport struct {
+	*changeplan.Plan
+	Warnings []string `json:"warnings"`
+	// Refusal is the error of a change that needs further decisions.
+	Refusal string             `json:"refusal,omitempty"`
+	Offers  []changeplan.Offer `json:"offers"`
+}
+
+func printPlan(w io.Writer, s phrase.Speller, m *migrate.Result) error {
+	report := planReport{Plan: m.Plan, Warnings: append([]string{}, m.Warnings...), Offers: append([]changeplan.Offer{}, m.Offers...)}
+	if refusal, ok := errors.AsType[*batch.Error](s.Error(m.Undecided())); ok {
+		report.Refusal = refusal.Err.Error()
+	}
+	out := json.NewEncoder(w)
+	out.SetIndent("", "  ")
+	out.SetEscapeHTML(false)
+	return out.Encode(report)
+}
+
+// print prints the plan. The formats that have rows list its steps, and then the differences that no decision settles.
+func (f *migrateFlags) print(w io.Writer, t *datadir.Target, m *migrate.Result) error {
+	switch {
+	case f.format == formatPlan:
+		return printPlan(w, t.Plan.Speller(), m)
+	case f.format == FormatTable && f.internals:
+		_, err := io.WriteString(w, migrate.Report(m.Rows()))
+		return err
+	case f.format == FormatTable:
+		_, err := io.WriteString(w, m.Plan.Table())
 		return err
 	}
 	var table [][]value.Value

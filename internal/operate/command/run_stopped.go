@@ -151,7 +151,7 @@ func (r *Runner) migrateStopped(ctx context.Context, s *Stopper, t *datadir.Targ
 	ctx, finished := s.interruptStart(ctx)
 	defer finished()
 	m, err := datadir.MigrateForStart(ctx, t)
-	return server.Reload{Txid: m.Txid, Changes: m.Changes}, t.Plan.Speller().Error(err)
+	return server.Reload{Txid: m.Txid, Changes: m.Summary()}, t.Plan.Speller().Error(err)
 }
 
 // keepAddresses makes the next server listen on the ports that were chosen for srv.

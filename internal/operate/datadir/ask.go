@@ -25,17 +25,27 @@ const (
 	startEvery    = 50 * time.Millisecond
 )
 
-// refuseRunning fails if a process answers on the control socket, unless it is held and so has left the directory.
+// refuseRunning fails if the pipeline is running.
 func (t *Target) refuseRunning(ctx context.Context) error {
+	if t.isRunning(ctx) {
+		return t.errRunning()
+	}
+	return nil
+}
+
+func (t *Target) errRunning() error {
+	return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
+}
+
+// isRunning reports whether a process answers on the control socket, unless it is held and so has left the directory.
+func (t *Target) isRunning(ctx context.Context) bool {
 	client, err := server.Dial(t.Dir)
 	if err != nil {
-		return nil
+		return false
 	}
 	defer client.Close()
-	if st, err := client.Status(ctx); err == nil && st.Held {
-		return nil
-	}
-	return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
+	st, err := client.Status(ctx)
+	return err != nil || !st.Held
 }
 
 // question asks a running process. began reports whether it has passed on a part of the answer.

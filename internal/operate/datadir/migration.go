@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
@@ -13,6 +15,7 @@ import (
 // PlanMigration compares the pipeline with the one that wrote the store, and returns what Migrate would do.
 func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
 	o.Automatic = true
+	o.Stopped = !t.isRunning(ctx)
 	err = t.withLedger(ctx, func(db *pebblestate.DB) (err error) {
 		if err := t.reimport(ctx, db); err != nil {
 			return err
@@ -28,13 +31,14 @@ func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate
 // the only ones, it changes the store in place. Otherwise it creates a savepoint, migrates a copy of the store and then
 // replaces the store with the copy. No other process can open the store meanwhile.
 func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
-	if err := t.refuseRunning(ctx); err != nil {
-		return m, err
+	if t.isRunning(ctx) {
+		return m, t.errMigratesRunning()
 	}
 	if err := requireStore(ctx, t.Dir); err != nil {
 		return m, err
 	}
 	o.Automatic = true
+	o.Stopped = true
 	if t.Plan.Following.Views != nil {
 		if err := t.withLedger(ctx, func(db *pebblestate.DB) error { return t.reimport(ctx, db) }); err != nil {
 			return m, err
@@ -67,6 +71,15 @@ func Migrate(ctx context.Context, t *Target, o migrate.Options) (m migrate.Resul
 		return m, err
 	}
 	return m, migrate.Install(target, swap)
+}
+
+// errMigratesRunning refuses to migrate the store of a running pipeline. One in Go cannot be reloaded.
+func (t *Target) errMigratesRunning() error {
+	if t.Plan.InGo {
+		return t.errRunning()
+	}
+	return usage.Errorf("a daemon is using %s: stop it first; or, to change the running pipeline, declare any decisions "+
+		"in its file and %s", t.Dir, cmdline.Reload.Run())
 }
 
 // migrateInPlace changes the store itself, and its journal with it. done is false if the migration needs a copy.

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -71,8 +72,8 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 }
 
 // gate returns the query.ReadGate for a store which no process has checked against the pipeline.
-func (t *Target) gate(ctx context.Context, db definition.Reader) *query.ReadGate {
-	refusal := sync.OnceValue(func() error { return definition.Check(ctx, db, t.Plan) })
+func (t *Target) gate(ctx context.Context, db *pebblestate.DB) *query.ReadGate {
+	refusal := sync.OnceValue(func() error { return migrate.CheckUnmigrated(ctx, t.Plan, db) })
 	return query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: refusal})
 }
 

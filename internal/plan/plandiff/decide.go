@@ -35,7 +35,7 @@ type Decisions struct {
 	// Convert has the functions of the declared migration.
 	Convert []plan.Conversion
 	// Fill names states to compute again, whether or not they are new. Unlike Rebuild, it leaves the existing operators
-	// before them as they are. It can also name a sink that appends: see replanAppendingSinks.
+	// before them as they are. It can also name a sink that appends: see followAppendingSinks.
 	Fill []string
 	// FillsQueries keeps Accept from applying to the edited queries of streams, so that they are filled.
 	FillsQueries bool
@@ -146,7 +146,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	}
 	r.followParts()
 	r.followSinks()
-	r.replanAppendingSinks()
+	r.followAppendingSinks()
 	r.followSourceRenames() // first, or a dropped reader would take the keys of its renamed stream along
 	ofJoins := r.followUnnamedJoins()
 	r.followDrops()

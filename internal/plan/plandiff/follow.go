@@ -217,11 +217,13 @@ func servedBy(was, is *plan.Definition, operator string) (served []string) {
 }
 
 // RebuildNames returns, sorted, the names to pass to --rebuild so that the given states are rebuilt. In SQL those are
-// the views and sinks that an operator serves. Only an operator that serves no stored rows keeps its own name.
+// the views and sinks that an operator serves. Only an operator that serves none of those keeps its own name.
 func RebuildNames(was, is *plan.Definition, states []string) (names []string) {
 	for _, name := range states {
 		if served := servedBy(was, is, name); is.Roles.IsOperator(name) && served != nil {
 			names = append(names, served...)
+		} else if sinks := AppendingSinksAfter(is, name); sinks != nil {
+			names = append(names, sinks...)
 		} else {
 			names = append(names, name)
 		}

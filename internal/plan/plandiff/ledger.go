@@ -21,10 +21,11 @@ import (
 
 // The actions that only the ledger has.
 const (
-	ActionInPlace  = "in place"    // the migration has changed the store itself, not a copy; it comes first
-	ActionDeclared = "declared as" // the pipeline has declared the migration under Name
-	ActionCorrect  = "correct"     // a state or a source has the Correction from now on
-	ActionFetch    = "fetch"       // the fill has copied a table from its database, so no batch has recorded those rows
+	ActionInPlace    = "in place"    // the migration has changed the store itself, not a copy; it comes first
+	ActionDeclared   = "declared as" // the pipeline has declared the migration under Name
+	ActionAcceptLoss = "accept loss" // a sink or a state may miss or repeat results
+	ActionCorrect    = "correct"     // a state or a source has the Correction from now on
+	ActionFetch      = "fetch"       // the fill has copied a table from its database, so no batch has recorded those rows
 )
 
 // LedgerStep is one step of a migration, as its ledger entry records it.
@@ -119,7 +120,7 @@ func cutAction(text string) (action, rest string) {
 	if rest, ok := strings.CutPrefix(text, ActionRenameSource+":"); ok {
 		return ActionRenameSource, rest
 	}
-	for _, action := range []string{ActionDeclared, ActionDropField, ActionDropMap, ActionRenameMap} {
+	for _, action := range []string{ActionDeclared, ActionAcceptLoss, ActionDropField, ActionDropMap, ActionRenameMap} {
 		if rest, ok := strings.CutPrefix(text, action+" "); ok {
 			return action, rest
 		}

@@ -61,29 +61,6 @@ func (r *resolver) followSinks() {
 	}
 }
 
-// replanAppendingSinks settles the rebuild or fill of each sink that appends and gets a new plan for the same query.
-// It has no state of its own, so only its new operators are filled.
-func (r *resolver) replanAppendingSinks() {
-	for _, s := range r.is.Sinks {
-		if s.State != "" || !slices.Contains(slices.Concat(r.d.Rebuild, r.d.Fill), s.Name) {
-			continue
-		}
-		was, is := r.was.Query(s.Name), r.is.Query(s.Name)
-		if was == nil || was.Query != is.Query || slices.Equal(was.Plan, is.Plan) {
-			continue
-		}
-		r.d.Rebuild = slices.DeleteFunc(r.d.Rebuild, func(name string) bool { return name == s.Name })
-		for _, name := range r.is.SinkOperators[s.Name] {
-			if r.was.State(name) == nil {
-				r.d.Fill = append(slices.Clip(r.d.Fill), name)
-			}
-		}
-		d := &Difference{Kind: Sink, Name: s.Name, Need: Accept, Aspect: "it gets a new plan, and appends its rows"}
-		d.Means = "those that it has written will stay, and the new plan will apply only to later input"
-		r.step(Step{Action: ActionAccept, Kind: Sink, Subject: s.Name, Name: s.Name, Means: d.Means, Difference: d})
-	}
-}
-
 // compareSinks adds the differences that no batch can correct in a destination, and rewords those of the sinks' states.
 func (r *resolver) compareSinks() {
 	for _, s := range r.is.Sinks {

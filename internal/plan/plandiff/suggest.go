@@ -122,22 +122,27 @@ func (s suggester) addFills(d *Decisions, r *Resolution) (added bool) {
 			d.FromInput = true
 		}
 		for _, name := range open.States {
-			if owner := r.Roles.Owner(name); s.is.State(owner) != nil {
-				name = owner
-			}
-			list := &d.Rebuild
-			if slices.ContainsFunc(r.Differences, func(o Difference) bool {
-				return o.Kind == State && o.Name == name && o.Aspect == "added"
-			}) {
-				list = &d.Backfill
-			}
-			if !slices.Contains(*list, name) {
-				*list = append(*list, name)
-				added = true
+			for _, name := range namesFor(&s.is, name) {
+				list := &d.Rebuild
+				if s.isNew(name, r) {
+					list = &d.Backfill
+				}
+				if !slices.Contains(*list, name) {
+					*list = append(*list, name)
+					added = true
+				}
 			}
 		}
 	}
 	return added
+}
+
+// isNew reports whether a state or an appending sink is added.
+func (s suggester) isNew(name string, r *Resolution) bool {
+	if sink := s.is.Sink(name); sink != nil && sink.State == "" {
+		return s.was.Sink(name) == nil
+	}
+	return slices.ContainsFunc(r.Differences, func(d Difference) bool { return d.Kind == State && d.Name == name && d.Aspect == "added" })
 }
 
 // shortened leaves out the states that are recomputed along with others, and replaces a list of all states with

@@ -46,6 +46,15 @@ func (w Wording) subject(kind, name string) (_, _ string) {
 	return view, name
 }
 
+// Subject returns the kind and the name by which users know a state. Both are empty for an operator or a companion in
+// SQL.
+func (w Wording) Subject(state string) (kind, name string) {
+	if w.isSQL() {
+		return w.subject(State, state)
+	}
+	return State, state
+}
+
 // Differences rewords differences, and leaves out those that follow from others. The result is empty only if all is.
 func (w Wording) Differences(all []Difference) []Difference {
 	if !w.isSQL() {
@@ -64,11 +73,15 @@ func (w Wording) Differences(all []Difference) []Difference {
 		}
 	}
 	for _, d := range all { // those of operators and companions, unless something explains them
+		if len(said) > 0 && said[0].Aspect != computedDifferently {
+			break
+		}
 		for _, name := range w.served(d) {
 			kind, name := w.subject(State, name)
-			if len(said) == 0 || said[0].Aspect == computedDifferently {
-				add(Difference{Kind: kind, Name: name, Aspect: computedDifferently, Need: d.Need})
-			}
+			add(Difference{Kind: kind, Name: name, Aspect: computedDifferently, Need: d.Need})
+		}
+		for _, name := range AppendingSinksAfter(w.Is, w.rolesOf(d.Name).Owner(d.Name)) {
+			add(Difference{Kind: Sink, Name: name, Aspect: computedDifferently, Need: d.Need})
 		}
 	}
 	if len(said) == 0 {

@@ -48,23 +48,6 @@ func (c *Change) withFills(given plandiff.Decisions) (plandiff.Decisions, *pland
 	return filled, byFills
 }
 
-// isAutomatic reports whether the command migrate settles the change without any flag.
-func (c *Change) isAutomatic(given plandiff.Decisions) bool {
-	if !c.Plan.InSQL || given.Any() {
-		return false
-	}
-	if slices.ContainsFunc(c.Is.Sinks, func(s plan.QuerySink) bool { return c.awaitsRebuild(s.State) }) {
-		return false
-	}
-	own := *c
-	own.Is = c.planned()
-	d, r := own.withFills(given)
-	if r == nil {
-		return false
-	}
-	return len(own.expectedFills(r, d).Losses) == 0
-}
-
 // mayFill reports whether the state of an open difference can be filled without losing anything. That excludes tables,
 // because the store may have the only copy of their rows. For the same reason it excludes a view whose new query no
 // longer reads one of its streams.
@@ -164,4 +147,22 @@ func (c *Change) isRecomputable(view string) bool {
 	}
 	inputs, ok := c.Plan.FillPlanner.Inputs(c.Was.Logical, states)
 	return ok && !slices.ContainsFunc(inputs, func(name string) bool { return !plandiff.IsTable(&c.Was, name) })
+}
+
+// IsDerived reports whether a state of the previous pipeline only repeats what another state or a destination holds.
+func (c *Change) IsDerived(name string) bool {
+	if c.Was.State(name).IndexOf != "" || c.Was.Roles.Is(name, plan.RoleSink) {
+		return true
+	}
+	if c.Plan.FillPlanner == nil {
+		return false
+	}
+	states := []string{name}
+	for _, role := range plan.CompanionRoles {
+		if companion := c.Was.Companion(name, role); companion != nil {
+			states = append(states, companion.Schema.Name)
+		}
+	}
+	_, ok := c.Plan.FillPlanner.Inputs(c.Was.Logical, states)
+	return ok
 }

@@ -11,8 +11,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/fillplan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
 )
@@ -35,8 +38,6 @@ type Change struct {
 	history     history
 	hasRecorded bool // a batch is recorded but not committed; it is set only in SQL
 	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be replaced
-
-	listedLosses []string // those that the cause of a refusal lists, so that its remedy need not
 }
 
 // ChangeOf reads what a store holds about the pipeline that wrote it.
@@ -78,41 +79,31 @@ func (c *Change) addReturningSources() {
 	}
 }
 
-// Check returns the error with which a run of p would refuse the store, unless a migration comes first. It writes nothing.
-func Check(ctx context.Context, db Reader, p *plan.Plan) error { return CheckWith(ctx, db, p, nil) }
-
-// CheckWith is like Check, but its remedy takes into account what a survey finds.
-func CheckWith(ctx context.Context, db Reader, p *plan.Plan, survey Survey) error {
+// Unmigrated returns the change that a start of p makes to a store without a migration, and its resolution, in which
+// differences may be open. Both are nil if the store has no commit. It writes nothing.
+func Unmigrated(ctx context.Context, db Reader, p *plan.Plan) (*Change, *plandiff.Resolution, error) {
 	head, err := db.Store().Load(ctx)
 	if err != nil || head.Txid == 0 {
-		return err
+		return nil, nil, err
 	}
 	if p, err = TypesOn(ctx, db, p); err != nil {
-		return err
+		return nil, nil, err
 	}
 	if err := CheckQueries(ctx, db, p); err != nil {
-		return err
+		return nil, nil, err
 	}
-	continuing, err := PlanOn(ctx, db, p, hclog.NewNullLogger())
-	if err != nil {
-		return err
+	if p, err = PlanOn(ctx, db, p, hclog.NewNullLogger()); err != nil {
+		return nil, nil, err
 	}
-	c, err := ChangeOf(ctx, db, continuing)
+	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	if err := c.CheckShadowedColumns(hclog.NewNullLogger()); err != nil {
-		return err
+		return nil, nil, err
 	}
-	if p, err = KeepingOutdatedSinks(ctx, db, p, nil, false); err != nil {
-		return err
-	}
-	if c.Plan, err = c.migrationTarget(p); err != nil { // the remedy is a migration
-		return err
-	}
-	c.Survey = survey
-	_, err = c.resolveAlone(ctx, db, continuing)
-	return err
+	r, err := c.resolveAlone(ctx, db)
+	return c, r, err
 }
 
 // Differs reports whether p computes different results from the pipeline that last committed to the store. It returns
@@ -159,23 +150,19 @@ func Migrations(ctx context.Context, db Reader) (applied map[string]string, know
 	return maps.Clone(was.Migrations), true, nil
 }
 
-// resolveAlone resolves the differences as a start of p does, without any decisions. It returns an error if they need a
-// migration. c.Is must be the definition of p.
-func (c *Change) resolveAlone(ctx context.Context, db Reader, p *plan.Plan) (*plandiff.Resolution, error) {
+// resolveAlone resolves the differences as a start does, without any decisions.
+func (c *Change) resolveAlone(ctx context.Context, db Reader) (*plandiff.Resolution, error) {
 	if _, known, err := storedPlan(ctx, db); err != nil || !known && c.beginsAtImport() {
 		return &plandiff.Resolution{}, err
 	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
-	if err != nil {
-		return nil, err
-	}
-	if len(r.Open) > 0 {
-		return nil, c.Refusal(r.Open, plandiff.Decisions{})
+	if err != nil || len(r.Open) > 0 {
+		return r, err
 	}
 	if err := c.checkFailures(ctx, db, r); err != nil {
 		return nil, err
 	}
-	return r, checkCopies(p, &c.Was, c.Stored)
+	return r, checkCopies(c.Plan, &c.Was, c.Stored)
 }
 
 // WithAbsentCopies returns the schemas of the store's states, and the schemas of the input copies (plan.Copy) that the
@@ -194,29 +181,28 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 // Wording returns the plandiff.Wording that describes the change to users.
 func (c *Change) Wording() plandiff.Wording { return plandiff.Wording{Was: &c.Was, Is: &c.Is} }
 
-// Refusal returns the error for the differences that the given decisions leave open. Its remedy is one command that
-// settles them all.
-func (c *Change) Refusal(open []plandiff.Difference, given plandiff.Decisions) error {
+// Incompatible returns the error for some open differences.
+func (c *Change) Incompatible(open []plandiff.Difference) *batch.Error {
 	lines := []string{incompatible}
 	for _, d := range c.Wording().Differences(open) {
 		lines = append(lines, d.String())
 	}
-	return c.refuse(errors.New(strings.Join(lines, "\n  ")), given)
+	return c.Refusal(errors.New(strings.Join(lines, "\n  ")))
 }
 
-// Unreplayable returns the error for decisions whose fill has losses that the user has not accepted.
-func (c *Change) Unreplayable(fills *fillplan.Plan, given plandiff.Decisions) error {
-	refused := *c
-	refused.listedLosses = c.DescribeLosses(fills)
-	lines := append([]string{"the change needs earlier input, which cannot be replayed as it was:"}, refused.listedLosses...)
-	return refused.refuse(errors.New(strings.Join(lines, "\n  ")), given)
+// Refusal returns the error for a change that needs further decisions. Package migrate replaces its remedy with them.
+func (c *Change) Refusal(cause error) *batch.Error {
+	advice := phrase.Of("undo the change, or list your choices %s", cmdline.Migrate.With(cmdline.DryRun).By())
+	e := phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, remedy.OrStartOver(advice))
+	e.Pipeline = c.Plan.Name
+	return e
 }
 
 // storedDecisions returns the text by which a store recognizes a migration that it has applied: its flags, each after a
 // space. The text must not change.
 func storedDecisions(m *plan.Migration) string {
 	var b strings.Builder
-	for _, flag := range flagsOf(m) {
+	for _, flag := range changeplan.FlagsOf(m) {
 		b.WriteString(" " + flag.String())
 	}
 	for _, name := range convertedStates(m) {

@@ -76,6 +76,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Logical = was.Logical
 	d.Producers = was.Producers
 	d.History = was.History
+	d.Holders = was.Holders
 	d.TimeZone = was.TimeZone
 	d.UnicodeCase = was.UnicodeCase
 	d.Collation = was.Collation
@@ -230,9 +231,12 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if a.Replaying || txid == 0 { // before the first commit, a change has nothing to invalidate
 		return schemas, db.SetPlan(ctx, now)
 	}
-	r, err := c.resolveAlone(ctx, db, a.Plan)
+	r, err := c.resolveAlone(ctx, db)
 	if err != nil {
 		return nil, err
+	}
+	if len(r.Open) > 0 {
+		return nil, c.Incompatible(r.Open)
 	}
 	if r.EditsStore() { // a run has migrated the store by now, unlike other users of the executor
 		return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",

@@ -120,7 +120,7 @@ func TestAStoredDefinitionIsRecognized(t *testing.T) {
 
 func TestSuggestedFlagsAreQuotedAndUnambiguous(t *testing.T) {
 	c := changeBetween(t, views{"all": "1"}, views{"all": "2"})
-	m := c.migrationOf(plandiff.Decisions{Rename: map[string]string{"t": `"a=b"`}, Rebuild: []string{"all", "a b"}})
+	m := c.MigrationOf(plandiff.Decisions{Rename: map[string]string{"t": `"a=b"`}, Rebuild: []string{"all", "a b"}})
 	if got, want := storedDecisions(&m), ` --rename 'state:t="a=b"' --rebuild public.all --rebuild 'a b'`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
@@ -55,7 +56,7 @@ func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resol
 	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		errors.New("on_bad_record is no longer 'fail_view', and only the cluster's slots know whether a row is failing"),
 		phrase.Of("undo the change, or %s; to have the next start do that, declare `%s`",
-			remedy.Migrate(), c.Plan.SpellMigration(new(c.migrationOf(plandiff.Decisions{Accept: true})))))
+			remedy.Migrate(), c.Plan.SpellMigration(new(c.MigrationOf(plandiff.Decisions{Accept: true})))))
 }
 
 // endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
@@ -112,7 +113,7 @@ func (c *Change) checkNoFailingRows(
 	return false, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 		fmt.Errorf("a row is failing, and the changed pipeline would no longer fail its views: %w", first),
 		phrase.Of("undo the new sink or the change of on_bad_record until the row is corrected or deleted; to leave such "+
-			"rows out, SET on_bad_record = 'skip' and %s", cmdline.Migrate.With(flagsOf(&rebuild)...).Run()))
+			"rows out, SET on_bad_record = 'skip' and %s", cmdline.Migrate.With(changeplan.FlagsOf(&rebuild)...).Run()))
 }
 
 // withoutFailures returns the states of a definition without any mention of failure states.
@@ -139,5 +140,5 @@ func (c *Change) withRebuilds(given plandiff.Decisions, r *plandiff.Resolution, 
 		rebuild = append(rebuild, r.NewName(name))
 	}
 	given.Rebuild = plandiff.RebuildNames(&renamed, &c.Is, rebuild)
-	return c.migrationOf(given)
+	return c.MigrationOf(given)
 }

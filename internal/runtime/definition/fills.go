@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/txstate"
@@ -40,11 +41,6 @@ func (c *Change) expectedFills(r *plandiff.Resolution, d plandiff.Decisions) *fi
 	return fills
 }
 
-// TrimmedLedger is the loss of a store whose ledger no longer begins at txid 1.
-var TrimmedLedger = fillplan.Loss{
-	Text: "the ledger's first entries have been trimmed, with any imports and deletions of keys that they recorded",
-}
-
 func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.Request {
 	if len(r.Filled) == 0 {
 		return fillplan.Request{}
@@ -71,7 +67,7 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 		q.Corrected = c.correctableTables(r)
 	}
 	if c.Trimmed {
-		q.Losses = []fillplan.Loss{TrimmedLedger}
+		q.Losses = []fillplan.Loss{changeplan.TrimmedLedger}
 	}
 	q.Unread = c.unreadSources(r)
 	q.WholeWindows = c.wholeWindows(is, r)

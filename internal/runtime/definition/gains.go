@@ -111,12 +111,12 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 	if rebuilt.Plan, err = c.keepingQueries(names); err != nil {
 		return Gain{}, err
 	}
-	r := rebuilt.suggest(plandiff.Decisions{Rebuild: names})
-	if r.FromInput {
+	d := plandiff.Decisions{Rebuild: names}
+	if rebuilt.Suggest(d).FromInput {
 		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
 			"the ledger has been trimmed, so a rebuild could lose rows")
 		return g, nil
 	}
-	g.Remedy = c.command(r)
+	g.Remedy, _ = rebuilt.command(d)
 	return g, nil
 }

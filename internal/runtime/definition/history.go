@@ -67,6 +67,7 @@ func (c *Change) After(t *Transition) plan.Definition {
 	d.Script = c.Plan.Script()
 	d.Roles = c.rolesAfter(t.Stays).With(t.RenamedRoles())
 	d.Types = t.Types
+	d.Holders = HoldersOf(c.Plan, &c.Is)
 	d.History = plan.History{
 		Migrations:        was.Migrations,
 		Revision:          was.Revision.Advance(c.Plan.Revision),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
@@ -94,5 +95,5 @@ func withDownstream(is plan.Definition, was *plan.Definition, states []string) [
 func warnOfCorrections(log hclog.Logger, names, states []string) {
 	log.Warn("this release corrects results that the store holds; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(names, ", "), "states", strings.Join(states, ", "),
-		"remedy", remedy.Migrate(flagsOf(&plan.Migration{Rebuild: states})...))
+		"remedy", remedy.Migrate(changeplan.FlagsOf(&plan.Migration{Rebuild: states})...))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -312,7 +313,7 @@ func (o Outlived) remedy() phrase.Phrase {
 	for _, q := range o {
 		m.Rebuild = append(m.Rebuild, q.Name)
 	}
-	return remedy.Migrate(flagsOf(&m)...)
+	return remedy.Migrate(changeplan.FlagsOf(&m)...)
 }
 
 func (o Outlived) warn(log hclog.Logger) {

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
@@ -136,22 +137,6 @@ func KeepingOutdatedQueries(ctx context.Context, db Reader, p *plan.Plan, rebuil
 	return c.keepingQueries(rebuilt)
 }
 
-// migrationTarget returns the plan that results from following the remedy for a change. That is p, except that queries
-// keep their stored plans unless the change requires rebuilding them.
-func (c *Change) migrationTarget(p *plan.Plan) (*plan.Plan, error) {
-	corrected, kept := *c, *c
-	corrected.Plan = p
-	var err error
-	if kept.Plan, err = corrected.keepingQueries(nil); err != nil || kept.Plan == p {
-		return p, err
-	}
-	d := kept.suggest(plandiff.Decisions{})
-	if d.RebuildAll {
-		return p, nil
-	}
-	return corrected.keepingQueries(d.Rebuild)
-}
-
 func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 	var corrections, queries []string
 	for _, q := range c.Was.Queries {
@@ -168,7 +153,7 @@ func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {
 	if corrected.Plan, err = c.keepingCurrentQueries(nil); err != nil {
 		return err
 	}
-	advice := c.command(corrected.suggest(plandiff.Decisions{}))
+	advice, _ := corrected.command(plandiff.Decisions{})
 	log.Warn("this release corrects the results of stored queries; the pipeline keeps computing them the old way until it is migrated",
 		"corrections", strings.Join(slices.Compact(corrections), ", "), "queries", strings.Join(queries, ", "),
 		"remedy", advice)
@@ -203,7 +188,7 @@ func (c *Change) warnOfFailingPlans(ctx context.Context, db Reader, kept *plan.P
 	if rebuild.Rebuild != nil {
 		log.Warn("rows fail in views that an earlier release has planned; this release may accept them",
 			"views", strings.Join(rebuild.Rebuild, ", "),
-			"remedy", remedy.Migrate(flagsOf(&rebuild)...))
+			"remedy", remedy.Migrate(changeplan.FlagsOf(&rebuild)...))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func TestRecordedRolesDoNotDependOnNames(t *testing.T) {
 
 func TestARemovedStateKeepsItsRoleUntilItIsDropped(t *testing.T) {
 	c := changeBetween(t, views{"kept": "1", "dropped": "2"}, views{})
-	got := c.RolesAfter(func(name string) bool { return c.Was.Roles.Owner(name) != "dropped" })
+	got := c.rolesAfter(func(name string) bool { return c.Was.Roles.Owner(name) != "dropped" })
 	if want := (views{"kept": "1"}).plan().Roles(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

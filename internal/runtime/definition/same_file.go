@@ -18,8 +18,19 @@ func OnlyFollowed(earlier, later pebblestate.Plan) (bool, error) {
 	if err != nil {
 		return false, undecodable(later.Sum, err)
 	}
+	return onlyFollows(&was, &is), nil
+}
+
+// FollowsDatabase reports whether a change only imports views or adopts types, and is not an edit of the file.
+func (c *Change) FollowsDatabase() bool {
+	is := c.Is
+	is.Script = c.Plan.Script()
+	return onlyFollows(&c.Was, &is)
+}
+
+func onlyFollows(was, is *plan.Definition) bool {
 	followed := !was.Import.Equal(is.Import) || !slices.Equal(was.Adopted, is.Adopted)
-	return followed && sameFile(&was, &is), nil
+	return followed && sameFile(was, is)
 }
 
 // sameFile reports whether two stored definitions have the same statements and destinations.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -96,8 +97,11 @@ func adviseRebuild(ctx context.Context, db Reader, p *plan.Plan, states []string
 		return nil
 	}
 	wrong := withDownstream(c.Is, &c.Was, slices.Concat(used, c.fedBy(used)))
-	rebuilding := c.suggest(plandiff.Decisions{Rebuild: wrong})
-	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", c.advise(rebuilding))
+	advice, m := c.command(plandiff.Decisions{Rebuild: wrong})
+	if p.SpellMigration != nil {
+		advice = phrase.Of("%s; to do that without a command, declare `%s`", advice, p.SpellMigration(&m))
+	}
+	log.Warn(text, "results", strings.Join(wrong, ", "), "remedy", advice)
 	return nil
 }
 

@@ -133,14 +133,25 @@ func (c *Change) restoreLogical() {
 	ofStreams := c.Was.StreamQueries()
 	isRemoved := func(q plan.QueryPlan) bool { return ofStreams[q.Name] && c.Is.Query(q.Name) == nil }
 	isNeeded := len(c.Is.Successors) > 0 || slices.ContainsFunc(c.Was.Queries, isRemoved)
-	if c.Was.Logical != nil || !isNeeded || c.Was.Script == nil || c.Plan.Versions.Compile == nil {
+	if c.Was.Logical != nil || !isNeeded {
 		return
+	}
+	if stored := c.compileStored(); stored != nil {
+		c.Was.Logical = stored.Logical
+	}
+}
+
+// compileStored compiles the stored statements with their stored plans. It returns nil if that is not possible.
+func (c *Change) compileStored() *plan.Plan {
+	if c.Was.Script == nil || c.Plan.Versions.Compile == nil {
+		return nil
 	}
 	stored, err := c.Plan.Versions.Compile(c.Was.Script)
 	if err == nil {
 		stored, err = stored.Compile(plan.Choices{QueryPlans: slices.Concat(c.Was.Queries, c.Was.Layers), Joins: c.joinLayout(nil)})
 	}
-	if err == nil {
-		c.Was.Logical = stored.Logical
+	if err != nil {
+		return nil
 	}
+	return stored
 }

@@ -3,11 +3,9 @@ package definition
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -47,7 +45,7 @@ func hasTypesOf(encoded []byte, p *plan.Plan) bool {
 }
 
 // Reshapes reports whether a start of p first has to rewrite stored values or timers, or to rename a state, for an edit
-// that needs no decision. It refuses one that would delete values.
+// that needs no decision.
 func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (_ bool, err error) {
 	hasSessions := func(e *plan.Exchange) bool { return e.Rows() != nil && e.Rows().Gap > 0 }
 	if _, last := db.Ledger(); last == 0 || p.InSQL && !slices.ContainsFunc(p.Exchanges, hasSessions) {
@@ -63,9 +61,6 @@ func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (_ bool, err error) 
 		return false, err
 	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
-	if err == nil {
-		err = c.CheckKeepsColumns(r)
-	}
 	return err == nil && r.EditsStore(), err
 }
 
@@ -103,64 +98,6 @@ func (c *Change) adoptedTypes() plan.GoTypes {
 		return c.Is.Types
 	}
 	return r.Types
-}
-
-// remedyByKeeping returns the remedy for an edit of Go types whose stored values can be kept, or nil for any other
-// change. rebuilding are the decisions that would compute them again.
-func (c *Change) remedyByKeeping(given plandiff.Decisions, rebuilding route) phrase.Phrase {
-	if len(c.Was.Types.States) == 0 {
-		return nil
-	}
-	keeping := plandiff.SuggestKeeping(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
-	if keeping.Accept == given.Accept && len(keeping.Convert) == len(given.Convert) {
-		return nil
-	}
-	r := c.suggest(keeping)
-	if !r.settles() {
-		return nil
-	}
-	return phrase.Of("undo the change, or %s; to compute the rows from the input instead, %s",
-		c.advise(r), c.command(rebuilding))
-}
-
-// remedyByDropping is like remedyByKeeping, for Go types that have only lost fields, as they do in a rollback.
-func (c *Change) remedyByDropping(given plandiff.Decisions, rebuilding route) phrase.Phrase {
-	if len(c.Was.Types.States) == 0 {
-		return nil
-	}
-	dropping := plandiff.SuggestDropping(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
-	if len(dropping.DropFields) == len(given.DropFields) || len(dropping.Convert) > len(given.Convert) {
-		return nil
-	}
-	r := c.suggest(dropping)
-	if !r.settles() {
-		return nil
-	}
-	var lost []string
-	for _, f := range r.DropFields {
-		lost = append(lost, strings.ToLower(f.Path)) // operators differ in the case of their columns
-	}
-	slices.Sort(lost)
-	return phrase.Of("undo the change, or %s; the values of %s are then lost; to move them into other fields, use "+
-		"engine.Convert; to compute the rows from the input instead, %s", c.advise(r),
-		strings.Join(slices.Compact(lost), ", "), c.command(rebuilding))
-}
-
-// remedyForMaps is like remedyByKeeping, for updaters that have lost maps.
-func (c *Change) remedyForMaps(given plandiff.Decisions, rebuilding route) phrase.Phrase {
-	if len(c.Was.Types.States) == 0 {
-		return nil
-	}
-	editing, found := plandiff.SuggestForMaps(c.Was, Of(c.Plan), c.WithAbsentCopies(), given)
-	if !found {
-		return nil
-	}
-	r := c.suggest(editing)
-	if !r.settles() {
-		return nil
-	}
-	return phrase.Of("undo the change, or %s; a dropped map loses its entries, and a renamed one keeps them; "+
-		"to compute the rows from the input instead, %s", c.advise(r), c.command(rebuilding))
 }
 
 // convertedStates returns, sorted, the states for which a migration has functions.

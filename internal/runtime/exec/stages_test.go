@@ -22,6 +22,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -666,6 +667,10 @@ func TestMigrationTakesTimersAlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = migrate.Apply(t.Context(), db, migrate.Edits{
+		Change: changeplan.Assess(changeplan.Change{
+			Was: new(plan.Definition), Is: new(plan.Definition),
+			Resolution: &plandiff.Resolution{Steps: []plandiff.Step{{Action: plandiff.ActionDrop, Name: "quiet"}}},
+		}),
 		Plan: pebblestate.Plan{Definition: []byte("{}")}, Did: []plandiff.LedgerStep{{Action: "test"}}, Rename: map[string]string{"gaps": "spans"}, Drop: []string{"quiet"}, Now: clock0,
 	})
 	if err != nil {

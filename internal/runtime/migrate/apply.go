@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -29,6 +30,9 @@ import (
 
 // Edits are the changes that Apply makes to a store.
 type Edits struct {
+	// Change must permit all that the other fields drop or fill.
+	Change *changeplan.Plan
+
 	Plan            pebblestate.Plan      // the plan after the migration
 	Did             []plandiff.LedgerStep // what is done, for the ledger; not empty
 	Drop            []string              // the names of the states to drop
@@ -77,6 +81,9 @@ type Reindexed struct {
 // Apply applies a migration and returns its ledger entry. A single write makes the migration take effect, so db may be
 // read meanwhile. No batch may run.
 func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, error) {
+	if err := m.checkPermitted(); err != nil {
+		return txstate.Entry{}, err
+	}
 	store := db.Store()
 	snap, err := store.Load(ctx)
 	if err != nil {
@@ -138,6 +145,18 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		return resent
 	})
 	return e, fill.Stores.MigrateStaged(ctx, db, migration, taken)
+}
+
+// checkPermitted is the guard against deleting rows unnoticed: every migration passes it before it writes.
+func (m *Edits) checkPermitted() error {
+	states := slices.Clone(m.Drop)
+	for _, s := range m.Filled {
+		states = append(states, s.Name)
+	}
+	if err := m.Change.Permit(states); err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeInternal, "migrate", err, "the store is unchanged; report this as a bug")
+	}
+	return nil
 }
 
 // entryTime returns the timestamp of a migration that follows a store's last commit.

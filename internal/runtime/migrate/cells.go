@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -30,8 +28,8 @@ func checkCells(ctx context.Context, db *pebblestate.DB, is plan.Definition, r *
 		s := &is.States[i]
 		old, kept := keptFrom(r, s.Schema.Name)
 		if kept && !r.IsRewritten(s.Schema.Name) && s.Cells != nil && !mayHaveCells(ctx, snap, old, s.Cells) {
-			return usage.Errorf("the argument of an aggregate of %s has another type than its stored values, "+
-				"which cannot be combined with new ones: add %s", phrase.State(s.Schema.Name), cmdline.Rebuild.Set(s.Schema.Name))
+			return needsRebuild(&is, s.Schema.Name, phrase.Of("the argument of an aggregate of %s has another type than its "+
+				"stored values, which cannot be combined with new ones", phrase.State(s.Schema.Name)))
 		}
 	}
 	return nil

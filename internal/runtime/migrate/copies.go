@@ -5,9 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -63,8 +61,8 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
 		case p.was.Producers[old] == nil || p.plan.FillPlanner == nil:
 			owner := p.r.Roles.Owner(name)
-			return e, usage.Errorf("%s cannot keep its rows: it has no copy of the rows that it has received, and the "+
-				"steps that it received them through are not known any more: add %s", phrase.State(owner), cmdline.Rebuild.Set(owner))
+			return e, needsRebuild(p.plan.Definition, owner, phrase.Of("%s cannot keep its rows: it has no copy of the rows that it "+
+				"has received, and the steps that it received them through are not known any more", phrase.State(owner)))
 		default:
 			names = append(names, old)
 			p.r.Steps = append(p.r.Steps, plandiff.Step{
@@ -78,8 +76,8 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 	}
 	if e.write, err = p.plan.FillPlanner.Copies(p.was.Logical, names); err != nil {
 		owner := p.r.Roles.Owner(names[0])
-		return e, usage.Errorf("the previous pipeline cannot compute the rows that %s has received: %v: "+
-			"register the functions that it called, or add %s", phrase.State(owner), err, cmdline.Rebuild.Set(owner))
+		return e, needsRebuild(p.plan.Definition, owner, phrase.Of("the previous pipeline cannot compute the rows that %s has "+
+			"received (%v), so it cannot keep them unless you register the functions that it called", phrase.State(owner), err))
 	}
 	for _, s := range p.was.States {
 		if slices.Contains(names, s.Schema.Name) {

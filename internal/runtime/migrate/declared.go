@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
@@ -27,42 +29,84 @@ import (
 
 // AtStart reports whether a start of p first migrates db, as its declared migration or its AutoMigration asks. Otherwise
 // it returns the error with which that start refuses db, as far as that is known without reading any record. It writes
-// nothing.
-func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bool, _ error) {
+// nothing. No batch may run.
+func AtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bool, err error) {
+	_, migrates, err = Options{Stopped: true}.atStart(ctx, p, db)
+	return migrates, err
+}
+
+// AtTakeover is AtStart for a store to which the previous version still commits. If it passes p, so does AtStart later,
+// whatever rows wait by then.
+func AtTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (migrates bool, err error) {
+	_, migrates, err = Options{}.atStart(ctx, p, db)
+	return migrates, err
+}
+
+// atStart implements AtStart. It also returns the resolution, if it has got as far as that.
+func (o Options) atStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (_ *resolution, migrates bool, _ error) {
 	if err := definition.CheckRevision(ctx, db, p); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	declared, err := definition.Pending(ctx, db, p)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	if !declared {
 		edited, err := followsEdit(ctx, p, db)
 		if err != nil {
-			return false, err
+			return nil, false, err
 		}
 		if !edited {
-			return healsAtStart(ctx, p, db)
+			return o.healsAtStart(ctx, p, db)
 		}
 	}
-	r, err := Options{Automatic: p.AutoMigration}.check(ctx, p, db)
+	o.Automatic = p.AutoMigration
+	r, err := o.check(ctx, p, db)
 	if err != nil || declared {
-		return declared, err
+		return r, declared, err
 	}
-	return slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return !s.ByItself() }), nil
+	return r, slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return !s.ByItself() }), nil
 }
 
-// healsAtStart implements AtStart for a pipeline that requests no migration. A migration is still needed if the store
-// has outlived plans to replace, or Go values to rewrite.
-func healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
-	if err := definition.CheckWith(ctx, db, p, new(surveyor).survey(ctx, db)); err != nil {
-		return false, err
+// healsAtStart implements atStart for a pipeline that requests no migration. A migration is still needed if the store
+// has outlived plans to replace, or values to rewrite.
+func (o Options) healsAtStart(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, bool, error) {
+	r, err := o.unmigrated(ctx, p, db)
+	if err != nil {
+		return r, false, err
 	}
 	if reshapes, err := definition.Reshapes(ctx, db, p); reshapes || err != nil {
-		return reshapes, err
+		return r, reshapes, err
 	}
 	healing, err := definition.HealingOf(ctx, db, p)
-	return healing == definition.HealNow, err
+	return r, healing == definition.HealNow, err
+}
+
+// CheckUnmigrated returns the error with which a run of p would refuse a stopped store, unless a migration comes first.
+func CheckUnmigrated(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
+	_, err := Options{Stopped: true}.unmigrated(ctx, p, db)
+	return err
+}
+
+// unmigrated resolves the change that a start makes without a migration, and returns its refusal as an error. The
+// resolution is nil if the store has no commit.
+func (o Options) unmigrated(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	c, resolved, err := definition.Unmigrated(ctx, db, p)
+	if err != nil || c == nil {
+		return nil, err
+	}
+	o.ofRun = true
+	o.surveyor = cmp.Or(o.surveyor, new(surveyor))
+	r := &resolution{Resolution: resolved, change: c, options: o, fills: new(fillplan.Plan)}
+	if len(r.Differences) == 0 {
+		return r, nil
+	}
+	if err := r.assess(ctx, db); err != nil || r.refusal == nil {
+		return r, err
+	}
+	c.Survey = o.surveyor.survey(ctx, db)
+	r.advise(ctx, p, db)
+	return r, r.refusal
 }
 
 // followsEdit reports whether p migrates automatically, and is not the pipeline that has committed to db.
@@ -73,9 +117,10 @@ func followsEdit(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, e
 	return definition.Differs(ctx, db, p)
 }
 
-// check returns the resolution of a run's migration, or the reason why it does not fit db.
+// check returns the resolution of a run's migration, and the reason why it does not fit db, if there is one.
 func (o Options) check(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
-	r, err := o.resolve(ctx, p, db)
+	o.ofRun = true
+	r, err := o.decide(ctx, p, db)
 	switch {
 	case err != nil:
 		return nil, misfit(p, err)
@@ -85,11 +130,7 @@ func (o Options) check(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*
 				"process's disk", p.Migration.Name),
 			"set savepoints.to to a bucket or a lasting volume")
 	case r.refusal != nil:
-		return nil, r.refusal
-	case !r.declared && p.Journal != nil && p.Savepoints.To == "": // the savepoint would not last
-		if err := r.change.CheckKeepsColumns(r.Resolution); err != nil {
-			return nil, err
-		}
+		return r, r.refusal
 	}
 	return r, nil
 }
@@ -139,7 +180,7 @@ func (d Run) migration(o Options) *migration {
 
 // Staged is a migrated store next to the data directory.
 type Staged struct {
-	Warnings []string // see Result.Warnings
+	Result
 
 	target *Target
 	swap   *dirswap.Swap
@@ -147,7 +188,7 @@ type Staged struct {
 
 // Stage is like the function Stage, for the migration at a start. A repeated call reuses the savepoint.
 func (d Run) Stage(ctx context.Context) (_ Staged, err error) {
-	m := d.migration(Options{Automatic: d.Plan.AutoMigration})
+	m := d.migration(Options{Automatic: d.Plan.AutoMigration, Stopped: true})
 	if m.swap, err = dirswap.New(d.Dir, m.notef); err != nil {
 		return Staged{}, err
 	}
@@ -156,7 +197,7 @@ func (d Run) Stage(ctx context.Context) (_ Staged, err error) {
 	if err != nil {
 		return Staged{}, misfit(d.Plan, err)
 	}
-	return Staged{Warnings: result.Warnings, target: m.Target, swap: m.swap}, nil
+	return Staged{Result: result, target: m.Target, swap: m.swap}, nil
 }
 
 // Dir returns the directory of the migrated store.

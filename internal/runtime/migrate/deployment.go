@@ -31,7 +31,7 @@ type Deployment struct {
 
 // Deploy returns the deployment after a start of p, or the error with which that start would refuse the previous
 // deployment, which is nil for the first one. It works in the empty store db, and contacts no source or sink. It calls
-// warn with each warning of the start's migration.
+// warn with each loss and each warning of the start's migration.
 func Deploy(
 	ctx context.Context, db *pebblestate.DB, previous *Deployment, p *plan.Plan, warn func(text string),
 ) (*Deployment, error) {
@@ -77,15 +77,15 @@ func Deploy(
 func migrateWithoutRows(
 	ctx context.Context, db *pebblestate.DB, p *plan.Plan, semantics txstate.Semantics, warn func(text string),
 ) error {
-	migrates, err := AtStart(ctx, p, db)
-	if err != nil || !migrates {
+	if migrates, err := AtTakeover(ctx, p, db); err != nil || !migrates {
 		return err
 	}
 	r, err := Options{Automatic: p.AutoMigration}.check(ctx, p, db)
 	if err != nil {
 		return err
 	}
-	for _, text := range r.warnings {
+	result := r.result()
+	for _, text := range result.Notices() {
 		warn(text)
 	}
 	m := migration{Target: &Target{Plan: r.change.Plan}, db: db}

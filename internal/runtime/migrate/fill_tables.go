@@ -135,6 +135,7 @@ func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 	if lacksReader || onlyAppends {
 		return false
 	}
+	r.plan = r.plan.WithRecomputed(readers)
 	e := f.migration.edits(&r)
 	e.Did, e.Begin = f.edits.Did, f.edits.Begin
 	f.r, f.edits = &r, e

@@ -45,7 +45,7 @@ func InPlace(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 
 // InPlace is like the function InPlace, for the migration at a start.
 func (d Run) InPlace(ctx context.Context) (Result, error) {
-	m := d.migration(Options{Automatic: true})
+	m := d.migration(Options{Automatic: true, Stopped: true})
 	result, err := m.inPlace(ctx, m.apply)
 	return result, misfit(d.Plan, err)
 }
@@ -68,7 +68,9 @@ func (c *Reload) Check(ctx context.Context, db *pebblestate.DB) (err error) {
 		return definition.CheckQueries(ctx, db, c.Plan)
 	}
 	c.layout = layoutOf(db)
-	c.checked, err = c.options().check(ctx, c.Plan, db)
+	if c.checked, err = c.options().check(ctx, c.Plan, db); err != nil {
+		c.checked = nil
+	}
 	return err
 }
 
@@ -123,7 +125,7 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 			return result, err
 		}
 	}
-	if r.declared || len(r.losingValues()) > 0 {
+	if r.declared || r.discardsUnasked() {
 		if err := m.keepSavepoint(ctx); err != nil {
 			return result, err
 		}

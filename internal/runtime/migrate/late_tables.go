@@ -6,9 +6,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -84,23 +81,11 @@ func (s *surveyor) arrival(ctx context.Context, db *pebblestate.DB, r *resolutio
 	return arrival, nil
 }
 
-func (r *resolution) lateTableError(table string, arrival replay.Arrival) error {
-	advice := phrase.Of("apply the edit from now on with %s, or count only new records with %s",
-		cmdline.Accept, cmdline.StartEmpty.Placeholder("NAME"))
-	fill := phrase.Of("%s (%s if it is new)", cmdline.Rebuild.Placeholder("NAME"), cmdline.Backfill)
-	switch {
-	case slices.Contains(r.change.Plan.DatabaseTables(), table): // a fill from the input has none of its rows
-	case !r.canReadEarly(table):
-	case arrival == replay.Unread:
-		advice = phrase.Of("%s; to look up its present rows for earlier records, first add only the table and let it be read, "+
-			"and then use %s with %s", advice, fill, cmdline.FromInput)
-	default:
-		advice = phrase.Of("%s; to look up its present rows for earlier records, use %s with %s", advice, fill, cmdline.FromInput)
+func (r *resolution) lateTableError(table string, arrival replay.Arrival) *batch.Error {
+	cause := fmt.Errorf("a lookup in table %s could miss rows during the fill, because the table was not loaded before the stream", table)
+	isCopied := slices.Contains(r.change.Plan.DatabaseTables(), table) // a fill from the input has none of its rows
+	if arrival == replay.Unread && !isCopied && r.canReadEarly(table) {
+		cause = fmt.Errorf("%w; to look up its present rows for earlier records, first add only the table and let it be read", cause)
 	}
-	if arrival == replay.PerhapsLate {
-		advice = phrase.Of("%s; to look up the rows that had been read at each record's time, use only %s", advice, fill)
-	}
-	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
-		phrase.Errorf("a lookup in table %s could miss rows during the fill, because the table was not loaded before the stream", table),
-		remedy.OrStartOver(advice))
+	return r.change.Refusal(cause)
 }

@@ -1,8 +1,10 @@
 // Package migrate adapts a store to a changed pipeline.
 //
 // Package plandiff resolves the differences between the two pipelines with the user's decisions, and with those that SQL
-// implies. The states that need new rows are then filled where no reader sees them: from stored states upstream where
-// those suffice, and otherwise from a replay of the ledger. [Apply] switches the store to them with one write.
+// implies. Package changeplan says what that keeps and loses. If a difference is open, or no decision allows a loss, the
+// change is refused with a list of offers. Otherwise the states that need new rows are filled where no reader sees them:
+// from stored states upstream where those suffice, or else from a replay of the ledger. [Apply] switches the store to
+// them with one write.
 //
 // [Reload] does that to the store of a running pipeline, and [InPlace] to that of a stopped one. [Stage] creates a
 // savepoint and does it to a copy, which [Install] makes the data directory. That also works for a store of an earlier
@@ -26,6 +28,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
@@ -77,7 +80,10 @@ type Options struct {
 	FromInput  bool            // rebuild and backfill from what the sources still hold
 	StartEmpty []string        // new or existing states that do without the input that has been read so far
 	Drop       []string        // states to remove, with their rows
+	AcceptLoss []string        // sinks and states that may miss results, or get them twice
 	Progress   replay.Progress // may be nil
+	// Stopped says that no batch can commit before the migration, so that an operator without waiting rows has none to lose.
+	Stopped bool
 
 	// DropFields lists the fields of Go types whose stored values are deleted.
 	DropFields []plan.StoredField
@@ -89,6 +95,10 @@ type Options struct {
 
 	convert   []plan.Conversion // those of the declared migration
 	reloading bool              // the migration has a ledger entry even if a start would need none
+	// suffices says that the declared decisions leave no difference open.
+	suffices bool
+	// ofRun says that a run checks its own change: see resolution.reliesOnInput.
+	ofRun bool
 	// describing says that the change is only reported, so the stored aggregates need not be checked. A cluster's slots
 	// may not answer before its master has started.
 	describing bool
@@ -105,7 +115,7 @@ type Options struct {
 // Decides reports whether the options hold a user's decision.
 func (o Options) Decides() bool {
 	named := len(o.Rename) + len(o.Rebuild) + len(o.Backfill) + len(o.Drop) + len(o.DropFields) + len(o.convert)
-	return o.Accept || o.RebuildAll || named+len(o.StartEmpty) > 0
+	return o.Accept || o.RebuildAll || named+len(o.StartEmpty)+len(o.AcceptLoss) > 0
 }
 
 // With returns the options with the decisions of m added.
@@ -120,8 +130,11 @@ func (o Options) With(m *plan.Migration) Options {
 	o.Backfill = union(o.Backfill, m.Backfill)
 	o.StartEmpty = union(o.StartEmpty, m.StartEmpty)
 	o.Drop = union(o.Drop, m.Drop)
+	o.AcceptLoss = union(o.AcceptLoss, m.AcceptLoss)
 	o.DropFields = slices.Concat(o.DropFields, m.DropFields)
-	o.convert = m.Convert
+	if o.convert == nil { // otherwise it has those of the declaration already
+		o.convert = m.Convert
+	}
 	return o
 }
 
@@ -130,6 +143,11 @@ type Rename = plan.Rename
 
 // Result describes a migration.
 type Result struct {
+	// Plan is nil if the pipeline was not compared with the store.
+	Plan *changeplan.Plan
+	// Offers lists the ways to settle a change that is refused.
+	Offers []changeplan.Offer
+
 	Steps []plandiff.Step       // what is done, automatically or by decision
 	Open  []plandiff.Difference // differences that still need a decision
 	Dir   string                // the data directory, after following links
@@ -140,21 +158,41 @@ type Result struct {
 	Warnings []string
 
 	refusal error
-	wording plandiff.Wording
 }
 
-// Undecided returns the error with which a run refuses the open differences, or nil if there are none. After a Preview
+// Notices returns the losses that are side effects of an applied change, followed by its warnings. They are for callers
+// that do not show the plan.
+func (m *Result) Notices() (texts []string) {
+	if m.Plan != nil && m.refusal == nil {
+		for _, l := range m.Plan.Losses {
+			if !l.IsIntended() {
+				texts = append(texts, l.String())
+			}
+		}
+	}
+	return append(texts, m.Warnings...)
+}
+
+// Summary returns Changes, followed by Notices as warnings.
+func (m *Result) Summary() []string {
+	lines := slices.Clone(m.Changes)
+	for _, text := range m.Notices() {
+		lines = append(lines, "warning: "+text)
+	}
+	return lines
+}
+
+// Undecided returns the error with which the change is refused, or nil. After a Preview
 // without decisions, it is not nil whenever a start would stop.
 func (m *Result) Undecided() error { return m.refusal }
 
 // Preview compares the pipeline with the one that wrote db, and returns what Stage would do.
 func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
 	o.surveyor = &surveyor{rereads: true}
-	r, err := o.resolve(ctx, t.Plan, db)
+	r, err := o.decide(ctx, t.Plan, db)
 	if err != nil {
 		return Result{}, err
 	}
-	r.warnOfChangedValues()
 	result := t.announce(r)
 	t.reportSinks(r.Resolution)
 	if result.refusal == nil {
@@ -169,7 +207,10 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	if result.refusal != nil || o.Decides() {
 		return result, nil
 	}
-	_, err = AtStart(ctx, t.Plan, db)
+	start, _, err := Options{Stopped: o.Stopped, surveyor: o.surveyor}.atStart(ctx, t.Plan, db)
+	if start != nil {
+		result.Offers = start.offers
+	}
 	if batch.CodeOf(err) == batch.CodePlanChanged {
 		result.refusal, err = err, nil
 	}
@@ -264,13 +305,12 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	r := m.resolved
 	m.resolved = nil
 	if r == nil {
-		if r, err = m.o.resolve(ctx, m.Plan, m.db); err != nil {
+		if r, err = m.o.decide(ctx, m.Plan, m.db); err != nil {
 			return Result{}, nil, Edits{}, err
 		}
 	}
 	m.o, m.Target = r.options, new(*m.Target)
 	m.Plan = r.change.Plan
-	r.warnOfChangedValues()
 	result, edits := m.announce(r), m.edits(r)
 	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
@@ -340,12 +380,16 @@ func (m *migration) edits(r *resolution) Edits {
 		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
 		Filled: copies.filled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
 	}
+	e.Change = r.plan
 	e.Duplicates = r.Duplicates
 	for _, s := range copies.filled {
 		e.Private[s.Name] = true
 	}
 	if r.declared {
 		e.Did = append(e.Did, plandiff.LedgerStep{Action: plandiff.ActionDeclared, Name: m.Plan.Migration.Name})
+	}
+	for _, name := range r.options.AcceptLoss {
+		e.Did = append(e.Did, plandiff.LedgerStep{Action: plandiff.ActionAcceptLoss, Name: name})
 	}
 	schemas := compute.SchemasOf(m.Plan)
 	for _, s := range r.Steps {

@@ -26,7 +26,7 @@ func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver b
 		return nil, err
 	}
 	r, err := reloading.resolve(ctx, p, db)
-	if err != nil || !r.fillsOrCopies() {
+	if err != nil || r.refusal != nil || !r.fillsOrCopies() { // a reload may be refused because rows could wait by then
 		return nil, err
 	}
 	was, is := &r.change.Was, &r.change.Is
@@ -93,7 +93,7 @@ func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script
 	if differs, err := definition.Differs(ctx, db, previous); differs || err != nil {
 		return nil, cmp.Or(err, errors.New("the previous version had other options or settings"))
 	}
-	if err := definition.Check(ctx, db, previous); err != nil {
+	if err := CheckUnmigrated(ctx, previous, db); err != nil {
 		return nil, err
 	}
 	if healing, err := definition.HealingOf(ctx, db, previous); healing != definition.NoHealing || err != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -122,7 +121,7 @@ func (f *filling) unreplayed(ctx context.Context) (sources []string, _ error) {
 }
 
 // checkLookups refuses to rerun records that would look up a table without its history, and so find no row.
-func (r *resolution) checkLookups() error {
+func (r *resolution) checkLookups() *batch.Error {
 	is, sources := &r.change.Is, r.change.Plan.Sources
 	for _, t := range is.Replicas {
 		if !t.LookedUp || !r.lacksHistory(t) {
@@ -132,11 +131,8 @@ func (r *resolution) checkLookups() error {
 		for _, name := range r.filledFromInput() {
 			_, reads := readers[name]
 			if (reads || readers == nil) && plandiff.HasStream(is, is.State(name)) {
-				return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
-					phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
-						"and the database has only the present ones", phrase.State(r.Roles.Owner(name)), t.State),
-					remedy.OrStartOver(phrase.Of("keep its rows with %s, or count only new records with %s",
-						cmdline.Accept, cmdline.StartEmpty.Placeholder("NAME"))))
+				return r.change.Refusal(phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
+					"and the database has only the present ones", phrase.State(r.Roles.Owner(name)), t.State))
 			}
 		}
 	}

@@ -1,12 +1,11 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -19,7 +18,7 @@ import (
 
 // resendRecopied adds the upserting sinks downstream of an emptied table to r.Resends. It returns an error for a sink
 // that cannot delete its obsolete rows, unless the user has accepted that.
-func (r *resolution) resendRecopied() error {
+func (r *resolution) resendRecopied() *batch.Error {
 	c := r.change
 	if c.Plan.InSQL {
 		return nil
@@ -30,8 +29,7 @@ func (r *resolution) resendRecopied() error {
 		if table == "" || r.given[i].Txid == 0 {
 			continue
 		}
-		remedy := phrase.Of("add %s if it may keep them and get all present rows again, or give the sink a new name and a "+
-			"new destination", cmdline.Accept)
+		advice := "to avoid that, give the sink a new name and a new destination"
 		if own != nil && c.Is.Companion(own.Schema.Name, plan.RoleIndex) != nil {
 			resend := plandiff.Resend{
 				QuerySink: plan.QuerySink{Name: s.Name, State: own.Schema.Name, Upserts: true, Columns: rowColumns(own)},
@@ -41,14 +39,15 @@ func (r *resolution) resendRecopied() error {
 			if resend.Written != nil {
 				continue
 			}
-			remedy = phrase.Of("delete the sink's rows from its destination, and add %s; the next run writes all rows again",
-				cmdline.Accept)
+			advice = "to avoid that, delete the sink's rows from its destination, and the next run writes all rows again"
 		}
+		text := fmt.Sprintf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
+			"so its destination would keep those that the database no longer has; %s", table, s.Name, advice)
 		if !r.decisions.Accept {
-			return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
-				fmt.Errorf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
-					"so its destination would keep those that the database no longer has", table, s.Name), remedy)
+			r.needsAccept = true
+			return c.Refusal(errors.New(text))
 		}
+		r.warn("%s", text)
 	}
 	return nil
 }

@@ -13,10 +13,8 @@ import (
 type Row struct{ Action, What, Differs, Was, Is, Means string }
 
 // Rows lists the steps, then the differences that no decision settles.
-func (m *Result) Rows() []Row { return rowsOf(m.Steps, m.Open) }
-
-func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
-	for _, s := range steps {
+func (m *Result) Rows() (rows []Row) {
+	for _, s := range m.Steps {
 		row := Row{Action: s.Action, What: s.What(), Means: s.Means}
 		if d := s.Difference; d != nil {
 			row.Differs = d.Aspect
@@ -27,7 +25,7 @@ func rowsOf(steps []plandiff.Step, open []plandiff.Difference) (rows []Row) {
 		}
 		rows = append(rows, row)
 	}
-	for _, d := range open {
+	for _, d := range m.Open {
 		means := d.Means
 		if means == "" && len(d.States) > 0 {
 			means = "it changes the rows of " + strings.Join(d.States, ", ")
@@ -41,15 +39,6 @@ const (
 	reportWidth  = 100
 	actionColumn = len(plandiff.ActionBackfill) + 2
 )
-
-// String describes the migration for people. In SQL it lists only tables, views and sinks, unless the migration
-// concerns none of them.
-func (m *Result) String() string {
-	if rows := rowsOf(m.wording.Steps(m.Steps), m.wording.Differences(m.Open)); len(rows) > 0 {
-		return Report(rows)
-	}
-	return Report(m.Rows())
-}
 
 // Report describes rows in lines that fit a terminal.
 func Report(rows []Row) string {

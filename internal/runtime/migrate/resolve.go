@@ -7,10 +7,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -31,8 +33,17 @@ type resolution struct {
 	decisions plandiff.Decisions
 	copies    copyEdits
 	fills     *fillplan.Plan
-	refusal   error    // nil unless a difference is open
 	warnings  []string // see Result.Warnings
+
+	plan *changeplan.Plan
+	// refusal is nil if the change can be applied. Otherwise advise sets offers.
+	refusal *batch.Error
+	offers  []changeplan.Offer
+	// needsAccept says that the decision accept would end the refusal, although no difference or loss shows that.
+	needsAccept bool
+	// requested is set in the resolution of an offer, and has its decisions.
+	requested plan.Migration
+
 	// earlyTables is replay.Scope.Early.
 	earlyTables []string
 	// suspended names the sources whose tables are suspended.
@@ -56,10 +67,29 @@ func (t *Target) announce(r *resolution) Result {
 	if r.declared {
 		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
 	}
-	return Result{
-		Steps: r.Steps, Open: r.Open, Dir: t.Dir, Changes: r.changes(), Warnings: r.warnings,
-		refusal: r.refusal, wording: r.change.Wording(),
+	result := r.result()
+	result.Dir = t.Dir
+	return result
+}
+
+// result reports a resolution. Every route by which a pipeline changes shows this to the user.
+func (r *resolution) result() Result {
+	result := Result{
+		Plan: r.plan, Offers: r.offers, Steps: r.Steps, Open: r.Open, Changes: r.plan.Changes(), Warnings: r.warnings,
 	}
+	if r.refusal != nil {
+		result.refusal = r.refusal
+	}
+	return result
+}
+
+// decide is resolve, with the offers for a change that is refused.
+func (o Options) decide(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	r, err := o.resolve(ctx, p, db)
+	if err == nil {
+		r.advise(ctx, p, db)
+	}
+	return r, err
 }
 
 // resolve applies the decisions to the differences between pl and the pipeline that wrote db.
@@ -109,11 +139,12 @@ func (o Options) resolve(ctx context.Context, pl *plan.Plan, db *pebblestate.DB)
 // resolveAutomatically adds the automatic changes to the declared decisions, whose resolution is r. A declared accept
 // does not prevent a fill that loses nothing. Files that were written for release 8657f48b and earlier rely on that.
 func (o Options) resolveAutomatically(ctx context.Context, r *resolution, db *pebblestate.DB) (*resolution, error) {
+	o.suffices = len(r.Open) == 0
 	if r.decisions.Accept && len(r.change.Is.Successors) > 0 && !o.describing {
 		filling := o
 		filling.fillsQueries = true
 		filled, err := filling.resolveFor(ctx, r.change.Plan, db)
-		if err == nil && filled.refusal == nil && len(filled.fills.Losses) == 0 {
+		if err == nil && filled.refusal == nil && len(filled.plan.Losses) == 0 {
 			return filled, nil
 		}
 	}
@@ -130,7 +161,7 @@ func (o Options) completed(ctx context.Context, r *resolution, db *pebblestate.D
 	}
 	o.Automatic = true
 	whole, err := o.resolveFor(ctx, r.change.Plan, db)
-	if err != nil || whole.refusal != nil || whole.fills.NeedsInput() {
+	if err != nil || len(whole.Open) > 0 || whole.fills.NeedsInput() {
 		return r
 	}
 	return whole
@@ -266,17 +297,8 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if err := r.emptyFetched(ctx, db, stored, all); err != nil {
 		return nil, err
 	}
-	for _, e := range pl.Exchanges {
-		if e.OwnState() == nil || !r.Keeps(e.OwnState().Schema.Name) {
-			continue
-		}
-		for _, i := range e.OwnState().TimeSources {
-			if id := pl.Sources[i].ID; slices.Contains(r.Retimed, id) {
-				owner := r.Roles.Owner(e.OwnState().Schema.Name)
-				return nil, usage.Errorf("the event time of %s is recomputed, but %s is kept and "+
-					"depends on the previous event time: add %s", phrase.Source(id), phrase.State(owner), cmdline.Rebuild.Set(owner))
-			}
-		}
+	if err := r.checkRetimed(); err != nil {
+		return nil, err
 	}
 	if err := r.followSinks(ctx, db); err != nil {
 		return nil, err
@@ -296,48 +318,72 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if unshared != pl {
 		return given.resolveFor(ctx, unshared, db)
 	}
-	copies := copyPlanner{
-		plan: pl, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution,
-		fills: r.fills,
-	}
 	r.describeFills()
+	if err := r.assess(ctx, db); err != nil {
+		return nil, err
+	}
 	r.warnOfStaleReaders()
 	r.warnOfKeptReaders()
 	r.warnOfSharedOperators()
 	r.warnOfRenamedFields()
 	r.warnOfUnguardedConversions()
+	r.warnOfReplacedColumns()
 	if len(r.Open) > 0 {
-		r.refusal = c.Refusal(r.Open, r.decisions)
 		return r, nil
 	}
-	r.refusal = cmp.Or(r.checkLookups(), r.checkLosses(), r.resendRecopied())
+	r.refusal = cmp.Or(r.checkLookups(), r.refusal, r.resendRecopied())
 	if r.refusal == nil && !o.describing {
-		if err := r.checkArrivals(ctx, db, o.surveyor); err != nil {
-			return nil, err
-		}
+		err = r.checkArrivals(ctx, db, o.surveyor)
 	}
-	if r.refusal != nil {
-		return r, nil
+	if err != nil || r.refusal != nil {
+		return r, err
 	}
-	if r.fills.NeedsInput() && !o.describing {
-		deletions, err := o.surveyor.deletions(ctx, db, r)
+	return r, r.complete(ctx, db)
+}
+
+// complete adds what the migration needs besides its plan. The change must not be refused.
+func (r *resolution) complete(ctx context.Context, db *pebblestate.DB) (err error) {
+	c := r.change
+	r.warnOfDiscards()
+	if r.fills.NeedsInput() && !r.options.describing {
+		deletions, err := r.options.surveyor.deletions(ctx, db, r)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		r.warnOfDeletedKeys(deletions)
 	}
 	r.resendVersioned()
 	if err := c.MigrateFailures(ctx, db, r.Resolution, r.decisions); err != nil {
-		return nil, err
+		return err
 	}
 	if r.incomplete, err = c.IncompleteViews(ctx, db, r.stays); err != nil {
-		return nil, err
+		return err
 	}
+	copies := copyPlanner{plan: c.Plan, was: &c.Was, holds: definition.Holds(c.Stored), r: r.Resolution, fills: r.fills}
 	if copies.imported, err = beginsWithImport(ctx, db); err != nil {
-		return nil, err
+		return err
 	}
 	r.copies, err = copies.edits()
-	return r, err
+	return err
+}
+
+// checkRetimed refuses to keep a state that depends on an event time which the fill computes again.
+func (r *resolution) checkRetimed() error {
+	p := r.change.Plan
+	for _, e := range p.Exchanges {
+		own := e.OwnState()
+		if own == nil || !r.Keeps(own.Schema.Name) {
+			continue
+		}
+		for _, i := range own.TimeSources {
+			if id := p.Sources[i].ID; slices.Contains(r.Retimed, id) {
+				return needsRebuild(&r.change.Is, own.Schema.Name, phrase.Of(
+					"the event time of %s is recomputed, but %s is kept and depends on the previous event time",
+					phrase.Source(id), phrase.State(r.Roles.Owner(own.Schema.Name))))
+			}
+		}
+	}
+	return nil
 }
 
 // stays reports whether the change leaves the rows that are stored under a name.

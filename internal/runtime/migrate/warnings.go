@@ -125,3 +125,28 @@ func stopsPrevious(d *plandiff.Difference) bool {
 	}
 	return shape.Compare(d.Type.Converted(), d.Type.Was.Shape).Has(shape.NeedsAccept | shape.NeedsFunction)
 }
+
+// warnOfReplacedColumns is like warnOfStaleReaders, for the columns that get another aggregate.
+func (r *resolution) warnOfReplacedColumns() {
+	for _, w := range r.Rewrites {
+		name := w.Is.Rows.Name
+		if !r.ReplacesColumns(name) {
+			continue
+		}
+		if readers := r.change.StaleReaders(r.Resolution, name); len(readers) > 0 {
+			r.warn("%s: a column has another aggregate, and its old value stays in %s until its row changes; to use the "+
+				"new values at once, without any input, %s",
+				phrase.State(name), strings.Join(readers, ", "), remedy.Migrate(cmdline.Rebuild.Each(readers)...))
+		}
+	}
+}
+
+// warnOfDiscards warns of the stored values that a change deletes without a user's decision.
+func (r *resolution) warnOfDiscards() {
+	if r.discardsUnasked() {
+		r.warn("the change deletes stored values of %s; once their input has expired, only its savepoint has them",
+			strings.Join(r.plan.Discards, ", "))
+	}
+}
+
+func (r *resolution) discardsUnasked() bool { return len(r.plan.Discards) > 0 && !r.options.Decides() }

@@ -241,7 +241,7 @@ func (f *filling) settleWindows(ctx context.Context, staged *pebblestate.DB, sco
 		if !isCut {
 			continue
 		}
-		if !f.canRestoreWindows(e) {
+		if !f.r.canRestoreWindows(e) {
 			f.cutWindows(name, cutoff)
 			continue
 		}
@@ -257,11 +257,11 @@ func (f *filling) settleWindows(ctx context.Context, staged *pebblestate.DB, sco
 
 // canRestoreWindows reports whether the stored rows of single windows can replace those of a replay. They must have the
 // same form, and no other filled rows may depend on them.
-func (f *filling) canRestoreWindows(e *plan.Exchange) bool {
+func (r *resolution) canRestoreWindows(e *plan.Exchange) bool {
 	st := e.Rows()
 	name := st.Schema.Name
-	was, is := f.r.change.Was.State(name), f.r.change.Is.State(name)
-	if was == nil || !f.r.stays(name) || len(f.r.Retimed) > 0 {
+	was, is := r.change.Was.State(name), r.change.Is.State(name)
+	if was == nil || !r.stays(name) || len(r.Retimed) > 0 {
 		return false
 	}
 	isPlain := e.Process() == nil && e.Custom == nil && !st.Derived && !st.Lists

@@ -24,24 +24,23 @@ import (
 // A process compares its pipeline with the stored one before it counts as a leader or as a healthy standby. A rollout
 // therefore stalls on a pipeline that could not take over, while the previous one still runs.
 
-// examine returns the error with which a term would refuse the store's definition. Otherwise it reports whether the
-// term would first migrate the store. It writes nothing.
-func examine(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
-	migrates, err = migrate.AtStart(ctx, p, db)
+// namingPipeline adds the name of p to the error with which a term would refuse the store's definition.
+func namingPipeline(p *plan.Plan, err error) error {
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged {
 		e.Pipeline = p.Name
 	}
-	return migrates, err
+	return err
 }
 
-// examineTakeover is examine for a process that waits. It also checks the tables and sinks that p adds or changes.
+// examineTakeover returns the error with which a process that waits would refuse the store. It also checks the tables
+// and sinks that p adds or changes. It writes nothing.
 func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
 	p, err := migrate.Reimport(ctx, p, db)
 	if err != nil {
 		return err
 	}
-	if _, err := examine(ctx, db, p); err != nil {
-		return err
+	if _, err := migrate.AtTakeover(ctx, p, db); err != nil {
+		return namingPipeline(p, err)
 	}
 	if err := migrate.CheckDeclarations(ctx, p, db); err != nil {
 		return err
@@ -50,7 +49,7 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) erro
 }
 
 // Compare reports whether a term with the plan p would first migrate the store, or returns the error with which it
-// would refuse the store. Unlike examine, it is for the process that holds the store: no other process will finish a
+// would refuse the store. It is for the process that holds the store: no other process will finish a
 // recorded batch, so the error also says what to do about one.
 func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
 	if p, err = migrate.Reimport(ctx, p, db); err != nil {
@@ -61,7 +60,8 @@ func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 
 // compare is Compare for the result of migrate.Reimport.
 func compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
-	migrates, err = examine(ctx, db, p)
+	migrates, err = migrate.AtStart(ctx, p, db)
+	err = namingPipeline(p, err)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
 		*e = *phrase.AdviseAlso(e, phrase.Of("a batch is recorded but not committed, so first run the previous version "+
 			"until it commits, or drop it %s", cmdline.Abandon.By()))

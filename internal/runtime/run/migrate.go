@@ -155,10 +155,20 @@ func (t *term) migrateInPlace(ctx context.Context, run migrate.Run) error {
 	if err != nil {
 		return err
 	}
-	for _, change := range result.Changes {
-		run.Logger.Info(change)
-	}
+	t.reportMigration(run.Logger, &result)
 	return t.s.publishMigration(ctx, run.DB)
+}
+
+// reportMigration logs what a migration at the start has done, and adds its losses and warnings to the status.
+func (t *term) reportMigration(log hclog.Logger, result *migrate.Result) {
+	for _, change := range result.Changes {
+		log.Info(change)
+	}
+	notices := result.Notices()
+	for _, text := range notices {
+		log.Warn(text)
+	}
+	t.update(func(st *termState) { st.warnings = slices.Concat(st.warnings, notices) })
 }
 
 // publishMigration announces the txid of an in-place migration to watchers and to callers of WaitFor.
@@ -181,14 +191,11 @@ func (t *term) migrateCopy(ctx context.Context, run migrate.Run) error {
 	if err != nil {
 		return err
 	}
-	for _, text := range staged.Warnings {
-		run.Logger.Warn(text)
-	}
 	run.Progress("replacing the store")
 	if err := t.replaceStore(ctx, run.DB, staged); err != nil {
 		return errors.Join(err, os.RemoveAll(staged.Dir()))
 	}
-	t.update(func(st *termState) { st.warnings = slices.Concat(st.warnings, staged.Warnings) })
+	t.reportMigration(run.Logger, &staged.Result)
 	return nil
 }
 

@@ -278,10 +278,7 @@ func (t *term) reload(ctx context.Context, r *reloadRequest) (ok bool, err error
 	s.use(next)
 	tentative := s.starting.Load().isPrevious(r.plan)
 	s.health.update(func(c *condition) { c.tentative = tentative })
-	r.result.Changes = result.Changes
-	for _, text := range result.Warnings {
-		r.result.Changes = append(r.result.Changes, "warning: "+text)
-	}
+	r.result.Changes = result.Summary()
 	if after > before {
 		r.result.Txid, err = after, s.publishMigration(ctx, db)
 	}

@@ -83,7 +83,7 @@ func TestOutdatedViewIsReadFromItsStoredRows(t *testing.T) {
 		  SELECT min(total) AS total FROM of_events;
 		CREATE MATERIALIZED VIEW of_latest`)
 	log, err := w.command(strings.Fields(runLine)...).CombinedOutput()
-	if err == nil || !strings.Contains(string(log), "`, which fills what is new or changed") {
+	if err == nil || !strings.Contains(string(log), "`SET migration.auto = true;`") {
 		t.Fatalf("want a remedy without any decision: %v\n%s", err, log)
 	}
 	// Computing of_events from the input would fail, because it overflows.

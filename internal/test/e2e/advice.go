@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/daemon"
 )
 
-// Advice is the last line that a failed command printed.
+// Advice is the last line that a failed command printed or, if that ends a list of choices, the whole error.
 //
 // The tests named TestRemedyFor… provoke an error, follow its advice, and check the totals. internal/test/lint requires
 // one for each code that can stop a pipeline.
@@ -42,10 +42,24 @@ func (j *Job) AdviceIn(code batch.Code, exit int, log string) Advice {
 	if exit == 0 || !strings.HasSuffix(line, " [code="+string(code)+"]") {
 		j.T.Fatalf("exit %d, want a failure with the code %s in its last line\n%s", exit, code, log)
 	}
+	if choices := strings.LastIndex(log, "\nUndo the change"); choices >= 0 {
+		line = log[startOfError(log[:choices]):]
+	}
 	if strings.Contains(log, "context canceled") {
 		j.T.Errorf("a cancellation is reported as an error:\n%s", log)
 	}
 	return Advice{j, log, line}
+}
+
+// startOfError returns the offset of the last line of a log that is not indented.
+func startOfError(log string) int {
+	for {
+		start := strings.LastIndexByte(log, '\n') + 1
+		if start == 0 || !strings.HasPrefix(log[start:], " ") {
+			return start
+		}
+		log = log[:start-1]
+	}
 }
 
 // Says checks that the advice contains the texts.

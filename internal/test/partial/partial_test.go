@@ -65,7 +65,8 @@ func TestARefusalListsEachLossOnce(t *testing.T) {
 	s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
 	s.loseHalfAWindow()
 	_, refusal, _ := s.execute("migrate", "--rebuild", "counted")
-	if n := strings.Count(refusal, "now begins at offset 1"); n != 1 {
+	cause, _, _ := strings.Cut(refusal, "Undo the change")
+	if n := strings.Count(cause, "now begins at offset 1"); n != 1 {
 		t.Errorf("the loss is listed %d times:\n%s", n, refusal)
 	}
 }
@@ -83,7 +84,7 @@ func TestARecreatedTopicConcernsOnlyItsReaders(t *testing.T) {
 	s.run()
 	s.expect("SELECT total FROM revenue", "537")
 
-	says(t, s.do("migrate", "--rebuild", "revenue,sold", "--from-input"), "deleted or recreated")
+	says(t, s.do("migrate", "--rebuild", "revenue,sold", "--from-input", "--internals"), "deleted or recreated")
 	s.expect("SELECT r.total, s.total FROM revenue r, sold s", "30,3")
 	s.expectMarks("revenue,partial")
 }

@@ -16,7 +16,7 @@ func TestAStartDeletesNoAggregateInYAML(t *testing.T) {
 	j.edit(older)
 	code, _, log := j.try("run", "--until", "caught-up", "--listen", "off")
 	declaration := regexp.MustCompile(`migration: \{.*?\}`).FindString(log)
-	if code != 4 || declaration == "" || !strings.Contains(log, "lacks stored columns of totals") {
+	if code != 4 || declaration == "" || !strings.Contains(log, "totals would lose the stored values") {
 		t.Fatalf("status %d\n%s", code, log)
 	}
 	j.edit(newer)
@@ -43,7 +43,6 @@ func TestAnAutomaticChangeSavesWhatItDeletes(t *testing.T) {
 			t.Parallel()
 			j := newJob(t, "shop.sql", fmt.Sprintf(sqlPipeline, c.before))
 			j.run()
-			j.deleteInput()
 			want := j.rows("totals")
 			j.edit(fmt.Sprintf(sqlPipeline, total))
 			code, out, log := j.try("migrate")

@@ -79,7 +79,7 @@ var sqlEdits = map[string]struct {
 		{aggregates: total + ", count(*) AS n"},
 		{aggregates: "avg(y)@1 AS mean, count(*) AS n, " + total, accept: true},
 		{},
-		{aggregates: "avg(y)@1 AS renamed, " + total},
+		{aggregates: "avg(y)@1 AS renamed, " + total, accept: true},
 	}},
 	"a later mean shares no earlier sum": {versions: []version{
 		{aggregates: total},
@@ -88,9 +88,9 @@ var sqlEdits = map[string]struct {
 	}},
 	"distinct counts": {versions: []version{
 		{aggregates: "count(DISTINCT note) AS a, " + total},
-		{aggregates: total},
+		{aggregates: total, accept: true},
 		{aggregates: total + ", count(DISTINCT y)@2 AS b, count(DISTINCT note)@2 AS a", accept: true},
-		{aggregates: total + ", count(DISTINCT y)@2 AS b"},
+		{aggregates: total + ", count(DISTINCT y)@2 AS b", accept: true},
 	}},
 	"an expression": {
 		versions: []version{
@@ -172,7 +172,7 @@ func TestMedianComesAndGoes(t *testing.T) {
 	const others = total + ", count(*) AS n, max(y) AS high, avg(y::float8) AS mean"
 	added := version{aggregates: others + ", percentile_disc(0.5) WITHIN GROUP (ORDER BY y)@1 AS median", accept: true}
 	runVersions(t, groupings["groups"], "", version{aggregates: others}, added)
-	runVersions(t, groupings["groups"], "", version{aggregates: others}, added, version{aggregates: others})
+	runVersions(t, groupings["groups"], "", version{aggregates: others}, added, version{aggregates: others, accept: true})
 }
 
 func TestColumnsOfAViewWithoutGroups(t *testing.T) {

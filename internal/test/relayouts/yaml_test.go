@@ -75,7 +75,7 @@ func TestAggregatesInYAML(t *testing.T) {
 
 			j.deleteInput()
 			j.edit(c.with("total: sum(x)"))
-			j.do("migrate")
+			j.accept()
 			j.run()
 			j.equals(c.with("total: sum(x)"), "totals", "overall")
 		})
@@ -98,7 +98,7 @@ func TestAggregatesOfUpdatingRowsInYAML(t *testing.T) {
 			j.isRefused("--accept") // it would retract rows that it has not counted
 			edited := s.with("total: sum(x), d: count_distinct(note), high: max(x)")
 			j.edit(edited)
-			j.do("migrate")
+			j.accept()
 			j.run()
 			j.equals(edited, "totals", "overall")
 		})
@@ -134,7 +134,7 @@ func TestSinksOfEditedAggregatesInYAML(t *testing.T) {
 	j.run()
 	j.deleteInput()
 	j.edit(plain.with("total: sum(x), n: count()") + sinks)
-	j.do("migrate")
+	j.accept()
 	j.run()
 
 	want := map[int]int{}

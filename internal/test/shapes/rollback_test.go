@@ -30,8 +30,8 @@ func (v tipped) meaning() payment { return original{v.N, v.Cents, v.Fee, v.Walle
 func (s *service) rollBack(declare program, lost string) {
 	s.t.Helper()
 	message := s.refusal(declare)
-	expectText(s.t, message, "the values of "+lost+" are then lost")
-	command, _, _ := strings.Cut(message, "; to have")
+	command, _, _ := strings.Cut(message, "without a command")
+	expectText(s.t, strings.ToLower(command), lost+" loses its stored values")
 	o := admin.MigrateOptions{Accept: strings.Contains(command, "MigrateOptions.Accept")}
 	for _, flag := range regexp.MustCompile(`MigrateOptions.DropFields ([\w.:]+)`).FindAllStringSubmatch(command, -1) {
 		o.DropFields = append(o.DropFields, flag[1])
@@ -80,7 +80,7 @@ func TestRollbackOfAnAddedAccumulator(t *testing.T) {
 		s := newService(t, 4000) // the lists are in chunks
 		s.run(added)
 		s.deleteInput()
-		expectText(t, s.refusal(old), "lacks stored columns of sessions")
+		expectText(t, s.refusal(old), "sessions would lose the stored values")
 		expectLines(t, s.finish(old, opts...), []string{"8000 8000"})
 	}
 }

@@ -269,13 +269,14 @@ func (s *service) verify(declare program) batch.Txid {
 	return report.From
 }
 
-// advised does what a user would: it declares the migration that a message shows.
+// advised does what a user would: it declares the first migration that a message shows.
 func advised[T version[T]](t *testing.T, message string) engine.PipelineOption {
 	t.Helper()
 	_, code, found := strings.Cut(message, "engine.WithMigration(")
 	if !found {
 		t.Fatalf("no migration in %s", message)
 	}
+	code, _, _ = strings.Cut(code, "\n")
 	m := engine.Migration{Name: "edit"}
 	m.Accept = strings.Contains(code, "Accept: true")
 	m.FromInput = strings.Contains(code, "FromInput: true")

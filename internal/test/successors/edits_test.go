@@ -30,12 +30,11 @@ func openShop(t *testing.T, statements ...string) *shop {
 
 func TestEditsThatNeedNoDecision(t *testing.T) {
 	for name, c := range map[string]struct{ old, with, view, rows, sum string }{
-		"removed aggregate": {", count(*) AS n", "", "revenue", "a,507 b,21", "528"},
-		"having":            {"BY customer", "BY customer HAVING sum(amount) > 21", "revenue", "a,507,2", "507"},
-		"excluded key":      {"WHERE", "WHERE customer <> 'a' AND", "revenue", "b,21,2", "21"},
-		"renamed column":    {"total", "paid", "revenue", "a,507,2 b,21,2", "528"},
-		"renamed view":      {"revenue", "income", "income", "a,507,2 b,21,2", "528"},
-		"unused column":     {"id int,", "note text,", "revenue", "a,507,2 b,21,2", "528"},
+		"having":         {"BY customer", "BY customer HAVING sum(amount) > 21", "revenue", "a,507,2", "507"},
+		"excluded key":   {"WHERE", "WHERE customer <> 'a' AND", "revenue", "b,21,2", "21"},
+		"renamed column": {"total", "paid", "revenue", "a,507,2 b,21,2", "528"},
+		"renamed view":   {"revenue", "income", "income", "a,507,2 b,21,2", "528"},
+		"unused column":  {"id int,", "note text,", "revenue", "a,507,2 b,21,2", "528"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openShop(t, revenue, overall)
@@ -48,11 +47,21 @@ func TestEditsThatNeedNoDecision(t *testing.T) {
 	}
 }
 
+func TestARemovedAggregateNeedsAccept(t *testing.T) {
+	s := openShop(t, revenue, overall)
+	s.edit(", count(*) AS n", "")
+	s.refuses("--accept")
+	s.must("migrate", "--accept")
+	s.sell(order{"a", 7, 1}, order{"b", 1, 1})
+	s.expect("TABLE revenue", "a,507", "b,21")
+	s.expect("TABLE overall", "528")
+}
+
 func TestDroppedOperatorOfAReaderLeavesItsInput(t *testing.T) {
 	s := openShop(t, revenue, overall)
 	s.edit(", count(*) AS n", "")
 	s.edit("sum(total)", "max(total)")
-	s.must("migrate")
+	s.must("migrate", "--accept")
 	s.expect("TABLE overall", "500")
 }
 
@@ -90,13 +99,11 @@ func TestRemovedAggregateMayHaveRejectedRecords(t *testing.T) {
 			}
 			s := openShop(t, settings, view("shares", shares))
 			s.edit(", sum(fee) AS fees", "")
-			s.must("migrate")
+			s.must("migrate", "--accept")
 			s.edit(", sum(1000 / amount)", "")
-			if policy == "stop" {
-				s.must("migrate")
-			} else {
-				s.refuses("--accept")
-				s.must("migrate", "--accept")
+			plan := s.must("migrate", "--accept")
+			if isChanged := strings.Contains(plan, "from now on"); isChanged != (policy != "stop") {
+				t.Errorf("the plan is:\n%s", plan)
 			}
 			s.sell(order{"a", 0, 1})
 			s.expect("TABLE shares", "a,2", "b,1")
@@ -205,7 +212,7 @@ func TestClosedWindowsStayInTheirView(t *testing.T) {
 	s.sell(order{"a", 7, 1000})
 	s.edit(", count(*) AS n", "")
 	s.edit("total", "paid")
-	s.must("migrate")
+	s.must("migrate", "--accept")
 	s.edit("revenue", "income")
 	s.must("migrate")
 	s.edit("AS paid", "AS paid, min(amount) AS low")

@@ -30,7 +30,7 @@ func (s *shop) sellAgain(orders ...order) {
 
 func TestEditsAfterADedupAndALookup(t *testing.T) {
 	for name, c := range map[string]struct{ old, with, flag, rows string }{
-		"removed aggregate": {", count(*) AS n", "", "", "north,500 south,20 west,7"},
+		"removed aggregate": {", count(*) AS n", "", "--accept", "north,500 south,20 west,7"},
 		"wider types":       {"id int, customer text", "id bigint, customer varchar", "", "north,500 south,20 west,7"},
 		"unused column":     {"least int,", "", "", "north,500 south,20 west,7"},
 		"filter":            {"amount > 0", "amount > 100", "--accept", "north,500 south,20"},

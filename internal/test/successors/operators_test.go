@@ -79,7 +79,7 @@ func TestManyOpenSessionsSurviveARemovedAggregate(t *testing.T) {
 	}
 	s.sell(orders...)
 	s.edit("sum(fee) f, ", "")
-	s.must("migrate")
+	s.must("migrate", "--accept")
 	s.sell(orders[:100]...)
 	s.sell(order{"b", 1, 1400})
 	s.sell(order{"b", 1, 1400})

@@ -168,7 +168,7 @@ func decide(was, is version, inSQL bool) decisions {
 			d.startEmpty = append(d.startEmpty, t.name)
 		} else if !t.removed && countsDifferently(was.totals[i], t) {
 			d.accept = true
-		} else if !inSQL && was.totals[i].with != t.with { // a start deletes no aggregate by itself
+		} else if !t.removed && was.totals[i].with != t.with { // the values of an aggregate are lost
 			d.accept = true
 		}
 	}

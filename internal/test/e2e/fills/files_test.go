@@ -150,7 +150,7 @@ func TestARefusalOffersToKeepTheRowsFirst(t *testing.T) {
 	before := j.Rows("sums")
 	s.DeleteBelow("orders", 10)
 	j.Replace("[{group_by", "[{filter: amount > 1}, {group_by")
-	j.Tells(j.ExitsWith(2, "migrate", "--rebuild", "sums"), "keep the stored rows", "sums would lose history")
+	j.Tells(j.ExitsWith(2, "migrate", "--rebuild", "sums"), "the stored rows stay as they are", "sums would lose history")
 	j.HaltsWith(batch.CodePlanChanged).Says("--from-input", "sums would lose history").Follow("migrate")
 	j.Holds("sums", before...)
 }

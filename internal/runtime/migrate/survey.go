@@ -22,6 +22,7 @@ type surveyor struct {
 	deleted map[string][]replay.Deletion
 
 	arrivals map[string]replay.Arrival
+	complete map[string]bool // see hasInput
 }
 
 // survey returns the definition.Survey of a store.
@@ -82,10 +83,30 @@ func (s *surveyor) deletions(ctx context.Context, db *pebblestate.DB, r *resolut
 	return all, nil
 }
 
+// hasInput reports whether a source of p still has all the input that the store has read under the name old.
+func (s *surveyor) hasInput(ctx context.Context, db *pebblestate.DB, p *plan.Plan, old, name string) (bool, error) {
+	if isComplete, ok := s.complete[name]; ok {
+		return isComplete, nil
+	}
+	q := replay.GapQuery{Sources: []string{name}, Patience: surveyPatience, Unlisted: true}
+	if old != name {
+		q.Renamed = map[string]string{old: name}
+	}
+	gone, err := replay.FindGaps(ctx, p, replay.Options{Store: db}, q)
+	if err != nil {
+		return false, err
+	}
+	if s.complete == nil {
+		s.complete = map[string]bool{}
+	}
+	s.complete[name] = len(gone) == 0
+	return len(gone) == 0, nil
+}
+
 func lostInput(past plan.Past) (losses []fillplan.Loss) {
 	for _, source := range slices.Sorted(maps.Keys(past.Gone)) {
 		for _, gap := range past.Gone[source] {
-			if gap.Kind != plan.GapTrimmed { // that is definition.TrimmedLedger
+			if gap.Kind != plan.GapTrimmed { // that is changeplan.TrimmedLedger
 				losses = append(losses, fillplan.Loss{Source: source, Text: gap.String()})
 			}
 		}
@@ -122,44 +143,4 @@ func (r *resolution) lostEdits(past plan.Past, draft *fillplan.Plan) (losses []f
 // unreproduced returns the text of a loss in one state.
 func (r *resolution) unreproduced(name, what string) string {
 	return "for " + r.shown(name) + ", a replay does not reproduce " + what
-}
-
-// checkLosses returns the refusal of a replay that would lose something without the user's consent. If there is
-// consent, it adds a warning.
-func (r *resolution) checkLosses() error {
-	if r.fills.LacksInput() && !r.decisions.FromInput || len(r.fills.Losses) > 0 && !r.decisions.Any() {
-		return r.change.Unreplayable(r.fills, r.decisions)
-	}
-	for _, text := range r.change.DescribeLosses(r.fills) {
-		r.warn("%s", text)
-	}
-	return nil
-}
-
-// describeFills says in each step that fills a state where the rows come from. plandiff has assumed a replay.
-func (r *resolution) describeFills() {
-	for i := range r.Steps {
-		s := &r.Steps[i]
-		if s.Action != plandiff.ActionRebuild && s.Action != plandiff.ActionBackfill {
-			continue
-		}
-		switch way := r.fills.Way(s.Name); {
-		case way == fillplan.Corrected:
-			s.Means = "corrected from its stored rows, or from the recorded batches if those leave a doubt"
-		case way == fillplan.Empty || slices.Contains(r.fills.Emptied, s.Name):
-			s.Means = "started without earlier input"
-		case way == fillplan.FromReplay:
-		case way == fillplan.FromBoth || r.readsOwnReplayed(s.Name):
-			s.Means += " and from stored rows"
-		default:
-			s.Means = "computed from stored rows"
-		}
-	}
-}
-
-// readsOwnReplayed reports whether an operator that holds rows for a state is replayed. Messages do not list operators.
-func (r *resolution) readsOwnReplayed(name string) bool {
-	return slices.ContainsFunc(r.change.Is.State(name).Joins, func(operator string) bool {
-		return slices.Contains(r.fills.Replayed, operator)
-	})
 }

@@ -1,0 +1,146 @@
+package definition
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
+)
+
+// HoldersOf returns plan.Definition.Holders for a plan with the definition d. The result is never nil.
+func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
+	inputsOfSinks := p.Report.SinkStates
+	if p.InSQL { // the report describes the plans that the queries had before they took the stored ones
+		inputsOfSinks = d.SinkOperators
+	}
+	index := sync.OnceValue(d.Dependents) // most pipelines have no holder
+	all := []plan.Holder{}
+	for _, e := range p.Exchanges {
+		h, holds := holderOf(e)
+		if !holds {
+			continue
+		}
+		h.State = d.Roles.Owner(e.OwnState().Schema.Name)
+		dependents := index()(h.State)
+		for _, name := range slices.Sorted(maps.Keys(dependents)) {
+			if name != h.State && d.Roles.Is(name, plan.RoleNamed) {
+				h.States = append(h.States, name)
+			}
+		}
+		isDependent := func(name string) bool { return dependents[d.Roles.Owner(name)] }
+		for _, sink := range slices.Sorted(maps.Keys(inputsOfSinks)) {
+			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) {
+				h.Sinks = append(h.Sinks, sink)
+			}
+		}
+		all = append(all, h)
+	}
+	return all
+}
+
+// holderOf describes what waits in an exchange. Stores have these texts, and compare them with those of later releases.
+func holderOf(e *plan.Exchange) (_ plan.Holder, holds bool) {
+	own := e.OwnState()
+	if own == nil {
+		return plan.Holder{}, false
+	}
+	if e.HasTimeWindows() {
+		rows := e.Rows()
+		h := plan.Holder{Item: "open session", Timing: fmt.Sprintf("gap %d, clock %d", rows.Gap, own.Clock)}
+		if w := rows.Schema.Window; w != nil {
+			h.Item = "open window"
+			h.Timing = fmt.Sprintf("size %d, slide %d, offset %d, zone %q, clock %d", w.Size, w.Slide, w.Offset, w.Zone, own.Clock)
+		}
+		return h, rows.Emit&plan.EmitCloses != 0 && rows.Emit&plan.EmitUpdates == 0
+	}
+	if e.Process() == nil {
+		return plan.Holder{}, false
+	}
+	switch op := e.NewOperator().(type) {
+	case *join.Interval:
+		if op.Alone != [2]bool{} {
+			return plan.Holder{Item: op.WaitsWith(), Timing: joinTiming(op), Unmatched: op.Alone}, true
+		}
+		return plan.Holder{Item: "waiting row"}, true
+	case plan.Waiting:
+		if op.WaitsWith() == "" { // it is an inner join
+			return plan.Holder{Item: "waiting row"}, true
+		}
+		return plan.Holder{Item: op.WaitsWith(), Timing: fmt.Sprintf("clock %d, as of %t", own.Clock, own.AsOf != nil)}, true
+	}
+	return plan.Holder{}, false
+}
+
+func joinTiming(j *join.Interval) string {
+	switch {
+	case j.Window != nil:
+		return fmt.Sprintf("sides %v, window %v", j.Alone, *j.Window)
+	case j.Between != nil:
+		return fmt.Sprintf("sides %v, from %d to %d", j.Alone, j.Between.Lower, j.Between.Upper)
+	}
+	return fmt.Sprintf("sides %v, from %d to %d", j.Alone, -j.Within, j.Within)
+}
+
+// StoredHolders returns the holders of the previous pipeline. Release 250828ac and earlier ones did not store them, so
+// for those they are inferred. now has the holders of the new pipeline.
+func (c *Change) StoredHolders(now []plan.Holder) []plan.Holder {
+	if c.Was.Holders != nil {
+		return c.Was.Holders
+	}
+	if stored := c.compileStored(); stored != nil {
+		return HoldersOf(stored, new(Of(stored)))
+	}
+	var all []plan.Holder
+	for i := range c.Was.States {
+		was := &c.Was.States[i]
+		name := was.Schema.Name
+		at := slices.IndexFunc(now, func(h plan.Holder) bool { return h.State == name })
+		switch {
+		case at >= 0:
+			h := now[at]
+			if !hasSameLastStep(was, c.Is.State(name)) {
+				h.Timing = "unknown"
+			}
+			all = append(all, h)
+		case c.Was.Roles.Is(name, plan.RoleJoin) && c.Is.State(name) == nil:
+			all = append(all, c.removedJoin(was))
+		}
+	}
+	return all
+}
+
+// hasSameLastStep reports whether two versions of a state have the same windows or, without windows, the same operator.
+func hasSameLastStep(was, is *plan.StateDefinition) bool {
+	if a, b := was.Schema.Window, is.Schema.Window; a != nil && b != nil {
+		return a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone
+	}
+	last := func(s *plan.StateDefinition) []string {
+		if len(s.Paths) == 0 {
+			return nil
+		}
+		steps := s.Paths[0].Steps
+		return steps[max(len(steps)-1, 0):]
+	}
+	return slices.Equal(last(was), last(is))
+}
+
+// removedJoin describes a join in YAML or Go. It may have fed any sink that is not known to lack one of its sources.
+func (c *Change) removedJoin(was *plan.StateDefinition) plan.Holder {
+	h := plan.Holder{State: was.Schema.Name, Item: "waiting row"}
+	for _, f := range c.Was.Flows {
+		kind, name := plan.SubjectOf(f)
+		if kind == plandiff.Sink && (len(f.Sources) == 0 || includes(f.Sources, plan.SourcesOf(was.Paths))) {
+			h.Sinks = append(h.Sinks, name)
+		}
+	}
+	for _, s := range c.Was.States {
+		if slices.Contains(s.Joins, h.State) {
+			h.States = append(h.States, s.Schema.Name)
+		}
+	}
+	return h
+}

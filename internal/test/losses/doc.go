@@ -1,0 +1,3 @@
+// Package losses tests that an edit which would lose results is refused, and that each offer of the refusal does what
+// its plan says.
+package losses
