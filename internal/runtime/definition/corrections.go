@@ -16,46 +16,6 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// PlanOn adapts p to an existing store. The result uses the store's semantics, the store's plans for queries in SQL,
-// and the input copies that CopiesOn selects.
-func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	p, err := Continuing(ctx, db, p, log)
-	if err != nil {
-		return nil, err
-	}
-	return CopiesOn(db, p)
-}
-
-// Continuing adapts p to a store as PlanOn does, but does not select the input copies. A migration selects them itself.
-func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if err := ChooseReading(ctx, db, p); err != nil {
-		return nil, err
-	}
-	p, err := TypesOn(ctx, db, p)
-	if err != nil {
-		return nil, err
-	}
-	if p, err = sinksOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	if p, err = queriesOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	if p, err = semanticsOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	if p, err = outdatedOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	if p, err = partitionColumnsOn(ctx, db, p, log); err != nil {
-		return nil, err
-	}
-	if p, err = recordKeysOn(ctx, db, p); err != nil {
-		return nil, err
-	}
-	return ShapesOn(ctx, db, p)
-}
-
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its
 // rows. In that case it returns a plan with the initial semantics, and logs how to migrate the store.
 func semanticsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {

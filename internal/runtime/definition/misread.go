@@ -138,11 +138,11 @@ func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 	return nil
 }
 
-// KeepingMisread returns a plan in which the misread sources keep their old behaviour, except for those that the
-// resolution corrects. To correct a table, it must be rebuilt, which needs no input. To correct a stream, it is enough
-// to accept the change.
-func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
-	choices := c.Plan.Choices
+// keepingMisread implements keeping.unlessFilled. To correct a table, it must be rebuilt, which needs no input. To
+// correct a stream, it is enough to accept the change.
+func keepingMisread(_ context.Context, _ Reader, p *plan.Plan, draft *Draft) (*plan.Plan, error) {
+	c, r := draft.Change, draft.Resolution
+	choices := p.Choices
 	choices.Outdated = slices.Clone(choices.Outdated)
 	for _, m := range c.Misread {
 		undecided := slices.ContainsFunc(r.Open, func(d plandiff.Difference) bool {
@@ -152,7 +152,7 @@ func (c *Change) KeepingMisread(r *plandiff.Resolution) (*plan.Plan, error) {
 			choices.Outdated = append(choices.Outdated, plan.OutdatedSource(m.Source))
 		}
 	}
-	return c.Plan.Compile(choices)
+	return p.Compile(choices)
 }
 
 // MisreadNotes returns what the ledger entry of a migration must list for the sources that it corrects.

@@ -16,7 +16,7 @@ import (
 
 // sinksOn returns the plan in which the outdated sinks keep their meaning, and logs how to migrate them.
 func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	kept, err := KeepingOutdatedSinks(ctx, db, p, nil, false)
+	kept, err := keepingOutdatedSinks(ctx, db, p, Named{})
 	if err != nil {
 		return nil, err
 	}
@@ -38,9 +38,9 @@ func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*p
 	return kept, nil
 }
 
-// KeepingOutdatedSinks returns the plan for a migration that corrects only the sinks which it is asked to rebuild. If
-// all is set, it also corrects every sink that upserts. Other sinks need an explicit decision.
-func KeepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string, all bool) (*plan.Plan, error) {
+// keepingOutdatedSinks implements keeping.unlessNamed. A rebuild of all states corrects every sink that upserts, but
+// any other sink must be named.
+func keepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, named Named) (*plan.Plan, error) {
 	if len(p.SinkCorrections()) == 0 {
 		return p, nil
 	}
@@ -56,7 +56,7 @@ func KeepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, rebuilt 
 	for _, c := range p.SinkCorrections() {
 		is := p.Definition.Sink(c.Sink)
 		stays := was.HasOutdatedSink(c.Sink) && was.Sink(c.Sink).Destination == is.Destination
-		asked := all && is.Upserts || slices.Contains(rebuilt, c.Sink) || slices.Contains(rebuilt, is.State)
+		asked := named.All && is.Upserts || slices.Contains(named.Rebuild, c.Sink) || slices.Contains(named.Rebuild, is.State)
 		if stays && !asked && !choices.KeepsSink(c.Sink) {
 			choices.Outdated = append(slices.Clip(choices.Outdated), plan.OutdatedSink(c.Sink))
 		}

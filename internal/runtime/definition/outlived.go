@@ -186,7 +186,11 @@ func Healed(ctx context.Context, db Reader, continuing *plan.Plan) (*plan.Plan, 
 	if !keepsOutlived(continuing) {
 		return continuing, nil
 	}
-	return KeepingOutdatedQueries(ctx, db, continuing, nil)
+	c, err := ChangeOf(ctx, db, continuing)
+	if err != nil {
+		return nil, err
+	}
+	return c.keepingQueries(nil)
 }
 
 // ReplayPlanOn is PlanOn for the batches that have committed. It includes the views that the next start is going to

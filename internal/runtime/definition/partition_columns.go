@@ -39,20 +39,17 @@ func partitionColumnsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.
 	return withoutPartitionColumns(p, sources)
 }
 
-// KeepingNullPartitionColumns returns the plan for a migration, in which the sources that have read null for a partition
-// column keep doing so. It corrects a source only if the migration keeps none of the states that the source feeds.
-// filled and oldNames are as for KeepingUncheckedKeys.
-func KeepingNullPartitionColumns(
-	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
-) (*plan.Plan, error) {
-	sources, _, err := ignoringPartitionColumns(ctx, db, p, oldNames)
+// keepingNullPartitionColumns implements keeping.unlessFilled. A source that has read null for a partition column is
+// corrected only if the migration keeps none of the states that it feeds.
+func keepingNullPartitionColumns(ctx context.Context, db Reader, p *plan.Plan, d *Draft) (*plan.Plan, error) {
+	sources, _, err := ignoringPartitionColumns(ctx, db, p, d.OldSources)
 	if err != nil || len(sources) == 0 {
 		return p, err
 	}
 	is := Of(p)
 	var feedKept []string
 	for _, s := range is.States {
-		if !slices.Contains(filled, s.Schema.Name) && !slices.Contains(filled, is.Roles.Owner(s.Schema.Name)) {
+		if !slices.Contains(d.Replayed, s.Schema.Name) && !slices.Contains(d.Replayed, is.Roles.Owner(s.Schema.Name)) {
 			feedKept = append(feedKept, is.SourcesOf(s.Paths)...)
 		}
 	}

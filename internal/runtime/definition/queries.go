@@ -117,24 +117,33 @@ func (c *Change) keepingCurrentQueries(rebuilt []string) (*plan.Plan, error) {
 	return c.keepingQueries(rebuilt)
 }
 
-// KeepingCurrentQueries returns the plan for a migration that corrects all outdated queries. Any other query keeps its
-// stored plan unless it is rebuilt, because a new plan may not fail on the same rows.
-func KeepingCurrentQueries(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string) (*plan.Plan, error) {
+// keepingStoredPlans implements keeping.unlessNamed. A query keeps its stored plan unless it is rebuilt, because a new
+// plan may not fail on the same rows. The outdated plans are all replaced if the decisions allow that. Otherwise they
+// stay too, because correcting them may need input that is gone, and must not block an unrelated change.
+func keepingStoredPlans(ctx context.Context, db Reader, p *plan.Plan, named Named) (*plan.Plan, error) {
+	if named.All {
+		return p, nil
+	}
 	c, err := ChangeOf(ctx, db, p)
 	if err != nil {
 		return nil, err
 	}
-	return c.keepingCurrentQueries(rebuilt)
-}
-
-// KeepingOutdatedQueries returns the plan for a migration that corrects only the queries which it is asked to rebuild.
-// Correcting the others may need input that the sources no longer hold, and must not block an unrelated change.
-func KeepingOutdatedQueries(ctx context.Context, db Reader, p *plan.Plan, rebuilt []string) (*plan.Plan, error) {
-	c, err := ChangeOf(ctx, db, p)
+	corrected, err := c.keepingCurrentQueries(named.Rebuild)
+	isOutdated := func(q plan.QueryPlan) bool { return p.CorrectionsOf(q) != nil }
+	if err != nil || !slices.ContainsFunc(c.Was.Queries, isOutdated) {
+		return corrected, err
+	}
+	if r, err := named.Resolve(corrected); err == nil && len(r.Open) == 0 {
+		return corrected, nil
+	}
+	kept, err := c.keepingQueries(named.Rebuild)
 	if err != nil {
 		return nil, err
 	}
-	return c.keepingQueries(rebuilt)
+	if _, err := named.Resolve(kept); err != nil { // the decisions name states that only the corrected plans have
+		return corrected, nil
+	}
+	return kept, nil
 }
 
 func (c *Change) warnOfOutdatedQueries(log hclog.Logger) (err error) {

@@ -5,21 +5,20 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // recordKeysOn recompiles p so that a table rejects tombstones if it has read earlier records without checking their
 // keys. Each rejection says how to migrate. See plan.CheckedKeys.
-func recordKeysOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
-	return KeepingUncheckedKeys(ctx, db, p, nil, nil)
+func recordKeysOn(ctx context.Context, db Reader, p *plan.Plan, _ hclog.Logger) (*plan.Plan, error) {
+	return keepingUncheckedKeys(ctx, db, p, new(Draft))
 }
 
-// KeepingUncheckedKeys recompiles p for a migration, so that tables which have read records without checking their keys
-// keep rejecting tombstones. filled lists the states that are exempt because they are computed from the input, and
-// oldNames maps the new name of each renamed source to its old one.
-func KeepingUncheckedKeys(
-	ctx context.Context, db Reader, p *plan.Plan, filled []string, oldNames map[string]string,
-) (*plan.Plan, error) {
+// keepingUncheckedKeys implements keeping.unlessFilled. A table that has read records without checking their keys keeps
+// rejecting tombstones, unless it is computed from the input.
+func keepingUncheckedKeys(ctx context.Context, db Reader, p *plan.Plan, d *Draft) (*plan.Plan, error) {
 	if p.Definition == nil || !slices.ContainsFunc(p.Definition.Sources, plan.ChecksKeys) {
 		return p, nil
 	}
@@ -33,8 +32,8 @@ func KeepingUncheckedKeys(
 	}
 	choices := p.Choices
 	for _, is := range p.Definition.Sources {
-		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[is.Name], is.Name))
-		if feeds && plan.ChecksKeys(is) && !plan.ChecksKeys(old) && !slices.Contains(filled, is.Name) {
+		old, feeds := stored{definition: was}.Source(cmp.Or(d.OldSources[is.Name], is.Name))
+		if feeds && plan.ChecksKeys(is) && !plan.ChecksKeys(old) && !slices.Contains(d.Replayed, is.Name) {
 			choices.Outdated = append(slices.Clip(choices.Outdated), plan.UncheckedKeys(is.Name))
 		}
 	}

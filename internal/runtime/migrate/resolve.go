@@ -167,87 +167,86 @@ func (o Options) completed(ctx context.Context, r *resolution, db *pebblestate.D
 	return whole
 }
 
-// resolveDecided resolves a change with the user's own decisions. Unless those decisions correct all outdated queries,
-// the resulting plan keeps the outdated queries that they do not rebuild. The same applies to sources whose values were
-// misread.
-func (o Options) resolveDecided(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, declared bool) (*resolution, error) {
+// resolveDecided resolves a change with the user's own decisions. It first chooses the corrections that they apply.
+func (o Options) resolveDecided(ctx context.Context, p *plan.Plan, db *pebblestate.DB, declared bool) (*resolution, error) {
 	asked := o
 	if declared {
-		asked = o.With(pl.Migration)
+		asked = o.With(p.Migration)
 	}
-	pl, err := definition.KeepingOutdatedSinks(ctx, db, pl, asked.Rebuild, asked.RebuildAll)
-	if err != nil {
-		return nil, err
-	}
-	if asked.RebuildAll {
-		return o.resolveKeepingMisread(ctx, pl, db)
-	}
-	corrected, err := definition.KeepingCurrentQueries(ctx, db, pl, asked.Rebuild)
-	if err != nil {
-		return nil, err
-	}
-	// The decisions may name states that only the corrected queries have, or only the outdated ones. That is an error
-	// for the other plan.
-	full, fullErr := o.resolveKeepingMisread(ctx, corrected, db)
-	if fullErr == nil && len(full.Open) == 0 {
-		return full, fullErr
-	}
-	kept, err := definition.KeepingOutdatedQueries(ctx, db, pl, asked.Rebuild)
-	if err != nil {
-		return nil, err
-	}
-	if kept != pl {
-		if partial, err := o.resolveKeepingMisread(ctx, kept, db); err == nil {
-			return partial, nil
+	named := definition.Named{Rebuild: asked.Rebuild, All: asked.RebuildAll}
+	named.Resolve = func(p *plan.Plan) (*plandiff.Resolution, error) {
+		r, err := o.draft(ctx, p, db)
+		if err != nil {
+			return nil, err
 		}
+		return r.Resolution, nil
 	}
-	return full, fullErr
-}
-
-// resolveKeepingMisread is like resolveFor, but keeps the old behaviour wherever the decisions do not correct it: for
-// misread sources, for tables whose record keys have not been checked, and for sources that ignore partition columns.
-func (o Options) resolveKeepingMisread(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
-	r, err := o.resolveFor(ctx, pl, db)
+	p, err := definition.KeepingUnnamed(ctx, db, p, named)
 	if err != nil {
 		return nil, err
 	}
-	if more := r.change.RebuiltWithTombstones(r.filledFromInput()); more != nil && !r.decisions.RebuildAll {
-		o.Rebuild = slices.Concat(o.Rebuild, more)
-		slices.Sort(o.Rebuild)
-		o.Rebuild = slices.Compact(o.Rebuild)
-		if r, err = o.resolveFor(ctx, pl, db); err != nil {
+	r, err := o.draft(ctx, p, db)
+	if err != nil {
+		return nil, err
+	}
+	if more := r.change.RebuiltWithTombstones(r.fills.Replayed); more != nil && !asked.RebuildAll {
+		o = o.With(&plan.Migration{Rebuild: more})
+		if r, err = o.draft(ctx, p, db); err != nil {
 			return nil, err
 		}
 	}
-	kept, err := r.change.KeepingMisread(r.Resolution)
+	p, err = definition.KeepingUnfilled(ctx, db, &definition.Draft{
+		Change: r.change, Resolution: r.Resolution, Replayed: r.fills.Replayed, OldSources: r.oldSourceNames(),
+	})
 	if err != nil {
 		return nil, err
 	}
-	kept, err = definition.KeepingNullPartitionColumns(ctx, db, kept, r.filledFromInput(), r.oldSourceNames())
-	if err != nil {
-		return nil, err
+	if p != r.change.Plan {
+		return o.resolveFor(ctx, p, db)
 	}
-	kept, err = definition.KeepingUncheckedKeys(ctx, db, kept, r.filledFromInput(), r.oldSourceNames())
-	if err != nil || kept == r.change.Plan {
-		return r, err
-	}
-	return o.resolveFor(ctx, kept, db)
+	return r, r.settle(ctx, db)
 }
 
-// resolveFor resolves the change to pl, without first choosing between old and corrected behaviours as resolve does.
-func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*resolution, error) {
-	if err := definition.ChooseReading(ctx, db, pl); err != nil {
-		return nil, err
-	}
-	pl, err := definition.ShapesOn(ctx, db, pl)
+// resolveFor resolves the change to a plan whose corrections have been chosen.
+func (o Options) resolveFor(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	r, err := o.draft(ctx, p, db)
 	if err != nil {
 		return nil, err
 	}
-	c, err := definition.ChangeOf(ctx, db, pl)
+	return r, r.settle(ctx, db)
+}
+
+// draft finds which states keep their rows, and how the others are filled. The resolution may have another plan than p,
+// in which operators share less, so that they can have different histories.
+func (o Options) draft(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	r, err := o.compare(ctx, p, db)
 	if err != nil {
 		return nil, err
 	}
-	declared, err := definition.Pending(ctx, db, pl)
+	p, err = r.withSeparateAccumulators()
+	if err == nil && p == r.change.Plan {
+		p, err = r.keepingJoinIndexes()
+	}
+	if err != nil || p == r.change.Plan {
+		return r, err
+	}
+	return o.draft(ctx, p, db)
+}
+
+// compare is draft for exactly the plan p.
+func (o Options) compare(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (*resolution, error) {
+	if err := definition.ChooseReading(ctx, db, p); err != nil {
+		return nil, err
+	}
+	p, err := definition.ShapesOn(ctx, db, p)
+	if err != nil {
+		return nil, err
+	}
+	c, err := definition.ChangeOf(ctx, db, p)
+	if err != nil {
+		return nil, err
+	}
+	declared, err := definition.Pending(ctx, db, p)
 	if err != nil {
 		return nil, err
 	}
@@ -257,22 +256,16 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 		}
 		c.Survey = o.surveyor.survey(ctx, db)
 	}
-	given := o
 	if declared {
-		o = o.With(pl.Migration)
+		o = o.With(p.Migration)
 	}
-	r, stored := &resolution{change: c, declared: declared, options: o}, c.WithAbsentCopies()
+	r := &resolution{change: c, declared: declared, options: o}
+	stored := c.WithAbsentCopies()
 	if r.decisions, err = o.decisions(c.Was, c.Is, stored); err != nil {
 		return nil, err
 	}
-	if r.warnings, err = inbox.SlotWarnings(ctx, db, pl); err != nil {
-		return nil, err
-	}
-	if r.suspended, err = suspendedSources(ctx, db, pl); err != nil {
-		return nil, err
-	}
 	all := r.decisions
-	all.Fill = o.healing.states(pl)
+	all.Fill = o.healing.states(p)
 	if c.HasCommitted {
 		all = c.WithReplanned(all)
 	}
@@ -287,40 +280,27 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	if r.fills, err = c.Fills(r.Resolution, all); err != nil {
 		return nil, err
 	}
-	separate, err := r.withSeparateAccumulators()
-	if err != nil {
-		return nil, err
+	return r, r.emptyFetched(ctx, db, stored, all)
+}
+
+// settle turns a draft into the resolution on which a migration acts: it gets its plan, its warnings and any refusal.
+func (r *resolution) settle(ctx context.Context, db *pebblestate.DB) (err error) {
+	p, o := r.change.Plan, &r.options
+	if r.warnings, err = inbox.SlotWarnings(ctx, db, p); err != nil {
+		return err
 	}
-	if separate != pl {
-		return given.resolveFor(ctx, separate, db)
-	}
-	if err := r.emptyFetched(ctx, db, stored, all); err != nil {
-		return nil, err
-	}
-	if err := r.checkRetimed(); err != nil {
-		return nil, err
+	if r.suspended, err = suspendedSources(ctx, db, p); err != nil {
+		return err
 	}
 	if err := r.followSinks(ctx, db); err != nil {
-		return nil, err
+		return err
 	}
-	if !o.describing {
-		if err := checkCells(ctx, db, c.Is, r.Resolution); err != nil {
-			return nil, err
-		}
-	}
-	if err := r.checkWaitingRecords(ctx, db); err != nil {
-		return nil, err
-	}
-	unshared, err := r.keepingJoinIndexes()
-	if err != nil {
-		return nil, err
-	}
-	if unshared != pl {
-		return given.resolveFor(ctx, unshared, db)
+	if err := r.checkKeptStates(ctx, db); err != nil {
+		return err
 	}
 	r.describeFills()
 	if err := r.assess(ctx, db); err != nil {
-		return nil, err
+		return err
 	}
 	r.warnOfStaleReaders()
 	r.warnOfKeptReaders()
@@ -329,16 +309,29 @@ func (o Options) resolveFor(ctx context.Context, pl *plan.Plan, db *pebblestate.
 	r.warnOfUnguardedConversions()
 	r.warnOfReplacedColumns()
 	if len(r.Open) > 0 {
-		return r, nil
+		return nil
 	}
 	r.refusal = cmp.Or(r.checkLookups(), r.refusal, r.resendRecopied())
 	if r.refusal == nil && !o.describing {
 		err = r.checkArrivals(ctx, db, o.surveyor)
 	}
 	if err != nil || r.refusal != nil {
-		return r, err
+		return err
 	}
-	return r, r.complete(ctx, db)
+	return r.complete(ctx, db)
+}
+
+// checkKeptStates refuses to keep rows that the new pipeline cannot continue, although the definitions do not show it.
+func (r *resolution) checkKeptStates(ctx context.Context, db *pebblestate.DB) error {
+	if err := r.checkRetimed(); err != nil {
+		return err
+	}
+	if !r.options.describing {
+		if err := checkCells(ctx, db, r.change.Is, r.Resolution); err != nil {
+			return err
+		}
+	}
+	return r.checkWaitingRecords(ctx, db)
 }
 
 // complete adds what the migration needs besides its plan. The change must not be refused.
