@@ -345,7 +345,7 @@ func TestMigrateAndStartNeedNoDecisionInSQL(t *testing.T) {
 	j := e2e.ShopJob(t)
 	j.Run(0)
 	j.Replace(e2e.RevenueView, e2e.LargeView)
-	j.Tells(j.ExitsWith(3, "migrate", "--dry-run"), "backfill", "drop")
+	j.Tells(j.ExitsWith(3, "migrate", "--dry-run"), "filled   view large", "removed  view revenue")
 	j.HaltsWith(batch.CodePlanChanged).Says("SET migration.auto = true;").Follow("migrate")
 	j.Holds("large", "2")
 	j.ExitsWith(2, "query", "revenue")

@@ -51,7 +51,6 @@ func (c *Change) Approaches(given plandiff.Decisions) []plandiff.Decisions {
 	keeping.Rename = rebuilding.Rename
 	keeping.Sources = rebuilding.Sources
 
-	all = append(all, given)
 	r, err := plandiff.Resolve(c.Was, is, stored, keeping)
 	if err != nil || !slices.ContainsFunc(r.Alterations, func(a plandiff.Alteration) bool { return !a.Emptied }) {
 		return append(all, rebuilding, keeping)

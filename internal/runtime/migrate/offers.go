@@ -26,10 +26,14 @@ func (r *resolution) advise(ctx context.Context, p *plan.Plan, db *pebblestate.D
 		return
 	}
 	a := &adviser{ctx: ctx, p: p, db: db, refused: r, tried: map[string]*resolution{}}
-	for _, d := range r.change.Approaches(r.decisions) {
-		a.try(d)
-		if p.InSQL && len(a.offers) == 1 && len(a.offers[0].Args) == 0 { // no decision is needed, so none is offered
-			break
+	if p.InSQL && !r.options.Decides() {
+		automatic, err := a.resolve(new(plan.Migration))
+		a.obstacle = err
+		a.offer(automatic)
+	}
+	if len(a.offers) == 0 { // otherwise no decision is needed
+		for _, d := range r.change.Approaches(r.decisions) {
+			a.try(d)
 		}
 	}
 	changeplan.SortOffers(a.offers)

@@ -137,11 +137,14 @@ func (o outcome) says(text string) outcome {
 	return o
 }
 
-// follow runs the command of the last line that begins with the given words, and confirms it if it asks. fill has pairs
-// of a placeholder and its value.
+// follow runs the command of the last line, or of the final list of choices, that begins with the given words. It
+// confirms the command if that asks. fill has pairs of a placeholder and its value.
 func (o outcome) follow(words string, fill ...string) outcome {
 	o.p.t.Helper()
 	last := o.log[strings.LastIndexByte(o.log, '\n')+1:]
+	if choices := strings.LastIndex(o.log, "\nUndo the change"); choices >= 0 {
+		last = o.log[choices:]
+	}
 	advised := regexp.MustCompile("`" + regexp.QuoteMeta(o.p.program()) + " (" + words + " [^`]+)`").FindStringSubmatch(last)
 	if advised == nil {
 		o.p.t.Fatalf("%s does not advise %s:\n%s", o.args, words, o.log)
