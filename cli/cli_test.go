@@ -165,7 +165,7 @@ func (p *program) operate(afterRestore ...[]string) {
 	p.holds("a,2 bb,2 c,1", "counts")
 
 	p.lengths = true
-	p.prints("backfill", "migrate", "--backfill", "lengths")
+	p.prints("filled  state lengths", "migrate", "--backfill", "lengths")
 	p.holds("1,3 2,2", "lengths")
 	p.exits(0, "savepoint", "create") // without the data directory, a replay of later batches starts here
 	p.feed("ddd")
