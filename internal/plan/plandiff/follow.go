@@ -11,6 +11,7 @@ import (
 // A state's rows stay correct only together with its open windows, its expiry times and the rows buffered in upstream
 // joins. These are stored in separate states, which follow the decision for their owner.
 
+// joinsOf names the states of the operators before a state or a retired view.
 func joinsOf(d *plan.Definition, name string) []string {
 	if s := d.State(name); s != nil {
 		return s.Joins
@@ -42,7 +43,7 @@ func (r *resolver) followDrops() {
 	for _, owner := range requested {
 		replaced := slices.Contains(slices.Collect(maps.Values(r.d.Rename)), owner) // order: only membership counts
 		for _, name := range r.storedNames() {
-			// If the previous plan had already removed the state, only the joins of its own stream can be identified.
+			// A state that an earlier version has removed lists no joins any more. Only those named after it are found.
 			ownJoin := r.roles[r.roles.Owner(name)] == plan.Identity{Role: plan.RoleJoin, Owner: owner}
 			join := ownJoin || slices.Contains(joinsOf(&r.was, owner), name) && !r.isInherited(name)
 			used := r.is.State(name) != nil && r.was.State(name) != nil
@@ -70,7 +71,7 @@ func (r *resolver) followRenames() {
 			to = append(to, is...)
 		}
 		for i, old := range from {
-			if r.roles.IsOperator(old) && r.roles.Owner(old) != owner { // its name says what it computes
+			if r.roles.IsOperator(old) && r.roles.Owner(old) != owner { // SQL names it after a digest, so it keeps its name
 				continue
 			}
 			if isUnnamedJoin(&r.was, old) && isUnnamedJoin(&r.is, to[i]) { // followUnnamedJoins has decided
@@ -145,8 +146,8 @@ func (r *resolver) dropOrphans(owners map[string]string) {
 	}
 }
 
-// followViews adds to the rebuilt states each operator of a query that the change invalidates, if all views and sinks
-// that it serves are rebuilt. A user can then settle a change without the names of operators.
+// followViews rebuilds an operator whose rows the change makes wrong, if the user rebuilds all views and sinks that it
+// feeds. So the user need not name operators.
 func (r *resolver) followViews() {
 	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 {
 		return
@@ -158,8 +159,8 @@ func (r *resolver) followViews() {
 	}
 }
 
-// followTotals also fills the new views and sinks that could begin empty, but share an aggregate without groups with a
-// filled one. The fill gives that aggregate its row even without input, and no batch would pass that row on to them.
+// followTotals fills each new view or sink that reads a filled aggregate without groups. Such an aggregate has a row
+// even without input. It gets that row during the fill, so a reader that began empty would never receive it.
 func (r *resolver) followTotals() {
 	isFilledTotal := func(name string) bool {
 		s := r.is.State(name)
@@ -173,7 +174,7 @@ func (r *resolver) followTotals() {
 		beginsEmpty := !r.asked(name) && !r.filled(name) && !wouldMiss(&r.was, &r.is, &s)
 		return beginsEmpty && slices.ContainsFunc(s.Joins, isFilledTotal)
 	}
-	for { // each one can have further totals
+	for { // a view that is added here can read further aggregates, which are then filled too
 		i := slices.IndexFunc(r.is.States, wouldLackRow)
 		if i < 0 {
 			return
@@ -270,7 +271,7 @@ func (r *resolver) remade(name string) bool {
 	if s := r.is.State(name); s != nil && s.IndexOf != "" {
 		return fresh && r.d.Any() || r.remade(s.IndexOf) || r.leaves(s.IndexOf)
 	}
-	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 && (!fresh || len(r.d.Fill) == 0) { // it has nothing to follow
+	if len(r.d.Rebuild)+len(r.d.Backfill) == 0 && (!fresh || len(r.d.Fill) == 0) { // no state after it is filled
 		return false
 	}
 	for i := range r.is.States {
@@ -286,8 +287,8 @@ func (r *resolver) remade(name string) bool {
 	return follows
 }
 
-// isIntermediate reports whether a state belongs to an operator in SQL that feeds another existing state. It has no say
-// in the rebuild of the operators before it, because the states that it feeds list those too.
+// isIntermediate reports whether a state belongs to an operator in SQL that feeds another existing state. remade skips
+// such a state, and asks the views and sinks after it instead. Their Joins include all operators before it.
 func (r *resolver) isIntermediate(name string) bool {
 	if r.feeding == nil {
 		r.feeding = map[string]bool{}
@@ -303,8 +304,8 @@ func (r *resolver) isIntermediate(name string) bool {
 	return r.roles.IsOperator(name) && r.feeding[r.roles.Owner(name)]
 }
 
-// hideFollowers removes the open differences of whole states that are remade with another open one: its companions, its
-// indexes and the new states before it.
+// hideFollowers leaves out of the open differences those that the rebuild of another open state would settle. These are
+// the differences of its companions, of its indexes and of the new operators before it.
 func (r *resolver) hideFollowers() {
 	open := slices.Clone(r.out.Open)
 	r.out.Open = slices.DeleteFunc(r.out.Open, func(d Difference) bool {

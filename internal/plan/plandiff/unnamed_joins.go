@@ -103,7 +103,8 @@ func describeJoin(d *plan.Definition, name string, renames Decisions, withSinks 
 	}
 	j.sources = plan.SourcesOf(j.paths)
 	for _, s := range d.States {
-		if owner := d.Roles.Owner(s.Schema.Name); slices.Contains(s.Joins, name) {
+		owner := d.Roles.Owner(s.Schema.Name)
+		if slices.Contains(s.Joins, name) {
 			j.readers = append(j.readers, cmp.Or(renames.Rename[owner], owner))
 		}
 	}
