@@ -1,6 +1,9 @@
 package plantext
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // Table is the step that keeps the rows of a table:
 //
@@ -15,6 +18,22 @@ type Table struct {
 }
 
 const fieldsMark = "; fields "
+
+// HistoryMark precedes the duration of a table's history in its options.
+const HistoryMark = "; history "
+
+// CutHistory returns the options without the history, and the duration of that. It is empty if there is no history.
+func (t Table) CutHistory() (others, history string) {
+	at := strings.LastIndex(t.Options, HistoryMark)
+	if at < 0 {
+		return t.Options, ""
+	}
+	history = t.Options[at+len(HistoryMark):]
+	if _, err := time.ParseDuration(history); err != nil { // the mark is part of a literal
+		return t.Options, ""
+	}
+	return t.Options[:at], history
+}
 
 // String encodes the step.
 func (t Table) String() string {

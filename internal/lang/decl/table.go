@@ -114,7 +114,7 @@ func (t *Table) Text() string {
 		step.Options += "; removed if " + t.Remove.Parsed.String()
 	}
 	if t.History != nil {
-		step.Options += "; history " + t.History.Duration.String()
+		step.Options += plantext.HistoryMark + t.History.Duration.String()
 	}
 	if ttl := t.TTL.Get(); ttl != nil {
 		step.Options += "; " + ttl.String()

@@ -10,8 +10,8 @@ import (
 )
 
 // A table in SQL can gain, lose, reorder and widen columns outside its key without its input, because its rows can be
-// rewritten. The resolver then compares the pipeline with one that has always had the new columns. The views that read a
-// column which is new or has another type differ from that, and the others do not.
+// rewritten. It can also get a longer or shorter history. The resolver then compares the pipeline with one that has always
+// had the new table. The views that read a column which is new or has another type differ from that, and the others do not.
 
 // Alteration is a table whose stored rows get other columns. A new column is null.
 type Alteration struct {
@@ -41,7 +41,7 @@ func IsTable(d *plan.Definition, name string) bool {
 	return s != nil && s.NeedsAllInput && part(d.Sources, owner) != nil
 }
 
-// alterTables settles the changes of the tables' columns, as far as the decisions allow.
+// alterTables settles the changes of the tables' columns and histories, as far as the decisions allow.
 func (r *resolver) alterTables() {
 	for _, source := range r.is.Sources {
 		name := source.Name
@@ -52,8 +52,17 @@ func (r *resolver) alterTables() {
 		changes, possible := a.changes(&source)
 		resent := r.d.Recopy && slices.ContainsFunc(r.is.Replicas, func(t plan.Replica) bool { return t.State == name })
 		migrates := r.d.Recopy || r.d.Any()
-		allowed := resent || (r.d.Accept || migrates && a.keepsValues()) && !isKeyedByRow(&a.Is)
-		if len(changes) == 0 || !possible || !allowed || !r.differsOnlyInColumns(name) {
+		hasOtherColumns := len(changes) > 0
+		hasOtherHistory := historyOf(r.was.State(name)) != historyOf(r.is.State(name))
+		isHarmless := migrates && a.keepsValues() && !hasOtherHistory
+		if hasOtherHistory {
+			changes = append(changes, "the new history applies from now on, and expired versions do not return")
+		}
+		if historyOf(r.is.State(name)) != "" { // a copy would lack the earlier versions
+			resent = false
+		}
+		allowed := resent || (r.d.Accept || isHarmless) && !isKeyedByRow(&a.Is)
+		if len(changes) == 0 || !possible || !allowed || !r.keepsOptions(name) {
 			continue
 		}
 		means := strings.Join(changes, "; ")
@@ -61,7 +70,9 @@ func (r *resolver) alterTables() {
 			means = meansRecopied
 		}
 		r.adoptColumns(&a, &source)
-		r.out.Alterations = append(r.out.Alterations, a)
+		if hasOtherColumns {
+			r.out.Alterations = append(r.out.Alterations, a)
+		}
 		r.step(Step{Action: ActionAlter, Kind: Table, Subject: name, Name: name, Means: means})
 	}
 }
@@ -109,19 +120,31 @@ func widens(was, is state.Column, source *plan.Part) bool {
 	return was.Type == "int" && (is.Type == "decimal" || is.Type == "float" && source.Setting(plantext.TypeSetting(is.Name)) != "real")
 }
 
-// differsOnlyInColumns reports whether a table has the same steps and the same companions as before, apart from its
-// columns. It is false for a table with a history, because an alteration cannot rewrite those rows.
-func (r *resolver) differsOnlyInColumns(table string) bool {
+// historyOf returns the duration of a table's history, or "".
+func historyOf(table *plan.StateDefinition) string {
+	if len(table.Paths) == 0 {
+		return ""
+	}
+	steps := table.Paths[0].Steps
+	_, history := tableStep(steps[len(steps)-1], &table.Schema).CutHistory()
+	return history
+}
+
+// keepsOptions reports whether a table has the same steps and the same companions as before, apart from its columns and
+// the duration of its history.
+func (r *resolver) keepsOptions(table string) bool {
 	for _, role := range plan.CompanionRoles {
 		was, is := r.was.Companion(table, role), r.is.Companion(table, role)
-		if (was == nil) != (is == nil) || is != nil && role == plan.RoleHistory {
+		if (was == nil) != (is == nil) {
 			return false
 		}
 	}
 	was, is := r.was.State(table), r.is.State(table)
 	sameStep := func(a, b string) bool {
 		before, after := tableStep(a, &was.Schema), tableStep(b, &is.Schema)
-		return before.Keeps == after.Keeps && before.Options == after.Options
+		wasOptions, _ := before.CutHistory()
+		isOptions, _ := after.CutHistory()
+		return before.Keeps == after.Keeps && wasOptions == isOptions
 	}
 	return slices.EqualFunc(was.Paths, is.Paths, func(a, b plan.Path) bool {
 		return a.Source == b.Source && slices.EqualFunc(a.Steps, b.Steps, sameStep)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/relayout"
 	"github.com/tridentd/tridentd/internal/op/replica"
@@ -26,6 +27,9 @@ func (a *Altered) rewrites() (all []rewrite) {
 		switch table := a.Is.Name; s.Name {
 		case table, plan.RoleMirror.Of(table):
 			all = append(all, rewrite{s, func(_, row []byte) ([]byte, error) { return convert.Row(row) }})
+		case plan.RoleHistory.Of(table), plan.RoleIndex.Of(table):
+			versions := asof.RewriteHistory(convert.Row)
+			all = append(all, rewrite{s, func(key, row []byte) ([]byte, error) { return versions(plan.StoredRow{Key: key, Value: row}) }})
 		case plan.RoleLoad.Of(table):
 			all = append(all, rewrite{s, a.convertLoaded})
 		case plan.RolePositions.Of(table):
