@@ -22,6 +22,8 @@ type Continuation struct {
 	RejectsLess bool
 	// SameInput says that it takes the same rows as before from its updating inputs, if their producers stay the same.
 	SameInput bool
+	// HasWiderInput says that SameInput holds only if all stored rows of the tables before it fit their old types.
+	HasWiderInput bool
 	// SharesAccumulators says that aggregates with different histories could share an accumulator. The Layout is then
 	// only an estimate, and the pipeline must be compiled again with Choices.Separate.
 	SharesAccumulators bool
@@ -30,8 +32,10 @@ type Continuation struct {
 // Layout says where the columns of a rewritten state get their values.
 type Layout struct {
 	// Origins has an element for each cell of an aggregate, or for each column of a view including its key. It is nil
-	// for any other operator, whose rows stay as they are.
+	// for any other operator, whose rows keep their columns.
 	Origins []ColumnOrigin
+	// Widened has, for each side of such an operator, the positions in a row at which integers become decimals.
+	Widened [2][]int
 	// WasScales and IsScales say where a view has the scales of its numbers.
 	WasScales, IsScales Scales
 }
@@ -66,5 +70,8 @@ func (l *Layout) KeepsPositions() bool {
 			return false
 		}
 	}
-	return l.WasScales == l.IsScales
+	return l.WasScales == l.IsScales && !l.Widens()
 }
+
+// Widens reports whether Widened has any position.
+func (l *Layout) Widens() bool { return len(l.Widened[0])+len(l.Widened[1]) > 0 }

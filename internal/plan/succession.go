@@ -25,6 +25,10 @@ type Successor struct {
 	States []string
 	// OldStates has the predecessor of each of States, which may be the same state. It is nil if there is none.
 	OldStates []string
+	// IsJoin says that it is a join or a lookup.
+	IsJoin bool
+	// HasMoreJoins says that it is an aggregate of append-only rows, and follows the joins of its predecessor and others.
+	HasMoreJoins bool
 	// IsAmbiguous says that it has no predecessor because several operators have its key.
 	IsAmbiguous bool
 	// IsSame says that a view or a sink differs at most in the names and the declared types of its streams.

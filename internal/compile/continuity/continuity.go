@@ -29,6 +29,8 @@ type Comparer struct {
 	logical json.RawMessage
 	sources map[string]string
 	last    *comparison
+	// unjoined is like last, with version.ignoresJoins. It is computed when it is first needed.
+	unjoined func() *comparison
 }
 
 // Continue implements plan.OperatorComparer.
@@ -42,16 +44,23 @@ func (c *Comparer) Continue(logical json.RawMessage, sources map[string]string, 
 		}
 		c.logical = logical
 		c.sources = maps.Clone(sources)
-		c.last = compare(was, c.Plan, sources)
+		c.last = compare(was, c.Plan, sources, false)
+		c.unjoined = sync.OnceValue(func() *comparison { return compare(was, c.Plan, c.sources, true) })
 	}
-	return c.last.operators(c.last.was.operators[old], c.last.is.operators[name])
+	was, is := c.last.was.operators[old], c.last.is.operators[name]
+	if _, aggregates := is.(*rel.Aggregate); aggregates && c.last.was.joins[was] < c.last.is.joins[is] {
+		return c.unjoined().operators(was, is)
+	}
+	return c.last.operators(was, is)
 }
 
 // comparison has the two versions of a pipeline.
 type comparison struct{ was, is *version }
 
-func compare(was, is *rel.Plan, sources map[string]string) *comparison {
+func compare(was, is *rel.Plan, sources map[string]string, ignoresJoins bool) *comparison {
 	c := &comparison{was: newVersion(was, sources), is: newVersion(is, nil)}
+	c.was.ignoresJoins = ignoresJoins
+	c.is.ignoresJoins = ignoresJoins
 	for _, f := range sortedFields(c.is.declared) {
 		before, isKnown := c.was.declared[f]
 		after := c.is.declared[f]
@@ -79,14 +88,16 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 		k, ok = c.aggregate(was.(*rel.Aggregate), is)
 		ok = ok && c.sameKeys(was, is)
 	default:
-		ok = c.sameKeys(was, is) && slices.EqualFunc(c.was.resultsOf(was), c.is.resultsOf(is), storedAlike)
+		if c.sameKeys(was, is) && slices.EqualFunc(c.was.resultsOf(was), c.is.resultsOf(is), storedAlike) {
+			k.Widened, ok = c.widened(was, is)
+		}
 	}
 	if c.was.rows[was].digest != c.is.rows[is].digest {
 		k.Changes = append(k.Changes, "it takes other rows")
 	}
 	k.Changes = append(k.Changes, c.declarationChanges(is)...)
 	k.RejectsLess = c.rejectsLess(was, is)
-	k.SameInput = c.sameUpdatingInput(was, is)
+	k.SameInput, k.HasWiderInput = c.sameUpdatingInput(was, is)
 	return k, ok
 }
 
@@ -116,8 +127,24 @@ func describeRetyping(f field, was, is sqlfunc.Type) string {
 	return fmt.Sprintf("%s was %s and is now %s", f, was, is)
 }
 
-// sameUpdatingInput returns plan.Continuation.SameInput. A wider type makes it false: a row that the operator has skipped
-// would now be retracted.
-func (c *comparison) sameUpdatingInput(was, is rel.Operator) bool {
-	return slices.Equal(c.was.updatingSteps(was), c.is.updatingSteps(is))
+// sameUpdatingInput returns plan.Continuation.SameInput and HasWiderInput. The only type that may change is an integer
+// that gets wider, and only if no step could fail. Otherwise a row that the operator has skipped would now be retracted.
+func (c *comparison) sameUpdatingInput(was, is rel.Operator) (isSame, isWider bool) {
+	before, after := c.was.updatingSteps(was), c.is.updatingSteps(is)
+	if before.digest != after.digest || !maps.Equal(before.fields, after.fields) {
+		return false, false
+	}
+	for _, f := range sortedFields(after.fields) {
+		from, to := c.was.declared[f], c.is.declared[f]
+		switch {
+		case from.NotNull != to.NotNull:
+			return false, false
+		case from.Type.Encode() == to.Type.Encode():
+		case from.Type.IsInt() && to.Type.IsInt() && to.Type.Holds(from.Type):
+			isWider = true
+		default:
+			return false, false
+		}
+	}
+	return !isWider || !c.was.canFailOnUpdates(was), isWider
 }

@@ -43,6 +43,29 @@ func (v *version) callsBefore(op rel.Operator) (calls []*scalar.Expr) {
 	return calls
 }
 
+// canFailOnUpdates reports whether an operator may have skipped an updating row, or a pair of rows, because an
+// expression failed. It ignores the conversions to the declared types.
+func (v *version) canFailOnUpdates(op rel.Operator) bool {
+	var all []*scalar.Expr
+	if j, ok := op.(*rel.Join); ok && j.Condition != nil {
+		all = append(all, j.Condition)
+	}
+	for _, in := range op.Base().Inputs {
+		if !v.deriver.Of(in.From).Updating() {
+			continue
+		}
+		all = append(all, in.Exprs()...)
+		for step, ok := in.From.(rel.RowStep); ok; step, ok = step.Own().From.(rel.RowStep) {
+			if p, computes := step.(*rel.Project); computes {
+				all = append(all, v.withoutConversions(p)...)
+			} else {
+				all = append(all, step.Uses().Exprs...)
+			}
+		}
+	}
+	return slices.ContainsFunc(all, sqlfunc.CanFailInPractice)
+}
+
 func (v *version) withoutConversions(p *rel.Project) (all []*scalar.Expr) {
 	for i, into := range p.Into {
 		if _, converts := v.fieldOf[into.ID]; !converts {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -17,6 +18,10 @@ type version struct {
 	deriver   rel.Deriver
 	operators map[string]rel.Operator // by the names of their states
 	renamed   map[string]string       // the new names of sources
+	// ignoresJoins gives a column the same term before and after a join or a lookup.
+	ignoresJoins bool
+	// joins has the largest number of joins and as-of lookups on a path to each node.
+	joins map[rel.Node]int
 
 	fieldOf  map[rel.ColumnID]field        // the columns of sources and tables, before and after their conversion
 	declared map[field]sqlfunc.Declaration // only for those that a query reads
@@ -24,6 +29,7 @@ type version struct {
 	nullsEdited map[field]bool    // the columns that are NOT NULL in only one version
 	editedEnums map[string]string // the encodings of the new types, by those of the old ones
 
+	kinds   map[rel.ColumnID]vec.Kind
 	columns map[rel.ColumnID]term
 	rows    map[rel.Node]term
 	outputs []output
@@ -40,10 +46,10 @@ type columnName struct{ relation, column string }
 // newVersion finds the declarations in a plan. The terms depend on those of both versions, so describe adds them later.
 func newVersion(p *rel.Plan, renamed map[string]string) *version {
 	v := &version{
-		nodes: p.Nodes(), operators: map[string]rel.Operator{}, renamed: renamed,
+		nodes: p.Nodes(), operators: map[string]rel.Operator{}, renamed: renamed, joins: map[rel.Node]int{},
 		fieldOf: map[rel.ColumnID]field{}, declared: map[field]sqlfunc.Declaration{},
 		nullsEdited: map[field]bool{}, editedEnums: map[string]string{},
-		columns: map[rel.ColumnID]term{}, rows: map[rel.Node]term{},
+		kinds: map[rel.ColumnID]vec.Kind{}, columns: map[rel.ColumnID]term{}, rows: map[rel.Node]term{},
 	}
 	decoded := map[rel.ColumnID]rel.Column{}
 	for _, n := range v.nodes {
@@ -113,6 +119,7 @@ func (v *version) sourceOf(n rel.Node) (name string, ok bool) {
 // describe computes all terms.
 func (v *version) describe() {
 	for _, n := range v.nodes {
+		v.countJoins(n)
 		if source, ok := v.sourceOf(n); ok {
 			v.rows[n] = combine("source "+source, v.timeOf(n))
 		} else if d, ok := n.(*rel.Dedup); ok && d.OfSource { // it is compared as a setting of the source
@@ -128,16 +135,36 @@ func (v *version) describe() {
 			}
 		}
 		for _, c := range n.Defines() {
+			v.kinds[c.ID] = c.Type.Kind
 			if f, ok := v.fieldOf[c.ID]; ok {
-				v.columns[c.ID] = fieldTerm(f)
+				v.columns[c.ID] = v.fieldTerm(f)
 			}
 		}
 	}
 }
 
-// fieldTerm leaves out the source, so that a key stays the same when a union gains a part.
-func fieldTerm(f field) term {
+func (v *version) countJoins(n rel.Node) {
+	switch n := n.(type) {
+	case rel.RowStep:
+		v.joins[n] = v.joins[n.Own().From]
+	case rel.Operator:
+		for _, in := range n.Base().Inputs {
+			v.joins[n] = max(v.joins[n], v.joins[in.From])
+		}
+		_, isJoin := n.(*rel.Join)
+		if l, isLookup := n.(*rel.StateLookup); isJoin || isLookup && l.AsOf() {
+			v.joins[n]++
+		}
+	}
+}
+
+// fieldTerm leaves out the source, so that a key stays the same when a union gains a part. With ignoresJoins, only the
+// source tells the sides of a join apart.
+func (v *version) fieldTerm(f field) term {
 	t := combine("field " + f.name)
+	if v.ignoresJoins {
+		t = combine(f.String())
+	}
 	t.fields[f] = true
 	return t
 }
@@ -145,7 +172,7 @@ func fieldTerm(f field) term {
 // timeOf returns the term of a stream's event time.
 func (v *version) timeOf(n rel.Node) term {
 	if s, ok := n.(*rel.Scan); ok && s.Time != 0 {
-		return fieldTerm(v.fieldOf[s.Time])
+		return v.fieldTerm(v.fieldOf[s.Time])
 	}
 	return term{}
 }
@@ -277,9 +304,17 @@ func (v *version) describeResults(op rel.Operator) {
 		for i, c := range lastOf(x.Results, len(op.Values)) {
 			v.columns[c.ID] = v.carried(op, i)
 		}
+	case *rel.Join:
+		if v.ignoresJoins && len(op.Inputs) == 2 && !v.shareSource(op.Inputs[0], op.Inputs[1]) {
+			for _, in := range op.Inputs {
+				for _, i := range op.Carried(in.Side) {
+					v.columns[op.Fields[i].ID] = v.columns[in.Fields[i]]
+				}
+			}
+		}
 	case *rel.StateLookup:
 		for _, i := range op.Carried(0) {
-			if !op.AsOf() && len(op.Inputs) == 1 { // an added lookup leaves the keys of later operators as they are
+			if (!op.AsOf() || v.ignoresJoins) && len(op.Inputs) == 1 { // an added lookup leaves the keys of later operators as they are
 				v.columns[op.Fields[i].ID] = v.columns[op.Inputs[0].Fields[i]]
 			}
 		}
@@ -292,6 +327,12 @@ func (v *version) describeResults(op rel.Operator) {
 		}
 	default:
 	}
+}
+
+// shareSource reports whether a source feeds both inputs.
+func (v *version) shareSource(a, b *rel.Input) bool {
+	others := v.deriver.Of(b.From).Sources
+	return slices.ContainsFunc(v.deriver.Of(a.From).Sources, func(source string) bool { return slices.Contains(others, source) })
 }
 
 func lastOf(columns []rel.Column, n int) []rel.Column { return columns[len(columns)-n:] }
@@ -350,8 +391,9 @@ func settingsOf(op rel.Operator) string {
 	return textOf(fmt.Sprintf("%T", op), own, rel.Retention(op))
 }
 
-// updatingSteps describes the steps between an operator and its producers, with the declarations of their columns.
-func (v *version) updatingSteps(op rel.Operator) (all []string) {
+// updatingSteps describes the steps between an operator and the producers of its updating rows.
+func (v *version) updatingSteps(op rel.Operator) term {
+	var all []term
 	for _, in := range op.Base().Inputs {
 		if !v.deriver.Of(in.From).Updating() {
 			continue
@@ -365,11 +407,7 @@ func (v *version) updatingSteps(op rel.Operator) (all []string) {
 				parts = append(parts, v.exprs(step.Uses().Exprs)...)
 			}
 		}
-		steps := combine(fmt.Sprint("side ", in.Side), parts...)
-		all = append(all, steps.digest)
-		for _, f := range sortedFields(steps.fields) {
-			all = append(all, textOf(v.declared[f].Type.Encode(), v.declared[f].NotNull))
-		}
+		all = append(all, combine(fmt.Sprint("side ", in.Side), parts...))
 	}
-	return all
+	return combine("", all...)
 }

@@ -6,9 +6,10 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 )
 
-// This file applies the algebra.Inheritance of each operator to a tree.
+// A stored plan lists how each of its operators differs from a new one, so that it fits the rows of an earlier version:
+// see algebra.Inheritance. This file copies a tree, and attaches those entries to their operators.
 
-// forest classifies a tree and its layers, without adding them to a plan.
+// forest holds the class of each node of a tree and of the layers that it refers to. It adds nothing to a plan.
 type forest struct {
 	*Lowerer
 	ofNode  map[*algebra.Node]*class
@@ -36,12 +37,14 @@ func (f *forest) add(root *algebra.Node) *classifier {
 	return k
 }
 
-// inherited returns a tree in which each operator has its Inherits, and the lifted conditions have moved.
+// inherited returns a copy of a tree in which each operator has its Inherits. The conditions that those list as Lifted
+// are tested after their operators.
 func inherited(root *algebra.Node) *algebra.Node {
 	h := heir{forest: newForest(root), all: root.Inherited, copies: map[layerOfView]*algebra.Layer{}}
 	return h.tree(root, root.Name)
 }
 
+// heir makes the copy that inherited returns.
 type heir struct {
 	*forest
 	all    []algebra.Inheritance
@@ -53,7 +56,8 @@ type layerOfView struct {
 	view  string
 }
 
-// tree rewrites the root of a query or a layer. A shared subtree belongs to the first view that refers to it.
+// tree copies the root of a query or a layer. view is the view whose entries apply to its operators. A subtree that
+// several views share is copied once, with the entries of the first.
 func (h heir) tree(root *algebra.Node, view string) *algebra.Node {
 	inputs := slices.Clone(root.In)
 	var rewrite func(n *algebra.Node, view string) *algebra.Node
@@ -83,6 +87,7 @@ func (h heir) tree(root *algebra.Node, view string) *algebra.Node {
 	return root.On(inputs...)
 }
 
+// layer returns the copy of a layer for a view.
 func (h heir) layer(l *algebra.Layer, view string) *algebra.Layer {
 	if l.Root.IsMaterialized() {
 		view = l.Root.Name
@@ -96,6 +101,7 @@ func (h heir) layer(l *algebra.Layer, view string) *algebra.Layer {
 	return h.copies[key]
 }
 
+// find returns the entry for the operator of a view that receives some rows. It is plain if the plan lists none.
 func (h heir) find(view, rows string) *algebra.Inheritance {
 	for _, x := range h.all {
 		if x.View == view && x.Rows == rows {
@@ -103,6 +109,11 @@ func (h heir) find(view, rows string) *algebra.Inheritance {
 		}
 	}
 	return &algebra.Inheritance{View: view, Rows: rows}
+}
+
+// isJoin reports whether a node is a join or a lookup that stores rows.
+func isJoin(n *algebra.Node) bool {
+	return (n.Op == algebra.Join || n.Op == algebra.Lookup) && isOperator(n)
 }
 
 // isOperator reports whether a node stores rows, and is neither a table nor a view.

@@ -3,8 +3,10 @@ package lower
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
 // The digest of a label covers everything upstream, so nearly any edit of a query changes it. The origin of a column
@@ -16,6 +18,11 @@ type origins struct {
 	*labels
 	// tables has the present names of renamed streams.
 	tables map[string]string
+	// ignoresTypes also leaves out the declared types of tables with a key, and the widths of numbers. Such digests are
+	// never stored.
+	ignoresTypes bool
+	// ignoresJoins gives a column the same origin before and after a join or a lookup. It is not stored either.
+	ignoresJoins bool
 	// layer returns the class of a layer's results.
 	layer func(*algebra.Layer) *class
 
@@ -62,7 +69,7 @@ func (o *origins) derive(c *class, column label) digest {
 	switch d, own := c.defs[column]; {
 	case !own:
 		return o.column(o.inputs(c)[0], column)
-	case c.node.Op == algebra.Table && (d.expr == nil || d.converts && c.node.AppendOnly()):
+	case c.node.Op == algebra.Table && (d.expr == nil || d.converts && (c.node.AppendOnly() || o.ignoresTypes)):
 		return digestOf(o.tableName(c), o.of(column).name)
 	case d.expr != nil:
 		return o.expr(c, d.expr)
@@ -70,6 +77,9 @@ func (o *origins) derive(c *class, column label) digest {
 		return digestOf(d.call.Fn, d.call.Param, o.exprs(c.in[0], d.call.Args))
 	case c.node.FindsCurrentRow() && d.from[0] != 0: // like a filter, the lookup only passes the column on
 		return o.column(c.in[0], d.from[0])
+	case o.ignoresJoins && isJoin(c.node) && d.from != nil:
+		side := slices.IndexFunc(d.from, func(source label) bool { return source != 0 })
+		return o.column(c.in[side], d.from[side])
 	case d.from != nil:
 		var from []digest
 		for side, source := range d.from {
@@ -89,7 +99,33 @@ func (o *origins) exprs(c *class, exprs []*scalar.Expr) (all []digest) {
 
 // expr returns the origin of an expression over the columns of a class.
 func (o *origins) expr(c *class, e *scalar.Expr) digest {
+	if o.ignoresTypes {
+		e = withoutWidths(e)
+	}
 	return o.digestOver(e, func(column label) digest { return o.column(c, column) })
+}
+
+// withoutWidths returns an expression that stands for e, and for each that differs from it only in the widths of numbers.
+func withoutWidths(e *scalar.Expr) *scalar.Expr {
+	isWidening := e.Op == scalar.Convert && e.Type.Kind == vec.Decimal && e.Args[0].Type.Kind == vec.Int
+	if isWidening {
+		return withoutWidths(e.Args[0])
+	}
+	plain := *e
+	isExact := e.Type.Kind == vec.Int || e.Type.Kind == vec.Decimal
+	switch operation := sqlfunc.ExactOperation(e); {
+	case operation != "":
+		plain = scalar.Expr{Op: "exact", Name: operation}
+	case isExact && e.Op == scalar.Constant:
+		plain = scalar.Expr{Op: "number", Name: e.Value.Value.String()}
+	case isExact:
+		plain.Type.Type = vec.Type{Kind: vec.Decimal}
+	}
+	plain.Args = nil
+	for _, arg := range e.Args {
+		plain.Args = append(plain.Args, withoutWidths(arg))
+	}
+	return &plain
 }
 
 // digestOver returns the digest of an expression, given those of its columns.

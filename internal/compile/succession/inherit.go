@@ -85,7 +85,7 @@ func (h heirs) adapt(v *version, x *operator) {
 	if slices.Equal(old.States, x.States) && old.IsPlain() {
 		return
 	}
-	x.Fields = inOrderOf(old.Columns, x.Columns)
+	x.Fields = inOrderOf(retyped(old, x), x.Columns)
 	if !x.Appends { // it can be filled from stored rows
 		return
 	}
@@ -106,6 +106,23 @@ func (h heirs) completeTwin(x *operator) *operator {
 		}
 	}
 	return nil
+}
+
+// retyped returns the columns of a predecessor. One that has only got other types is replaced by its successor's.
+func retyped(old, x *operator) []string {
+	columns := slices.Clone(old.Columns)
+	for i, column := range x.Columns {
+		if slices.Contains(columns, column) {
+			continue
+		}
+		for at, stored := range columns {
+			if old.Values[at] == x.Values[i] && !slices.Contains(x.Columns, stored) {
+				columns[at] = column
+				break
+			}
+		}
+	}
+	return columns
 }
 
 // inOrderOf sorts the columns of an operator as its predecessor has them. One of them may have another expression. It

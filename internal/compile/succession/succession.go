@@ -85,6 +85,10 @@ func (p *pairing) predecessor(v *version, x *operator) (_ *operator, isAmbiguous
 	}
 	hasKey := func(o *operator) bool { return o.Key == x.Key }
 	candidates, rivals := matching(was.Operators, hasKey), matching(v.Operators, hasKey)
+	if candidates == nil && x.Groups != "" {
+		candidates = matching(was.Operators, func(o *operator) bool { return hasMoreJoins(o, x) })
+		rivals = matching(v.Operators, func(o *operator) bool { return o.Groups == x.Groups })
+	}
 	if view := p.before[x.View]; view != nil {
 		if own := matching(candidates, ofView(view.Name)); own != nil {
 			candidates = own
@@ -100,6 +104,13 @@ func (p *pairing) predecessor(v *version, x *operator) (_ *operator, isAmbiguous
 		return gone[0], false
 	}
 	return nil, len(gone) > 0
+}
+
+// hasMoreJoins reports whether two aggregates of append-only rows have the same groups, and x follows the joins of old and
+// further ones.
+func hasMoreJoins(old, x *operator) bool {
+	isGone := func(join string) bool { return !slices.Contains(x.Joins, join) }
+	return x.Groups != "" && x.Groups == old.Groups && len(x.Joins) > len(old.Joins) && !slices.ContainsFunc(old.Joins, isGone)
 }
 
 // inOwnView returns the counterpart of x in the view that the query takes it from. It returns nil if x is the query's own.
@@ -126,11 +137,12 @@ func Successors(e Edit) []plan.Successor {
 			if own := p.inOwnView(v, x); own != nil && slices.Equal(own.States, x.States) && p.before[x.View] != nil {
 				continue
 			}
-			s := plan.Successor{Query: v.Name, OldQuery: was.Name, States: x.States, Input: plan.Intake(x.Intake)}
+			s := plan.Successor{Query: v.Name, OldQuery: was.Name, States: x.States, Input: plan.Intake(x.Intake), IsJoin: x.IsJoin}
 			old, isAmbiguous := p.predecessor(v, x)
 			s.IsAmbiguous = isAmbiguous
 			if old != nil {
 				s.OldStates = old.States
+				s.HasMoreJoins = hasMoreJoins(old, x)
 				s.OldInput = plan.Intake(old.Intake)
 			}
 			operators = append(operators, s)

@@ -41,9 +41,9 @@ func SavedResult(f aggfunc.Call, saved []byte) ([]byte, error) {
 	return a.Result(nil)
 }
 
-// savedFrom returns an accumulator of append-only rows that has the given result. Only counts, sums, means and extremes
+// SavedFrom returns an accumulator of append-only rows that has the given result. Only counts, sums, means and extremes
 // can have another one than that of an empty accumulator.
-func savedFrom(f aggfunc.Call, cell []byte) ([]byte, error) {
+func SavedFrom(f aggfunc.Call, cell []byte) ([]byte, error) {
 	a := accum.NewRetracting(f)
 	err := a.Load(new(index.Index), 0, nil)
 	if err != nil {
@@ -112,7 +112,7 @@ func (e *GroupsEdit) accumulator(i int, stored [][]byte) (_ []byte, err error) {
 	if cell, err = e.Cell(i, cell); err != nil {
 		return nil, err
 	}
-	return savedFrom(e.Is[i], cell)
+	return SavedFrom(e.Is[i], cell)
 }
 
 // NewGroup returns the group with the given results, for an aggregate of append-only rows that has had no groups.
@@ -121,7 +121,7 @@ func (e *GroupsEdit) NewGroup(results []byte) ([]byte, error) {
 	out := enc.AppendUvarint(nil, 1) // without retractions, it matters only that there are rows
 	for i := 0; i < len(cells) && err == nil; i++ {
 		var saved []byte
-		saved, err = savedFrom(e.Is[i], cells[i])
+		saved, err = SavedFrom(e.Is[i], cells[i])
 		out = enc.AppendBytes(out, saved)
 	}
 	return out, err

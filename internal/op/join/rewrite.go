@@ -36,6 +36,27 @@ func RewriteChunks(keyColumns int, sides [2]plan.RewriteValue) plan.RewriteRow {
 	}
 }
 
+// RewriteUnbounded rewrites the rows in the index of an Unbounded without a TTL, Times, a Range or a shared side.
+func RewriteUnbounded(keyColumns int, sides [2]plan.RewriteValue) func(key, val []byte) (newKey, newVal []byte, _ error) {
+	chunks := RewriteChunks(keyColumns, sides)
+	return func(key, val []byte) (_, _ []byte, _ error) {
+		part, fields, err := opstate.SplitIndexKey(key, keyColumns)
+		switch isSide := part < len(sides); {
+		case errors.Is(err, enc.ErrMalformed) && !isSide: // the pairs of a row without fields
+			return key, val, nil
+		case err != nil:
+			return nil, nil, err
+		case isSide && fields[0] == chunkOfRows:
+			val, err = chunks(plan.StoredRow{Key: key, Value: val})
+			return key, val, err
+		case isSide:
+			fields = fields[1:]
+		}
+		converted, err := sides[part%len(sides)](fields)
+		return slices.Concat(key[:len(key)-len(fields)], converted), val, err
+	}
+}
+
 // RewriteInterval rewrites the waiting rows in the state of an Interval.
 func RewriteInterval(keyColumns int, sides [2]plan.RewriteValue) plan.RewriteRow {
 	w := &intervalRewriter{sides: sides, segments: segments{keys: newSlotKeys(keyColumns)}}

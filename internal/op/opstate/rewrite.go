@@ -14,19 +14,31 @@ import (
 
 // RewriteMap rewrites the values in a saved Map that has no counts. Those of its tail are the values of index rows.
 func RewriteMap(saved []byte, rewrite plan.RewriteValue) ([]byte, error) {
+	return RewriteEntries(saved, func(key []byte) ([]byte, error) { return key, nil }, rewrite)
+}
+
+// RewriteEntries is RewriteMap for the keys too. They must keep their order.
+func RewriteEntries(saved []byte, keys, values plan.RewriteValue) (_ []byte, err error) {
 	if len(saved) == 0 {
 		return saved, nil
 	}
 	var m Map
 	var x index.Index
 	m.Open(&x, 0, saved)
-	out := enc.AppendNullable([]byte{savedMark}, m.bound)
-	for _, e := range m.head {
-		val, err := rewrite(e.Value)
-		if err != nil {
+	if m.bound != nil {
+		if m.bound, err = keys(m.bound); err != nil {
 			return nil, err
 		}
-		out = enc.AppendBytes(enc.AppendBytes(out, e.Key), val)
+	}
+	out := enc.AppendNullable([]byte{savedMark}, m.bound)
+	for _, e := range m.head {
+		if e.Key, err = keys(e.Key); err != nil {
+			return nil, err
+		}
+		if e.Value, err = values(e.Value); err != nil {
+			return nil, err
+		}
+		out = enc.AppendBytes(enc.AppendBytes(out, e.Key), e.Value)
 	}
 	return out, x.Err()
 }
@@ -86,7 +98,7 @@ func RewriteCountedKeys(saved []byte, rewrite plan.RewriteValue) (_ []byte, err 
 	return out, cmp.Or(err, x.Err())
 }
 
-// RewriteTailKey is RewriteCountedKeys for the key of an index row, if the operator has only one map.
+// RewriteTailKey is RewriteCountedKeys for the key of an index row, if it belongs to map 0.
 func RewriteTailKey(key []byte, keyColumns int, order Order, rewrite plan.RewriteValue) ([]byte, error) {
 	_, row, err := SplitIndexKey(key, keyColumns)
 	if err != nil {

@@ -1,7 +1,11 @@
 package over
 
 import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -18,4 +22,121 @@ func RewriteTimed(keyColumns int, rewrite plan.RewriteValue) plan.RewriteRow {
 		readTimeOverHeader(r)
 		return opstate.RewriteNextMap(row.Value, r, rewrite)
 	}
+}
+
+// Rewriter is a Timed or an Ordered whose stored rows can be converted. The conversion must keep their order, and may
+// change only the accumulators that have no rows in the index.
+type Rewriter interface {
+	accum.Accumulating
+	// SortValues returns how many values of a row precede its arguments.
+	SortValues() int
+	RewriteValue(e *Edit, val []byte) ([]byte, error)
+	RewriteIndexRow(e *Edit, key, val []byte) (newKey, newVal []byte, _ error)
+}
+
+// Edit converts the parts of a state whose values get other types.
+type Edit struct {
+	KeyColumns int
+	// Row converts a whole row, and Arguments only the arguments of its functions.
+	Row, Arguments plan.RewriteValue
+	// Cell and Accumulator convert the result and the saved accumulator of the function at a position.
+	Cell, Accumulator func(function int, stored []byte) ([]byte, error)
+}
+
+// numberedRow converts a key in the map of an Ordered.
+func (e *Edit) numberedRow(key []byte) ([]byte, error) {
+	row, n := splitNumbered(key)
+	row, err := e.Row(row)
+	return numbered(row, n), err
+}
+
+// cells converts a value in the map of an Ordered.
+func (e *Edit) cells(stored []byte) ([]byte, error) {
+	cells, err := aggport.Split(stored)
+	for i := 0; i < len(cells) && err == nil; i++ {
+		cells[i], err = e.Cell(i, cells[i])
+	}
+	return slices.Concat(cells...), err
+}
+
+// pastRow converts a value in the map of the rows that a Timed has emitted.
+func (e *Edit) pastRow(stored []byte) ([]byte, error) {
+	args, err := e.Arguments(stored[opstate.TimeSize:])
+	return slices.Concat(stored[:opstate.TimeSize], args), err
+}
+
+// appendAccumulators converts what frameValues.save has written.
+func (e *Edit) appendAccumulators(dst []byte, v *frameValues, r *enc.Reader) ([]byte, error) {
+	for i, a := range v.accumulators {
+		if a == nil {
+			continue
+		}
+		saved, err := e.Accumulator(i, r.Bytes())
+		if err != nil {
+			return nil, err
+		}
+		dst = enc.AppendBytes(dst, saved)
+	}
+	return dst, r.Done()
+}
+
+// SortValues implements Rewriter.
+func (o *Timed) SortValues() int { return max(len(o.sorting.Descending), 1) }
+
+// RewriteValue implements Rewriter.
+func (o *Timed) RewriteValue(e *Edit, val []byte) ([]byte, error) {
+	r := enc.NewReader(val)
+	head := readTimeOverHeader(r)
+	out := head.append(nil)
+	for _, rewrite := range []plan.RewriteValue{e.Row, e.pastRow} {
+		saved, err := opstate.RewriteMap(r.Bytes(), rewrite)
+		if err != nil {
+			return nil, err
+		}
+		out = enc.AppendBytes(out, saved)
+	}
+	return e.appendAccumulators(out, &o.values, r)
+}
+
+// RewriteIndexRow implements Rewriter.
+func (o *Timed) RewriteIndexRow(e *Edit, key, val []byte) (_, _ []byte, err error) {
+	for id, rewrite := range []plan.RewriteValue{e.Row, e.pastRow} {
+		if val, err = opstate.RewriteTail(plan.StoredRow{Key: key, Value: val}, e.KeyColumns, uint64(id), rewrite); err != nil {
+			return nil, nil, err
+		}
+	}
+	return key, val, nil
+}
+
+// SortValues implements Rewriter.
+func (o *Ordered) SortValues() int { return o.sortKeys }
+
+// RewriteValue implements Rewriter.
+func (o *Ordered) RewriteValue(e *Edit, val []byte) (out []byte, _ error) {
+	r := enc.NewReader(val)
+	if o.horizon.Retention > 0 {
+		out = enc.AppendVarint(out, r.Varint())
+	}
+	saved, err := opstate.RewriteEntries(r.Bytes(), e.numberedRow, e.cells)
+	if err != nil {
+		return nil, err
+	}
+	out = enc.AppendBytes(out, saved)
+	if !o.values.Cumulative() {
+		return out, r.Done()
+	}
+	return e.appendAccumulators(out, &o.values, r)
+}
+
+// RewriteIndexRow implements Rewriter.
+func (o *Ordered) RewriteIndexRow(e *Edit, key, val []byte) (_, _ []byte, err error) {
+	_, row, err := opstate.SplitIndexKey(key, e.KeyColumns)
+	if err != nil || enc.NewReader(row).Uvarint() >= ownMaps {
+		return key, val, err
+	}
+	if key, err = opstate.RewriteTailKey(key, e.KeyColumns, o.order, e.numberedRow); err != nil {
+		return nil, nil, err
+	}
+	val, err = e.cells(val)
+	return key, val, err
 }

@@ -1,4 +1,4 @@
-// Package relayout converts the stored rows of an aggregate, a view or a sink whose columns have been edited. Package
+// Package relayout converts the stored rows of an operator, a view or a sink whose columns have been edited. Package
 // plandiff decides which edits allow that, and the package of each operator knows the layout of its rows.
 package relayout
 
@@ -18,12 +18,18 @@ type Step struct {
 	To   state.Schema
 	// Row converts a row. It may return plan.ErrRowDeleted. It is not safe for concurrent use.
 	Row func(key, val []byte) (newKey, newVal []byte, _ error)
+	// Value replaces Row if the conversion keeps the keys, and reads other rows of the state.
+	Value plan.RewriteRow
 	// Packed says that a stored row can hold the values of many keys. Row then changes no key.
 	Packed bool
 }
 
 // Steps returns the steps of a rewrite. p is the plan after the migration.
 func Steps(w *plandiff.Rewrite, p *plan.Plan) ([]Step, error) {
+	if w.Widens() {
+		writes := func(e *plan.Exchange) bool { return e.OwnState() != nil && e.OwnState().Schema.Name == w.Is.Rows.Name }
+		return wideningSteps(w, p.Exchanges[slices.IndexFunc(p.Exchanges, writes)].NewOperator())
+	}
 	switch w.Is.Rows.Kind {
 	case "aggregate":
 		writes := func(e *plan.Exchange) bool { return e.Rows() != nil && e.Rows().Schema.Name == w.Is.Rows.Name }

@@ -1,6 +1,9 @@
 package topn
 
 import (
+	"cmp"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -28,4 +31,34 @@ func (o *Operator) Rewrite(rewrite plan.RewriteValue) plan.RewriteRow {
 		}
 		return is.Save(nil), x.Err()
 	}
+}
+
+// Rewriter is a ranking whose stored rows can be converted in a way that keeps their order. It must have neither ties nor
+// a gap.
+type Rewriter interface {
+	RewriteValue(row plan.RewriteValue, val []byte) ([]byte, error)
+	RewriteIndexKey(row plan.RewriteValue, keyColumns int, key []byte) ([]byte, error)
+}
+
+// RewriteValue implements Rewriter.
+func (o *Operator) RewriteValue(row plan.RewriteValue, val []byte) ([]byte, error) {
+	return opstate.RewriteCountedKeys(val, row)
+}
+
+// RewriteIndexKey implements Rewriter.
+func (o *Operator) RewriteIndexKey(row plan.RewriteValue, keyColumns int, key []byte) ([]byte, error) {
+	return opstate.RewriteTailKey(key, keyColumns, opstate.ByValues(o.Descending), row)
+}
+
+// RewriteValue implements Rewriter.
+func (o *closing) RewriteValue(row plan.RewriteValue, val []byte) ([]byte, error) {
+	r := enc.NewReader(val)
+	closes := r.Varint()
+	rows, err := o.ranking.(Rewriter).RewriteValue(row, r.Rest())
+	return append(enc.AppendVarint(nil, closes), rows...), cmp.Or(r.Err(), err)
+}
+
+// RewriteIndexKey implements Rewriter.
+func (o *closing) RewriteIndexKey(row plan.RewriteValue, keyColumns int, key []byte) ([]byte, error) {
+	return o.ranking.(Rewriter).RewriteIndexKey(row, keyColumns, key)
 }

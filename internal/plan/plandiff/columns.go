@@ -1,12 +1,71 @@
 package plandiff
 
 import (
+	"bytes"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
+
+// renameColumns lets each view of a stream keep its rows if only the names of its columns differ. A view of tables is
+// filled again instead, which loses nothing.
+func (r *resolver) renameColumns() {
+	if !r.d.Recopy && !r.d.Any() {
+		return
+	}
+	ofStreams := r.is.StreamQueries()
+	for _, q := range r.is.Queries {
+		was, is := r.was.State(q.Name), r.is.State(q.Name)
+		stored := r.was.Query(r.out.OldName(q.Name))
+		if !ofStreams[q.Name] || was == nil || is == nil || stored == nil || r.remade(q.Name) {
+			continue
+		}
+		isRenamed := !isIdentical(&was.Schema, &is.Schema) && r.keepsSchemas(q.Name)
+		if isRenamed && bytes.Equal(stored.Plan, q.Plan) {
+			r.adoptNames(q.Name)
+			r.step(Step{Action: ActionAlter, Kind: State, Subject: q.Name, Name: q.Name, Means: "its rows are kept"})
+		}
+	}
+}
+
+// keepsSchemas reports whether a state and its companions have the schemas that they had. The columns of a view may have
+// other names.
+func (r *resolver) keepsSchemas(name string) bool {
+	var renamed []shape.Rename
+	if sinkWith(&r.is, name) == nil {
+		renamed = renamedColumns(columnsOf(&r.was.State(name).Schema), columnsOf(&r.is.State(name).Schema))
+	}
+	sameColumn := func(was, is state.Column) bool {
+		if slices.Contains(renamed, shape.Rename{Old: was.Name, New: is.Name}) {
+			was.Name = is.Name
+		}
+		return was == is
+	}
+	return !slices.ContainsFunc(withCompanions, func(role plan.Role) bool {
+		was, is := r.was.State(role.Of(name)), r.is.State(role.Of(name))
+		if was == nil || is == nil {
+			return was != is
+		}
+		a, b := &was.Schema, &is.Schema
+		return a.Kind != b.Kind || !slices.EqualFunc(a.Key, b.Key, sameColumn) || !slices.EqualFunc(a.Values, b.Values, sameColumn)
+	})
+}
+
+// adoptNames gives a view of the previous definition the new names of its columns.
+func (r *resolver) adoptNames(view string) {
+	if isIdentical(&r.was.State(view).Schema, &r.is.State(view).Schema) {
+		return
+	}
+	for _, role := range withCompanions {
+		if name := role.Of(view); r.is.State(name) != nil && r.roles.Owner(name) == view {
+			r.adoptLayout(name, view)
+		}
+	}
+	r.fillIndexes(view)
+}
 
 // columnsOf returns all columns of a table.
 func columnsOf(table *state.Schema) []state.Column { return slices.Concat(table.Key, table.Values) }

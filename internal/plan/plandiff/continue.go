@@ -12,7 +12,7 @@ import (
 // An edited state can keep its rows if they can be rewritten for its new columns. The resolver then compares the pipeline
 // with one that has always had those columns.
 
-// Rewrite is an aggregate, a view or the state of a sink that keeps its rows in another layout.
+// Rewrite is an operator, a view or the state of a sink that keeps its rows in another layout.
 type Rewrite struct {
 	plan.Layout
 	Was, Is StateSchemas
@@ -68,6 +68,9 @@ func (r *resolver) continuation(old, name string) (_ *Continuation, ok bool) {
 		rewrite:            Rewrite{Layout: c.Layout, Was: schemasOf(&r.was, current), Is: schemasOf(&r.is, name)},
 		sharesAccumulators: c.SharesAccumulators,
 	}
+	if c.HasWiderInput && r.mayHaveUnfitRows(r.was.State(current)) {
+		k.SameInput = false
+	}
 	k.Retracted = k.rewrite.Is.Has(plan.RoleInputs)
 	if len(c.Changes) == 0 && c.RejectsLess && r.skipsBadRecords(r.was.State(current)) {
 		c.Changes = []string{"a removed expression may have rejected records"}
@@ -78,6 +81,14 @@ func (r *resolver) continuation(old, name string) (_ *Continuation, ok bool) {
 		k.Means = meansFromNowOn
 	}
 	return k, k.rewrite.isPossible()
+}
+
+// mayHaveUnfitRows reports whether a table before a state can hold values that its declared types do not allow.
+func (r *resolver) mayHaveUnfitRows(s *plan.StateDefinition) bool {
+	return slices.ContainsFunc(s.Paths, func(w plan.Path) bool {
+		_, isMarked := r.was.MarkOf(w.Source)
+		return isMarked || slices.ContainsFunc(r.was.Replicas, func(t plan.Replica) bool { return t.State == w.Source })
+	})
 }
 
 // skipsBadRecords reports whether a state of the previous definition has a source whose failing records are left out.
@@ -117,8 +128,12 @@ func (r *resolver) keep(k *Continuation) {
 		return
 	}
 	r.out.Rewrites = append(r.out.Rewrites, *w)
+	r.fillIndexes(name)
+}
+
+func (r *resolver) fillIndexes(view string) {
 	for _, s := range r.is.States {
-		if s.IndexOf == name {
+		if s.IndexOf == view {
 			r.d.Fill = append(slices.Clip(r.d.Fill), s.Schema.Name)
 		}
 	}
@@ -164,6 +179,11 @@ func (r *resolver) listRewrites() {
 		name := w.Is.Rows.Name
 		r.step(Step{Action: ActionReshape, Kind: State, Subject: name, Name: name, Means: "its stored values are rewritten"})
 	}
+}
+
+// Widens reports whether a join, a ranking or a window function keeps its rows, and converts their integers.
+func (r *Resolution) Widens(name string) bool {
+	return slices.ContainsFunc(r.Rewrites, func(w Rewrite) bool { return w.Is.Rows.Name == name && w.Widens() })
 }
 
 // IsRewritten reports whether the rows of a state get another layout.

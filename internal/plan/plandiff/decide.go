@@ -114,6 +114,8 @@ type Resolution struct {
 
 	// Rewrites lists the aggregates and views that keep their rows with other columns.
 	Rewrites []Rewrite
+	// Begun lists the states of the new joins that begin empty before an aggregate which keeps its rows.
+	Begun []string
 	// Timers lists the kept states whose timers are set again.
 	Timers []MovedTimers
 	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.
@@ -159,6 +161,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		return nil, err
 	}
 	r.alterTables()
+	r.renameColumns()
 	r.followSuccessors()
 	ofAggregates := r.editAggregates()
 	differences := Compare(r.was, r.is)
@@ -197,7 +200,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		if w == nil && !r.holds(s.Schema.Name) && len(s.Paths) > 0 && !slices.ContainsFunc(s.Paths, underWayIn(&r.was, &r.is)) {
 			r.out.unread = append(r.out.unread, s.Schema.Name)
 		}
-		if w == nil || r.remade(s.Schema.Name) {
+		if w == nil || r.remade(s.Schema.Name) || slices.Contains(r.out.Begun, s.Schema.Name) {
 			continue
 		}
 		r.out.kept[s.Schema.Name] = true

@@ -49,6 +49,8 @@ func (w *Rewrite) isPossible() bool {
 	switch {
 	case w.changesNothing():
 		return true
+	case w.Widens():
+		return slices.Equal(w.Was.Rows.Key, w.Is.Rows.Key) && len(w.Was.Companions) == len(w.Is.Companions)
 	case w.Origins == nil || w.Was.Has(plan.RoleInputs) != w.Is.Has(plan.RoleInputs):
 		return false
 	case w.Is.Rows.Kind != "aggregate":

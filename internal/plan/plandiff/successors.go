@@ -49,10 +49,68 @@ func (s *succession) operator(next *plan.Successor) {
 	if s.was.State(next.States[0]) != nil {
 		return
 	}
-	isKept := next.OldStates != nil && s.mayKeep(next) && s.takeOver(next, next.OldStates, next.States)
+	var newJoins []string
+	if next.HasMoreJoins && s.mayAccept(next) {
+		newJoins = s.joinsToBegin(next)
+	}
+	isKept := next.OldStates != nil && s.mayKeep(next, newJoins...) && s.takeOver(next, next.OldStates, next.States)
+	if isKept && newJoins != nil {
+		s.begin(newJoins)
+		i := slices.IndexFunc(s.out.Steps, func(o Step) bool { return o.Action == ActionAccept && o.Name == next.Query })
+		if i >= 0 {
+			s.out.Steps[i].Means = "its rows are kept, and its new join or lookup applies only to later rows of streams"
+		}
+	}
 	for _, name := range next.States {
 		s.needsInput[name] = !isKept && !s.followsFromRows(next)
 	}
+}
+
+// joinsToBegin lists the new joins and lookups before an operator that can do without earlier input.
+func (s *succession) joinsToBegin(next *plan.Successor) (all []string) {
+	for _, name := range next.Input.Appenders {
+		at := slices.IndexFunc(s.is.Successors, func(o plan.Successor) bool { return slices.Equal(o.States, []string{name}) })
+		if at < 0 || s.was.State(name) != nil || s.isNeededByFill(name) {
+			continue
+		}
+		join := &s.is.Successors[at]
+		earlier := s.joinsToBegin(join)
+		isMissing := func(producer string) bool { return s.isReplaced(producer) && !slices.Contains(earlier, producer) }
+		isNew := join.OldStates == nil && !join.IsAmbiguous // otherwise rows may be waiting in its predecessor
+		if isNew && join.IsJoin && join.Input.Updaters == nil && !slices.ContainsFunc(join.Input.Appenders, isMissing) {
+			all = slices.Concat(all, earlier, join.States)
+		}
+	}
+	return all
+}
+
+// isNeededByFill reports whether an operator feeds a view or a sink that is new, or is filled again.
+func (s *succession) isNeededByFill(operator string) bool {
+	return slices.ContainsFunc(s.is.States, func(reader plan.StateDefinition) bool {
+		name := s.roles.Owner(reader.Schema.Name)
+		return slices.Contains(reader.Joins, operator) && !s.roles.IsOperator(name) && s.isReplaced(name)
+	})
+}
+
+// begin gives the previous definition some new joins, so that they begin empty without a further decision.
+func (s *succession) begin(joins []string) {
+	for _, is := range s.is.States {
+		name := is.Schema.Name
+		if !slices.Contains(joins, s.roles.Owner(name)) || s.was.State(name) != nil {
+			continue
+		}
+		if s.holds(name) && !s.leaves(name) { // an earlier version has left it
+			s.d.Drop = append(s.d.Drop, name)
+			s.stale = append(s.stale, name)
+		}
+		s.was.States = append(s.was.States, is)
+		s.out.Begun = append(s.out.Begun, name)
+	}
+}
+
+// isReplaced reports whether a state is new, or gets other rows.
+func (s *succession) isReplaced(name string) bool {
+	return s.was.State(name) == nil || s.asked(name) || s.filled(name)
 }
 
 // results settles the state of a view or a sink.
@@ -93,11 +151,7 @@ func (s *succession) isUnchanged(is *plan.StateDefinition) bool {
 func (s *succession) differsOnlyInQuery(is *plan.StateDefinition) bool {
 	was := s.was.State(is.Schema.Name)
 	isSame := func(a, b plan.Path) bool { return a.Source == b.Source && slices.Equal(a.Steps[1:], b.Steps[1:]) }
-	differs := func(role plan.Role) bool {
-		before, after := s.was.State(role.Of(is.Schema.Name)), s.is.State(role.Of(is.Schema.Name))
-		return (before == nil) != (after == nil) || before != nil && !isIdentical(&before.Schema, &after.Schema)
-	}
-	return !slices.ContainsFunc(withCompanions, differs) && slices.EqualFunc(was.Paths, is.Paths, isSame)
+	return was != nil && s.keepsSchemas(is.Schema.Name) && slices.EqualFunc(was.Paths, is.Paths, isSame)
 }
 
 // keepsSources reports whether a state still has all sources that its predecessor had. An accepted edit may leave a
@@ -116,15 +170,15 @@ func (s *succession) followsFromRows(next *plan.Successor) bool {
 	return next.FollowsFromRows && !slices.ContainsFunc(producers, func(name string) bool { return s.needsInput[name] })
 }
 
-// mayKeep reports whether a successor would fit its producers. They must keep their rows too. It must also have
-// received exactly the updating rows that they may retract.
-func (s *succession) mayKeep(next *plan.Successor) bool {
+// mayKeep reports whether a successor would fit its producers. They must keep their rows too, apart from some new
+// joins. It must also have received exactly the updating rows that they may retract.
+func (s *succession) mayKeep(next *plan.Successor, newJoins ...string) bool {
 	isAsked := func(o plan.Successor) bool {
 		isSame := o.Query == next.Query || next.States != nil && slices.Equal(o.States, next.States)
 		sink := s.is.Sink(o.Query)
 		return isSame && (s.asked(o.Query) || sink != nil && s.asked(sink.State))
 	}
-	isReplaced := func(name string) bool { return s.was.State(name) == nil || s.asked(name) || s.filled(name) }
+	isReplaced := func(name string) bool { return s.isReplaced(name) && !slices.Contains(newJoins, name) }
 	was, is := next.OldInput, next.Input
 	if slices.ContainsFunc(s.is.Successors, isAsked) || slices.ContainsFunc(slices.Concat(is.Appenders, is.Updaters), isReplaced) {
 		return false
@@ -170,6 +224,8 @@ func (s *succession) continueStates(next *plan.Successor, old, names []string, i
 		s.redefine(old[i], name)
 		if k := all[i]; k != nil {
 			s.kept = append(s.kept, k)
+		} else {
+			s.adoptNames(name)
 		}
 		s.report(next, name, isAccepted || next.Input.Appends && all[i].Need == Accept)
 	}

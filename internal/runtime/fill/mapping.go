@@ -48,6 +48,11 @@ func NewMapping(env *Env, from Input, convert MapRow, into *pebblestate.DB, name
 // those keys.
 func (m *Mapping) Unpack(schema *state.Schema) { m.paged = schema }
 
+// Get reads a row of the input as the current round sees it.
+func (m *Mapping) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	return m.follower.is.Get(ctx, m.follower.inputs[0].State, key)
+}
+
 // Close releases the step's snapshot.
 func (m *Mapping) Close() error {
 	m.follower.close()
@@ -104,6 +109,12 @@ func (m *Mapping) change(ctx context.Context, key, was, is []byte) error {
 	if was == nil {
 		return nil
 	}
+	if m.paged != nil { // its keys do not change, and the old row may refer to others that are gone
+		if is == nil {
+			m.add(state.Delete, key, nil)
+		}
+		return nil
+	}
 	oldKey, _, err := m.convert(key, was)
 	if err == nil && (is == nil || !bytes.Equal(oldKey, newKey)) {
 		m.add(state.Delete, oldKey, nil)
@@ -116,10 +127,7 @@ func (m *Mapping) changePacked(ctx context.Context, key, row []byte) error {
 		m.add(state.Delete, key, nil)
 		return nil
 	}
-	get := func(ctx context.Context, key []byte) ([]byte, bool, error) {
-		return m.follower.is.Get(ctx, m.follower.inputs[0].State, key)
-	}
-	row, err := paging.Rewrite(ctx, m.paged, get, key, row, func(key, val []byte) ([]byte, error) {
+	row, err := paging.Rewrite(ctx, m.paged, m.Get, key, row, func(key, val []byte) ([]byte, error) {
 		_, val, err := m.convert(key, val)
 		return val, err
 	})

@@ -58,6 +58,10 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 			} else if p.holds(old) {
 				e.dropped = append(e.dropped, old)
 			}
+		case p.stays(c.Owner) && p.isWidened(c) && (p.stays(name) || p.disturbs(c)):
+			owner := p.r.Roles.Owner(name)
+			return e, usage.Errorf("%s cannot keep its rows: it needs a copy of the rows that it has received, whose "+
+				"integers cannot be converted: add %s", phrase.State(owner), cmdline.Rebuild.Set(owner))
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
 		case p.was.Producers[old] == nil || p.plan.FillPlanner == nil:
 			owner := p.r.Roles.Owner(name)
@@ -109,6 +113,11 @@ func (p *copyPlanner) missesRows(c plan.Copy) bool {
 		return slices.Contains(p.fills.Emptied, c.Schema.Name)
 	}
 	return !isNotReplayed(c.Schema.Name) && (p.imported || slices.ContainsFunc(c.Producers, isNotReplayed))
+}
+
+// isWidened reports whether the rows in a copy would get other bytes, or the identities that their producers give them.
+func (p *copyPlanner) isWidened(c plan.Copy) bool {
+	return p.r.Widens(c.Owner) || slices.ContainsFunc(c.Producers, p.r.Widens)
 }
 
 // stays reports whether a state has its stored rows after the migration.

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/op/relayout"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-// addRelayouts adds the steps for the aggregates and views that keep their rows with other columns. They write to a store
+// addRelayouts adds the steps for the operators and views that keep their rows with other columns. They write to a store
 // of their own, because an earlier step may have staged their input under the same names.
 func (f *filling) addRelayouts(ctx context.Context) error {
 	if len(f.r.Rewrites) == 0 {
@@ -19,12 +20,12 @@ func (f *filling) addRelayouts(ctx context.Context) error {
 	}
 	db, err := f.stage(ctx)
 	for i := 0; i < len(f.r.Rewrites) && err == nil; i++ {
-		err = f.addRelayout(&f.r.Rewrites[i], db)
+		err = f.addRelayout(ctx, &f.r.Rewrites[i], db)
 	}
 	return err
 }
 
-func (f *filling) addRelayout(w *plandiff.Rewrite, into *pebblestate.DB) error {
+func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pebblestate.DB) error {
 	steps, err := relayout.Steps(w, f.Plan)
 	if err != nil {
 		return err
@@ -35,7 +36,15 @@ func (f *filling) addRelayout(w *plandiff.Rewrite, into *pebblestate.DB) error {
 		return from.Store == f.env.Host && !holds(from.State)
 	})
 	for _, s := range steps {
-		m := fill.NewMapping(&f.env, f.inputOf(s.From), s.Row, into, s.To.Name, f.Plan.Outline.Label(w.Is.Rows.Name))
+		var m *fill.Mapping
+		if s.Value != nil {
+			get := func(key []byte) ([]byte, bool, error) { return m.Get(ctx, key) }
+			s.Row = func(key, val []byte) (_, _ []byte, err error) {
+				val, err = s.Value(plan.StoredRow{Key: key, Value: val, Shards: into.Shards(), Get: get})
+				return key, val, err
+			}
+		}
+		m = fill.NewMapping(&f.env, f.inputOf(s.From), s.Row, into, s.To.Name, f.Plan.Outline.Label(w.Is.Rows.Name))
 		if s.Packed {
 			m.Unpack(&s.To)
 		}
