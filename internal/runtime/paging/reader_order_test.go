@@ -64,7 +64,8 @@ func TestManyEntriesAreListedFromAReadOnlyStore(t *testing.T) {
 			if want := fmt.Sprintf("%08d", n); err != nil || string(e.Key) != want || len(e.Value) != valueBytes {
 				t.Fatalf("got %s with %d bytes (%v), want %s", e.Key, len(e.Value), err, want)
 			}
-			if n++; n == c.limit {
+			n++
+			if n == c.limit {
 				break
 			}
 		}
