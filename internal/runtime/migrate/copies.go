@@ -60,8 +60,8 @@ func (p *copyPlanner) edits() (e copyEdits, err error) {
 			}
 		case p.stays(c.Owner) && p.isWidened(c) && (p.stays(name) || p.disturbs(c)):
 			owner := p.r.Roles.Owner(name)
-			return e, usage.Errorf("%s cannot keep its rows: it needs a copy of the rows that it has received, whose "+
-				"integers cannot be converted: add %s", phrase.State(owner), cmdline.Rebuild.Set(owner))
+			return e, needsRebuild(p.plan.Definition, owner, phrase.Of("%s cannot keep its rows: it needs a copy of the rows that it "+
+				"has received, whose integers cannot be converted", phrase.State(owner)))
 		case !p.stays(c.Owner) || p.stays(name) || !p.disturbs(c):
 		case p.was.Producers[old] == nil || p.plan.FillPlanner == nil:
 			owner := p.r.Roles.Owner(name)
