@@ -91,7 +91,7 @@ func TestRenamedColumnsKeepAllRows(t *testing.T) {
 		"alone":               {},
 		"and a key":           {edit: []string{" k, sum", " k AS customer, sum"}},
 		"and a new view":      {edit: []string{"-- end", "CREATE MATERIALIZED VIEW keys AS SELECT count(*) FROM totals"}},
-		"and one column less": {edit: []string{", count(*) AS n FROM", " FROM"}},
+		"and one column less": {edit: []string{", count(*) AS n FROM", " FROM"}, flags: []string{"--accept"}},
 		"and other filters":   {edit: []string{"'tick'", "'tick' AND id > 0"}, flags: []string{"--accept"}},
 	} {
 		t.Run(name, func(t *testing.T) {
