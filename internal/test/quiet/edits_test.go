@@ -26,7 +26,10 @@ func TestAFilledLookupInAQuietTableRepeatsNoAlert(t *testing.T) {
 		existed   bool
 		migration engine.Migration
 	}{
-		"new":     {false, engine.Migration{Name: "edit", Backfill: []string{"owned"}, Rebuild: []string{"deadlines"}}},
+		// The plan cannot tell that no ping will wait again in the new lookup.
+		"new": {false, engine.Migration{
+			Name: "edit", Backfill: []string{"owned"}, Rebuild: []string{"deadlines"}, AcceptLoss: []string{"alerts"},
+		}},
 		"rebuilt": {true, engine.Migration{Name: "edit", Rebuild: []string{"owned", "deadlines"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
