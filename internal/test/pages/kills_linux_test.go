@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -38,7 +37,7 @@ func TestMain(m *testing.M) {
 	}
 	var v victim
 	must(0, json.Unmarshal([]byte(text), &v))
-	log.Fatal("the run has ended before the kill: ", v.run())
+	panic(fmt.Sprint("the run has ended before the kill: ", v.run()))
 }
 
 // victim is a process that is killed while it has batches in flight.
