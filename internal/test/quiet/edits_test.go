@@ -102,7 +102,8 @@ func TestANewReaderOfDueTimersFindsItsVersions(t *testing.T) {
 		expect(t, "lag of the table", now.Sub(s.watermark("versions")), 0)
 		expect(t, "lag of the stream", now.Sub(s.watermark("pings")), 0)
 		s.edit(func() *engine.Pipeline {
-			return declare(true, engine.WithMigration(engine.Migration{Name: "edit", Backfill: []string{"owned"}}))
+			m := engine.Migration{Name: "edit", Backfill: []string{"owned"}, AcceptLoss: []string{"alerts"}}
+			return declare(true, engine.WithMigration(m))
 		})
 		expect(t, "versions found", found.devices(t), []string{old.String()})
 	})
