@@ -155,6 +155,7 @@ func (v *version) countJoins(n rel.Node) {
 		if l, isLookup := n.(*rel.StateLookup); isJoin || isLookup && l.AsOf() {
 			v.joins[n]++
 		}
+	default: // no join precedes it
 	}
 }
 

@@ -69,6 +69,7 @@ func canWiden(was, is rel.Operator) bool {
 		return slices.EqualFunc(was.(*rel.Over).Calls(), is.Calls(), func(before, after aggfunc.Call) bool {
 			return !after.NeedsPosition() && (before == after || after.Func == aggfunc.Sum || after.LooksBack)
 		})
+	default:
+		return false
 	}
-	return false
 }
