@@ -121,12 +121,14 @@ func TestAFillReportsRowsThatBeginOrCeaseToWait(t *testing.T) {
 			return p
 		})
 		time.Sleep(time.Second)
+		sinks := []string{"alerts"}
+		rebuild := admin.MigrateOptions{Rebuild: []string{"deadlines"}, AcceptLoss: sinks}
 		inTimeOrder = true
-		s.migrate(rebuildDeadlines, "deadlines holds back 1 row", "sink alerts may get their results a second time")
+		s.migrate(rebuild, "deadlines holds back 1 row", "sink alerts may get their results a second time")
 		inTimeOrder = false
-		s.migrate(rebuildDeadlines, "has released 1 row", "sink alerts will not get")
+		s.migrate(rebuild, "has released 1 row", "sink alerts will not get")
 		looksUp = true
-		s.migrate(admin.MigrateOptions{Backfill: []string{"owned"}}, "owned holds back 1 row")
+		s.migrate(admin.MigrateOptions{Backfill: []string{"owned"}, AcceptLoss: sinks}, "owned holds back 1 row")
 	})
 }
 
