@@ -48,6 +48,12 @@ linters:
             - {pkg: sync, desc: the coordinator has no goroutines}
             - {pkg: context, desc: the coordinator never waits}
             - {pkg: github.com/hashicorp/go-hclog, desc: the coordinator logs nothing}
+        decide:
+          list-mode: lax
+          files: ["**/runtime/decide/*.go", "!**/runtime/decide/facts*.go", "!$test"]
+          deny:
+            - {pkg: context, desc: a decision reads nothing but its Facts}
+            - {pkg: github.com/tridentd/tridentd/pebblestate, desc: a decision reads nothing but its Facts}
         pebble:
           list-mode: lax
           files: ["!**/pebblestate/**", "!**/bench/**", "!**/engine/enginetest/**", "!**/internal/operate/scripted/**", "!**/replay/replaytest/**", "!$test"]

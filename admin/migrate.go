@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 )
 
@@ -75,7 +76,7 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 		if err != nil {
 			return err
 		}
-		if m, err = operation(ctx, target, decisions); err != nil {
+		if m, err = operation(ctx, target, migrate.Options{Request: decisions}); err != nil {
 			return err
 		}
 		return m.Undecided()
@@ -90,8 +91,8 @@ func Migrate(ctx context.Context, t Target, o MigrateOptions) (Migration, error)
 	return result, err
 }
 
-func (o *MigrateOptions) decisions() (migrate.Options, error) {
-	d := migrate.Options{
+func (o *MigrateOptions) decisions() (decide.Request, error) {
+	d := decide.Request{
 		Accept: o.Accept, Rebuild: o.Rebuild, RebuildAll: o.RebuildAll, Backfill: o.Backfill, FromInput: o.FromInput,
 		Drop: o.Drop, StartEmpty: o.StartEmpty, AcceptLoss: o.AcceptLoss,
 	}
@@ -99,7 +100,7 @@ func (o *MigrateOptions) decisions() (migrate.Options, error) {
 		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
 	}
 	for _, old := range slices.Sorted(maps.Keys(o.Rename)) {
-		r := migrate.Rename{Old: old, New: o.Rename[old]}
+		r := plan.Rename{Old: old, New: o.Rename[old]}
 		if kind, name, ok := strings.Cut(old, ":"); ok && (kind == plandiff.State || kind == plandiff.Source) {
 			r.Kind, r.Old = kind, name
 		}

@@ -94,3 +94,12 @@ type ShardLoad struct {
 	// Horizon is where the operator's clock is expected to be a few dozen batches later.
 	Horizon int64
 }
+
+// HoldsHistory reports whether the state of the exchange holds the versions of a table.
+func (e *Exchange) HoldsHistory() bool {
+	if e.OwnState().AsOf == nil {
+		return false
+	}
+	_, isLookup := e.NewOperator().(Waiting)
+	return !isLookup
+}

@@ -67,13 +67,13 @@ func (c *Catalog) addStatus(a *query.Answers, readCosts func(context.Context) []
 			if readCosts != nil && c.outline != nil {
 				costs = readCosts(ctx)
 			}
-			marks, err := definition.MarksAt(snap)
+			stored, err := definition.RecordedAt(snap)
 			if err != nil {
 				return nil, err
 			}
 			var rows [][]value.Value
 			for _, s := range subjects(a) {
-				rows = append(rows, slices.Concat(s.row(ctx, snap), s.cost(costs), s.history(a.Definition(), marks)))
+				rows = append(rows, slices.Concat(s.row(ctx, snap), s.cost(costs), s.history(a.Definition(), stored.Marks)))
 			}
 			return rows, context.Cause(ctx)
 		})

@@ -99,7 +99,8 @@ func (f *migrateFlags) options() (o migrate.Options, err error) {
 	if m.DropFields, err = plan.ParseStoredFields(f.dropFields); err != nil {
 		return o, usage.Errorf("--drop-field %w", err)
 	}
-	return o.With(&m), nil
+	o.Request = o.With(&m)
+	return o, nil
 }
 
 func (f *migrateFlags) migrate(ctx context.Context, c console, t *datadir.Target) error {

@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
@@ -73,7 +73,13 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 
 // gate returns the query.ReadGate for a store which no process has checked against the pipeline.
 func (t *Target) gate(ctx context.Context, db *pebblestate.DB) *query.ReadGate {
-	refusal := sync.OnceValue(func() error { return migrate.CheckUnmigrated(ctx, t.Plan, db) })
+	refusal := sync.OnceValue(func() error {
+		facts, err := decide.Read(ctx, db, nil)
+		if err == nil {
+			_, err = decide.Unmigrated(facts, t.Plan, true)
+		}
+		return err
+	})
 	return query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: refusal})
 }
 

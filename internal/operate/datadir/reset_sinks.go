@@ -130,10 +130,14 @@ func sinkNamed(p *plan.Plan, name string) (*plan.Sink, error) {
 
 // editedSinks names the sinks for which the store has other rows or another destination until it is migrated.
 func editedSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (names []string, _ error) {
-	if differs, err := definition.Differs(ctx, db, p); err != nil || !differs {
+	facts, err := definition.Read(ctx, db)
+	if err != nil {
 		return nil, err
 	}
-	c, err := definition.ChangeOf(ctx, db, p)
+	if differs, err := facts.Differs(p); err != nil || !differs {
+		return nil, err
+	}
+	c, err := facts.ChangeTo(p)
 	if err != nil {
 		return nil, err
 	}

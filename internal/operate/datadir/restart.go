@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -15,7 +16,10 @@ func MigrateForStart(ctx context.Context, t *Target) (m migrate.Result, err erro
 	if err != nil {
 		return m, nil
 	}
-	_, refusal := migrate.AtStart(ctx, t.Plan, db)
+	facts, refusal := decide.Read(ctx, db, nil)
+	if refusal == nil {
+		_, refusal = decide.AtStart(facts, t.Plan, true)
+	}
 	if err := db.Close(); err != nil || batch.CodeOf(refusal) != batch.CodePlanChanged {
 		return m, err
 	}

@@ -12,31 +12,39 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// TypesOn returns p with the types and views that a store has taken from its database, unless p has its own already.
-// Call it before applying any plan.Choices. p may be nil.
+// WithTypes returns p with the types and views that the store has taken from its database, unless p has its own already.
+// Call it before applying any plan.Choices.
+func (f *Facts) WithTypes(p *plan.Plan) (*plan.Plan, error) { return withStoredTypes(f.stored, p) }
+
+// TypesOn is Facts.WithTypes for a store. p may be nil.
 func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
-	if p == nil || p.Following.Retype == nil || p.Following.Written != nil {
+	if p == nil || !awaitsTypes(p) {
 		return p, nil
 	}
-	have, known, err := storedPlan(ctx, db)
-	if err != nil || !known {
-		return p, err
-	}
-	was, err := Decode(have.Definition)
-	if err != nil {
-		return nil, undecodable(have.Sum, err)
-	}
-	adopted, err := adoptionsOf(ctx, db, &was, p)
+	_, stored, err := readDefinition(ctx, db)
 	if err != nil {
 		return nil, err
 	}
+	return withStoredTypes(stored, p)
+}
+
+func awaitsTypes(p *plan.Plan) bool { return p.Following.Retype != nil && p.Following.Written == nil }
+
+// withStoredTypes implements WithTypes. stored is a result of readDefinition.
+func withStoredTypes(stored *plan.Definition, p *plan.Plan) (*plan.Plan, error) {
+	if stored == nil || !awaitsTypes(p) {
+		return p, nil
+	}
+	was := copyOf(stored)
+	adopted := adoptionsOf(stored, p)
 	if p.Following.Views != nil {
 		return withImport(p, &was, adopted)
 	}
 	if len(adopted)+len(was.KeptKeys) == 0 {
 		return p, nil
 	}
-	if p, err = p.WithStored(&was, adopted); err != nil {
+	p, err := p.WithStored(&was, adopted)
+	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("the file does not fit the types that the store has adopted from the database: %w", err),
 			"declare the columns as the database has them, and correct the query")
@@ -44,7 +52,7 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	return p, nil
 }
 
-// withImport is TypesOn for a pipeline that follows views.
+// withImport is WithTypes for a pipeline that follows views.
 func withImport(p *plan.Plan, was *plan.Definition, adopted []receiver.Adoption) (*plan.Plan, error) {
 	if was.Import == nil { // p has no views, so a migration would drop those of the store
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
@@ -62,23 +70,19 @@ func withImport(p *plan.Plan, was *plan.Definition, adopted []receiver.Adoption)
 
 // ImportOf returns the import that a store has recorded, or nil.
 func ImportOf(ctx context.Context, db Reader) (*plan.Import, error) {
-	have, known, err := storedPlan(ctx, db)
-	if err != nil || !known {
+	_, stored, err := readDefinition(ctx, db)
+	if stored == nil {
 		return nil, err
 	}
-	was, err := Decode(have.Definition)
-	if err != nil {
-		return nil, undecodable(have.Sum, err)
-	}
-	return was.Import, nil
+	return copyOf(stored).Import, nil
 }
 
-// adoptionsOf returns the adoptions that a store's definition records or implies.
-func adoptionsOf(ctx context.Context, db Reader, was *plan.Definition, p *plan.Plan) ([]receiver.Adoption, error) {
-	if roles, err := RecordedRoles(ctx, db); roles != nil || err != nil {
-		return was.Adopted, err
+// adoptionsOf returns the adoptions that a definition records or implies. It must be as the store has it.
+func adoptionsOf(stored *plan.Definition, p *plan.Plan) []receiver.Adoption {
+	if stored.Roles != nil { // it is not from release d8447103 or an earlier one
+		return slices.Clone(stored.Adopted)
 	}
-	return slices.Concat(was.Adopted, storedGenerations(was, p.AsWritten())), nil
+	return slices.Concat(stored.Adopted, storedGenerations(new(copyOf(stored)), p.AsWritten()))
 }
 
 // storedGenerations returns an adoption for each generated column whose values a store of d8447103 has. That release

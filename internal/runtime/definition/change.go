@@ -1,10 +1,7 @@
 package definition
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -40,30 +37,23 @@ type Change struct {
 	continues   bool // no migration follows, so an inherited plan.OutlivedPlan cannot be replaced
 }
 
-// ChangeOf reads what a store holds about the pipeline that wrote it.
-func ChangeOf(ctx context.Context, db Reader, p *plan.Plan) (c *Change, err error) {
-	first, last := db.Ledger()
-	c = &Change{Plan: p, Is: Of(p), Trimmed: first > 1, HasCommitted: last > 0}
-	if c.Was, c.Stored, err = Stored(ctx, db, c.Is); err != nil {
-		return c, err
+// ChangeTo returns the change from the store's pipeline to p.
+func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
+	c := &Change{Plan: p, Is: Of(p), Stored: f.Schemas, Trimmed: f.First > 1, HasCommitted: f.Last > 0}
+	c.Was = f.Definition(c.Is)
+	if err := c.markMisread(f); err != nil {
+		return nil, err
 	}
-	if err := c.complete(ctx, db); err != nil {
-		return c, err
-	}
-	head, err := db.Store().Load(ctx)
-	if err != nil {
-		return c, err
-	}
-	if err := c.readHistory(ctx, db, &head); err != nil {
-		return c, err
+	if err := c.readHistory(f); err != nil {
+		return nil, err
 	}
 	if !p.InSQL {
-		return c, c.restoreRecordedTypes(ctx, db)
+		return c, c.restoreRecordedTypes(f)
 	}
 	c.addReturningSources()
-	c.hasRecorded = len(head.Recorded) > 0
+	c.hasRecorded = len(f.Head.Recorded) > 0
 	c.invalidateReplanned()
-	c.noteReturningViews(&head)
+	c.noteReturningViews(&f.Head)
 	c.Is = c.withSuccessors(c.Is)
 	c.restoreLogical()
 	return c, nil
@@ -79,90 +69,56 @@ func (c *Change) addReturningSources() {
 	}
 }
 
-// Unmigrated returns the change that a start of p makes to a store without a migration, and its resolution, in which
-// differences may be open. Both are nil if the store has no commit. It writes nothing.
-func Unmigrated(ctx context.Context, db Reader, p *plan.Plan) (*Change, *plandiff.Resolution, error) {
-	head, err := db.Store().Load(ctx)
-	if err != nil || head.Txid == 0 {
+// Unmigrated returns the change that a start of p makes to the store without a migration, and its resolution, in which
+// differences may be open. Both are nil if the store has no commit.
+func (f *Facts) Unmigrated(p *plan.Plan) (*Change, *plandiff.Resolution, error) {
+	if f.Head.Txid == 0 {
+		return nil, nil, nil
+	}
+	p, err := f.WithTypes(p)
+	if err != nil {
 		return nil, nil, err
 	}
-	if p, err = TypesOn(ctx, db, p); err != nil {
+	if err := f.CheckQueries(p); err != nil {
 		return nil, nil, err
 	}
-	if err := CheckQueries(ctx, db, p); err != nil {
+	if p, err = f.PlanToRun(p, hclog.NewNullLogger()); err != nil {
 		return nil, nil, err
 	}
-	if p, err = PlanOn(ctx, db, p, hclog.NewNullLogger()); err != nil {
-		return nil, nil, err
-	}
-	c, err := ChangeOf(ctx, db, p)
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := c.CheckShadowedColumns(hclog.NewNullLogger()); err != nil {
 		return nil, nil, err
 	}
-	r, err := c.resolveAlone(ctx, db)
+	r, err := c.resolveAlone(f)
 	return c, r, err
 }
 
-// Differs reports whether p computes different results from the pipeline that last committed to the store. It returns
-// false if nothing has committed.
-func Differs(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
-	have, known, err := storedPlan(ctx, db)
-	if _, last := db.Ledger(); err != nil || !known || last == 0 {
-		return false, err
-	}
-	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
-	return err == nil && continuing.Sum() != have.Sum, err
-}
-
-// Pending reports whether p declares a migration that the store has not applied. A store that no pipeline has
-// committed to needs none, and Adopt records it as applied. Pending refuses a migration that has been applied with other
-// decisions, because ignoring the new ones could leave a state incomplete.
-func Pending(ctx context.Context, db Reader, p *plan.Plan) (bool, error) {
-	if p.Migration == nil {
-		return false, nil
-	}
-	applied, known, err := Migrations(ctx, db)
-	if err != nil || !known {
-		return false, err
-	}
-	decisions, done := applied[p.Migration.Name]
-	if done && decisions != storedDecisions(p.Migration) {
-		return false, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-			fmt.Errorf("the migration %s has been edited since it was applied as%s", p.Migration.Name, decisions),
-			"give it a new name, and keep only the decisions that are new; or undo the edit")
-	}
-	return !done, nil
-}
-
-// Migrations returns plan.History.Migrations of a store. known is false if no pipeline has committed to it.
-func Migrations(ctx context.Context, db Reader) (applied map[string]string, known bool, err error) {
-	have, known, err := storedPlan(ctx, db)
-	if _, last := db.Ledger(); err != nil || !known || last == 0 {
-		return nil, false, err
-	}
-	was, err := decodeShared(have.Definition)
-	if err != nil {
-		return nil, false, undecodable(have.Sum, err)
-	}
-	return maps.Clone(was.Migrations), true, nil
-}
-
 // resolveAlone resolves the differences as a start does, without any decisions.
-func (c *Change) resolveAlone(ctx context.Context, db Reader) (*plandiff.Resolution, error) {
-	if _, known, err := storedPlan(ctx, db); err != nil || !known && c.beginsAtImport() {
-		return &plandiff.Resolution{}, err
+func (c *Change) resolveAlone(f *Facts) (*plandiff.Resolution, error) {
+	if f.stored == nil && c.beginsAtImport() {
+		return &plandiff.Resolution{}, nil
 	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
 	if err != nil || len(r.Open) > 0 {
 		return r, err
 	}
-	if err := c.checkFailures(ctx, db, r); err != nil {
+	if err := c.checkFailures(f, r); err != nil {
 		return nil, err
 	}
 	return r, checkCopies(c.Plan, &c.Was, c.Stored)
+}
+
+// beginsAtImport reports whether a store without a definition can take a pipeline in SQL as it is. Every run of SQL
+// stores its definition, so such a store has only imported offsets and rows, and no view has missed any input.
+func (c *Change) beginsAtImport() bool {
+	differs := func(imported state.Schema) bool {
+		is := c.Is.State(imported.Name)
+		return is == nil || schemaText(is.Schema) != schemaText(imported)
+	}
+	return c.Plan.InSQL && !slices.ContainsFunc(c.Stored, differs)
 }
 
 // WithAbsentCopies returns the schemas of the store's states, and the schemas of the input copies (plan.Copy) that the
@@ -190,7 +146,7 @@ func (c *Change) Incompatible(open []plandiff.Difference) *batch.Error {
 	return c.Refusal(errors.New(strings.Join(lines, "\n  ")))
 }
 
-// Refusal returns the error for a change that needs further decisions. Package migrate replaces its remedy with them.
+// Refusal returns the error for a change that needs further decisions. Package decide replaces its remedy with them.
 func (c *Change) Refusal(cause error) *batch.Error {
 	advice := phrase.Of("undo the change, or list your choices %s", cmdline.Migrate.With(cmdline.DryRun).By())
 	e := phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open", cause, remedy.OrStartOver(advice))

@@ -2,6 +2,7 @@ package definition
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -13,11 +14,11 @@ import (
 // function returns the plan that keeps it. A migration corrects the behaviour unless it has a function here.
 type keeping struct {
 	// atStart keeps all of it, and logs how to migrate.
-	atStart func(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error)
+	atStart func(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error)
 	// unlessNamed keeps it for the views and sinks that a migration is not asked to rebuild.
-	unlessNamed func(ctx context.Context, db Reader, p *plan.Plan, named Named) (*plan.Plan, error)
+	unlessNamed func(f *Facts, p *plan.Plan, named Named) (*plan.Plan, error)
 	// unlessFilled keeps it for the sources whose states a migration does not fill.
-	unlessFilled func(ctx context.Context, db Reader, p *plan.Plan, d *Draft) (*plan.Plan, error)
+	unlessFilled func(f *Facts, p *plan.Plan, d *Draft) (*plan.Plan, error)
 }
 
 // keepings are applied in this order. For the corrections that only warn, see faults.
@@ -30,31 +31,40 @@ var keepings = []keeping{
 	{atStart: recordKeysOn, unlessFilled: keepingUncheckedKeys},
 }
 
-// PlanOn adapts p to an existing store. The result uses the store's semantics, the store's plans for queries in SQL,
-// and the input copies that CopiesOn selects.
-func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	p, err := Continuing(ctx, db, p, log)
+// PlanToRun adapts p to the store. The result uses the store's semantics, the store's plans for queries in SQL, and the
+// input copies that CopiesOn selects.
+func (f *Facts) PlanToRun(p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	p, err := f.Continuing(p, log)
 	if err != nil {
 		return nil, err
 	}
-	return CopiesOn(db, p)
+	return CopiesOn(f.db, p)
 }
 
-// Continuing adapts p to a store as PlanOn does, but does not select the input copies. A migration selects them itself.
-func Continuing(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if err := ChooseReading(ctx, db, p); err != nil {
+// PlanOn is Facts.PlanToRun for a store.
+func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	f, err := Read(ctx, db)
+	if err != nil {
 		return nil, err
 	}
-	p, err := TypesOn(ctx, db, p)
+	return f.PlanToRun(p, log)
+}
+
+// Continuing is like PlanToRun, but does not select the input copies. A migration selects them itself.
+func (f *Facts) Continuing(p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	if err := f.ChooseReading(p); err != nil {
+		return nil, err
+	}
+	p, err := f.WithTypes(p)
 	if err != nil {
 		return nil, err
 	}
 	for _, k := range keepings {
-		if p, err = k.atStart(ctx, db, p, log); err != nil {
+		if p, err = k.atStart(f, p, log); err != nil {
 			return nil, err
 		}
 	}
-	return ShapesOn(ctx, db, p)
+	return f.WithShapes(p)
 }
 
 // Named is what a migration is asked to rebuild.
@@ -66,10 +76,10 @@ type Named struct {
 }
 
 // KeepingUnnamed returns the plan for a migration, with the corrections of the views and sinks that it rebuilds.
-func KeepingUnnamed(ctx context.Context, db Reader, p *plan.Plan, named Named) (_ *plan.Plan, err error) {
+func (f *Facts) KeepingUnnamed(p *plan.Plan, named Named) (_ *plan.Plan, err error) {
 	for _, k := range keepings {
 		if k.unlessNamed != nil && err == nil {
-			p, err = k.unlessNamed(ctx, db, p, named)
+			p, err = k.unlessNamed(f, p, named)
 		}
 	}
 	return p, err
@@ -81,16 +91,32 @@ type Draft struct {
 	Resolution *plandiff.Resolution
 	// Replayed names the states that it computes from the input.
 	Replayed []string
-	// OldSources has the stored name of each renamed source, by its new one.
-	OldSources map[string]string
+}
+
+// storedSource returns a source of the new pipeline as a stored definition has it, and whether it has fed any state.
+func (d *Draft) storedSource(was *plan.Definition, name string) (_ plan.Part, feeds bool) {
+	return stored{definition: *was}.Source(d.Resolution.OldSource(name))
+}
+
+// noMigration is the draft of a start.
+var noMigration = &Draft{Resolution: new(plandiff.Resolution)}
+
+// keepOutdated recompiles p with further elements of plan.Choices.Outdated.
+func keepOutdated(p *plan.Plan, outdated []string) (*plan.Plan, error) {
+	if len(outdated) == 0 {
+		return p, nil
+	}
+	choices := p.Choices
+	choices.Outdated = slices.Concat(choices.Outdated, outdated)
+	return p.Compile(choices)
 }
 
 // KeepingUnfilled returns the plan of a draft, without the corrections of the sources whose states it keeps.
-func KeepingUnfilled(ctx context.Context, db Reader, d *Draft) (p *plan.Plan, err error) {
+func (f *Facts) KeepingUnfilled(d *Draft) (p *plan.Plan, err error) {
 	p = d.Change.Plan
 	for _, k := range keepings {
 		if k.unlessFilled != nil && err == nil {
-			p, err = k.unlessFilled(ctx, db, p, d)
+			p, err = k.unlessFilled(f, p, d)
 		}
 	}
 	return p, err

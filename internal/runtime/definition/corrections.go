@@ -1,13 +1,11 @@
 package definition
 
 import (
-	"context"
 	"iter"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
@@ -18,27 +16,27 @@ import (
 
 // semanticsOn returns p, unless the store has the initial semantics and one of the plan's corrections invalidates its
 // rows. In that case it returns a plan with the initial semantics, and logs how to migrate the store.
-func semanticsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+func semanticsOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	if !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Affects != nil }) {
 		return p, nil
 	}
-	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
+	if initial, err := f.hasInitialSemantics(); err != nil || !initial {
 		return p, err
 	}
-	was, _, err := Stored(ctx, db, Of(p))
+	corrected, err := f.migrationNotes()
 	if err != nil {
 		return nil, err
 	}
-	snap, err := db.Snapshot()
+	if len(f.Head.Recorded) > 0 { // that batch has run under the initial semantics again
+		corrected = nil
+	}
+	snap, err := f.db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	corrected, err := correctedStates(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	store := stored{was, func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(ctx, name, nil, nil) }}
+	scan := func(name string) iter.Seq2[pebblestate.Row, error] { return snap.Scan(f.ctx, name, nil, nil) }
+	store := stored{f.Definition(Of(p)), scan}
 	names, states, err := affected(store, p, corrected)
 	if err != nil || len(states) == 0 {
 		return p, err
@@ -47,20 +45,8 @@ func semanticsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger)
 	return p.UnderInitialSemantics(store)
 }
 
-// newestSemantics returns the version of the newest ledger entry, committed or only recorded.
-func newestSemantics(ctx context.Context, db Reader) (txstate.Semantics, error) {
-	snap, err := db.Store().Load(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if n := len(snap.Recorded); n > 0 {
-		return snap.Recorded[n-1].Semantics, nil
-	}
-	return txstate.SemanticsOf(ctx, db.Store(), snap.Txid)
-}
-
-func hasInitialSemantics(ctx context.Context, db Reader) (bool, error) {
-	version, err := newestSemantics(ctx, db)
+func (f *Facts) hasInitialSemantics() (bool, error) {
+	version, err := f.semantics()
 	return version == txstate.SemanticsInitial, err
 }
 
@@ -72,8 +58,8 @@ func correctionNote(correction, name string) plandiff.LedgerStep {
 
 // CorrectionNotes returns what the ledger entry of a migration must list if it recomputes the given states. The rows
 // alone cannot always show that they have a correction: those of a distinct, for example, hold only hashes.
-func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []string) (notes []plandiff.LedgerStep, err error) {
-	if initial, err := hasInitialSemantics(ctx, db); err != nil || !initial {
+func (f *Facts) CorrectionNotes(p *plan.Plan, recomputed []string) (notes []plandiff.LedgerStep, err error) {
+	if initial, err := f.hasInitialSemantics(); err != nil || !initial {
 		return nil, err
 	}
 	for _, c := range p.Corrections {
@@ -87,26 +73,16 @@ func CorrectionNotes(ctx context.Context, db Reader, p *plan.Plan, recomputed []
 	return notes, nil
 }
 
-// correctedStates returns the notes in which the migrations since the last batch have recorded their corrections.
-// Earlier notes do not count, because that batch ran under the initial semantics again.
-func correctedStates(ctx context.Context, db Reader) (map[plandiff.LedgerStep]bool, error) {
-	snap, err := db.Store().Load(ctx)
-	if err != nil || len(snap.Recorded) > 0 {
-		return nil, err
-	}
-	return migrationNotes(ctx, db, snap.Txid)
-}
-
-// migrationNotes returns the steps of the consecutive migrations that end at txid last. It searches backwards until it
-// reaches a batch or a rename.
-func migrationNotes(ctx context.Context, db Reader, last batch.Txid) (map[plandiff.LedgerStep]bool, error) {
+// migrationNotes returns the steps of the consecutive migrations with which the ledger ends. It searches backwards
+// until it reaches a batch or a rename.
+func (f *Facts) migrationNotes() (map[plandiff.LedgerStep]bool, error) {
 	notes := map[plandiff.LedgerStep]bool{}
 	renames := func(s plandiff.LedgerStep) bool {
 		return s.Action == plandiff.ActionRename || s.Action == plandiff.ActionRenameSource
 	}
-	for txid, more := last, true; txid > 0 && more; txid-- {
+	for txid, more := f.Head.Txid, true; txid > 0 && more; txid-- {
 		more = false
-		for e, err := range db.Store().Entries(ctx, txid, txid) {
+		for e, err := range f.db.Store().Entries(f.ctx, txid, txid) {
 			if err != nil {
 				return nil, err
 			}

@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"reflect"
@@ -39,6 +40,11 @@ func decodeShared(stored []byte) (*plan.Definition, error) {
 	return &last.definition, nil
 }
 
+// PlanReader is the part of a pebblestate.DB that holds the stored plan.
+type PlanReader interface {
+	Plan(ctx context.Context) (pebblestate.Plan, bool, error)
+}
+
 // storedPlan is db.Plan without a copy of the definition, which can have megabytes. The caller must not modify it.
 func storedPlan(ctx context.Context, db PlanReader) (_ pebblestate.Plan, known bool, _ error) {
 	store, isStore := db.(*pebblestate.DB)
@@ -54,17 +60,64 @@ func storedPlan(ctx context.Context, db PlanReader) (_ pebblestate.Plan, known b
 	return pebblestate.Plan{Sum: sum, Definition: encoded}, err == nil && encoded != nil, err
 }
 
-// storedShared is decodeShared for the definition of a store. It is empty if the store has none.
-func storedShared(ctx context.Context, db Reader) (*plan.Definition, error) {
-	p, known, err := storedPlan(ctx, db)
+// readDefinition returns the definition of a store, encoded and as decodeShared does. The latter is nil if it has none.
+func readDefinition(ctx context.Context, db PlanReader) (pebblestate.Plan, *plan.Definition, error) {
+	encoded, known, err := storedPlan(ctx, db)
 	if err != nil || !known {
+		return encoded, nil, err
+	}
+	d, err := decodeShared(encoded.Definition)
+	if err != nil {
+		return encoded, nil, undecodable(encoded.Sum, err)
+	}
+	return encoded, d, nil
+}
+
+// Recorded returns the definition of a store as it is, or an empty one. The caller must not modify it.
+func Recorded(ctx context.Context, db PlanReader) (*plan.Definition, error) {
+	_, d, err := readDefinition(ctx, db)
+	return cmp.Or(d, new(plan.Definition)), err
+}
+
+// RecordedAt is Recorded for a snapshot.
+func RecordedAt(snap *pebblestate.Snapshot) (*plan.Definition, error) {
+	sum, encoded, err := stores.PlanOf(snap)
+	if err != nil || encoded == nil {
 		return new(plan.Definition), err
 	}
-	d, err := decodeShared(p.Definition)
+	d, err := decodeShared(encoded)
 	if err != nil {
-		return nil, undecodable(p.Sum, err)
+		return new(plan.Definition), undecodable(sum, err)
 	}
 	return d, nil
+}
+
+// amend stores a definition again, after an edit that does not change its plan. It does nothing if the store has none.
+// It does not use Decode, because the store may not be converted yet.
+func amend(ctx context.Context, db Store, edit func(*plan.Definition)) error {
+	stored, known, err := db.Plan(ctx)
+	if err != nil || !known {
+		return err
+	}
+	d, err := unmarshal(stored.Definition)
+	if err != nil {
+		return undecodable(stored.Sum, err)
+	}
+	edit(&d)
+	return db.SetPlan(ctx, PlanFor(stored.Sum, d))
+}
+
+// definitionWith returns the stored definition of the plan with a hash, as it is. It is nil if the store lacks it.
+func (f *Facts) definitionWith(sum uint64) (*plan.Definition, error) {
+	stored, known, err := f.db.PlanWith(f.ctx, sum)
+	if err != nil || !known {
+		return nil, err
+	}
+	d, err := unmarshal(stored.Definition)
+	if err != nil {
+		return nil, undecodable(sum, err)
+	}
+	return &d, nil
 }
 
 // Decode reads a stored definition. It describes the states as they are after conversion to the current format. The
@@ -74,6 +127,11 @@ func Decode(stored []byte) (plan.Definition, error) {
 	if err != nil {
 		return plan.Definition{}, err
 	}
+	return copyOf(shared), nil
+}
+
+// copyOf is Decode for a result of decodeShared.
+func copyOf(shared *plan.Definition) plan.Definition {
 	d := *shared
 	d.States = nil
 	d.Roles = nil
@@ -85,7 +143,7 @@ func Decode(stored []byte) (plan.Definition, error) {
 	}
 	convert.Redefine(&d)
 	d.RecoverRoles(nil)
-	return d, nil
+	return d
 }
 
 // unshareState is unshare for all of a state but its Joins. States are most of a definition, so it avoids reflection.

@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -112,40 +111,6 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	return bytes.Equal(encoded, PlanFor(0, d).Definition)
 }
 
-// Stored returns the stored definition of the plan that produced the store's states. If the store has none, Stored
-// builds one from the stored schemas and from the sources and tables of the given definition. It describes the states
-// as they are after conversion to the current format. The definition's Roles cover all of them.
-func Stored(ctx context.Context, db Reader, is plan.Definition) (was plan.Definition, stored []state.Schema, err error) {
-	snap, err := db.Snapshot()
-	if err != nil {
-		return was, nil, err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	if stored, err = snap.Schemas(); err != nil {
-		return was, nil, err
-	}
-	stored = convert.Schemas(stored)
-	p, ok, err := storedPlan(ctx, db)
-	if err != nil {
-		return was, nil, err
-	}
-	if !ok {
-		was.Sources, was.Tables = is.Sources, is.Tables
-		for _, s := range stored {
-			if !plan.IsEngineState(s.Name) {
-				was.States = append(was.States, plan.StateDefinition{Schema: s})
-			}
-		}
-		was.RecoverRoles(stored)
-		return was, stored, nil
-	}
-	if was, err = Decode(p.Definition); err != nil {
-		return was, nil, undecodable(p.Sum, err)
-	}
-	was.RecoverRoles(stored)
-	return was, stored, nil
-}
-
 func undecodable(sum uint64, err error) error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open", fmt.Errorf("the stored definition of plan %016x: %w", sum, err),
 		"restore a savepoint")
@@ -190,12 +155,16 @@ type Store interface {
 // Adopt compares a plan with the one that wrote the store's states. It logs and stores a compatible change and
 // refuses any other. It returns the schemas that the next commit must store.
 func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
+	f, err := Read(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	if !a.Replaying { // a replay has the reading of the store whose ledger it follows
-		if err := adoptReading(ctx, db, a.Plan); err != nil {
+		if err := f.adoptReading(a.Plan); err != nil {
 			return nil, err
 		}
 	}
-	c, err := ChangeOf(ctx, db, a.Plan)
+	c, err := f.ChangeTo(a.Plan)
 	if err != nil {
 		return nil, err
 	}
@@ -208,16 +177,13 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	have, known, err := storedPlan(ctx, db)
-	if err != nil {
-		return nil, err
-	}
+	have, known := f.encoded, f.stored != nil
 	txid := a.Txid
 	start := &Transition{
 		Resolution: &plandiff.Resolution{Types: c.adoptedTypes()}, Txid: txid, Time: a.Now(), Sinks: c.Was.SinkHistories,
 		Applies: txid == 0 || !known, // see Pending
 	}
-	if start.Incomplete, err = c.IncompleteViews(ctx, db, start.Stays); err != nil {
+	if start.Incomplete, err = c.IncompleteViews(f, start.Stays); err != nil {
 		return nil, err
 	}
 	recorded := c.After(start)
@@ -231,7 +197,7 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	if a.Replaying || txid == 0 { // before the first commit, a change has nothing to invalidate
 		return schemas, db.SetPlan(ctx, now)
 	}
-	r, err := c.resolveAlone(ctx, db)
+	r, err := c.resolveAlone(f)
 	if err != nil {
 		return nil, err
 	}

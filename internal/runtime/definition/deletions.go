@@ -16,23 +16,16 @@ import (
 // NoteDeletion adds a deletion to plan.History.Deletions, unless its state has had an earlier one. Call it before the
 // batch with the given txid begins.
 func NoteDeletion(ctx context.Context, db Store, d txstate.Deletion, txid batch.Txid) error {
-	stored, known, err := storedPlan(ctx, db)
-	if err != nil || !known {
+	was, err := Recorded(ctx, db)
+	isEarlier := func(first plan.FirstDeletion) bool { return first.Names[0] == d.State }
+	if err != nil || slices.ContainsFunc(was.Deletions, isEarlier) {
 		return err
-	}
-	was, err := unmarshal(stored.Definition)
-	if err != nil {
-		return undecodable(stored.Sum, err)
-	}
-	if slices.ContainsFunc(was.Deletions, func(first plan.FirstDeletion) bool { return first.Names[0] == d.State }) {
-		return nil
 	}
 	first := plan.FirstDeletion{Txid: txid}
 	for _, name := range d.Names {
 		first.Names = append(first.Names, name.Of)
 	}
-	was.Deletions = append(was.Deletions, first)
-	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
+	return amend(ctx, db, func(d *plan.Definition) { d.Deletions = append(d.Deletions, first) })
 }
 
 // Deletions returns plan.History.Deletions with the names after a migration. They outlast their states, because the

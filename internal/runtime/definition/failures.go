@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,8 +21,8 @@ import (
 
 // MigrateFailures refuses a migration that would forget failing rows. It adds steps to r that drop the failure states
 // which the pipeline no longer keeps. The command that a refusal advises includes the given decisions.
-func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Resolution, given plandiff.Decisions) error {
-	if _, err := c.checkNoFailingRows(ctx, db, r, given); err != nil {
+func (c *Change) MigrateFailures(f *Facts, r *plandiff.Resolution, given plandiff.Decisions) error {
+	if _, err := c.checkNoFailingRows(f, r, given); err != nil {
 		return err
 	}
 	ended := c.endedFailures(r)
@@ -48,8 +47,8 @@ func (c *Change) MigrateFailures(ctx context.Context, db Reader, r *plandiff.Res
 }
 
 // checkFailures is MigrateFailures for a start without a migration.
-func (c *Change) checkFailures(ctx context.Context, db Reader, r *plandiff.Resolution) error {
-	placed, err := c.checkNoFailingRows(ctx, db, r, plandiff.Decisions{})
+func (c *Change) checkFailures(f *Facts, r *plandiff.Resolution) error {
+	placed, err := c.checkNoFailingRows(f, r, plandiff.Decisions{})
 	if err != nil || !placed {
 		return err
 	}
@@ -76,14 +75,12 @@ func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 
 // checkNoFailingRows returns an error if one of the endedFailures has a row. placed is true if some of them could not
 // be checked, because their rows are on the slots of a cluster.
-func (c *Change) checkNoFailingRows(
-	ctx context.Context, db Reader, r *plandiff.Resolution, given plandiff.Decisions,
-) (placed bool, _ error) {
+func (c *Change) checkNoFailingRows(f *Facts, r *plandiff.Resolution, given plandiff.Decisions) (placed bool, _ error) {
 	names := c.endedFailures(r)
 	if len(names) == 0 {
 		return false, nil
 	}
-	snap, err := db.Snapshot()
+	snap, err := f.db.Snapshot()
 	if err != nil {
 		return false, err
 	}
@@ -95,7 +92,7 @@ func (c *Change) checkNoFailingRows(
 			placed = true
 			continue
 		}
-		failed, ok, err := failing.Read(ctx, snap, name)
+		failed, ok, err := failing.Read(f.ctx, snap, name)
 		if err != nil {
 			return false, err
 		}

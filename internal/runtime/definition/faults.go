@@ -22,7 +22,7 @@ type fault struct {
 	converts   bool                             // a user's function can repair the values
 	warning    string
 	// inHistory, unless it is nil, returns further states, which only the ledger shows to be exposed.
-	inHistory func(context.Context, Reader, *plan.Plan) ([]string, error)
+	inHistory func(*Facts, *plan.Plan) ([]string, error)
 }
 
 var faults = []fault{slidingFrames, largeJoinKeys, jsonMethods, tombstoneOrder}
@@ -40,16 +40,17 @@ func faultCorrections(p *plan.Plan, version txstate.Semantics) (all []plan.Corre
 // CheckFaults logs the migrations that correct the results which earlier releases may have computed wrongly. In the store
 // of such a release, it first records which those are, because the ledger may be trimmed later. p is a result of PlanOn.
 func CheckFaults(ctx context.Context, db Store, p *plan.Plan, log hclog.Logger) error {
+	facts, err := Read(ctx, db)
+	if err != nil {
+		return err
+	}
 	for _, f := range faults {
-		if err := f.mark(ctx, db, p); err != nil {
-			return err
-		}
-		was, err := storedShared(ctx, db)
+		states, err := f.statesToRebuild(facts, db, p)
 		if err != nil {
 			return err
 		}
 		text := "some results may be wrong until they are rebuilt: " + f.warning
-		if err := adviseRebuild(ctx, db, p, *f.marked(was), log.With("corrections", f.correction.Name), text); err != nil {
+		if err := facts.adviseRebuild(p, states, log.With("corrections", f.correction.Name), text); err != nil {
 			return err
 		}
 	}
@@ -66,60 +67,44 @@ func (c *Change) keepFaults(is *plan.Definition, r *plandiff.Resolution) {
 	}
 }
 
-func (f fault) mark(ctx context.Context, db Store, p *plan.Plan) error {
-	version, err := newestSemantics(ctx, db)
-	if err != nil || !plan.Predates(version, max(txstate.Semantics7, f.correction.Since)) {
-		return err
-	}
-	if was, err := storedShared(ctx, db); err != nil || *f.marked(was) != nil {
-		return err
+// statesToRebuild returns the states that may have the fault. It records them in db, unless an earlier run has.
+func (f fault) statesToRebuild(facts *Facts, db Store, p *plan.Plan) ([]string, error) {
+	marked := *f.marked(facts.shared())
+	version, err := facts.semantics()
+	if err != nil || marked != nil || facts.stored == nil || !plan.Predates(version, max(txstate.Semantics7, f.correction.Since)) {
+		return marked, err
 	}
 	exposed := f.exposed(p)
 	if f.inHistory != nil {
-		more, err := f.inHistory(ctx, db, p)
+		more, err := f.inHistory(facts, p)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		exposed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(exposed, more))))
 	}
-	found, err := f.affected(ctx, db, exposed)
+	found, err := f.affected(facts, exposed)
 	if err != nil || len(found) == 0 {
-		return err
+		return nil, err
 	}
-	stored, known, err := db.Plan(ctx)
-	if err != nil || !known {
-		return err
-	}
-	was, err := unmarshal(stored.Definition)
-	if err != nil {
-		return undecodable(stored.Sum, err)
-	}
-	*f.marked(&was) = found
-	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
+	return found, amend(facts.ctx, db, func(d *plan.Definition) { *f.marked(d) = found })
 }
 
 // affected returns those of the states that a release with the fault may have computed, and that have not been
 // rebuilt since.
-func (f fault) affected(ctx context.Context, db Reader, states []string) (found []string, _ error) {
+func (f fault) affected(facts *Facts, states []string) (found []string, _ error) {
 	if len(states) == 0 {
 		return nil, nil
 	}
-	faulty, since, err := f.lastEntry(ctx, db)
+	faulty, since, err := f.lastEntry(facts.ctx, facts.db)
 	if err != nil || faulty.Txid == 0 {
 		return nil, err
 	}
-	stored, known, err := db.PlanWith(ctx, faulty.Plan)
+	then, err := facts.definitionWith(faulty.Plan)
 	if err != nil {
 		return nil, err
 	}
-	var then plan.Definition
-	if known {
-		if then, err = unmarshal(stored.Definition); err != nil {
-			return nil, undecodable(stored.Sum, err)
-		}
-	}
 	for _, name := range states {
-		if old, kept := nameBefore(since, name); kept && (!known || then.State(old) != nil) {
+		if old, kept := nameBefore(since, name); kept && (then == nil || then.State(old) != nil) {
 			found = append(found, name)
 		}
 	}

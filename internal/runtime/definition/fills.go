@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -77,7 +76,7 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 // hasRows returns fillplan.Request.HasRows.
 func (c *Change) hasRows(r *plandiff.Resolution) func(name string) bool {
 	holds := Holds(c.Stored)
-	renames := slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return s.Action == plandiff.ActionRename })
+	renames := len(r.Renames()) > 0
 	return func(name string) bool {
 		old := r.OldName(name)
 		if renames && slices.Contains(c.history.unconverted, old) { // it is converted only after the fill
@@ -106,9 +105,7 @@ func emptyOperators(is *plan.Definition, named []string) (all []string) {
 
 func (c *Change) unreadSources(r *plandiff.Resolution) (unread []string) {
 	for _, s := range c.Plan.Sources {
-		isRenamed := slices.ContainsFunc(r.Steps, func(step plandiff.Step) bool {
-			return step.Action == plandiff.ActionRenameSource && step.Name == s.ID
-		})
+		isRenamed := r.OldSource(s.ID) != s.ID
 		resumes := s.Received == nil && c.history.read[s.ID]
 		if !isRenamed && !resumes && sourceIn(&c.Was, s.ID).Name == "" {
 			unread = append(unread, s.ID)
@@ -125,23 +122,10 @@ type history struct {
 }
 
 // readHistory sets c.history.
-func (c *Change) readHistory(ctx context.Context, db Reader, head *txstate.Snapshot) error {
-	h := &c.history
-	h.last = head.Time
-	h.read = readSources(head.Positions)
-	snap, err := db.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	for _, s := range c.Stored {
-		if snap.Outdated(s.Name) {
-			h.unconverted = append(h.unconverted, s.Name)
-		}
-	}
-	first, _ := db.Ledger()
-	for e, err := range db.Store().Entries(ctx, first, first) {
-		h.first = e.Time
+func (c *Change) readHistory(f *Facts) error {
+	c.history = history{last: f.Head.Time, read: readSources(f.Head.Positions), unconverted: f.unconverted}
+	for e, err := range f.db.Store().Entries(f.ctx, f.First, f.First) {
+		c.history.first = e.Time
 		return err
 	}
 	return nil

@@ -24,7 +24,11 @@ func Gains(ctx context.Context, db Reader, p *plan.Plan) (all []Gain, err error)
 	if p, err = withNewPlans(p); err != nil {
 		return nil, err
 	}
-	c, err := ChangeOf(ctx, db, p)
+	f, err := Read(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return nil, err
 	}

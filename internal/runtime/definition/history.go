@@ -38,9 +38,6 @@ type Transition struct {
 	Cut []string
 }
 
-// Stays reports whether the rows that are stored under a name remain there.
-func (t *Transition) Stays(name string) bool { return t.OldName(name) == name }
-
 // OfKeptRows returns the elements for the states whose rows survive a transition, under their new names.
 func OfKeptRows[T any](t *Transition, byState map[string]T) map[string]T {
 	kept := map[string]T{}
@@ -118,4 +115,20 @@ func (c *Change) applied() map[string]string {
 		applied[m.Name] = storedDecisions(m)
 	}
 	return applied
+}
+
+// rolesAfter returns the identities that the store records after the change: those of the pipeline's states, and those of
+// the removed states for which stays is true.
+func (c *Change) rolesAfter(stays func(name string) bool) plan.Roles {
+	all := plan.Roles{}
+	for _, s := range c.Stored {
+		if stays(s.Name) && !plan.IsEngineState(s.Name) {
+			all[s.Name] = c.Was.Roles[s.Name]
+		}
+	}
+	for i := range c.Is.States {
+		name := c.Is.States[i].Schema.Name
+		all[name] = c.Is.Roles[name]
+	}
+	return all
 }

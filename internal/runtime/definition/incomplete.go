@@ -32,9 +32,9 @@ func StoredReplicas(d *plan.Definition) (all []*plan.Received) {
 }
 
 // IncompleteViews returns plan.History.IncompleteViews of the store after the change. See RemovedViews for stays.
-func (c *Change) IncompleteViews(ctx context.Context, db Reader, stays func(name string) bool) (views []string, _ error) {
+func (c *Change) IncompleteViews(f *Facts, stays func(name string) bool) (views []string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(c.RemovedViews(stays))) {
-		incomplete, err := c.isIncomplete(ctx, db, name)
+		incomplete, err := c.isIncomplete(f.ctx, f.db, name)
 		if err != nil {
 			return nil, err
 		}
@@ -84,13 +84,9 @@ func (c *Change) isIncomplete(ctx context.Context, db Reader, name string) (bool
 // IncompleteAt returns plan.History.IncompleteViews of a snapshot, which the caller must not modify. p is
 // Version.Plan. A reader without a pipeline gets none, so that it can dump their rows.
 func IncompleteAt(snap *pebblestate.Snapshot, p *plan.Plan) ([]string, error) {
-	sum, encoded, err := stores.PlanOf(snap)
-	if err != nil || encoded == nil || p == nil || !p.InSQL {
-		return nil, err
+	if p == nil || !p.InSQL {
+		return nil, nil
 	}
-	was, err := decodeShared(encoded)
-	if err != nil {
-		return nil, undecodable(sum, err)
-	}
-	return was.IncompleteViews, nil
+	was, err := RecordedAt(snap)
+	return was.IncompleteViews, err
 }

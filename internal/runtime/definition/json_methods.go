@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/shape"
@@ -26,14 +25,13 @@ var jsonMethods = fault{
 
 // gainedMarshalers returns the states that have kept their rows since before one of their types had its marshaler. The
 // migration of an earlier release has read those rows through the new unmarshaler.
-func gainedMarshalers(ctx context.Context, db Reader, p *plan.Plan) (states []string, _ error) {
-	first, last := db.Ledger()
-	if len(p.Types().Marshaled) == 0 || last == 0 {
+func gainedMarshalers(f *Facts, p *plan.Plan) (states []string, _ error) {
+	if len(p.Types().Marshaled) == 0 || f.Last == 0 {
 		return nil, nil
 	}
 	var steps []plandiff.LedgerStep
 	stepsBefore := map[uint64]int{} // the number of steps up to each plan's last entry
-	for e, err := range db.Store().Entries(ctx, first, last) {
+	for e, err := range f.db.Store().Entries(f.ctx, f.First, f.Last) {
 		if err != nil {
 			return nil, err
 		}
@@ -41,16 +39,12 @@ func gainedMarshalers(ctx context.Context, db Reader, p *plan.Plan) (states []st
 		stepsBefore[e.Plan] = len(steps)
 	}
 	for sum, n := range stepsBefore { // order: the caller sorts the result
-		stored, known, err := db.PlanWith(ctx, sum)
+		then, err := f.definitionWith(sum)
 		if err != nil {
 			return nil, err
 		}
-		if !known {
+		if then == nil {
 			continue
-		}
-		then, err := unmarshal(stored.Definition)
-		if err != nil {
-			return nil, undecodable(sum, err)
 		}
 		for name, types := range p.Types().States { // order: as above
 			if old, kept := nameBefore(steps[n:], name); kept && gainsMarshaler(then.Types.States[old], types) {

@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -20,22 +19,18 @@ import (
 // 5435f998 inspects its rows. It stores the result as plan.MisreadSetting, which only a migration removes.
 
 // misreadIn returns the sources of p that have left wrong values in a store, whose definition is was.
-func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definition) (all []*plan.Misread, _ error) {
+func (f *Facts) misreadIn(p *plan.Plan, was *plan.Definition) (all []*plan.Misread, _ error) {
 	if len(p.Misread) == 0 {
 		return nil, nil
 	}
-	head, err := db.Store().Load(ctx)
+	version, err := f.semantics()
 	if err != nil {
 		return nil, err
 	}
-	version, err := newestSemantics(ctx, db)
-	if err != nil {
-		return nil, err
-	}
-	notes := map[plandiff.LedgerStep]bool{}
-	undecided := plan.Predates(version, txstate.Semantics4) && (head.Txid > 0 || len(head.Recorded) > 0)
+	var notes map[plandiff.LedgerStep]bool
+	undecided := plan.Predates(version, txstate.Semantics4) && f.hasRun()
 	if undecided {
-		if notes, err = migrationNotes(ctx, db, head.Txid); err != nil {
+		if notes, err = f.migrationNotes(); err != nil {
 			return nil, err
 		}
 	}
@@ -43,7 +38,7 @@ func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definitio
 		part, feeds := stored{definition: *was}.Source(m.Source)
 		wrong := part.Setting(plan.MisreadSetting.Name) != ""
 		if !wrong && feeds && undecided && !notes[correctionNote(plan.ColumnTypes, m.Source)] {
-			if wrong, err = holdsWrongValues(ctx, db, m, &head); err != nil {
+			if wrong, err = f.holdsWrongValues(m); err != nil {
 				return nil, err
 			}
 		}
@@ -55,13 +50,13 @@ func misreadIn(ctx context.Context, db Reader, p *plan.Plan, was *plan.Definitio
 }
 
 // holdsWrongValues reports whether a source has left a wrong value in a store, or may have.
-func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txstate.Snapshot) (bool, error) {
+func (f *Facts) holdsWrongValues(m *plan.Misread) (bool, error) {
 	isRead := func(r txstate.RangeEntry) bool { return r.Source == m.Source && r.End > r.Start }
-	pending := slices.ContainsFunc(head.Recorded, func(e txstate.Entry) bool { return slices.ContainsFunc(e.Ranges, isRead) })
+	pending := slices.ContainsFunc(f.Head.Recorded, func(e txstate.Entry) bool { return slices.ContainsFunc(e.Ranges, isRead) })
 	if m.Unseen || pending {
 		return true, nil
 	}
-	snap, err := db.Snapshot()
+	snap, err := f.db.Snapshot()
 	if err != nil {
 		return false, err
 	}
@@ -76,7 +71,7 @@ func holdsWrongValues(ctx context.Context, db Reader, m *plan.Misread, head *txs
 		if s.Name != m.Source && !isMirror {
 			continue
 		}
-		for row, err := range snap.Scan(ctx, s.Name, nil, nil) {
+		for row, err := range snap.Scan(f.ctx, s.Name, nil, nil) {
 			if err != nil {
 				return false, err
 			}
@@ -122,9 +117,9 @@ func warnOfLostValues(log hclog.Logger, m *plan.Misread) {
 		"table", m.Source, "columns", strings.Join(m.Lost, ", "), "remedy", remedy)
 }
 
-// complete sets c.Misread, and marks those sources in c.Was, because release 5435f998 did not mark them.
-func (c *Change) complete(ctx context.Context, db Reader) (err error) {
-	if c.Misread, err = misreadIn(ctx, db, c.Plan, &c.Was); err != nil {
+// markMisread sets c.Misread, and marks those sources in c.Was, because release 5435f998 did not mark them.
+func (c *Change) markMisread(f *Facts) (err error) {
+	if c.Misread, err = f.misreadIn(c.Plan, &c.Was); err != nil {
 		return err
 	}
 	c.Was.Sources = slices.Clone(c.Was.Sources)
@@ -140,19 +135,18 @@ func (c *Change) complete(ctx context.Context, db Reader) (err error) {
 
 // keepingMisread implements keeping.unlessFilled. To correct a table, it must be rebuilt, which needs no input. To
 // correct a stream, it is enough to accept the change.
-func keepingMisread(_ context.Context, _ Reader, p *plan.Plan, draft *Draft) (*plan.Plan, error) {
+func keepingMisread(_ *Facts, p *plan.Plan, draft *Draft) (*plan.Plan, error) {
 	c, r := draft.Change, draft.Resolution
-	choices := p.Choices
-	choices.Outdated = slices.Clone(choices.Outdated)
+	var outdated []string
 	for _, m := range c.Misread {
 		undecided := slices.ContainsFunc(r.Open, func(d plandiff.Difference) bool {
 			return d.Name == m.Source && d.Aspect == plan.MisreadSetting.Name
 		})
 		if m.Table && !slices.Contains(r.Filled, m.Source) || !m.Table && undecided {
-			choices.Outdated = append(choices.Outdated, plan.OutdatedSource(m.Source))
+			outdated = append(outdated, plan.OutdatedSource(m.Source))
 		}
 	}
-	return p.Compile(choices)
+	return keepOutdated(p, outdated)
 }
 
 // MisreadNotes returns what the ledger entry of a migration must list for the sources that it corrects.
@@ -167,8 +161,7 @@ func (c *Change) MisreadNotes() (notes []plandiff.LedgerStep) {
 
 // correctableTables names the outdated tables that a resolution fills, and that can be corrected from their own rows.
 func (c *Change) correctableTables(r *plandiff.Resolution) (tables []string) {
-	renames := slices.ContainsFunc(r.Steps, func(s plandiff.Step) bool { return s.Action == plandiff.ActionRename })
-	if renames || len(r.Retimed) > 0 {
+	if len(r.Renames())+len(r.Retimed) > 0 {
 		return nil
 	}
 	for _, m := range c.Misread {

@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -15,18 +14,12 @@ import (
 
 // outdatedOn returns the plan in which the states that a store holds with an old meaning keep it, and logs how to
 // migrate them. See plan.Correction.Outdated.
-func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if len(p.Misread) == 0 && !slices.ContainsFunc(p.Corrections, func(c plan.Correction) bool { return c.Outdated != nil }) {
+func outdatedOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	hasOldMeaning := func(c plan.Correction) bool { return c.Outdated != nil }
+	if !f.hasRun() || len(p.Misread) == 0 && !slices.ContainsFunc(p.Corrections, hasOldMeaning) {
 		return p, nil
 	}
-	head, err := db.Store().Load(ctx)
-	if err != nil || head.Txid == 0 && len(head.Recorded) == 0 {
-		return p, err
-	}
-	was, _, err := Stored(ctx, db, Of(p))
-	if err != nil {
-		return nil, err
-	}
+	was := f.Definition(Of(p))
 	var names, states []string
 	for _, c := range p.Corrections {
 		if c.Outdated == nil {
@@ -37,7 +30,7 @@ func outdatedOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) 
 			states = append(states, found...)
 		}
 	}
-	misread, err := misreadIn(ctx, db, p, &was)
+	misread, err := f.misreadIn(p, &was)
 	if err != nil {
 		return nil, err
 	}

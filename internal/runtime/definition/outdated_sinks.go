@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -15,8 +14,8 @@ import (
 // gives it another destination. See plan.SinkCorrection.
 
 // sinksOn returns the plan in which the outdated sinks keep their meaning, and logs how to migrate them.
-func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	kept, err := keepingOutdatedSinks(ctx, db, p, Named{})
+func sinksOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	kept, err := keepingOutdatedSinks(f, p, Named{})
 	if err != nil {
 		return nil, err
 	}
@@ -40,18 +39,11 @@ func sinksOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*p
 
 // keepingOutdatedSinks implements keeping.unlessNamed. A rebuild of all states corrects every sink that upserts, but
 // any other sink must be named.
-func keepingOutdatedSinks(ctx context.Context, db Reader, p *plan.Plan, named Named) (*plan.Plan, error) {
-	if len(p.SinkCorrections()) == 0 {
+func keepingOutdatedSinks(f *Facts, p *plan.Plan, named Named) (*plan.Plan, error) {
+	if len(p.SinkCorrections()) == 0 || !f.hasRun() {
 		return p, nil
 	}
-	head, err := db.Store().Load(ctx)
-	if err != nil || head.Txid == 0 && len(head.Recorded) == 0 {
-		return p, err
-	}
-	was, _, err := Stored(ctx, db, plan.Definition{})
-	if err != nil {
-		return nil, err
-	}
+	was := f.Definition(plan.Definition{})
 	choices := p.Choices
 	for _, c := range p.SinkCorrections() {
 		is := p.Definition.Sink(c.Sink)

@@ -182,11 +182,11 @@ func (c *Change) awaitsRebuild(name string) bool {
 }
 
 // Healed returns a result of Continuing without the outlived plans that can be replaced from stored tables.
-func Healed(ctx context.Context, db Reader, continuing *plan.Plan) (*plan.Plan, error) {
+func (f *Facts) Healed(continuing *plan.Plan) (*plan.Plan, error) {
 	if !keepsOutlived(continuing) {
 		return continuing, nil
 	}
-	c, err := ChangeOf(ctx, db, continuing)
+	c, err := f.ChangeTo(continuing)
 	if err != nil {
 		return nil, err
 	}
@@ -196,18 +196,18 @@ func Healed(ctx context.Context, db Reader, continuing *plan.Plan) (*plan.Plan, 
 // ReplayPlanOn is PlanOn for the batches that have committed. It includes the views that the next start is going to
 // stop.
 func ReplayPlanOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
-	p, err := PlanOn(ctx, db, p, hclog.NewNullLogger())
-	if err != nil || !keepsOutlived(p) {
-		return p, err
-	}
-	was, _, err := Stored(ctx, db, plan.Definition{})
+	f, err := Read(ctx, db)
 	if err != nil {
 		return nil, err
+	}
+	p, err = f.PlanToRun(p, hclog.NewNullLogger())
+	if err != nil || !keepsOutlived(p) {
+		return p, err
 	}
 	choices := p.Choices
 	choices.QueryPlans = slices.Clone(choices.QueryPlans)
 	for i, q := range choices.QueryPlans {
-		stored := was.Query(q.Name)
+		stored := f.shared().Query(q.Name)
 		if plan.KeepingOf(q) == plan.KeptStopped && stored != nil && plan.KeepingOf(*stored) != plan.KeptStopped {
 			plan.SetKeeping(&choices.QueryPlans[i], plan.KeptUnreadable)
 		}
@@ -233,15 +233,15 @@ const (
 )
 
 // HealingOf returns the Healing for a start of p.
-func HealingOf(ctx context.Context, db Reader, p *plan.Plan) (Healing, error) {
+func (f *Facts) HealingOf(p *plan.Plan) (Healing, error) {
 	if !p.InSQL {
 		return NoHealing, nil
 	}
-	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
+	continuing, err := f.Continuing(p, hclog.NewNullLogger())
 	if err != nil || !keepsOutlived(continuing) {
 		return NoHealing, err
 	}
-	c, err := ChangeOf(ctx, db, continuing)
+	c, err := f.ChangeTo(continuing)
 	if err != nil {
 		return NoHealing, err
 	}
@@ -283,7 +283,11 @@ func OutlivedAt(ctx context.Context, snap *pebblestate.Snapshot, p *plan.Plan) (
 	}
 	// An earlier release may have written the snapshot, and those did not mark such plans.
 	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}}
-	continuing, err := queriesOn(ctx, db, p, hclog.NewNullLogger())
+	f, err := Read(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	continuing, err := queriesOn(f, p, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
 	}

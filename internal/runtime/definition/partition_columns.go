@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -26,8 +25,8 @@ func markPartitionColumns(d *plan.Definition, p *plan.Plan) {
 
 // partitionColumnsOn returns the plan in which the sources that have read null for a partition column keep doing so, and
 // logs how to migrate them.
-func partitionColumnsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	sources, was, err := ignoringPartitionColumns(ctx, db, p, nil)
+func partitionColumnsOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+	sources, err := f.ignoringPartitionColumns(p, noMigration)
 	if err != nil || len(sources) == 0 {
 		return p, err
 	}
@@ -35,14 +34,14 @@ func partitionColumnsOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.
 	for _, id := range sources {
 		outdated = append(outdated, plan.OutdatedSource(id))
 	}
-	warnOfCorrections(log, []string{plan.PartitionColumns}, withDownstream(Of(p), &was, outdated))
+	warnOfCorrections(log, []string{plan.PartitionColumns}, withDownstream(Of(p), new(f.Definition(plan.Definition{})), outdated))
 	return withoutPartitionColumns(p, sources)
 }
 
 // keepingNullPartitionColumns implements keeping.unlessFilled. A source that has read null for a partition column is
 // corrected only if the migration keeps none of the states that it feeds.
-func keepingNullPartitionColumns(ctx context.Context, db Reader, p *plan.Plan, d *Draft) (*plan.Plan, error) {
-	sources, _, err := ignoringPartitionColumns(ctx, db, p, d.OldSources)
+func keepingNullPartitionColumns(f *Facts, p *plan.Plan, d *Draft) (*plan.Plan, error) {
+	sources, err := f.ignoringPartitionColumns(p, d)
 	if err != nil || len(sources) == 0 {
 		return p, err
 	}
@@ -57,46 +56,39 @@ func keepingNullPartitionColumns(ctx context.Context, db Reader, p *plan.Plan, d
 }
 
 func withoutPartitionColumns(p *plan.Plan, sources []string) (*plan.Plan, error) {
-	choices := p.Choices
+	var outdated []string
 	for _, id := range sources {
-		choices.Outdated = append(slices.Clip(choices.Outdated), plan.IgnoredPartitionColumns(id))
+		outdated = append(outdated, plan.IgnoredPartitionColumns(id))
 	}
-	return p.Compile(choices)
+	return keepOutdated(p, outdated)
 }
 
-// ignoringPartitionColumns returns the sources that may have left null in a state where a directory has a value. If
-// there are any, it also returns the stored definition.
-func ignoringPartitionColumns(
-	ctx context.Context, db Reader, p *plan.Plan, oldNames map[string]string,
-) (sources []string, was plan.Definition, _ error) {
-	if !slices.ContainsFunc(p.Sources, p.ReadsPartitionColumns) {
-		return nil, was, nil
-	}
-	was, _, err := Stored(ctx, db, plan.Definition{})
-	if err != nil {
-		return nil, was, err
-	}
+// ignoringPartitionColumns returns the sources that may have left null in a state where a directory has a value.
+func (f *Facts) ignoringPartitionColumns(p *plan.Plan, d *Draft) (sources []string, _ error) {
 	older := slices.DeleteFunc(slices.Clone(p.Sources), func(s *plan.Source) bool {
-		old, feeds := stored{definition: was}.Source(cmp.Or(oldNames[s.ID], s.ID))
-		return !p.ReadsPartitionColumns(s) || !feeds || old.Setting(plan.PartitionColumnsRead.Name) != ""
+		if !p.ReadsPartitionColumns(s) {
+			return true
+		}
+		old, feeds := d.storedSource(f.shared(), s.ID)
+		return !feeds || old.Setting(plan.PartitionColumnsRead.Name) != ""
 	})
 	if len(older) == 0 {
-		return nil, was, nil
+		return nil, nil
 	}
-	files, err := partitionsRead(ctx, db)
+	files, err := partitionsRead(f.ctx, f.db)
 	if err != nil {
-		return nil, was, err
+		return nil, err
 	}
 	for _, s := range older {
 		nullable := slices.Concat(s.Fields.JSON, s.Fields.Columns, s.OptionalColumns)
 		hasValue := func(file batch.Partition) bool {
-			return file.Source == cmp.Or(oldNames[s.ID], s.ID) && slices.ContainsFunc(nullable, hive.ColumnsOf(file.Topic).Has)
+			return file.Source == d.Resolution.OldSource(s.ID) && slices.ContainsFunc(nullable, hive.ColumnsOf(file.Topic).Has)
 		}
 		if slices.ContainsFunc(files, hasValue) {
 			sources = append(sources, s.ID)
 		}
 	}
-	return sources, was, nil
+	return sources, nil
 }
 
 // partitionsRead returns the partitions of which a committed or a recorded batch has records.

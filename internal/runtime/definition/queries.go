@@ -16,7 +16,7 @@ import (
 
 // queriesOn returns the plan in which each SQL query that has not changed keeps the plan that the store has for it. If a
 // correction has outdated such a plan, queriesOn logs how to migrate it.
-func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
+func queriesOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
 	if len(p.QueryHistory) == 0 {
 		return p, nil
 	}
@@ -26,15 +26,11 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 				"query", h.Name, "cause", h.Reason)
 		}
 	}
-	c, err := ChangeOf(ctx, db, p)
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return nil, err
 	}
-	head, err := db.Store().Load(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if head.Txid == 0 && len(head.Recorded) == 0 { // no result has the old meaning yet
+	if !f.hasRun() { // no result has the old meaning yet
 		return c.keepingCurrentQueries(nil)
 	}
 	if err := c.warnOfOutdatedQueries(log); err != nil {
@@ -46,7 +42,7 @@ func queriesOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (
 		return kept, err
 	}
 	outlivedIn(kept.Definition).warn(log)
-	return kept, c.warnOfFailingPlans(ctx, db, kept, log)
+	return kept, c.warnOfFailingPlans(f.ctx, f.db, kept, log)
 }
 
 // keepingQueries returns the plan with the stored plans of its queries, except those that are rebuilt or outlived.
@@ -120,11 +116,11 @@ func (c *Change) keepingCurrentQueries(rebuilt []string) (*plan.Plan, error) {
 // keepingStoredPlans implements keeping.unlessNamed. A query keeps its stored plan unless it is rebuilt, because a new
 // plan may not fail on the same rows. The outdated plans are all replaced if the decisions allow that. Otherwise they
 // stay too, because correcting them may need input that is gone, and must not block an unrelated change.
-func keepingStoredPlans(ctx context.Context, db Reader, p *plan.Plan, named Named) (*plan.Plan, error) {
+func keepingStoredPlans(f *Facts, p *plan.Plan, named Named) (*plan.Plan, error) {
 	if named.All {
 		return p, nil
 	}
-	c, err := ChangeOf(ctx, db, p)
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return nil, err
 	}
@@ -203,16 +199,9 @@ func (c *Change) warnOfFailingPlans(ctx context.Context, db Reader, kept *plan.P
 }
 
 // CheckQueries returns the first plan.QueryHistory.Mistake of a query that is new to the store, or has changed.
-func CheckQueries(ctx context.Context, db Reader, p *plan.Plan) error {
+func (f *Facts) CheckQueries(p *plan.Plan) error {
 	for _, h := range p.QueryHistory {
-		if h.Mistake == nil {
-			continue
-		}
-		was, _, err := Stored(ctx, db, plan.Definition{})
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(was.Queries, h.Matches) {
+		if h.Mistake != nil && !slices.ContainsFunc(f.shared().Queries, h.Matches) {
 			return h.Mistake
 		}
 	}

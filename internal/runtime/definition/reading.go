@@ -14,29 +14,21 @@ import (
 // Releases up to 8657f48b read a Go value through its unmarshaler even if it was written by its fields, and programs
 // rely on the defaults that this applies. Release 250828ac did not. Each store keeps the reading that has computed it.
 
-// ChooseReading makes p read Go values as a store does. It leaves the choice open if the store is empty, because a
+// ChooseReading makes p read Go values as the store does. It leaves the choice open if the store is empty, because a
 // standby's may yet be filled from the journal.
-func ChooseReading(ctx context.Context, db Reader, p *plan.Plan) error {
-	if p.Reading == nil {
+func (f *Facts) ChooseReading(p *plan.Plan) error {
+	if !f.hasRun() {
 		return nil
 	}
-	head, err := db.Store().Load(ctx)
-	if err != nil || head.Txid == 0 && len(head.Recorded) == 0 {
-		return err
-	}
-	return adoptReading(ctx, db, p)
+	return f.adoptReading(p)
 }
 
 // adoptReading is like ChooseReading, but an empty store gets the current reading.
-func adoptReading(ctx context.Context, db Reader, p *plan.Plan) error {
+func (f *Facts) adoptReading(p *plan.Plan) error {
 	if p.Reading == nil {
 		return nil
 	}
-	was, err := storedShared(ctx, db)
-	if err != nil {
-		return err
-	}
-	calls, err := callsUnmarshalers(ctx, db, was, p.Types().HasLoneUnmarshalers)
+	calls, err := callsUnmarshalers(f.ctx, f.db, f.shared(), p.Types().HasLoneUnmarshalers)
 	if err != nil {
 		return err
 	}
@@ -63,20 +55,20 @@ func callsUnmarshalers(ctx context.Context, db Reader, was *plan.Definition, mat
 	if was.CallsUnmarshalers || !matters || isMigrated {
 		return was.CallsUnmarshalers, nil
 	}
-	version, err := newestSemantics(ctx, db)
+	f, err := Read(ctx, db)
+	if err != nil {
+		return false, err
+	}
+	version, err := f.semantics()
 	return plan.Predates(version, txstate.Semantics8), err
 }
 
 // chooseForReader chooses the reading of a snapshot that has a definition. A pipeline that has computed batches keeps
 // its own, also for a savepoint that is older than they are.
 func chooseForReader(ctx context.Context, snap *pebblestate.Snapshot, r *value.Reading, matters bool) error {
-	sum, encoded, err := stores.PlanOf(snap)
+	was, err := RecordedAt(snap)
 	if err != nil {
 		return err
-	}
-	was, err := decodeShared(encoded)
-	if err != nil {
-		return undecodable(sum, err)
 	}
 	calls, err := callsUnmarshalers(ctx, stores.StoreOf(snap), was, matters)
 	if err == nil {

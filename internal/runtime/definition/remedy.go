@@ -14,7 +14,7 @@ import (
 )
 
 // command returns the advice to settle a change by completing the given decisions, and the migration that it names. It
-// is for warnings. A refusal lists its choices instead: see package migrate.
+// is for warnings. A refusal lists its choices instead: see package decide.
 func (c *Change) command(given plandiff.Decisions) (phrase.Phrase, plan.Migration) {
 	d, fills := c.suggest(given)
 	m := c.MigrationOf(d)

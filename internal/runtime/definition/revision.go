@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -15,26 +14,15 @@ import (
 // rollback, a new process with the same pipeline is accepted.
 var ErrNotLatest = errors.New("a later rollout has replaced this version of the pipeline")
 
-// RevisionOf returns the newest revision that has written to a store.
-func RevisionOf(ctx context.Context, db Reader) (plan.Revision, error) {
-	have, known, err := storedPlan(ctx, db)
-	if err != nil || !known {
-		return plan.Revision{}, err
-	}
-	was, err := decodeShared(have.Definition)
-	if err != nil {
-		return plan.Revision{}, undecodable(have.Sum, err)
-	}
-	return was.Revision, nil
-}
+// Revision returns the newest revision that has written to the store.
+func (f *Facts) Revision() plan.Revision { return f.shared().Revision }
 
 // CheckRevision returns an error if p is older than the store's pipeline. It does so even if both have the same plan,
 // because they may differ in a function, a static table or an address.
-func CheckRevision(ctx context.Context, db Reader, p *plan.Plan) error {
-	stored, err := RevisionOf(ctx, db)
-	own := p.Revision
-	if err != nil || own.Compare(stored) >= 0 {
-		return err
+func (f *Facts) CheckRevision(p *plan.Plan) error {
+	own, stored := p.Revision, f.Revision()
+	if own.Compare(stored) >= 0 {
+		return nil
 	}
 	var cause error
 	remedy := phrase.Of("use revision %d or a later one; to go back to this version, %s",

@@ -28,20 +28,15 @@ func MarkSplit(ctx context.Context, db Store) error {
 	if !snap.Placement().Seeded {
 		return nil
 	}
-	stored, known, err := db.Plan(ctx)
-	if err != nil || !known {
+	was, err := Recorded(ctx, db)
+	if err != nil {
 		return err
 	}
-	was, err := unmarshal(stored.Definition) // not through Decode, because the store may not be converted yet
-	if err != nil {
-		return undecodable(stored.Sum, err)
-	}
-	found, err := unmarkedSplit(ctx, snap, &was)
+	found, err := unmarkedSplit(ctx, snap, was)
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	was.Split = append(was.Split, found...)
-	return db.SetPlan(ctx, PlanFor(stored.Sum, was))
+	return amend(ctx, db, func(d *plan.Definition) { d.Split = append(d.Split, found...) })
 }
 
 // unmarkedSplit returns the states of a definition that still have rows in the store of a cluster's master.
@@ -74,21 +69,21 @@ func notRebuilt(states []string, r *plandiff.Resolution) (kept []string) {
 
 // WarnOfSplit logs the migration that corrects the results which p computes from split states. p is a result of PlanOn.
 func WarnOfSplit(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) error {
-	was, err := storedShared(ctx, db)
+	f, err := Read(ctx, db)
 	if err != nil {
 		return err
 	}
-	return adviseRebuild(ctx, db, p, was.Split, log, "some results are wrong until they are rebuilt: after a change of "+
+	return f.adviseRebuild(p, f.shared().Split, log, "some results are wrong until they are rebuilt: after a change of "+
 		"the pipeline, a cluster of an earlier release continued them without their earlier rows")
 }
 
 // adviseRebuild logs a warning if p uses any of the states. It names the results that depend on them, and the migration
 // that rebuilds those.
-func adviseRebuild(ctx context.Context, db Reader, p *plan.Plan, states []string, log hclog.Logger, text string) error {
+func (f *Facts) adviseRebuild(p *plan.Plan, states []string, log hclog.Logger, text string) error {
 	if len(states) == 0 {
 		return nil
 	}
-	c, err := ChangeOf(ctx, db, p)
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return err
 	}

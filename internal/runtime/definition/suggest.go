@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file proposes decisions that may settle a change. Package migrate computes the plan of each before it offers one.
+// This file proposes decisions that may settle a change. Package decide computes the plan of each before it offers one.
 
 // Suggest adds to the given decisions until no difference is open. It renames what looks renamed, and fills the other
 // states that the change invalidates, if necessary from the input that is left.

@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"context"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
@@ -10,21 +9,21 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
-// ShapesOn returns p with the hash under which a store knows its Go types. Plan text does not describe those, so its
+// WithShapes returns p with the hash under which the store knows its Go types. Plan text does not describe those, so its
 // hash stands for the shapes with which the store first ran that text. Any other shapes get a hash of their own, which
 // keeps their batches apart in the ledger.
-func ShapesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
+func (f *Facts) WithShapes(p *plan.Plan) (*plan.Plan, error) {
 	if p.Types().Digest == "" {
 		return p, nil
 	}
 	plain, typed := *p, *p
 	plain.HashesTypes = false
 	typed.HashesTypes = true
-	_, hashesTypes, err := db.PlanWith(ctx, typed.Sum()) // the store may have trimmed the plain hash since
+	_, hashesTypes, err := f.db.PlanWith(f.ctx, typed.Sum()) // the store may have trimmed the plain hash since
 	if err != nil {
 		return nil, err
 	}
-	first, known, err := db.PlanWith(ctx, plain.Sum())
+	first, known, err := f.db.PlanWith(f.ctx, plain.Sum())
 	hashesTypes = hashesTypes || known && !hasTypesOf(first.Definition, p)
 	switch {
 	case err != nil || hashesTypes == p.HashesTypes:
@@ -46,17 +45,17 @@ func hasTypesOf(encoded []byte, p *plan.Plan) bool {
 
 // Reshapes reports whether a start of p first has to rewrite stored values or timers, or to rename a state, for an edit
 // that needs no decision.
-func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (_ bool, err error) {
+func (f *Facts) Reshapes(p *plan.Plan) (_ bool, err error) {
 	hasSessions := func(e *plan.Exchange) bool { return e.Rows() != nil && e.Rows().Gap > 0 }
-	if _, last := db.Ledger(); last == 0 || p.InSQL && !slices.ContainsFunc(p.Exchanges, hasSessions) {
+	if f.Last == 0 || p.InSQL && !slices.ContainsFunc(p.Exchanges, hasSessions) {
 		return false, nil // in SQL, the only such edit is another retention of sessions
 	}
 	if p.InSQL {
-		if p, err = Continuing(ctx, db, p, hclog.NewNullLogger()); err != nil {
+		if p, err = f.Continuing(p, hclog.NewNullLogger()); err != nil {
 			return false, err
 		}
 	}
-	c, err := ChangeOf(ctx, db, p)
+	c, err := f.ChangeTo(p)
 	if err != nil {
 		return false, err
 	}
@@ -66,26 +65,15 @@ func Reshapes(ctx context.Context, db Reader, p *plan.Plan) (_ bool, err error) 
 
 // restoreRecordedTypes lets the version that has recorded a batch return to finish it. Another version may have stored
 // its own types since, but the rows are still those of the recording one.
-func (c *Change) restoreRecordedTypes(ctx context.Context, db Reader) error {
-	if c.Is.Types.Digest == "" || c.Is.Types.Digest == c.Was.Types.Digest {
+func (c *Change) restoreRecordedTypes(f *Facts) error {
+	if c.Is.Types.Digest == "" || c.Is.Types.Digest == c.Was.Types.Digest || len(f.Head.Recorded) == 0 {
 		return nil
 	}
-	head, err := db.Store().Load(ctx)
-	if err != nil || len(head.Recorded) == 0 {
-		return err
+	recording, err := f.definitionWith(f.Head.Recorded[0].Plan)
+	if recording != nil && recording.Types.Digest == c.Is.Types.Digest {
+		c.Was.Types = copyOf(recording).Types
 	}
-	recording, known, err := db.PlanWith(ctx, head.Recorded[0].Plan)
-	if err != nil || !known {
-		return err
-	}
-	was, err := Decode(recording.Definition)
-	if err != nil {
-		return undecodable(recording.Sum, err)
-	}
-	if was.Types.Digest == c.Is.Types.Digest {
-		c.Was.Types = was.Types
-	}
-	return nil
+	return err
 }
 
 // adoptedTypes returns the Go types that a store has after a start without a migration.

@@ -44,10 +44,11 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 	if own != nil && own.Following.Retype == nil && own.Sum() == sum && hasTypesOf(encoded, own) {
 		return Version{Plan: own}, nil
 	}
-	was, err := Decode(encoded)
+	shared, err := RecordedAt(snap)
 	if err != nil {
-		return Version{}, undecodable(sum, err)
+		return Version{}, err
 	}
+	was := copyOf(shared)
 	if own == nil {
 		v := Version{Stored: &was}
 		if len(was.Types.States) > 0 {
@@ -56,8 +57,8 @@ func VersionAt(ctx context.Context, snap *pebblestate.Snapshot, own *plan.Plan) 
 		}
 		return v, err
 	}
-	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}, was: was}
-	own = db.withTypes(ctx, own)
+	db := &pinned{Reader: stores.StoreOf(snap), plan: pebblestate.Plan{Sum: sum, Definition: encoded}, shared: shared, was: was}
+	own = db.withTypes(own)
 	mismatches := db.mismatches(ctx, own)
 	if len(mismatches) == 0 {
 		return Version{Plan: own}, nil
@@ -82,21 +83,22 @@ func CompileScript(p *plan.Plan, script plan.Script) (*plan.Plan, error) {
 // pinned is a Reader that always returns the definition of one snapshot, even if the store has replaced it since.
 type pinned struct {
 	Reader
-	plan pebblestate.Plan
-	was  plan.Definition // decoded from plan
+	plan   pebblestate.Plan
+	shared *plan.Definition // decoded from plan
+	was    plan.Definition  // a copy of shared
 }
 
 func (db *pinned) Plan(context.Context) (pebblestate.Plan, bool, error) { return db.plan, true, nil }
 
 // withTypes returns p with the store's adopted types and imported views. If p does not compile with them, withTypes
 // returns p unchanged, and the affected states are later reported as mismatches.
-func (db *pinned) withTypes(ctx context.Context, p *plan.Plan) *plan.Plan {
+func (db *pinned) withTypes(p *plan.Plan) *plan.Plan {
 	if p.Following.Retype == nil {
 		return p
 	}
-	adopted, err := adoptionsOf(ctx, db, &db.was, p)
+	adopted := adoptionsOf(db.shared, p)
 	sameKeys := reflect.DeepEqual(p.Definition.KeptKeys, db.was.KeptKeys)
-	if err != nil || sameKeys && slices.Equal(p.Definition.Adopted, adopted) && p.Import().Equal(db.was.Import) {
+	if sameKeys && slices.Equal(p.Definition.Adopted, adopted) && p.Import().Equal(db.was.Import) {
 		return p
 	}
 	typed, err := p.WithStored(&db.was, adopted)
@@ -122,14 +124,18 @@ func (db *pinned) mismatches(ctx context.Context, p *plan.Plan) map[string]pland
 	}
 	// The mismatches may be caused only by stored plans or old semantics that the store keeps. Checking that requires
 	// compiling the pipeline again.
-	continuing, err := Continuing(ctx, db, p, hclog.NewNullLogger())
-	if err != nil { // a run reports this error; a reader only loses access to more states
+	f, err := Read(ctx, db)
+	if err != nil { // a run reports such errors; a reader only loses access to more states
+		return all
+	}
+	continuing, err := f.Continuing(p, hclog.NewNullLogger())
+	if err != nil {
 		return all
 	}
 	if continuing.Sum() == db.plan.Sum {
 		return nil
 	}
-	c, err := ChangeOf(ctx, db, continuing)
+	c, err := f.ChangeTo(continuing)
 	if err != nil {
 		return all
 	}
@@ -146,7 +152,7 @@ func (db *pinned) compile(ctx context.Context, own *plan.Plan) *plan.Plan {
 	if err != nil {
 		return nil
 	}
-	p = db.withTypes(ctx, p)
+	p = db.withTypes(p)
 	// Other options of a source, such as another topic, do not change what the stored statements make of the stored rows.
 	for m := range maps.Values(db.mismatches(ctx, p)) { // order: any one decides
 		if m != plandiff.AsStored {

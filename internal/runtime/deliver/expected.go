@@ -34,7 +34,8 @@ func LoadExpected(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (_ *Exp
 	if e.snap, err = db.Store().Load(ctx); err != nil {
 		return nil, err
 	}
-	e.histories, err = definition.SinkHistories(ctx, db)
+	stored, err := definition.Recorded(ctx, db)
+	e.histories = stored.SinkHistories
 	return e, err
 }
 

@@ -116,17 +116,17 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 	if len(c.sinks) == 0 {
 		return nil
 	}
-	histories, err := definition.SinkHistories(ctx, c.store())
+	stored, err := definition.Recorded(ctx, c.store())
 	if err != nil {
 		return err
 	}
 	for i, t := range c.sinks {
-		t.inherit(head.Given[i], histories[t.name])
-		if histories[t.name].Rekey(t.Sink, head.Given[i].Txid) {
+		t.inherit(head.Given[i], stored.SinkHistories[t.name])
+		if stored.SinkHistories[t.name].Rekey(t.Sink, head.Given[i].Txid) {
 			c.rekeys = true
 		}
 		t.recall(head.Given[i], c.epoch)
-		if err := c.restoreNote(t, t.hasOutput(head.Given[i], histories[t.name])); err != nil {
+		if err := c.restoreNote(t, t.hasOutput(head.Given[i], stored.SinkHistories[t.name])); err != nil {
 			return err
 		}
 		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.

@@ -35,7 +35,7 @@ func (f *filling) clocks(ctx context.Context, p *plan.Plan, last bool) (present 
 		if err != nil {
 			return present, nil, err
 		}
-		if !last && f.r.change.Was.State(name) != nil {
+		if !last && f.r.Change.Was.State(name) != nil {
 			at = head.Time
 		}
 		all[name] = min(at.UnixNano(), timer-int64(time.Millisecond))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -77,19 +78,23 @@ func Deploy(
 func migrateWithoutRows(
 	ctx context.Context, db *pebblestate.DB, p *plan.Plan, semantics txstate.Semantics, warn func(text string),
 ) error {
-	if migrates, err := AtTakeover(ctx, p, db); err != nil || !migrates {
-		return err
-	}
-	r, err := Options{Automatic: p.AutoMigration}.check(ctx, p, db)
+	facts, err := decide.Read(ctx, db, nil)
 	if err != nil {
 		return err
 	}
-	result := r.result()
+	if start, err := decide.AtStart(facts, p, false); err != nil || !start.Migrates {
+		return err
+	}
+	d, err := decide.ForRun(facts, p, decide.Request{Automatic: p.AutoMigration})
+	if err != nil {
+		return err
+	}
+	result := resultOf(d)
 	for _, text := range result.Notices() {
 		warn(text)
 	}
-	m := migration{Target: &Target{Plan: r.change.Plan}, db: db}
-	return applyWithoutRows(ctx, db, m.edits(r), semantics)
+	m := migration{Target: &Target{Plan: d.Change.Plan}, db: db}
+	return applyWithoutRows(ctx, db, m.edits(&resolution{Decision: *d}), semantics)
 }
 
 // applyWithoutRows commits the definition and the schemas of some edits.

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -35,22 +36,27 @@ func CheckTakeover(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error 
 	if len(p.Sinks)+len(p.ExternalStates) == 0 {
 		return nil
 	}
-	declared, err := definition.Pending(ctx, db, p)
+	facts, err := decide.Read(ctx, db, nil)
 	if err != nil {
 		return err
 	}
-	differs, err := definition.Differs(ctx, db, p)
+	declared, err := facts.Pending(p)
+	if err != nil {
+		return err
+	}
+	differs, err := facts.Differs(p)
 	if err != nil {
 		return err
 	}
 	if !differs && !declared {
 		return checkAddresses(ctx, p, db, nil)
 	}
-	r, err := Options{Automatic: p.AutoMigration, reloading: true}.resolve(ctx, p, db)
+	d, err := decide.Change(facts, p, decide.Request{Automatic: p.AutoMigration, Reloading: true})
 	if err != nil {
 		return err
 	}
-	if err := checkExternalStates(ctx, r.change); err != nil {
+	r := resolution{Decision: *d}
+	if err := checkExternalStates(ctx, r.Change); err != nil {
 		return err
 	}
 	edited := r.editedSinks(nil)
@@ -73,7 +79,7 @@ func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edite
 	if !slices.ContainsFunc(p.Sinks, func(s *plan.Sink) bool { return p.SinkTraits[s.Name].OnServer }) {
 		return nil
 	}
-	histories, err := definition.SinkHistories(ctx, db)
+	stored, err := definition.Recorded(ctx, db)
 	if err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edite
 		if !p.SinkTraits[s.Name].OnServer || slices.ContainsFunc(edited, func(e deliver.Edit) bool { return e.Sink.Name == s.Name }) {
 			continue
 		}
-		e := deliver.Edit{Plan: p, Sink: s, Given: given[i], History: histories[s.Name]}
+		e := deliver.Edit{Plan: p, Sink: s, Given: given[i], History: stored.SinkHistories[s.Name]}
 		if err := sinkRefusal(s.Name, e.CheckProgress(ctx)); err != nil && batch.KindOf(err) == batch.Permanent {
 			return err
 		}
@@ -180,7 +186,7 @@ func destinationRefusal(subject string, err error) error {
 
 // editedSinks lists the sinks that the change adds or alters, plus the sinks named in the argument.
 func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
-	c := r.change
+	c := r.Change
 	if !c.HasCommitted {
 		return nil
 	}
@@ -189,13 +195,13 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 		if r.followsAdoption(s.Name) {
 			continue
 		}
-		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.given[i], History: r.histories[s.Name]}
+		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.Given[i], History: r.SinkHistories[s.Name]}
 		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
 		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
 		differs := slices.ContainsFunc(flows, func(d plandiff.FlowDifference) bool {
 			return d.Name == plan.SinkFlow(s.Name) || d.Name == plan.QueryFlow(s.Name)
 		})
-		resent := slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name })
+		resent := r.Resent(s.Name)
 		altered := differs || retyped || resent
 		e.Reconnects = !altered && slices.Contains(also, s.Name)
 		if e.Reconnects && e.Given.Txid == 0 { // no row has shown that the types fit
@@ -211,7 +217,7 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 // followsAdoption reports whether a sink changes only because the pipeline adopts a database's type, and can be held if
 // its destination refuses a row. To refuse such a change would fail the table's views too.
 func (r *resolution) followsAdoption(sink string) bool {
-	was, is := &r.change.Was, &r.change.Is
+	was, is := &r.Change.Was, &r.Change.Is
 	isNew := func(a receiver.Adoption) bool {
 		return !slices.ContainsFunc(was.Adopted, func(old receiver.Adoption) bool {
 			sameColumn := old.Source == a.Source && old.Column == a.Column
@@ -239,63 +245,4 @@ func changedColumns(was, is *plan.Definition, sink string) (changed []sinkport.C
 		}
 	}
 	return changed
-}
-
-// followSinks loads r.given, and computes r.histories as they will be after the migration.
-func (r *resolution) followSinks(ctx context.Context, db *pebblestate.DB) (err error) {
-	c := r.change
-	if r.given, err = compute.LoadGiven(ctx, c.Plan, db); err != nil {
-		return err
-	}
-	r.histories = map[string]plan.SinkHistory{}
-	maps.Copy(r.histories, c.Was.SinkHistories)
-	_, last := db.Ledger()
-	for i, s := range c.Plan.Sinks {
-		if is := c.Is.Sink(s.Name); is != nil && r.given[i].Txid > 0 {
-			r.followSink(is, r.given[i].Txid, last+1)
-		}
-	}
-	return nil
-}
-
-// followSink updates the history of a sink. written is the txid of its last output, and now that of the migration.
-func (r *resolution) followSink(is *plan.QuerySink, written, now batch.Txid) {
-	was, h := r.change.Was.Sink(is.Name), r.histories[is.Name]
-	switch {
-	case was == nil && is.Upserts && slices.Contains(r.Filled, is.State): // a removed sink returns, perhaps to another destination
-		h.MovedAt = now
-	case was != nil && was.Destination != is.Destination:
-		if written > h.MovedAt && !slices.Contains(h.Left, was.Destination) {
-			h.Left = append(slices.Clip(h.Left), was.Destination)
-		}
-		h.MovedAt, h.RekeyedAt = now, 0
-	case written < max(h.MovedAt, h.RekeyedAt): // the sink has written nothing since an earlier migration
-		return
-	default:
-		former, differs := r.formerKeys(is)
-		if !differs {
-			return
-		}
-		h.Former, h.RekeyedAt = former, now
-	}
-	r.histories[is.Name] = h
-}
-
-// formerKeys returns the form in which a sink has written its table, and whether the keys there may change.
-func (r *resolution) formerKeys(is *plan.QuerySink) (former sinkport.Form, differs bool) {
-	former, now := r.change.Was.SinkForms[is.Name], r.change.Is.SinkForms[is.Name]
-	i := slices.IndexFunc(r.Resends, func(s plandiff.Resend) bool { return s.Name == is.Name })
-	if i < 0 || r.Resends[i].Written == nil || !is.Upserts || len(now.Key) == 0 {
-		return former, false
-	}
-	former.Key = now.Key
-	if key := r.Resends[i].FormerKey; key != nil {
-		former.Key = nil
-		for _, c := range key {
-			former.Key = append(former.Key, c.Name)
-		}
-		return former, true
-	}
-	retyped := slices.ContainsFunc(now.Key, func(column string) bool { return former.Types[column] != now.Types[column] })
-	return former, former.ZoneInUse() != now.ZoneInUse() || retyped && now.ZoneInUse() != ""
 }

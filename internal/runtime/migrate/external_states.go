@@ -18,10 +18,14 @@ func CheckExternalStates(ctx context.Context, p *plan.Plan, db *pebblestate.DB) 
 	if len(p.ExternalStates) == 0 {
 		return nil
 	}
-	if differs, err := definition.Differs(ctx, db, p); !differs {
+	facts, err := definition.Read(ctx, db)
+	if err != nil {
 		return err
 	}
-	c, err := definition.ChangeOf(ctx, db, p)
+	if differs, err := facts.Differs(p); !differs {
+		return err
+	}
+	c, err := facts.ChangeTo(p)
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ type step func(ctx context.Context, last bool) error
 // newFilling returns a fill of db that has no steps yet. The caller closes it.
 func (m *migration) newFilling(db *pebblestate.DB, r *resolution, e Edits) *filling {
 	env := fill.Env{Host: db, Memory: m.memory(), Warnf: m.warnf, Progress: m.step}
-	if m.o.reloading { // batches come first
+	if m.o.Reloading { // batches come first
 		env.Procs = max(runtime.GOMAXPROCS(0)-1, 1)
 	}
 	return &filling{migration: m, env: env, r: r, edits: e, freeBefore: fill.Stores.FreeBytes(db)}
@@ -58,7 +58,7 @@ func (m *migration) newFilling(db *pebblestate.DB, r *resolution, e Edits) *fill
 // memory divides the memory that a fill may use.
 func (m *migration) memory() exec.Budget {
 	limit := cmp.Or(m.Plan.Memory, m.MemoryLimit)
-	if m.o.reloading {
+	if m.o.Reloading {
 		return exec.NewBudget(limit, 0, 0).OfFill()
 	}
 	return exec.NewBudget(limit, 0, 0)
@@ -108,8 +108,8 @@ func (f *filling) inputOf(name string) fill.Input {
 // followsBatches reports whether the fill can catch up with running batches. Only a few rarely used kinds of migration
 // cannot.
 func (f *filling) followsBatches() bool {
-	return !f.o.FromInput && f.r.fills.FollowsBatches() && len(f.r.correctedTables()) == 0 &&
-		f.r.copies.write == nil && len(f.r.Rewrites)+len(f.r.Timers) == 0
+	return !f.o.FromInput && f.r.Fill.FollowsBatches() && len(f.r.CorrectedTables()) == 0 &&
+		f.r.Copies.Write == nil && len(f.r.Rewrites)+len(f.r.Timers) == 0
 }
 
 // decidePages turns pages off if the store's semantics version has none. A migration keeps that version, so the release
@@ -141,7 +141,7 @@ func (f *filling) addSteps(ctx context.Context) error {
 
 // addComputation adds the steps of the fill's plan.
 func (f *filling) addComputation(ctx context.Context) error {
-	fills := f.r.fills
+	fills := f.r.Fill
 	if err := f.addTableCorrection(ctx); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (f *filling) addComputation(ctx context.Context) error {
 func (f *filling) filledBy(way fillplan.Way) []state.Schema {
 	names := map[string]bool{}
 	for _, name := range f.r.Filled {
-		if f.r.fills.Way(name) == way {
+		if f.r.Fill.Way(name) == way {
 			names[name] = true
 			names[plan.RecordKeysState(name)] = true
 		}
@@ -272,7 +272,7 @@ func (f *filling) finish(ctx context.Context) error {
 	}
 	f.edits.Cutoffs = f.cutoffs
 	f.edits.Now = f.now
-	f.edits.Digests = !f.o.reloading
+	f.edits.Digests = !f.o.Reloading
 	if err := f.rehearse(ctx, f.env.Host, &f.edits, f.r); err != nil {
 		return err
 	}

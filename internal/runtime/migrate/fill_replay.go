@@ -57,10 +57,10 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
 	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
-	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), scope.unneededOperators(f.Plan, &f.r.change.Is)) {
+	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), scope.unneededOperators(f.Plan, &f.r.Change.Is)) {
 		limited.Skipped[name] = true
 	}
-	filler, err := replay.NewFiller(ctx, &limited, o, replay.Scope{Skipped: skipped, Early: f.r.earlyTables}, replay.Filling{
+	filler, err := replay.NewFiller(ctx, &limited, o, replay.Scope{Skipped: skipped, Early: f.r.EarlyTables}, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
 	})
@@ -97,7 +97,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 		if err != nil {
 			return err
 		}
-		f.r.warnOfDeletedKeys(deletions)
+		f.r.WarnOfDeletedKeys(deletions)
 		f.markGaps(&scope, lost.gaps)
 		if err := f.markUnreproduced(ctx, &scope); err != nil {
 			return err

@@ -54,6 +54,6 @@ func (f *filling) repeatedStates(ctx context.Context, filled []string) (repeated
 // hasCopyOfInput reports whether the store has a copy of an operator's input. Such an operator may have received
 // different rows from those that its producers would give it now.
 func (f *filling) hasCopyOfInput(name string) bool {
-	isStored := definition.Holds(f.r.change.Stored)
+	isStored := definition.Holds(f.r.Change.Stored)
 	return slices.ContainsFunc(f.Plan.Copies, func(c plan.Copy) bool { return c.Owner == name && isStored(c.Schema.Name) })
 }

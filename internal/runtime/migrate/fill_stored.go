@@ -184,14 +184,14 @@ func (f *filling) adviseTwoSteps(err error) {
 	if !ok || !f.Plan.InSQL {
 		return
 	}
-	is := &f.r.change.Is
+	is := &f.r.Change.Is
 	for _, name := range f.r.Filled {
 		for _, source := range is.SourcesOf(is.State(name).Paths) {
-			if slices.Contains(f.r.suspended, source) {
+			if slices.Contains(f.r.Suspended, source) {
 				e.Remedy += "; table " + source + " is suspended: if the query needs its present rows, try again after its resync"
 				return
 			}
-			known := slices.ContainsFunc(f.r.change.Was.Sources, func(was plan.Part) bool { return was.Name == source })
+			known := slices.ContainsFunc(f.r.Change.Was.Sources, func(was plan.Part) bool { return was.Name == source })
 			if !known && !f.r.isCopied(source) {
 				e.Remedy += "; table " + source + " is new and has not been read yet: if the query needs its rows, add only the table first"
 				return
@@ -206,7 +206,7 @@ func stopsAtFailures(p *plan.Plan) bool {
 
 // refusesFailures reports whether a failing row ends the fill, instead of being left out. A healing leaves out none: only
 // a batch can record a rejected row, and no batch has evaluated those that arrived during the suspension.
-func (f *filling) refusesFailures() bool { return stopsAtFailures(f.Plan) || f.o.healing != nil }
+func (f *filling) refusesFailures() bool { return stopsAtFailures(f.Plan) || f.o.Heals != "" }
 
 // withPolicies gives the plan of a fill the name and the policies for bad rows of its pipeline.
 func (f *filling) withPolicies(d *plan.Plan) *plan.Plan {

@@ -89,7 +89,7 @@ func (r *resolution) alterationOf(table string) *plandiff.Alteration {
 
 // readersOf lists the states that are computed from some tables.
 func (r *resolution) readersOf(tables ...*plan.Received) (names []string) {
-	for _, s := range r.change.Is.States {
+	for _, s := range r.Change.Is.States {
 		name := s.Schema.Name
 		feeds := func(t *plan.Received) bool {
 			_, reads := t.Readers[name]
@@ -123,19 +123,19 @@ func (f *filling) fillReaders(tables []*plan.Received, aligned bool) bool {
 		r.alsoFill(name)
 	}
 	if len(readers) > 0 {
-		r.fills = r.change.DraftFills(r.Resolution, r.decisions)
+		r.PlanFillAgain()
 	}
-	if len(readers) > 0 && r.fills.NeedsInput() || !r.fills.FollowsBatches() {
+	if len(readers) > 0 && r.Fill.NeedsInput() || !r.Fill.FollowsBatches() {
 		return false
 	}
-	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return r.fills.Way(name) != fillplan.FromRows })
-	onlyAppends := slices.ContainsFunc(r.change.Is.Sinks, func(s plan.QuerySink) bool {
+	lacksReader := slices.ContainsFunc(readers, func(name string) bool { return r.Fill.Way(name) != fillplan.FromRows })
+	onlyAppends := slices.ContainsFunc(r.Change.Is.Sinks, func(s plan.QuerySink) bool {
 		return s.State == "" && slices.ContainsFunc(s.Sources, r.isCopied)
 	})
 	if lacksReader || onlyAppends {
 		return false
 	}
-	r.plan = r.plan.WithRecomputed(readers)
+	r.Plan = r.Plan.WithRecomputed(readers)
 	e := f.migration.edits(&r)
 	e.Did, e.Begin = f.edits.Did, f.edits.Begin
 	f.r, f.edits = &r, e
@@ -148,16 +148,16 @@ func (r *resolution) isCopied(source string) bool {
 
 // alsoFill adds a state to those that are filled, with its indexes and its sink. It does not write to shared slices.
 func (r *resolution) alsoFill(name string) {
-	if slices.Contains(r.Filled, name) {
+	if r.Fills(name) {
 		return
 	}
 	r.Filled = append(slices.Clip(r.Filled), name)
-	for _, s := range r.change.Is.States {
+	for _, s := range r.Change.Is.States {
 		if s.IndexOf == name && !slices.Contains(r.Reindex, s.Schema.Name) {
 			r.Reindex = append(slices.Clip(r.Reindex), s.Schema.Name)
 		}
 	}
-	for _, s := range r.change.Is.Sinks {
+	for _, s := range r.Change.Is.Sinks {
 		if s.State != name {
 			continue
 		}
@@ -167,9 +167,9 @@ func (r *resolution) alsoFill(name string) {
 		}
 		r.Resends = append(slices.Clip(r.Resends), resend)
 	}
-	for _, c := range r.change.Plan.Copies {
+	for _, c := range r.Change.Plan.Copies {
 		if c.Schema.Name == name && c.Needed == "" {
-			r.copies.dropped = append(slices.Clip(r.copies.dropped), name)
+			r.Copies.Dropped = append(slices.Clip(r.Copies.Dropped), name)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func (f *filling) stageTables(ctx context.Context) (*fill.Tables, error) {
 	}
 	f.closers = append(f.closers, tables)
 	for _, t := range f.r.copied {
-		f.provide(tables.Store(), f.r.change.Is.State(t.State).Schema)
+		f.provide(tables.Store(), f.r.Change.Is.State(t.State).Schema)
 		load := fill.StagedState{Store: tables.Store(), Schema: replica.LoadSchema(t.State)}
 		if f.r.loaded { // otherwise the state is empty, and readers wait for the load
 			load.Name = load.Schema.Name
@@ -321,7 +321,7 @@ func (f *filling) addComparison(t *plan.Received) {
 	stored, copied := fill.Input{Store: f.env.Host, State: f.edits.oldName(table)}, f.inputOf(table)
 	a := f.r.alterationOf(table)
 	if a == nil && t.Table.Follows {
-		schema := f.r.change.Is.State(table).Schema
+		schema := f.r.Change.Is.State(table).Schema
 		a = &plandiff.Alteration{Was: schema, Is: schema}
 	}
 	if a != nil {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -45,12 +47,12 @@ func InPlace(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 
 // InPlace is like the function InPlace, for the migration at a start.
 func (d Run) InPlace(ctx context.Context) (Result, error) {
-	m := d.migration(Options{Automatic: true, Stopped: true})
+	m := d.migration(decide.Request{Automatic: true, Stopped: true})
 	result, err := m.inPlace(ctx, m.apply)
-	return result, misfit(d.Plan, err)
+	return result, decide.Misfit(d.Plan, err)
 }
 
-var reloading = Options{Automatic: true, reloading: true}
+var reloading = decide.Request{Automatic: true, Reloading: true}
 
 // CheckReload returns an error if a running pipeline cannot change to p, as far as that is known without reading any
 // record. It writes nothing, so batches may run meanwhile.
@@ -60,15 +62,16 @@ func CheckReload(ctx context.Context, p *plan.Plan, db *pebblestate.DB) error {
 }
 
 // Check is CheckReload for the plan of c. A Fill that follows at once need not resolve the change again.
-func (c *Reload) Check(ctx context.Context, db *pebblestate.DB) (err error) {
-	if err := definition.CheckRevision(ctx, db, c.Plan); err != nil {
+func (c *Reload) Check(ctx context.Context, db *pebblestate.DB) error {
+	c.layout = layoutOf(db)
+	facts, err := decide.Read(ctx, db, &c.survey)
+	if err != nil {
 		return err
 	}
-	if _, last := db.Ledger(); last == 0 { // a change has nothing to invalidate
-		return definition.CheckQueries(ctx, db, c.Plan)
+	if facts.Last == 0 { // a change has nothing to invalidate
+		return cmp.Or(facts.CheckRevision(c.Plan), facts.CheckQueries(c.Plan))
 	}
-	c.layout = layoutOf(db)
-	if c.checked, err = c.options().check(ctx, c.Plan, db); err != nil {
+	if c.checked, err = decide.ForRun(facts, c.Plan, c.request()); err != nil {
 		c.checked = nil
 	}
 	return err
@@ -95,7 +98,7 @@ func (m *migration) decideInPlace(ctx context.Context) (Result, *resolution, Edi
 		return result, r, e, err
 	}
 	stored, _, err := m.db.Plan(ctx)
-	recordsReload := m.o.reloading && stored.Sum != e.Plan.Sum
+	recordsReload := m.o.Reloading && stored.Sum != e.Plan.Sum
 	if err != nil || len(e.Did) == 0 && !recordsReload {
 		return result, r, e, err
 	}
@@ -120,12 +123,12 @@ func (m *migration) inPlace(ctx context.Context, apply applyFunc) (Result, error
 
 // applyInPlace carries out what decideInPlace has returned. Only a user's decisions and deleted values get a savepoint.
 func (m *migration) applyInPlace(ctx context.Context, result Result, r *resolution, e Edits, apply applyFunc) (Result, error) {
-	if m.o.reloading {
+	if m.o.Reloading {
 		if err := checkSettledForReload(ctx, m.db); err != nil {
 			return result, err
 		}
 	}
-	if r.declared || r.discardsUnasked() {
+	if r.Declared || r.DiscardsUnasked() {
 		if err := m.keepSavepoint(ctx); err != nil {
 			return result, err
 		}
@@ -136,7 +139,7 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 		return result, err
 	}
 	_, result.Txid = m.db.Ledger()
-	result.Warnings = r.warnings // the fill may have added some
+	result.Warnings = r.Warnings // the fill may have added some
 	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
 		m.warnf("%v", err)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
@@ -23,11 +22,11 @@ func (f *filling) notePartial(name string, until time.Time) {
 // transition describes the migration with the given txid and timestamp, without the results of its fill.
 func (r *resolution) transition(txid batch.Txid, now time.Time) *definition.Transition {
 	replaces := func(name string) bool {
-		return slices.Contains(r.Filled, name) && !r.corrects(name) || r.Empties(name) || r.isCopied(name)
+		return r.Fills(name) && !r.Corrects(name) || r.Empties(name) || r.isCopied(name)
 	}
 	return &definition.Transition{
-		Resolution: r.Resolution, Sources: r.decisions.Sources, Txid: txid, Time: now, Applies: true,
-		Incomplete: r.incomplete, Sinks: r.histories, Replaces: replaces,
+		Resolution: r.Resolution, Sources: r.SourceRenames(), Txid: txid, Time: now, Applies: true,
+		Incomplete: r.Incomplete, Sinks: r.SinkHistories, Replaces: replaces,
 	}
 }
 
@@ -50,7 +49,7 @@ func (f *filling) markHistories(ctx context.Context) error {
 	t.Undone = f.unrepeatable()
 	t.Cut = f.cutReaders
 	if len(t.Marks)+len(t.Undone)+len(t.Cut)+len(f.restored) > 0 { // batches wait for the encoding
-		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, f.r.change.After(t))
+		f.edits.Plan = definition.PlanFor(f.edits.Plan.Sum, f.r.Change.After(t))
 	}
 	return nil
 }
@@ -58,7 +57,7 @@ func (f *filling) markHistories(ctx context.Context) error {
 // newMarks returns definition.Transition.Marks for a migration with the given txid and timestamp.
 func (f *filling) newMarks(txid batch.Txid, now time.Time) map[string]plan.Mark {
 	marks := map[string]plan.Mark{}
-	for _, name := range f.r.acceptedStates() {
+	for _, name := range f.r.Accepted() {
 		marks[name] = plan.Mark{Kind: plan.Accepted, Txid: txid, Time: now}
 	}
 	for name, until := range f.partial { // order: the states are independent
@@ -73,7 +72,7 @@ func (f *filling) newMarks(txid batch.Txid, now time.Time) map[string]plan.Mark 
 // unrepeatable returns definition.Transition.Undone.
 func (f *filling) unrepeatable() map[string][]plan.UndoneKind {
 	all := map[string][]plan.UndoneKind{}
-	for _, name := range f.r.acceptedStates() {
+	for _, name := range f.r.Accepted() {
 		all[name] = append(all[name], plan.UndoneAccept)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.r.Reshaped)) {
@@ -83,30 +82,11 @@ func (f *filling) unrepeatable() map[string][]plan.UndoneKind {
 	}
 	for _, call := range f.Plan.Calls() {
 		for _, name := range call.Dependents {
-			if f.o.FromInput && slices.Contains(f.r.filledFromInput(), name) {
+			if f.o.FromInput && slices.Contains(f.r.Fill.Replayed, name) {
 				owner := f.r.Roles.Owner(name)
 				all[owner] = append(all[owner], plan.UndoneAnswers)
 			}
 		}
 	}
 	return all
-}
-
-// acceptedStates names the states that keep their rows although they count something else from now on.
-func (r *resolution) acceptedStates() (owners []string) {
-	for _, s := range r.Steps {
-		if s.Action != plandiff.ActionAccept && s.Action != plandiff.ActionDropMap {
-			continue
-		}
-		d := s.Difference
-		if onlyLayout := d.Order != nil || d.Type != nil || d.Renamed != nil; onlyLayout {
-			continue
-		}
-		for _, name := range d.States {
-			if owner := r.Roles.Owner(name); !slices.Contains(r.Filled, owner) && !r.Empties(owner) {
-				owners = append(owners, owner)
-			}
-		}
-	}
-	return owners
 }

@@ -1,10 +1,7 @@
-// Package migrate adapts a store to a changed pipeline.
+// Package migrate adapts a store to a changed pipeline, as package decide has decided.
 //
-// Package plandiff resolves the differences between the two pipelines with the user's decisions, and with those that SQL
-// implies. Package changeplan says what that keeps and loses. If a difference is open, or no decision allows a loss, the
-// change is refused with a list of offers. Otherwise the states that need new rows are filled where no reader sees them:
-// from stored states upstream where those suffice, or else from a replay of the ledger. [Apply] switches the store to
-// them with one write.
+// The states that need new rows are filled where no reader sees them: from stored states upstream where those suffice, or
+// else from a replay of the ledger. [Apply] switches the store to them with one write.
 //
 // [Reload] does that to the store of a running pipeline, and [InPlace] to that of a stopped one. [Stage] creates a
 // savepoint and does it to a copy, which [Install] makes the data directory. That also works for a store of an earlier
@@ -28,10 +25,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -70,136 +67,47 @@ func (t *Target) notef(format string, args ...any) {
 	}
 }
 
-// Options holds the decisions that a change of the pipeline needs.
+// Options describes the migration that a user asks for.
 type Options struct {
-	Accept     bool            // states continue although the steps that feed them have changed
-	Rename     []Rename        // states and sources with a new name
-	Rebuild    []string        // existing states to recompute from the recorded batches
-	RebuildAll bool            // recompute every state
-	Backfill   []string        // new states to compute from the recorded batches
-	FromInput  bool            // rebuild and backfill from what the sources still hold
-	StartEmpty []string        // new or existing states that do without the input that has been read so far
-	Drop       []string        // states to remove, with their rows
-	AcceptLoss []string        // sinks and states that may miss results, or get them twice
-	Progress   replay.Progress // may be nil
-	// Stopped says that no batch can commit before the migration, so that an operator without waiting rows has none to lose.
-	Stopped bool
+	decide.Request
 
-	// DropFields lists the fields of Go types whose stored values are deleted.
-	DropFields []plan.StoredField
+	Progress replay.Progress // may be nil
 
-	// Automatic makes the decisions that a pipeline in SQL implies, unless another field decides anything. It fills the
-	// views and sinks that are new or changed, and deletes the removed states whose loss costs nothing. For an
-	// exception, see Options.completed.
-	Automatic bool
-
-	convert   []plan.Conversion // those of the declared migration
-	reloading bool              // the migration has a ledger entry even if a start would need none
-	// suffices says that the declared decisions leave no difference open.
-	suffices bool
-	// ofRun says that a run checks its own change: see resolution.reliesOnInput.
-	ofRun bool
-	// describing says that the change is only reported, so the stored aggregates need not be checked. A cluster's slots
-	// may not answer before its master has started.
-	describing bool
-	// fillsQueries is plandiff.Decisions.FillsQueries.
-	fillsQueries bool
-	// surveyor is nil until the change is resolved, unless the caller has one.
-	surveyor *surveyor
-	// healing is Reload.Healing.
-	healing *Healing
+	// patience is Healing.Patience.
+	patience float64
 	// skipped lists the operators that have exceeded a limit in earlier attempts at the fill.
 	skipped []txstate.Suspension
 }
 
-// Decides reports whether the options hold a user's decision.
-func (o Options) Decides() bool {
-	named := len(o.Rename) + len(o.Rebuild) + len(o.Backfill) + len(o.Drop) + len(o.DropFields) + len(o.convert)
-	return o.Accept || o.RebuildAll || named+len(o.StartEmpty)+len(o.AcceptLoss) > 0
+// resolution is a decision, together with the copies of tables that its fill has turned out to need.
+type resolution struct {
+	decide.Decision
+
+	// copied has the tables that the fill copies from a database. loaded says that no batch needs to load them afterwards.
+	copied []*plan.Received
+	loaded bool
+	// outdated names the copied sources whose stored rows may differ from the copy. All their readers are filled.
+	outdated []string
 }
-
-// With returns the options with the decisions of m added.
-func (o Options) With(m *plan.Migration) Options {
-	union := func(a, b []string) []string {
-		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-	}
-	o.Accept, o.FromInput = o.Accept || m.Accept, o.FromInput || m.FromInput
-	o.RebuildAll = o.RebuildAll || slices.Contains(m.Rebuild, plan.EveryState)
-	o.Rebuild = union(o.Rebuild, slices.DeleteFunc(slices.Clone(m.Rebuild), func(name string) bool { return name == plan.EveryState }))
-	o.Rename = slices.Concat(o.Rename, m.Rename)
-	o.Backfill = union(o.Backfill, m.Backfill)
-	o.StartEmpty = union(o.StartEmpty, m.StartEmpty)
-	o.Drop = union(o.Drop, m.Drop)
-	o.AcceptLoss = union(o.AcceptLoss, m.AcceptLoss)
-	o.DropFields = slices.Concat(o.DropFields, m.DropFields)
-	if o.convert == nil { // otherwise it has those of the declaration already
-		o.convert = m.Convert
-	}
-	return o
-}
-
-// Rename maps the stored name of a state or source to its name in the pipeline.
-type Rename = plan.Rename
-
-// Result describes a migration.
-type Result struct {
-	// Plan is nil if the pipeline was not compared with the store.
-	Plan *changeplan.Plan
-	// Offers lists the ways to settle a change that is refused.
-	Offers []changeplan.Offer
-
-	Steps []plandiff.Step       // what is done, automatically or by decision
-	Open  []plandiff.Difference // differences that still need a decision
-	Dir   string                // the data directory, after following links
-	Txid  batch.Txid            // of the migration's ledger entry; 0 if nothing was written
-	// Changes says what happens to the user's tables, views, states and sinks, in a line each.
-	Changes []string
-	// Warnings lists effects that the user may not have intended, such as what is left outside the store.
-	Warnings []string
-
-	refusal error
-}
-
-// Notices returns the losses that are side effects of an applied change, followed by its warnings. They are for callers
-// that do not show the plan.
-func (m *Result) Notices() (texts []string) {
-	if m.Plan != nil && m.refusal == nil {
-		for _, l := range m.Plan.Losses {
-			if !l.IsIntended() {
-				texts = append(texts, l.String())
-			}
-		}
-	}
-	return append(texts, m.Warnings...)
-}
-
-// Summary returns Changes, followed by Notices as warnings.
-func (m *Result) Summary() []string {
-	lines := slices.Clone(m.Changes)
-	for _, text := range m.Notices() {
-		lines = append(lines, "warning: "+text)
-	}
-	return lines
-}
-
-// Undecided returns the error with which the change is refused, or nil. After a Preview
-// without decisions, it is not nil whenever a start would stop.
-func (m *Result) Undecided() error { return m.refusal }
 
 // Preview compares the pipeline with the one that wrote db, and returns what Stage would do.
 func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Result, error) {
-	o.surveyor = &surveyor{rereads: true}
-	r, err := o.decide(ctx, t.Plan, db)
+	facts, err := decide.Read(ctx, db, &decide.Survey{Rereads: true})
 	if err != nil {
 		return Result{}, err
 	}
-	result := t.announce(r)
+	d, err := decide.Change(facts, t.Plan, o.Request)
+	if err != nil {
+		return Result{}, err
+	}
+	r := &resolution{Decision: *d}
+	result := t.announce(d)
 	t.reportSinks(r.Resolution)
 	if result.refusal == nil {
 		result.refusal = t.warnIfUnavailable(CheckDeclarations(ctx, t.Plan, db))
 	}
 	if result.refusal == nil {
-		result.refusal = t.warnIfUnavailable(checkExternalStates(ctx, r.change))
+		result.refusal = t.warnIfUnavailable(checkExternalStates(ctx, r.Change))
 	}
 	if result.refusal == nil {
 		result.refusal = t.previewDestinations(ctx, r)
@@ -207,9 +115,9 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	if result.refusal != nil || o.Decides() {
 		return result, nil
 	}
-	start, _, err := Options{Stopped: o.Stopped, surveyor: o.surveyor}.atStart(ctx, t.Plan, db)
-	if start != nil {
-		result.Offers = start.offers
+	start, err := decide.AtStart(facts, t.Plan, o.Stopped)
+	if start.Decision != nil {
+		result.Offers = start.Offers
 	}
 	if batch.CodeOf(err) == batch.CodePlanChanged {
 		result.refusal, err = err, nil
@@ -258,8 +166,9 @@ type migration struct {
 	db      *pebblestate.DB   // the old store
 	step    func(text string) // is called when the next step begins
 	now     time.Time         // when the latest round of the fill began
-	// resolved is the resolution that the next call of decide uses, or nil if that has to compute one.
-	resolved *resolution
+	// decided is what the next call of decide uses, or nil if that has to decide the change.
+	decided *decide.Decision
+	survey  *decide.Survey // may be nil
 	// running is set while batches still commit.
 	running bool
 	// filled is set if the change has been decided once before, for its fill.
@@ -289,29 +198,31 @@ func (m *migration) prepare(ctx context.Context) (Result, error) {
 	_, last := m.db.Ledger()
 	result.Txid = last + 1
 	err = m.swap.Stage(func(dir string) error { return m.build(ctx, dir, edits, r) })
-	result.Warnings = r.warnings // the fill may have added some
+	result.Warnings = r.Warnings // the fill may have added some
 	return result, err
 }
 
 // decide resolves the change. Edits.Did is empty if no step needs a migration.
 func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, error) {
-	snap, err := m.db.Store().Load(ctx)
-	if err == nil && !m.o.reloading { // see checkSettledForReload
-		err = checkSettled(&snap)
+	facts, err := decide.Read(ctx, m.db, m.survey)
+	if err == nil && !m.o.Reloading { // see checkSettledForReload
+		err = checkSettled(&facts.Head)
 	}
 	if err != nil {
 		return Result{}, nil, Edits{}, err
 	}
-	r := m.resolved
-	m.resolved = nil
-	if r == nil {
-		if r, err = m.o.decide(ctx, m.Plan, m.db); err != nil {
+	d := m.decided
+	m.decided = nil
+	if d == nil {
+		if d, err = decide.Change(facts, m.Plan, m.o.Request); err != nil {
 			return Result{}, nil, Edits{}, err
 		}
 	}
-	m.o, m.Target = r.options, new(*m.Target)
-	m.Plan = r.change.Plan
-	result, edits := m.announce(r), m.edits(r)
+	r := &resolution{Decision: *d}
+	m.o.Request = d.Request
+	m.Target = new(*m.Target)
+	m.Plan = r.Change.Plan
+	result, edits := m.announce(d), m.edits(r)
 	if err := result.Undecided(); err != nil {
 		return result, r, edits, usage.Wrap(err)
 	}
@@ -319,7 +230,7 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 		if err := m.unlessOffline(CheckDeclarations(ctx, m.Plan, m.db)); err != nil {
 			return result, r, edits, err
 		}
-		if err := m.unlessOffline(checkExternalStates(ctx, r.change)); err != nil {
+		if err := m.unlessOffline(checkExternalStates(ctx, r.Change)); err != nil {
 			return result, r, edits, err
 		}
 	}
@@ -331,8 +242,8 @@ func (m *migration) decide(ctx context.Context) (Result, *resolution, Edits, err
 	if err != nil || len(edits.Did) == 0 {
 		return result, r, edits, err
 	}
-	notes, err := definition.CorrectionNotes(ctx, m.db, m.Plan, r.Filled)
-	edits.Did = slices.Concat(edits.Did, notes, r.change.MisreadNotes())
+	notes, err := facts.CorrectionNotes(m.Plan, r.Filled)
+	edits.Did = slices.Concat(edits.Did, notes, r.Change.MisreadNotes())
 	return result, r, edits, err
 }
 
@@ -373,22 +284,21 @@ func (m *migration) savepoint(ctx context.Context) (savepoint.Info, error) {
 // edits translates a resolution into changes to the store.
 func (m *migration) edits(r *resolution) Edits {
 	_, last := m.db.Ledger()
-	is := r.change.After(r.transition(last+1, m.now))
-	copies := &r.copies
+	is := r.Change.After(r.transition(last+1, m.now))
+	copies := &r.Copies
 	e := Edits{
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
-		Rename: map[string]string{}, Sources: map[string]string{}, Build: exec.Build(),
-		Filled: copies.filled, Drop: copies.dropped, Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution),
+		Rename: r.Renames(), Sources: r.SourceRenames(), Build: exec.Build(),
+		Filled: copies.Filled, Drop: slices.Concat(copies.Dropped, r.Dropped()), Duplicates: r.Duplicates,
+		Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution), Change: r.Plan,
 	}
-	e.Change = r.plan
-	e.Duplicates = r.Duplicates
-	for _, s := range copies.filled {
+	for _, s := range copies.Filled {
 		e.Private[s.Name] = true
 	}
-	if r.declared {
+	if r.Declared {
 		e.Did = append(e.Did, plandiff.LedgerStep{Action: plandiff.ActionDeclared, Name: m.Plan.Migration.Name})
 	}
-	for _, name := range r.options.AcceptLoss {
+	for _, name := range r.Request.AcceptLoss {
 		e.Did = append(e.Did, plandiff.LedgerStep{Action: plandiff.ActionAcceptLoss, Name: name})
 	}
 	schemas := compute.SchemasOf(m.Plan)
@@ -396,17 +306,9 @@ func (m *migration) edits(r *resolution) Edits {
 		if !s.ByItself() {
 			e.Did = append(e.Did, s.Ledger())
 		}
-		switch s.Action {
-		case plandiff.ActionRename:
-			e.Rename[s.Old] = s.Name
-		case plandiff.ActionRenameSource:
-			e.Sources[s.Old] = s.Name
-		case plandiff.ActionDrop:
-			e.Drop = append(e.Drop, s.Name)
-		}
 	}
 	for _, s := range schemas {
-		if slices.Contains(r.Filled, s.Name) {
+		if r.Fills(s.Name) {
 			e.Filled = append(e.Filled, s)
 		}
 	}
@@ -443,7 +345,7 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	defer func() { err = errors.Join(err, copied.Close()) }()
 	// The states that keep their rows and their names are converted first, since others may be computed from them.
 	unchanged := func(name string) bool {
-		return r.Keeps(r.Roles.Owner(name)) && len(e.Rename) == 0 && !slices.Contains(r.Filled, name)
+		return r.Keeps(r.Roles.Owner(name)) && len(e.Rename) == 0 && !r.Fills(name)
 	}
 	if err := convert.Store(ctx, copied, m.Plan, unchanged, hclog.NewNullLogger()); err != nil {
 		return err
@@ -457,4 +359,14 @@ func (m *migration) build(ctx context.Context, dir string, e Edits, r *resolutio
 	// A migration cannot be replayed from the ledger, so later replays start at this base.
 	_, err = copied.MakeBase(ctx, m.now)
 	return err
+}
+
+// announce returns the result of a migration that has written nothing yet.
+func (t *Target) announce(d *decide.Decision) Result {
+	if d.Declared {
+		t.notef("the pipeline declares the migration %s, which the store has not applied yet", t.Plan.Migration.Name)
+	}
+	result := resultOf(d)
+	result.Dir = t.Dir
+	return result
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -17,16 +16,9 @@ import (
 // This file migrates tables whose columns an earlier release has read incorrectly (see plan.ColumnTypes). It corrects
 // their rows, and recomputes the states downstream of them.
 
-// correctedTables lists the tables whose way is fillplan.Corrected.
-func (r *resolution) correctedTables() []*plan.Misread {
-	return slices.DeleteFunc(slices.Clone(r.change.Misread), func(t *plan.Misread) bool { return !r.corrects(t.Source) })
-}
-
-func (r *resolution) corrects(name string) bool { return r.fills.Way(name) == fillplan.Corrected }
-
 // addTableCorrection corrects the tables.
 func (f *filling) addTableCorrection(ctx context.Context) error {
-	tables := f.r.correctedTables()
+	tables := f.r.CorrectedTables()
 	if len(tables) == 0 {
 		return nil
 	}

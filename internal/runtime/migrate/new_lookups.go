@@ -22,7 +22,7 @@ func (f *filling) newlyLookedUp(ctx context.Context) (sources []string, _ error)
 	byNewLookup, byOther := map[int]bool{}, map[int]bool{}
 	for _, e := range f.Plan.Exchanges {
 		st := e.OwnState()
-		if st == nil || isHistory(e) {
+		if st == nil || e.HoldsHistory() {
 			continue
 		}
 		for _, i := range st.TimeSources {
@@ -41,17 +41,8 @@ func (f *filling) newlyLookedUp(ctx context.Context) (sources []string, _ error)
 	return sources, nil
 }
 
-// isHistory reports whether the state of an exchange holds the versions of a table.
-func isHistory(e *plan.Exchange) bool {
-	if e.OwnState().AsOf == nil {
-		return false
-	}
-	_, isLookup := e.NewOperator().(plan.Waiting)
-	return !isLookup
-}
-
 // backfills reports whether a state is new and is filled.
 func (f *filling) backfills(name string) bool {
 	isSame := func(s plan.StateDefinition) bool { return f.r.NewName(s.Schema.Name) == name }
-	return slices.Contains(f.r.Filled, name) && !slices.ContainsFunc(f.r.change.Was.States, isSame)
+	return f.r.Fills(name) && !slices.ContainsFunc(f.r.Change.Was.States, isSame)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
 
@@ -47,22 +47,16 @@ func (f *filling) findGaps(ctx context.Context, sources []string) (map[string][]
 		return nil, err
 	}
 	for _, source := range f.r.Retimed { // the definition no longer includes an input that it has replaced
-		if f.r.replacesInput(source) {
+		if f.r.ReplacesInput(source) {
 			gone[source] = slices.DeleteFunc(gone[source], func(g plan.Gap) bool { return g.Kind == plan.GapRecreated })
 		}
 	}
 	return gone, nil
 }
 
-func (r *resolution) replacesInput(source string) bool {
-	return slices.ContainsFunc(r.Differences, func(d plandiff.Difference) bool {
-		return d.Kind == plandiff.Source && d.Name == source && d.Aspect == "input"
-	})
-}
-
 // markGaps marks the replayed states that lack input, and warns of them.
 func (f *filling) markGaps(scope *replayScope, gone map[string][]plan.Gap) {
-	is := &f.r.change.Is
+	is := &f.r.Change.Is
 	for _, name := range scope.filled {
 		if is.Roles.IsCompanion(name) || f.restored[name] {
 			continue
@@ -91,25 +85,29 @@ func (f *filling) markGaps(scope *replayScope, gone map[string][]plan.Gap) {
 		f.notePartial(name, until)
 		causes = slices.DeleteFunc(causes, f.r.isKnownLoss)
 		if len(causes) > 0 {
-			f.r.warn("%s is filled from partial input: %s", f.label(name), firstOf(causes, len(causes)))
+			f.r.Warn("%s is filled from partial input: %s", f.label(name), firstOf(causes, len(causes)))
 		}
 	}
 }
 
 // isKnownLoss reports whether the migration has warned of a loss before its fill.
 func (r *resolution) isKnownLoss(text string) bool {
-	return slices.ContainsFunc(r.fills.Losses, func(e fillplan.Effect) bool { return e.Text == text })
+	return slices.ContainsFunc(r.Fill.Losses, func(e fillplan.Effect) bool { return e.Text == text })
 }
 
 // markUnreproduced marks the states that have lost imported rows, and those that have been computed from a scratch copy
 // with another past than the state that the store keeps.
 func (f *filling) markUnreproduced(ctx context.Context, scope *replayScope) error {
-	undone, err := f.r.undone(ctx, f.db, scope.filled)
+	facts, err := decide.Read(ctx, f.db, nil)
+	if err != nil {
+		return err
+	}
+	undone, err := facts.Undone(&f.r.Decision, scope.filled)
 	if err != nil {
 		return err
 	}
 	isImport := func(u plan.Undone) bool { return u.Kind == plan.UndoneImport }
-	for _, loss := range f.r.fills.Losses {
+	for _, loss := range f.r.Fill.Losses {
 		if loss.IsOfInput() || f.edits.fills(loss.State) && !slices.ContainsFunc(undone[loss.State], isImport) {
 			continue
 		}
@@ -124,7 +122,7 @@ func (f *filling) markUnreproduced(ctx context.Context, scope *replayScope) erro
 
 // usesBatchTime reports whether a state depends on timers or windows in batch time. They need the ledger's timestamps.
 func (f *filling) usesBatchTime(name string) bool {
-	lineage := f.r.change.Is.Lineage([]string{name})
+	lineage := f.r.Change.Is.Lineage([]string{name})
 	return slices.ContainsFunc(f.Plan.Exchanges, func(e *plan.Exchange) bool {
 		st := e.OwnState()
 		if st == nil || !lineage[f.r.Roles.Owner(st.Schema.Name)] {

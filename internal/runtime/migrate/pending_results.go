@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -49,19 +47,19 @@ func (f *filling) checkPending(ctx context.Context, staged *pebblestate.DB, scop
 
 func (f *filling) checkUpdater(ctx context.Context, staged *pebblestate.DB, timers *plan.State) error {
 	table := f.r.Roles.Owner(timers.Schema.Name)
-	isUnchanged := f.r.isUnchanged(table)
-	if was := f.r.change.Was.State(f.edits.oldName(timers.Schema.Name)); was != nil {
+	isUnchanged := f.r.IsUnchanged(table)
+	if was := f.r.Change.Was.State(f.edits.oldName(timers.Schema.Name)); was != nil {
 		changed, err := compareTimers(timersIn(ctx, f.env.Host, was.Schema), timersIn(ctx, staged, timers.Schema))
 		switch {
 		case err != nil:
 			return err
 		case changed.keys == 0:
 		case isUnchanged && f.o.FromInput && hasBatchTimers(timers):
-			f.r.warn("%s keeps its stored values and timers: its code is unchanged, and the input that is left would change "+
+			f.r.Warn("%s keeps its stored values and timers: its code is unchanged, and the input that is left would change "+
 				"the timers of %s; to rebuild it nevertheless, give it a new Version", phrase.State(table), changed)
 			return f.restoreUpdater(ctx, staged, table, timers.Schema.Name)
 		default:
-			f.r.warn("the rebuild of %s changes the timers of %s; sinks get nothing from a timer that has fired only in the "+
+			f.r.Warn("the rebuild of %s changes the timers of %s; sinks get nothing from a timer that has fired only in the "+
 				"rebuild, and a second result from one that is set again; to keep the stored timers, restore the savepoint "+
 				"and use %s", phrase.State(table), changed, cmdline.Accept)
 		}
@@ -72,15 +70,6 @@ func (f *filling) checkUpdater(ctx context.Context, staged *pebblestate.DB, time
 		}
 	}
 	return f.checkWaiting(ctx, staged, timers, updater.WaitingRecords{})
-}
-
-// isUnchanged reports whether a stored state keeps its name, its types and all steps before it.
-func (r *resolution) isUnchanged(owner string) bool {
-	isPart := func(name string) bool { return r.Roles.Owner(name) == owner }
-	concerns := func(d plandiff.Difference) bool {
-		return d.Kind == plandiff.State && isPart(d.Name) || slices.ContainsFunc(d.States, isPart)
-	}
-	return r.stays(owner) && !slices.ContainsFunc(r.Differences, concerns)
 }
 
 // restoreUpdater replaces the replayed values and timers of an updater with the stored ones.
@@ -110,7 +99,7 @@ func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *
 		return err
 	}
 	var before int64
-	was := f.r.change.Was.State(f.edits.oldName(name))
+	was := f.r.Change.Was.State(f.edits.oldName(name))
 	if was != nil {
 		if before, err = compute.CountWaiting(ctx, f.env.Host, was.Schema, items); err != nil {
 			return err
@@ -118,10 +107,10 @@ func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *
 	}
 	switch {
 	case now > before:
-		f.r.warn("%s holds back %s that it did not hold before the fill: %s may get their results a second time",
+		f.r.Warn("%s holds back %s that it did not hold before the fill: %s may get their results a second time",
 			f.label(name), humanize.Count(now-before, "row", "rows"), humanize.And(sinks))
 	case now < before:
-		f.r.warn("the fill of %s has released %s that waited for the watermark: %s will not get their results",
+		f.r.Warn("the fill of %s has released %s that waited for the watermark: %s will not get their results",
 			f.label(name), humanize.Count(before-now, "row", "rows"), humanize.And(sinks))
 	}
 	return nil
@@ -129,7 +118,7 @@ func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *
 
 // existingSinksAfter labels the sinks that depend on a state, and that the previous version has had too.
 func (f *filling) existingSinksAfter(name string) (sinks []string) {
-	c := f.r.change
+	c := f.r.Change
 	for _, s := range f.Plan.Sinks {
 		existed := slices.ContainsFunc(c.Was.Flows, func(flow plan.Flow) bool { return flow.Name == plan.SinkFlow(s.Name) })
 		if existed && c.Is.Lineage(f.Plan.Report.SinkStates[s.Name])[c.Is.Roles.Owner(name)] {
@@ -142,10 +131,9 @@ func (f *filling) existingSinksAfter(name string) (sinks []string) {
 // checkRestarts warns of the restarts at which a run would have held the clock of an updater's timers, but the ledger
 // has no such wait. They matter only if the first batch has left records unread, because records precede timers.
 func (f *filling) checkRestarts(ctx context.Context, timers *plan.State) error {
-	oldNames := f.r.oldSourceNames()
 	var restart *txstate.Entry // the previous batch, if it was the first of its run
 	wasNotAwaited := func(g txstate.RangeEntry) bool {
-		isSource := func(name string) bool { return cmp.Or(oldNames[name], name) == g.Source }
+		isSource := func(name string) bool { return f.r.OldSource(name) == g.Source }
 		isHeld := func(c batch.HeldClock) bool { return c.Source == g.Source }
 		return slices.ContainsFunc(timers.AwaitedSources, isSource) && !slices.ContainsFunc(restart.HeldClocks, isHeld)
 	}
@@ -168,7 +156,7 @@ func (f *filling) checkRestarts(ctx context.Context, timers *plan.State) error {
 		epoch = e.Attempt.Epoch
 	}
 	if times != nil {
-		f.r.warn("the fill of %s may have fired timers that unread records would have cancelled, at %s (%s); to avoid that, use %s",
+		f.r.Warn("the fill of %s may have fired timers that unread records would have cancelled, at %s (%s); to avoid that, use %s",
 			f.label(timers.Schema.Name), humanize.Count(int64(len(times)), "past restart", "past restarts"), firstOf(times, len(times)),
 			cmdline.StartEmpty.Set(f.r.Roles.Owner(timers.Schema.Name)))
 	}

@@ -9,27 +9,35 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // Previous returns the version that wrote db, compiled with the settings of p, if a start should run that version first
 // and then reload p. It returns nil if the start has nothing to fill or copy automatically, and an error if the
-// previous version cannot run. p must have passed AtStart.
+// previous version cannot run. p must have passed decide.AtStart.
 //
 // takesOver says that the process is a standby. Otherwise the user may have stopped the pipeline to change a sink.
 func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver bool) (*plan.Plan, error) {
-	if edited, err := followsEdit(ctx, p, db); !edited || p.Versions.Compile == nil {
+	if !p.AutoMigration || p.Versions.Compile == nil {
+		return nil, nil
+	}
+	facts, err := decide.Read(ctx, db, nil)
+	if err != nil {
+		return nil, err
+	}
+	if edited, err := facts.Differs(p); !edited {
 		return nil, err
 	}
 	if fits, err := FitsInPlace(ctx, p, db, Options{}); !fits {
 		return nil, err
 	}
-	r, err := reloading.resolve(ctx, p, db)
-	if err != nil || r.refusal != nil || !r.fillsOrCopies() { // a reload may be refused because rows could wait by then
+	r, err := decide.Change(facts, p, reloading)
+	if err != nil || r.Refusal != nil || !fillsOrCopies(r) { // a reload may be refused because rows could wait by then
 		return nil, err
 	}
-	was, is := &r.change.Was, &r.change.Is
+	was, is := &r.Change.Was, &r.Change.Is
 	for _, s := range is.Sinks {
 		// A new sink that appends would miss the input since the stop.
 		old := was.Sink(s.Name)
@@ -46,7 +54,7 @@ func Previous(ctx context.Context, p *plan.Plan, db *pebblestate.DB, takesOver b
 	if err := CheckTakeover(ctx, p, db); err != nil {
 		return nil, err
 	}
-	return compileStored(ctx, p, db, was.Script)
+	return compileStored(facts, p, was.Script)
 }
 
 // checkReadsAlike fails if the previous version could reject or round a value that p reads whole. No fill would restore it.
@@ -74,36 +82,34 @@ func keepsQueries(was, is *plan.Definition) bool {
 	return true
 }
 
-// compileStored compiles the script of db with the settings of p. It fails unless that gives the stored pipeline.
-func compileStored(ctx context.Context, p *plan.Plan, db *pebblestate.DB, script plan.Script) (*plan.Plan, error) {
+// compileStored compiles the script of a store with the settings of p. It fails unless that gives the stored pipeline.
+func compileStored(facts *decide.Facts, p *plan.Plan, script plan.Script) (*plan.Plan, error) {
 	previous, err := definition.CompileScript(p.AsWritten(), script)
 	if err != nil {
 		return nil, err
 	}
 	// The store takes the revision of p only together with its views. Until then, the old processes can take over.
-	if previous.Revision, err = definition.RevisionOf(ctx, db); err != nil {
-		return nil, err
-	}
+	previous.Revision = facts.Revision()
 	if err := checkReadsAlike(previous, p); err != nil {
 		return nil, err
 	}
-	if previous, err = definition.TypesOn(ctx, db, previous); err != nil {
+	if previous, err = facts.WithTypes(previous); err != nil {
 		return nil, err
 	}
-	if differs, err := definition.Differs(ctx, db, previous); differs || err != nil {
+	if differs, err := facts.Differs(previous); differs || err != nil {
 		return nil, cmp.Or(err, errors.New("the previous version had other options or settings"))
 	}
-	if err := CheckUnmigrated(ctx, previous, db); err != nil {
+	if _, err := decide.Unmigrated(facts, previous, true); err != nil {
 		return nil, err
 	}
-	if healing, err := definition.HealingOf(ctx, db, previous); healing != definition.NoHealing || err != nil {
+	if healing, err := facts.HealingOf(previous); healing != definition.NoHealing || err != nil {
 		return nil, cmp.Or(err, errors.New("the previous version has stored plans that are out of date"))
 	}
 	return previous, nil
 }
 
 // fillsOrCopies reports whether the change takes time in proportion to the data.
-func (r *resolution) fillsOrCopies() bool {
-	addsTable := slices.ContainsFunc(r.change.Is.Replicas, func(t plan.Replica) bool { return !r.Keeps(t.State) })
+func fillsOrCopies(r *decide.Decision) bool {
+	addsTable := slices.ContainsFunc(r.Change.Is.Replicas, func(t plan.Replica) bool { return !r.Keeps(t.State) })
 	return addsTable || len(r.Filled)+len(r.Reindex)+len(r.Alterations) > 0
 }

@@ -9,24 +9,10 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// filledFromInput returns the states that the migration computes by reading the input again.
-func (r *resolution) filledFromInput() []string { return r.fills.Replayed }
-
-// oldSourceNames maps the new name of each renamed source to its old one.
-func (r *resolution) oldSourceNames() map[string]string {
-	names := map[string]string{}
-	for _, s := range r.Steps {
-		if s.Action == plandiff.ActionRenameSource {
-			names[s.Name] = s.Old
-		}
-	}
-	return names
-}
-
 // followRecordKeys drops, renames and fills the plan.RecordKeysState of each table along with the table. schemas are
 // those of the new plan.
 func (m *Edits) followRecordKeys(r *resolution, schemas []state.Schema) {
-	holds := definition.Holds(r.change.Stored)
+	holds := definition.Holds(r.Change.Stored)
 	for _, step := range r.Steps {
 		name, old := plan.RecordKeysState(step.Name), plan.RecordKeysState(step.Old)
 		switch {
@@ -36,7 +22,7 @@ func (m *Edits) followRecordKeys(r *resolution, schemas []state.Schema) {
 			m.Rename[old] = name
 		}
 	}
-	for _, table := range slices.Concat(r.fills.Replayed, r.fills.Emptied) {
+	for _, table := range slices.Concat(r.Fill.Replayed, r.Fill.Emptied) {
 		name := plan.RecordKeysState(table)
 		if i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name }); i >= 0 {
 			m.Filled = append(m.Filled, schemas[i])

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -25,7 +24,7 @@ import (
 
 // rehearse refuses a migration whose first batch a table would not accept. e has the computed rows.
 func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, r *resolution) error {
-	if m.o.healing != nil { // a refused row must only hold its sink, and not keep the views suspended
+	if m.o.Heals != "" { // a refused row must only hold its sink, and not keep the views suspended
 		return nil
 	}
 	f, err := newSwitchRows(ctx, db, e)
@@ -40,7 +39,7 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 			return err
 		}
 		// The run holds a sink that it has claimed before if the table cannot be altered, or is locked.
-		isClaimed := r.change.Was.Sink(edit.Sink.Name) != nil
+		isClaimed := r.Change.Was.Sink(edit.Sink.Name) != nil
 		if m.rehearsed || isClaimed && r.onlyImports(edit.Sink.Name) {
 			continue
 		}
@@ -76,16 +75,16 @@ func (m *migration) rehearse(ctx context.Context, db *pebblestate.DB, e *Edits, 
 // onlyImports reports whether a sink can be held, and changes only because the database's views have. Nobody could undo
 // such a change after a refusal, so its rows are not tried. If they fail, the run holds the sink.
 func (r *resolution) onlyImports(sinkName string) bool {
-	was, is := r.change.Was.Import, r.change.Is.Import
-	def := r.change.Is.Sink(sinkName)
+	was, is := r.Change.Was.Import, r.Change.Is.Import
+	def := r.Change.Is.Sink(sinkName)
 	return was != nil && is != nil && was.File == is.File && !was.Equal(is) && def != nil && def.State != ""
 }
 
 // replacedSinks names the running sinks that the change fills again. It omits sinks that the change removes. Those must
 // not be held, because the switch could remove them before they have received the withheld rows.
 func (r *resolution) replacedSinks() (names []string) {
-	for _, s := range r.change.Was.Sinks {
-		if slices.ContainsFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }) {
+	for _, s := range r.Change.Was.Sinks {
+		if r.Resent(s.Name) {
 			names = append(names, s.Name)
 		}
 	}
@@ -95,12 +94,12 @@ func (r *resolution) replacedSinks() (names []string) {
 // isPending reports whether a sink's rows are not known yet, because it awaits input or its query fails on a row. In the
 // second case it refuses a query that the user has added or changed. An adopted type is not the user's change.
 func (m *migration) isPending(f *switchRows, r *resolution, name string) (bool, error) {
-	was, is := r.change.Was.Sink(name), r.change.Is.Sink(name)
+	was, is := r.Change.Was.Sink(name), r.Change.Is.Sink(name)
 	// At a takeover, a refusal would end one replica after the other. If the rows fail, the run holds the sink instead.
 	if is == nil || m.takesOver || r.onlyImports(name) || r.awaitsInput(name) || f.Suspended.Has(is.State) {
 		return is != nil, nil
 	}
-	for _, failures := range failing.OfSink(&r.change.Is, *is) {
+	for _, failures := range failing.OfSink(&r.Change.Is, *is) {
 		rows, fails, err := f.failingRows(failures)
 		if err != nil {
 			return false, err
@@ -133,7 +132,7 @@ func (f *switchRows) failingRows(name string) (_ *failing.Error, fails bool, _ e
 // firstOutput returns what the batch after the migration writes to a sink that upserts. It is empty if a refused row
 // would not stop the pipeline.
 func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sink.Output {
-	out, def := new(sink.Output), r.change.Is.Sink(s.Name)
+	out, def := new(sink.Output), r.Change.Is.Sink(s.Name)
 	stops := slices.ContainsFunc(m.Plan.Sources, func(s *plan.Source) bool { return s.OnBad == plan.Stop })
 	if def == nil || !def.Upserts || !f.fills(def.State) || !stops {
 		return out
@@ -148,16 +147,16 @@ func (m *migration) firstOutput(f *switchRows, r *resolution, s *plan.Sink) *sin
 // awaitsInput reports whether a sink reads a table that is new, altered or suspended. Reading that table can change
 // its rows.
 func (r *resolution) awaitsInput(sinkName string) bool {
-	def := r.change.Is.Sink(sinkName)
+	def := r.Change.Is.Sink(sinkName)
 	return def != nil && slices.ContainsFunc(def.Sources, func(source string) bool {
 		if r.loaded && r.isCopied(source) {
 			return false
 		}
-		if slices.Contains(r.suspended, source) {
+		if slices.Contains(r.Suspended, source) {
 			return true
 		}
-		known := slices.ContainsFunc(r.change.Was.Sources, func(was plan.Part) bool {
-			return cmp.Or(r.decisions.Sources[was.Name], was.Name) == source
+		known := slices.ContainsFunc(r.Change.Was.Sources, func(was plan.Part) bool {
+			return cmp.Or(r.SourceRenames()[was.Name], was.Name) == source
 		})
 		a := r.alterationOf(source)
 		return !known || a != nil && !a.OnlyDrops()

@@ -30,7 +30,7 @@ func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pe
 	if err != nil {
 		return err
 	}
-	holds := definition.Holds(f.r.change.Stored)
+	holds := definition.Holds(f.r.Change.Stored)
 	steps = slices.DeleteFunc(steps, func(s relayout.Step) bool { // an empty copy of the input would count as a complete one
 		from := f.inputOf(s.From)
 		return from.Store == f.env.Host && !holds(from.State)

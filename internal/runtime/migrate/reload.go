@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -45,7 +46,7 @@ type Reload struct {
 	// before that decision.
 	decided Result
 	layout  uint64
-	checked *resolution // the result of Check, until the next Fill or Switch
+	checked *decide.Decision // the result of Check, until the next Fill or Switch
 
 	// These are what earlier attempts have found out.
 	needsLoad bool
@@ -53,7 +54,7 @@ type Reload struct {
 	uncopied  *uncopiedError
 	skipped   []txstate.Suspension
 
-	surveyor surveyor
+	survey decide.Survey
 }
 
 // ErrFillAgain means that a Switch has changed nothing, and needs another Fill.
@@ -89,7 +90,7 @@ func (c *Reload) Fill(ctx context.Context, batches Batches) error {
 		c.Close()
 		err = c.fill(ctx, batches)
 	}
-	return misfit(c.Plan, err)
+	return decide.Misfit(c.Plan, err)
 }
 
 // learn reports whether another way to fill can avoid an error, and chooses that way.
@@ -110,20 +111,31 @@ func (c *Reload) learn(err error) bool {
 	return learnToSkip(&c.skipped, err)
 }
 
-func (c *Reload) options() Options {
-	o := reloading
-	o.healing = c.Healing
-	o.skipped = c.skipped
-	o.surveyor = &c.surveyor
-	return o
+func (c *Reload) request() decide.Request {
+	q := reloading
+	if c.Healing != nil {
+		q.Heals = c.Healing.Operator
+	}
+	return q
+}
+
+// attempt returns the migration for one attempt at the fill or the switch.
+func (c *Reload) attempt() *migration {
+	m := c.migration(c.request())
+	m.survey = &c.survey
+	m.o.skipped = c.skipped
+	if c.Healing != nil {
+		m.o.patience = c.Healing.Patience
+	}
+	return m
 }
 
 func (c *Reload) fill(ctx context.Context, batches Batches) error {
-	m := c.migration(c.options())
+	m := c.attempt()
 	m.running = true
 	layout := layoutOf(c.DB)
 	if layout == c.layout {
-		m.resolved = c.checked
+		m.decided = c.checked
 	}
 	c.layout = layout
 	c.checked = nil
@@ -140,7 +152,7 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded
 		return err
 	}
-	c.replays.Store(len(r.filledFromInput()) > 0)
+	c.replays.Store(len(r.Fill.Replayed) > 0)
 	if _, err := c.DB.DiscardStaged(); err != nil {
 		return err
 	}
@@ -211,11 +223,11 @@ func (c *Reload) Switch(ctx context.Context) (Result, error) {
 	if c.learn(err) {
 		return result, ErrFillAgain
 	}
-	return result, misfit(c.Plan, err)
+	return result, decide.Misfit(c.Plan, err)
 }
 
 func (c *Reload) switchStore(ctx context.Context) (Result, error) {
-	m, f := c.migration(c.options()), c.filling
+	m, f := c.attempt(), c.filling
 	if f == nil {
 		return m.inPlace(ctx, m.apply)
 	}
@@ -241,7 +253,8 @@ func (c *Reload) decisionHolds(ctx context.Context) bool {
 	if len(r.Resends) > 0 || len(r.editedSinks(c.Reconnected)) > 0 || layoutOf(c.DB) != c.layout {
 		return false
 	}
-	return r.change.MigrateFailures(ctx, c.DB, new(*r.Resolution), r.decisions) == nil
+	now, err := decide.Read(ctx, c.DB, nil)
+	return err == nil && !r.HasNewFailures(now)
 }
 
 // layoutOf returns the current pebblestate.LayoutOf, or 0 if the store is closed.
@@ -265,7 +278,7 @@ func (c *Reload) update(now *filling) error {
 	if !now.followsBatches() || !slices.Equal(now.r.Filled, f.r.Filled) || !slices.Equal(now.r.Reindex, f.r.Reindex) {
 		return ErrFillAgain
 	}
-	if !slices.Equal(now.r.fills.Replayed, f.r.fills.Replayed) {
+	if !slices.Equal(now.r.Fill.Replayed, f.r.Fill.Replayed) {
 		return ErrFillAgain
 	}
 	now.edits.Staged, now.edits.Replayed = f.edits.Staged, f.edits.Replayed

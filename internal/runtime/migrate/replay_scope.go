@@ -14,7 +14,7 @@ type replayScope struct {
 }
 
 func (f *filling) replayScope() replayScope {
-	fills := f.r.fills
+	fills := f.r.Fill
 	s := replayScope{filled: fills.Replayed, needed: map[string]bool{}, sources: fills.Sources}
 	for _, name := range slices.Concat(fills.Replayed, fills.Scratch) {
 		s.needed[f.r.Roles.Owner(name)] = true

@@ -26,14 +26,6 @@ type Healing struct {
 	Patience float64
 }
 
-// states lists the states that the healing fills. h may be nil.
-func (h *Healing) states(p *plan.Plan) []string {
-	if h == nil {
-		return nil
-	}
-	return slices.Sorted(maps.Keys(runaway.NewSet(p, txstate.Suspension{Operator: h.Operator}).States()))
-}
-
 // skipError means that a fill should be repeated without an operator, which the migration then leaves suspended.
 type skipError struct{ culprit *runaway.Error }
 
@@ -59,7 +51,7 @@ func (f *filling) decideSuspended(ctx context.Context) error {
 	for old, cause := range before { // order: a map is made
 		name, owner := f.edits.newName(old), f.edits.newName(f.r.Roles.Owner(old))
 		isReplaced := f.r.refills(name) || f.r.refills(owner)
-		isStored := slices.ContainsFunc(f.r.change.Stored, func(s state.Schema) bool { return s.Name == old })
+		isStored := slices.ContainsFunc(f.r.Change.Stored, func(s state.Schema) bool { return s.Name == old })
 		if isStored && !isReplaced && !slices.Contains(f.edits.Drop, old) {
 			after[name] = cause
 		}
@@ -73,7 +65,7 @@ func (f *filling) decideSuspended(ctx context.Context) error {
 
 // refills reports whether a state gets new rows.
 func (r *resolution) refills(name string) bool {
-	return slices.Contains(r.Filled, name) || slices.Contains(r.Reindex, name)
+	return r.Fills(name) || slices.Contains(r.Reindex, name)
 }
 
 // skippedExchanges returns plan.Plan.Skipped for the fill: the exchanges that stay suspended, and the given ones.
@@ -138,8 +130,8 @@ func (f *filling) patienceWith(x *plan.Internal) float64 {
 	switch {
 	case f.rounds > 0:
 		return 1
-	case f.o.healing != nil:
-		return f.o.healing.Patience
+	case f.o.Heals != "":
+		return f.o.patience
 	case f.isRetry(x.Serves), f.isImport(x.Serves):
 		return 1
 	}
@@ -152,16 +144,16 @@ func (f *filling) isRetry(relations []string) bool {
 		return false
 	}
 	return slices.ContainsFunc(relations, func(name string) bool {
-		if sink := f.r.change.Was.Sink(name); sink != nil {
+		if sink := f.r.Change.Was.Sink(name); sink != nil {
 			return f.wasSuspended.Has(sink.State)
 		}
-		return f.wasSuspended.Has(name) || slices.ContainsFunc(f.r.change.Is.Parts[name], f.wasSuspended.Has)
+		return f.wasSuspended.Has(name) || slices.ContainsFunc(f.r.Change.Is.Parts[name], f.wasSuspended.Has)
 	})
 }
 
 // isImport reports whether a running pipeline has taken one of the given views from its database, without a review.
 func (f *filling) isImport(relations []string) bool {
-	return f.o.reloading && slices.ContainsFunc(relations, func(name string) bool {
+	return f.o.Reloading && slices.ContainsFunc(relations, func(name string) bool {
 		r := f.Plan.Outline.Relation(name)
 		return r != nil && r.Imported
 	})
@@ -169,8 +161,8 @@ func (f *filling) isImport(relations []string) bool {
 
 // canDoWithout reports whether the migration should take effect although an operator runs away.
 func (f *filling) canDoWithout(culprit *runaway.Error) bool {
-	if h := f.o.healing; h != nil { // it must still heal some view
-		return len(culprit.Relations()) < len(f.Plan.Outline.InternalOf(h.Operator).Serves)
+	if f.o.Heals != "" { // it must still heal some view
+		return len(culprit.Relations()) < len(f.Plan.Outline.InternalOf(f.o.Heals).Serves)
 	}
 	return f.rounds > 0 || f.isRetry(culprit.Relations()) || f.isImport(culprit.Relations())
 }

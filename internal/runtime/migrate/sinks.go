@@ -112,7 +112,7 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 func (t *Target) reportSinks(r *plandiff.Resolution) {
 	for _, s := range t.Plan.Sinks {
 		states := slices.DeleteFunc(slices.Clone(t.Plan.Report.SinkStates[s.Name]), func(name string) bool {
-			return !slices.Contains(r.Filled, name)
+			return !r.Fills(name)
 		})
 		slices.Sort(states)
 		switch i := slices.IndexFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }); {

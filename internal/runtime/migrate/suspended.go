@@ -7,27 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/pebblestate"
 )
-
-// suspendedSources names the sources of a plan whose stored tables are suspended.
-func suspendedSources(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (names []string, _ error) {
-	snap, err := db.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	for _, source := range slices.Concat(p.ReceivedByServer()...) {
-		s, err := replica.SuspensionOf(ctx, snap.Get, source)
-		if err != nil {
-			return nil, err
-		}
-		if s != nil {
-			names = append(names, source.Table.Source)
-		}
-	}
-	return names, nil
-}
 
 // While a table is suspended, readers get the snapshot from before the suspension. That snapshot lacks the states that
 // a later fill computes, so a view that is filled from the suspended table would be unreadable until the next resync.
@@ -76,17 +56,16 @@ func (f *filling) checkSuspensions(ctx context.Context, _ bool) error {
 
 // affects reports whether the migration replaces a table's rows, or fills a state from them.
 func (r *resolution) affects(t *plan.Received) bool {
-	isFilled := func(name string) bool { return slices.Contains(r.Filled, name) }
-	return r.alterationOf(t.State) != nil || slices.ContainsFunc(r.readersOf(t), isFilled)
+	return r.alterationOf(t.State) != nil || slices.ContainsFunc(r.readersOf(t), r.Fills)
 }
 
 // canResume reports whether the new version takes a suspended table's declaration from the database, so that a copy
 // can be expected to succeed.
 func (r *resolution) canResume(t *plan.Received, s *receiver.Suspension) bool {
-	if declared := r.change.Plan.Outline.Relation(t.State); declared != nil && declared.Imported {
+	if declared := r.Change.Plan.Outline.Relation(t.State); declared != nil && declared.Imported {
 		return true
 	}
-	return !s.Faulty() && slices.ContainsFunc(r.change.Is.Adopted, func(a receiver.Adoption) bool {
-		return a.Source == t.Table.Source && !slices.Contains(r.change.Was.Adopted, a)
+	return !s.Faulty() && slices.ContainsFunc(r.Change.Is.Adopted, func(a receiver.Adoption) bool {
+		return a.Source == t.Table.Source && !slices.Contains(r.Change.Was.Adopted, a)
 	})
 }

@@ -1,11 +1,9 @@
 package migrate
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -91,7 +89,7 @@ func (f *filling) cutKeptReaders(ctx context.Context) error {
 		return err
 	}
 	kept := map[string]bool{}
-	for _, s := range f.r.change.Is.States {
+	for _, s := range f.r.Change.Is.States {
 		kept[s.Schema.Name] = !f.edits.fills(s.Schema.Name)
 	}
 	cutoffs := f.windowCutoffs(kept, nil, pending)
@@ -163,7 +161,7 @@ func lastEnd(w *state.Window, at int64) int64 {
 
 // latestMissing returns the latest time of a row that an exchange lacks, by its own clock.
 func (f *filling) latestMissing(e *plan.Exchange, bySource map[string]missing, withheld map[string]int64) int64 {
-	is := &f.r.change.Is
+	is := &f.r.Change.Is
 	own := e.OwnState()
 	names := []string{own.Schema.Name}
 	latest := txstate.NoTime
@@ -241,7 +239,7 @@ func (f *filling) settleWindows(ctx context.Context, staged *pebblestate.DB, sco
 		if !isCut {
 			continue
 		}
-		if !f.r.canRestoreWindows(e) {
+		if !f.r.CanRestoreWindows(e) {
 			f.cutWindows(name, cutoff)
 			continue
 		}
@@ -255,22 +253,8 @@ func (f *filling) settleWindows(ctx context.Context, staged *pebblestate.DB, sco
 	return nil
 }
 
-// canRestoreWindows reports whether the stored rows of single windows can replace those of a replay. They must have the
-// same form, and no other filled rows may depend on them.
-func (r *resolution) canRestoreWindows(e *plan.Exchange) bool {
-	st := e.Rows()
-	name := st.Schema.Name
-	was, is := r.change.Was.State(name), r.change.Is.State(name)
-	if was == nil || !r.stays(name) || len(r.Retimed) > 0 {
-		return false
-	}
-	isPlain := e.Process() == nil && e.Custom == nil && !st.Derived && !st.Lists
-	hasFollowers := e.Retract != nil || st.Emit&plan.EmitDeletes != 0
-	return isPlain && !hasFollowers && reflect.DeepEqual(was.Schema, is.Schema) && bytes.Equal(was.Cells, is.Cells)
-}
-
 func (f *filling) restoreWindows(ctx context.Context, staged *pebblestate.DB, name string, cutoff int64) error {
-	f.r.warn("%s keeps the stored rows of the windows that began by %s, because some of their input is gone",
+	f.r.Warn("%s keeps the stored rows of the windows that began by %s, because some of their input is gone",
 		f.label(name), f.lastIncompleteStart(name, cutoff))
 	end := value.AppendKeyTime(nil, cutoff)
 	if err := f.env.Restore(ctx, staged, name, state.Span{To: end}); err != nil {
@@ -286,7 +270,7 @@ func (f *filling) cutWindows(name string, cutoff int64) {
 		f.cutoffs = plan.Cutoffs{}
 	}
 	f.cutoffs[name] = cutoff
-	f.r.warn("%s emits no final results for the windows that began by %s, because they are incomplete",
+	f.r.Warn("%s emits no final results for the windows that began by %s, because they are incomplete",
 		f.label(name), f.lastIncompleteStart(name, cutoff))
 }
 
@@ -330,7 +314,7 @@ func (f *filling) cutBegunWindows(ctx context.Context, owners map[string]bool) e
 		if cutoff, isCut := cutoffs[name]; isCut {
 			f.cutWindows(name, cutoff)
 		} else if owners[f.r.Roles.Owner(name)] {
-			f.r.warn("the first windows of %s may be incomplete, because no earlier event time is known", f.label(name))
+			f.r.Warn("the first windows of %s may be incomplete, because no earlier event time is known", f.label(name))
 		}
 	}
 	return nil

@@ -16,6 +16,6 @@ var storePort = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, peb
 
 // rolesIn returns the identities of the states of a store, including the given ones.
 func rolesIn(store *pebblestate.DB, states ...state.Schema) (plan.Roles, error) {
-	recorded, err := definition.RecordedRoles(context.Background(), store)
-	return recorded.Covering(states), err
+	recorded, err := definition.Recorded(context.Background(), store)
+	return recorded.Roles.Covering(states), err
 }

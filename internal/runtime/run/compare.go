@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -39,7 +40,11 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) erro
 	if err != nil {
 		return err
 	}
-	if _, err := migrate.AtTakeover(ctx, p, db); err != nil {
+	facts, err := decide.Read(ctx, db, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := decide.AtStart(facts, p, false); err != nil {
 		return namingPipeline(p, err)
 	}
 	if err := migrate.CheckDeclarations(ctx, p, db); err != nil {
@@ -60,13 +65,17 @@ func Compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 
 // compare is Compare for the result of migrate.Reimport.
 func compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
-	migrates, err = migrate.AtStart(ctx, p, db)
+	facts, err := decide.Read(ctx, db, nil)
+	if err != nil {
+		return false, err
+	}
+	start, err := decide.AtStart(facts, p, true)
 	err = namingPipeline(p, err)
 	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
 		*e = *phrase.AdviseAlso(e, phrase.Of("a batch is recorded but not committed, so first run the previous version "+
 			"until it commits, or drop it %s", cmdline.Abandon.By()))
 	}
-	return migrates, err
+	return start.Migrates, err
 }
 
 // hasRecorded reports whether the store is known to have a batch that is recorded but not committed.
@@ -80,17 +89,17 @@ func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 // but this process has the older version. With automatic migration, it also returns an error if another version has
 // changed the stored definition. If revisions order the two versions, they decide instead.
 func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
-	revision, err := definition.RevisionOf(ctx, db)
+	facts, err := definition.Read(ctx, db)
 	if err != nil {
 		return err
 	}
-	if s.cfg.Plan.Revision.Compare(revision) != 0 {
+	if s.cfg.Plan.Revision.Compare(facts.Revision()) != 0 {
 		s.firstSeen.Store(nil)
-		return definition.CheckRevision(ctx, db, s.cfg.Plan)
+		return facts.CheckRevision(s.cfg.Plan)
 	}
-	applied, known, err := definition.Migrations(ctx, db)
-	if err != nil || !known {
-		return err
+	applied, known := facts.Migrations()
+	if !known {
+		return nil
 	}
 	stored, _, err := db.Plan(ctx)
 	if err != nil || s.firstSeen.CompareAndSwap(nil, &storedVersion{applied, stored}) {
@@ -120,7 +129,7 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 		s.firstSeen.Store(&storedVersion{first.migrations, stored})
 		return nil
 	}
-	differs, err := definition.Differs(ctx, db, s.cfg.Plan)
+	differs, err := facts.Differs(s.cfg.Plan)
 	if differs { // this process would undo that change when it takes over
 		return superseded("changed the store")
 	}

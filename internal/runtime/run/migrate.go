@@ -90,7 +90,11 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if previous != nil || !hasRecorded(ctx, db) {
 			return nil
 		}
-		healing, err := definition.HealingOf(ctx, db, own)
+		facts, err := definition.Read(ctx, db)
+		if err != nil {
+			return err
+		}
+		healing, err := facts.HealingOf(own)
 		t.onlyRecorded = healing == definition.HealAfterRecorded
 		return err
 	})

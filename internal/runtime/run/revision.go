@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -17,18 +17,18 @@ func (t *term) warnOfUnorderedChange(ctx context.Context, db *pebblestate.DB, p 
 	if !s.cfg.Standby || t.get().warnings != nil {
 		return nil
 	}
-	stored, err := definition.RevisionOf(ctx, db)
-	if err != nil || isKnownNewer(p.Revision, stored) {
+	facts, err := decide.Read(ctx, db, nil)
+	if err != nil || isKnownNewer(p.Revision, facts.Revision()) {
 		return err
 	}
-	changed, err := migrate.ChangedAtStart(ctx, p, db)
+	changed, err := decide.ChangedAtStart(facts, p)
 	if len(changed) == 0 {
 		return err
 	}
 	text := "at its takeover, this process changes " + strings.Join(changed, ", ") +
 		", and no revision shows that its version is the newer one"
 	remedy := p.Speller().Sprintf("if it has the old version, start the new one again and stop this one; "+
-		"to prevent that, give each version a higher revision: %s", definition.SetRevision(stored.Number+1))
+		"to prevent that, give each version a higher revision: %s", definition.SetRevision(facts.Revision().Number+1))
 	s.log.Warn(text, "remedy", remedy)
 	t.update(func(st *termState) { st.warnings = []string{text + " (" + remedy + ")"} })
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -114,18 +115,15 @@ func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB)
 		return nil
 	}
 	p := m.s.cfg.Plan
-	migrates, _ := definition.Pending(ctx, db, p) // the term reports the errors
-	if !migrates && p.AutoMigration {
-		migrates, _ = definition.Differs(ctx, db, p)
+	facts, err := definition.Read(ctx, db)
+	if err != nil {
+		return err
 	}
+	migrates, _ := decide.AsksForMigration(facts, p) // the term reports the errors
 	if !migrates {
-		migrates, _ = definition.Reshapes(ctx, db, p)
+		migrates, _ = decide.Repairs(facts, p)
 	}
-	if !migrates {
-		healing, _ := definition.HealingOf(ctx, db, p)
-		migrates = healing == definition.HealNow
-	}
-	if !migrates || hasRecorded(ctx, db) {
+	if !migrates || len(facts.Head.Recorded) > 0 {
 		return nil
 	}
 	m.s.log.Info("the rows of the slots are gathered for the migration")

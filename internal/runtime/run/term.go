@@ -241,10 +241,14 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			}
 			guarded = true
 		}
-		if err := definition.CheckQueries(ctx, db, PlanOf(s)); err != nil {
+		facts, err := definition.Read(ctx, db)
+		if err != nil {
 			return err
 		}
-		if cfg.Plan, err = definition.PlanOn(ctx, db, PlanOf(s), s.log); err != nil {
+		if err := facts.CheckQueries(PlanOf(s)); err != nil {
+			return err
+		}
+		if cfg.Plan, err = facts.PlanToRun(PlanOf(s), s.log); err != nil {
 			return err
 		}
 		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -155,7 +156,7 @@ func (m *migrated) derivable(target *datadir.Target) (states []string) {
 			continue
 		}
 		more := append(slices.Clip(states), c.state)
-		planned, err := datadir.PlanMigration(m.t.Context(), target, migrate.Options{Rebuild: more})
+		planned, err := datadir.PlanMigration(m.t.Context(), target, migrate.Options{Request: decide.Request{Rebuild: more}})
 		if err == nil && !slices.ContainsFunc(planned.Steps, needsInput) {
 			states = more
 		}

@@ -1,4 +1,4 @@
-package migrate
+package decide
 
 import (
 	"errors"
@@ -16,26 +16,26 @@ import (
 // deleted meanwhile. A sink that upserts therefore remembers the keys that it has written, in YAML and Go as well as in
 // SQL. The batch that loads the table deletes those keys that the copy lacks.
 
-// resendRecopied adds the upserting sinks downstream of an emptied table to r.Resends. It returns an error for a sink
+// resendRecopied adds the upserting sinks downstream of an emptied table to d.Resends. It returns an error for a sink
 // that cannot delete its obsolete rows, unless the user has accepted that.
-func (r *resolution) resendRecopied() *batch.Error {
-	c := r.change
+func (d *Decision) resendRecopied() *batch.Error {
+	c := d.Change
 	if c.Plan.InSQL {
 		return nil
 	}
 	for i, s := range c.Plan.Sinks {
-		own := r.stateOfSink(s.Name)
-		table := r.emptiedInput(s.Name, own)
-		if table == "" || r.given[i].Txid == 0 {
+		own := d.stateOfSink(s.Name)
+		table := d.emptiedInput(s.Name, own)
+		if table == "" || d.Given[i].Txid == 0 {
 			continue
 		}
 		advice := "to avoid that, give the sink a new name and a new destination"
 		if own != nil && c.Is.Companion(own.Schema.Name, plan.RoleIndex) != nil {
 			resend := plandiff.Resend{
 				QuerySink: plan.QuerySink{Name: s.Name, State: own.Schema.Name, Upserts: true, Columns: rowColumns(own)},
-				Written:   r.deletableColumns(own),
+				Written:   d.deletableColumns(own),
 			}
-			r.Resends = append(r.Resends, resend)
+			d.Resends = append(d.Resends, resend)
 			if resend.Written != nil {
 				continue
 			}
@@ -43,19 +43,19 @@ func (r *resolution) resendRecopied() *batch.Error {
 		}
 		text := fmt.Sprintf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
 			"so its destination would keep those that the database no longer has; %s", table, s.Name, advice)
-		if !r.decisions.Accept {
-			r.needsAccept = true
+		if !d.decisions.Accept {
+			d.needsAccept = true
 			return c.Refusal(errors.New(text))
 		}
-		r.warn("%s", text)
+		d.Warn("%s", text)
 	}
 	return nil
 }
 
 // stateOfSink returns the state with the rows that a sink has received, or nil if no such state is filled.
-func (r *resolution) stateOfSink(sink string) *plan.StateDefinition {
-	is := &r.change.Is
-	for _, name := range r.Filled {
+func (d *Decision) stateOfSink(sink string) *plan.StateDefinition {
+	is := &d.Change.Is
+	for _, name := range d.Filled {
 		if is.Roles[name] == (plan.Identity{Role: plan.RoleSink, Owner: sink}) {
 			return is.State(name)
 		}
@@ -64,14 +64,14 @@ func (r *resolution) stateOfSink(sink string) *plan.StateDefinition {
 }
 
 // emptiedInput names an emptied table whose rows flow into a sink, or returns "". own is the result of stateOfSink.
-func (r *resolution) emptiedInput(sink string, own *plan.StateDefinition) string {
-	is := &r.change.Is
+func (d *Decision) emptiedInput(sink string, own *plan.StateDefinition) string {
+	is := &d.Change.Is
 	for _, t := range is.Replicas {
-		feeds := !t.LookedUp && slices.Contains(r.change.Plan.Report.SinkStates[sink], t.State)
+		feeds := !t.LookedUp && slices.Contains(d.Change.Plan.Report.SinkStates[sink], t.State)
 		if own != nil {
 			feeds = slices.Contains(is.SourcesOf(own.Paths), t.Source)
 		}
-		if feeds && r.Empties(t.State) {
+		if feeds && d.Empties(t.State) {
 			return t.State
 		}
 	}
@@ -80,9 +80,9 @@ func (r *resolution) emptiedInput(sink string, own *plan.StateDefinition) string
 
 // deletableColumns returns the columns of the rows that an upserting sink has written, for plandiff.Resend.Written. It
 // returns nil if the sink cannot safely delete those rows after the migration.
-func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
-	c := r.change
-	was := c.Was.State(r.OldName(is.Schema.Name))
+func (d *Decision) deletableColumns(is *plan.StateDefinition) []state.Column {
+	c := d.Change
+	was := c.Was.State(d.OldName(is.Schema.Name))
 	switch {
 	case was == nil, !slices.Equal(was.Schema.Key, is.Schema.Key):
 		return nil
@@ -90,7 +90,7 @@ func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
 		return nil
 	case !plandiff.CanDecode(&c.Was, &c.Is, is.Schema.Name):
 		return nil
-	case r.decisions.FromInput && plandiff.HasStream(&c.Is, is): // the destination may have the only copy of some rows
+	case d.decisions.FromInput && plandiff.HasStream(&c.Is, is): // the destination may have the only copy of some rows
 		return nil
 	}
 	return rowColumns(was)
@@ -99,4 +99,23 @@ func (r *resolution) deletableColumns(is *plan.StateDefinition) []state.Column {
 // rowColumns returns the columns of the rows in the state of a sink.
 func rowColumns(s *plan.StateDefinition) []state.Column {
 	return slices.DeleteFunc(slices.Clone(s.Schema.Values), func(c state.Column) bool { return c == updating.Column })
+}
+
+// resendVersioned adds to d.Resends each upserting sink that is rebuilt and follows a step with a version. Otherwise
+// its destination would keep the rows of an older version, and its new state could never delete them.
+func (d *Decision) resendVersioned() {
+	for _, s := range d.Change.Plan.Sinks {
+		is := d.stateOfSink(s.Name)
+		if is == nil || d.Resent(s.Name) {
+			continue
+		}
+		was := d.Change.Was.State(d.OldName(is.Schema.Name))
+		if was == nil || len(was.Versions)+len(is.Versions) == 0 {
+			continue
+		}
+		d.Resends = append(d.Resends, plandiff.Resend{
+			QuerySink: plan.QuerySink{Name: s.Name, State: is.Schema.Name, Upserts: true, Columns: rowColumns(is)},
+			Written:   d.deletableColumns(is),
+		})
+	}
 }

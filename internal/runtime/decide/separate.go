@@ -1,4 +1,4 @@
-package migrate
+package decide
 
 import (
 	"slices"
@@ -11,17 +11,17 @@ import (
 
 // withSeparateAccumulators returns the plan in which that has been done. If it is not necessary, it returns the plan of
 // the change.
-func (r *resolution) withSeparateAccumulators() (*plan.Plan, error) {
-	p := r.change.Plan
+func (d *Decision) withSeparateAccumulators() (*plan.Plan, error) {
+	p := d.Change.Plan
 	choices := p.Choices
-	for _, operator := range r.SharedAccumulators {
+	for _, operator := range d.SharedAccumulators {
 		choices.Separate = slices.Concat(choices.Separate, nextAuthors(p, operator))
 	}
 	choices.Separate = slices.Compact(slices.Sorted(slices.Values(choices.Separate)))
-	if len(r.Open) > 0 || slices.Equal(choices.Separate, p.Choices.Separate) {
+	if len(d.Open) > 0 || slices.Equal(choices.Separate, p.Choices.Separate) {
 		return p, nil
 	}
-	return r.change.WithSeparate(choices.Separate, r.options.Rebuild)
+	return d.Change.WithSeparate(choices.Separate, d.Request.Rebuild)
 }
 
 // nextAuthors names statements that may have the aggregate functions of an operator: the first query that the operator

@@ -1,4 +1,4 @@
-package migrate
+package decide
 
 import (
 	"slices"
@@ -16,20 +16,19 @@ import (
 
 // keepingJoinIndexes returns a plan in which the filled joins store both their sides, so that the shared indexes stay
 // unchanged. If that is not necessary, it returns the plan of the change.
-func (r *resolution) keepingJoinIndexes() (*plan.Plan, error) {
-	c := r.change
-	isFilled := func(name string) bool { return slices.Contains(r.Filled, name) }
+func (d *Decision) keepingJoinIndexes() (*plan.Plan, error) {
+	c := d.Change
 	var leaving []string
 	for _, x := range c.Is.JoinIndexes {
 		joins := x.Joins()
-		if !isFilled(x.State) || r.canShare(x.State, joins) {
+		if !d.Fills(x.State) || d.canShare(x.State, joins) {
 			continue
 		}
-		if !slices.ContainsFunc(joins, isFilled) {
+		if !slices.ContainsFunc(joins, d.Fills) {
 			return nil, usage.Errorf("%s cannot be rebuilt without the joins that read it: rebuild their views instead",
 				phrase.State(x.State))
 		}
-		leaving = append(leaving, slices.DeleteFunc(joins, r.Keeps)...)
+		leaving = append(leaving, slices.DeleteFunc(joins, d.Keeps)...)
 	}
 	if len(leaving) == 0 {
 		return c.Plan, nil
@@ -40,13 +39,13 @@ func (r *resolution) keepingJoinIndexes() (*plan.Plan, error) {
 }
 
 // canShare reports whether all joins find the rows that they expect in a filled index.
-func (r *resolution) canShare(index string, joins []string) bool {
-	way := r.fills.Way(index)
-	isFilledOtherwise := func(join string) bool { return slices.Contains(r.Filled, join) && r.fills.Way(join) != way }
+func (d *Decision) canShare(index string, joins []string) bool {
+	way := d.Fill.Way(index)
+	isFilledOtherwise := func(join string) bool { return d.Fills(join) && d.Fill.Way(join) != way }
 	if slices.ContainsFunc(joins, isFilledOtherwise) {
 		return false
 	}
-	hasCopy := definition.Holds(r.change.Stored)(plan.RoleInputs.Of(index))
-	isExact := way == fillplan.FromRows && !hasCopy && len(r.correctedTables()) == 0
-	return isExact || !slices.ContainsFunc(joins, r.Keeps)
+	hasCopy := definition.Holds(d.Change.Stored)(plan.RoleInputs.Of(index))
+	isExact := way == fillplan.FromRows && !hasCopy && len(d.CorrectedTables()) == 0
+	return isExact || !slices.ContainsFunc(joins, d.Keeps)
 }
