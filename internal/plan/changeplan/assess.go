@@ -54,7 +54,7 @@ func Assess(c Change) *Plan {
 		Change: c, words: plandiff.Wording{Was: c.Was, Is: c.Is},
 		plan: &Plan{Losses: []Loss{}, roles: r.Roles, assessed: map[string]bool{}},
 	}
-	for _, name := range slices.Concat(r.Filled, a.dropped()) {
+	for _, name := range slices.Concat(r.Filled, a.Resolution.Dropped()) {
 		a.plan.assessed[name] = true
 	}
 	a.plan.Parts = a.parts()
@@ -83,16 +83,6 @@ func (a *assessor) lose(l Loss) {
 
 func (a *assessor) hasLoss(s Subject) bool {
 	return slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == s })
-}
-
-// dropped lists the stored states that the change deletes.
-func (a *assessor) dropped() (states []string) {
-	for _, s := range a.Resolution.Steps {
-		if s.Action == plandiff.ActionDrop {
-			states = append(states, s.Name)
-		}
-	}
-	return states
 }
 
 // names reports whether a list of the user's names has a subject, or the view of which it is a part.

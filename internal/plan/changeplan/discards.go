@@ -16,11 +16,11 @@ import (
 func (a *assessor) assessDiscarded() {
 	r := a.Resolution
 	for _, name := range a.Decisions.Drop {
-		if s := a.subjectOf(name); s.Kind != "" && slices.Contains(a.dropped(), name) && !a.isRecomputable(name) {
+		if s := a.subjectOf(name); s.Kind != "" && slices.Contains(a.Resolution.Dropped(), name) && !a.isRecomputable(name) {
 			a.lose(Loss{Subject: s, What: Rows, Text: "loses all its rows", Needs: Decision{Drop, name}, IsDecided: true})
 		}
 	}
-	dropped := a.dropped()
+	dropped := a.Resolution.Dropped()
 	for i := range a.Was.States {
 		was := &a.Was.States[i]
 		old := was.Schema.Name
@@ -74,7 +74,7 @@ func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 		}
 		s.Name = a.Resolution.NewName(s.Name)
 		// The rows of a removed view or sink stay in the store, unless the user drops them.
-		remains := a.Is.State(s.Name) != nil || a.Is.Sink(s.Name) != nil || slices.Contains(a.dropped(), s.Name)
+		remains := a.Is.State(s.Name) != nil || a.Is.Sink(s.Name) != nil || slices.Contains(a.Resolution.Dropped(), s.Name)
 		if remains && !a.hasLoss(s) && !a.hasInput(streams) {
 			a.loseValues(s, "would lose what it has counted from "+humanize.And(streams)+", whose earlier input is gone")
 		}

@@ -123,7 +123,7 @@ func (a *assessor) loseMissed(recipient Subject, old plan.Holder) {
 	name := a.Resolution.NewName(old.State)
 	if !a.InSQL && a.Is.State(name) == nil {
 		loss.Needs = Decision{Drop, old.State}
-		loss.IsDecided = slices.Contains(a.dropped(), old.State)
+		loss.IsDecided = slices.Contains(a.Resolution.Dropped(), old.State)
 	}
 	a.loseResults(loss, name)
 }

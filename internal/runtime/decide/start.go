@@ -32,7 +32,7 @@ func AtStart(f *Facts, p *plan.Plan, stopped bool) (Start, error) {
 	if err := f.CheckRevision(p); err != nil {
 		return Start{}, err
 	}
-	asks, err := AsksForMigration(f.Facts, p)
+	asks, err := asksForMigration(f.Facts, p)
 	if err != nil {
 		return Start{}, err
 	}
@@ -44,30 +44,34 @@ func AtStart(f *Facts, p *plan.Plan, stopped bool) (Start, error) {
 	if err != nil {
 		return Start{Decision: d}, err
 	}
-	repairs, err := Repairs(f.Facts, p)
-	return Start{d, repairs}, err
+	healing, err := f.HealingOf(p)
+	return Start{d, d != nil && d.EditsStore() || healing == definition.HealNow}, err
 }
 
 func (d *Decision) needsMigration() bool {
 	return d.Declared || slices.ContainsFunc(d.Steps, func(s plandiff.Step) bool { return !s.ByItself() })
 }
 
-// AsksForMigration reports whether p declares a migration that the store has not applied, or has been edited and
+// asksForMigration reports whether p declares a migration that the store has not applied, or has been edited and
 // migrates automatically.
-func AsksForMigration(f *definition.Facts, p *plan.Plan) (bool, error) {
+func asksForMigration(f *definition.Facts, p *plan.Plan) (bool, error) {
 	if declared, err := f.Pending(p); declared || err != nil || !p.AutoMigration {
 		return declared, err
 	}
 	return f.Differs(p)
 }
 
-// Repairs reports whether a start migrates the store unasked, to replace outlived plans or to rewrite values.
-func Repairs(f *definition.Facts, p *plan.Plan) (bool, error) {
-	if reshapes, err := f.Reshapes(p); reshapes || err != nil {
-		return reshapes, err
+// MayMigrate reports whether AtStart can find that p migrates the store. It reads no rows from the slots of a cluster.
+// Errors are left to AtStart.
+func MayMigrate(f *definition.Facts, p *plan.Plan) bool {
+	if asks, _ := asksForMigration(f, p); asks {
+		return true
 	}
-	healing, err := f.HealingOf(p)
-	return healing == definition.HealNow, err
+	if _, r, _ := f.Unmigrated(p); r != nil && r.EditsStore() {
+		return true
+	}
+	healing, _ := f.HealingOf(p)
+	return healing == definition.HealNow
 }
 
 // Unmigrated decides the change that a start makes without a migration. A refusal is an error. The decision is nil if the

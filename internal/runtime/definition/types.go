@@ -3,8 +3,6 @@ package definition
 import (
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -41,26 +39,6 @@ func hasTypesOf(encoded []byte, p *plan.Plan) bool {
 	}
 	was, err := decodeShared(encoded)
 	return err == nil && (was.Types.Digest == "" || was.Types.Digest == p.Types().Digest)
-}
-
-// Reshapes reports whether a start of p first has to rewrite stored values or timers, or to rename a state, for an edit
-// that needs no decision.
-func (f *Facts) Reshapes(p *plan.Plan) (_ bool, err error) {
-	hasSessions := func(e *plan.Exchange) bool { return e.Rows() != nil && e.Rows().Gap > 0 }
-	if f.Last == 0 || p.InSQL && !slices.ContainsFunc(p.Exchanges, hasSessions) {
-		return false, nil // in SQL, the only such edit is another retention of sessions
-	}
-	if p.InSQL {
-		if p, err = f.Continuing(p, hclog.NewNullLogger()); err != nil {
-			return false, err
-		}
-	}
-	c, err := f.ChangeTo(p)
-	if err != nil {
-		return false, err
-	}
-	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{})
-	return err == nil && r.EditsStore(), err
 }
 
 // restoreRecordedTypes lets the version that has recorded a batch return to finish it. Another version may have stored

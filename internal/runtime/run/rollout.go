@@ -119,11 +119,7 @@ func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB)
 	if err != nil {
 		return err
 	}
-	migrates, _ := decide.AsksForMigration(facts, p) // the term reports the errors
-	if !migrates {
-		migrates, _ = decide.Repairs(facts, p)
-	}
-	if !migrates || len(facts.Head.Recorded) > 0 {
+	if !decide.MayMigrate(facts, p) || len(facts.Head.Recorded) > 0 {
 		return nil
 	}
 	m.s.log.Info("the rows of the slots are gathered for the migration")
