@@ -9,8 +9,8 @@ import (
 // OperatorComparer compares the operators of a pipeline in SQL with those of an earlier Plan.Logical.
 type OperatorComparer interface {
 	// Continue says how the operator with the state name can continue the rows of the earlier one with the state old.
-	// sources has the new names of the renamed sources. ok is false if it cannot.
-	Continue(logical json.RawMessage, sources map[string]string, old, name string) (c Continuation, ok bool)
+	// sources has the new names of the renamed sources, and hasOtherJoins is as in Successor. ok is false if it cannot.
+	Continue(logical json.RawMessage, sources map[string]string, old, name string, hasOtherJoins bool) (c Continuation, ok bool)
 }
 
 // Continuation says how an edited operator continues the rows of its predecessor.

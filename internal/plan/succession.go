@@ -27,8 +27,8 @@ type Successor struct {
 	OldStates []string
 	// IsJoin says that it is a join or a lookup.
 	IsJoin bool
-	// HasMoreJoins says that it is an aggregate of append-only rows, and follows the joins of its predecessor and others.
-	HasMoreJoins bool
+	// HasOtherJoins says that it is an aggregate of append-only rows, and follows other joins than its predecessor.
+	HasOtherJoins bool
 	// IsAmbiguous says that it has no predecessor because several operators have its key.
 	IsAmbiguous bool
 	// IsSame says that a view or a sink differs at most in the names and the declared types of its streams.

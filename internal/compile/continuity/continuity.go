@@ -34,7 +34,9 @@ type Comparer struct {
 }
 
 // Continue implements plan.OperatorComparer.
-func (c *Comparer) Continue(logical json.RawMessage, sources map[string]string, old, name string) (plan.Continuation, bool) {
+func (c *Comparer) Continue(
+	logical json.RawMessage, sources map[string]string, old, name string, hasOtherJoins bool,
+) (plan.Continuation, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last == nil || !bytes.Equal(logical, c.logical) || !maps.Equal(sources, c.sources) {
@@ -48,7 +50,7 @@ func (c *Comparer) Continue(logical json.RawMessage, sources map[string]string, 
 		c.unjoined = sync.OnceValue(func() *comparison { return compare(was, c.Plan, c.sources, true) })
 	}
 	was, is := c.last.was.operators[old], c.last.is.operators[name]
-	if _, aggregates := is.(*rel.Aggregate); aggregates && c.last.was.joins[was] < c.last.is.joins[is] {
+	if hasOtherJoins {
 		return c.unjoined().operators(was, is)
 	}
 	return c.last.operators(was, is)

@@ -20,8 +20,6 @@ type version struct {
 	renamed   map[string]string       // the new names of sources
 	// ignoresJoins gives a column the same term before and after a join or a lookup.
 	ignoresJoins bool
-	// joins has the largest number of joins and as-of lookups on a path to each node.
-	joins map[rel.Node]int
 
 	fieldOf  map[rel.ColumnID]field        // the columns of sources and tables, before and after their conversion
 	declared map[field]sqlfunc.Declaration // only for those that a query reads
@@ -46,7 +44,7 @@ type columnName struct{ relation, column string }
 // newVersion finds the declarations in a plan. The terms depend on those of both versions, so describe adds them later.
 func newVersion(p *rel.Plan, renamed map[string]string) *version {
 	v := &version{
-		nodes: p.Nodes(), operators: map[string]rel.Operator{}, renamed: renamed, joins: map[rel.Node]int{},
+		nodes: p.Nodes(), operators: map[string]rel.Operator{}, renamed: renamed,
 		fieldOf: map[rel.ColumnID]field{}, declared: map[field]sqlfunc.Declaration{},
 		nullsEdited: map[field]bool{}, editedEnums: map[string]string{},
 		kinds: map[rel.ColumnID]vec.Kind{}, columns: map[rel.ColumnID]term{}, rows: map[rel.Node]term{},
@@ -119,7 +117,6 @@ func (v *version) sourceOf(n rel.Node) (name string, ok bool) {
 // describe computes all terms.
 func (v *version) describe() {
 	for _, n := range v.nodes {
-		v.countJoins(n)
 		if source, ok := v.sourceOf(n); ok {
 			v.rows[n] = combine("source "+source, v.timeOf(n))
 		} else if d, ok := n.(*rel.Dedup); ok && d.OfSource { // it is compared as a setting of the source
@@ -140,22 +137,6 @@ func (v *version) describe() {
 				v.columns[c.ID] = v.fieldTerm(f)
 			}
 		}
-	}
-}
-
-func (v *version) countJoins(n rel.Node) {
-	switch n := n.(type) {
-	case rel.RowStep:
-		v.joins[n] = v.joins[n.Own().From]
-	case rel.Operator:
-		for _, in := range n.Base().Inputs {
-			v.joins[n] = max(v.joins[n], v.joins[in.From])
-		}
-		_, isJoin := n.(*rel.Join)
-		if l, isLookup := n.(*rel.StateLookup); isJoin || isLookup && l.AsOf() {
-			v.joins[n]++
-		}
-	default: // no join precedes it
 	}
 }
 

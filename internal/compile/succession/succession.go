@@ -86,7 +86,7 @@ func (p *pairing) predecessor(v *version, x *operator) (_ *operator, isAmbiguous
 	hasKey := func(o *operator) bool { return o.Key == x.Key }
 	candidates, rivals := matching(was.Operators, hasKey), matching(v.Operators, hasKey)
 	if candidates == nil && x.Groups != "" {
-		candidates = matching(was.Operators, func(o *operator) bool { return hasMoreJoins(o, x) })
+		candidates = matching(was.Operators, func(o *operator) bool { return hasOtherJoins(o, x) })
 		rivals = matching(v.Operators, func(o *operator) bool { return o.Groups == x.Groups })
 	}
 	if view := p.before[x.View]; view != nil {
@@ -106,11 +106,9 @@ func (p *pairing) predecessor(v *version, x *operator) (_ *operator, isAmbiguous
 	return nil, len(gone) > 0
 }
 
-// hasMoreJoins reports whether two aggregates of append-only rows have the same groups, and x follows the joins of old and
-// further ones.
-func hasMoreJoins(old, x *operator) bool {
-	isGone := func(join string) bool { return !slices.Contains(x.Joins, join) }
-	return x.Groups != "" && x.Groups == old.Groups && len(x.Joins) > len(old.Joins) && !slices.ContainsFunc(old.Joins, isGone)
+// hasOtherJoins reports whether two aggregates of append-only rows have the same groups, and follow different joins.
+func hasOtherJoins(old, x *operator) bool {
+	return x.Groups != "" && x.Groups == old.Groups && !slices.Equal(old.Joins, x.Joins)
 }
 
 // inOwnView returns the counterpart of x in the view that the query takes it from. It returns nil if x is the query's own.
@@ -142,7 +140,7 @@ func Successors(e Edit) []plan.Successor {
 			s.IsAmbiguous = isAmbiguous
 			if old != nil {
 				s.OldStates = old.States
-				s.HasMoreJoins = hasMoreJoins(old, x)
+				s.HasOtherJoins = hasOtherJoins(old, x)
 				s.OldInput = plan.Intake(old.Intake)
 			}
 			operators = append(operators, s)

@@ -27,6 +27,7 @@ func (a *assessor) assessDiscarded() {
 		name := r.NewName(old)
 		switch is := a.Is.State(name); {
 		case slices.Contains(a.Decisions.Drop, old), a.Was.Roles.IsCompanion(old):
+		case slices.Contains(r.Ended, old): // only its waiting rows matter, because its results stay in an aggregate
 		case is != nil && slices.Contains(r.Filled, name):
 			a.discard(was, a.Is.SourcesOf(is.Paths))
 		case slices.Contains(dropped, old), is == nil && a.Was.Roles.IsOperator(old):

@@ -23,15 +23,16 @@ func (a *assessor) assessWaiting() {
 	r := a.Resolution
 	existing := sinksOf(a.Was)
 	for _, name := range sinksOf(a.Is) {
-		isResent := slices.ContainsFunc(r.Resends, func(s plandiff.Resend) bool { return s.Name == name })
-		if slices.Contains(existing, name) && !isResent {
+		isCorrected := r.Resent(name) && !r.FollowsRejoined(a.Is.SinkOperators[name])
+		if slices.Contains(existing, name) && !isCorrected {
 			feeds := func(h plan.Holder) bool { return slices.Contains(h.Sinks, name) }
 			a.compareHolders(Subject{plandiff.Sink, name}, feeds, feeds)
 		}
 	}
 	for _, s := range a.Is.States {
 		name := s.Schema.Name
-		if !a.Is.Roles.Is(name, plan.RoleNamed) || !r.Keeps(name) {
+		keepsResults := r.Keeps(name) || r.FollowsRejoined(s.Joins)
+		if !a.Is.Roles.Is(name, plan.RoleNamed) || !keepsResults {
 			continue
 		}
 		old := r.OldName(name)

@@ -51,7 +51,7 @@ type Continuation struct {
 
 // continuation compares two operators or views in SQL. old is the name of the first in the store. ok is false if the
 // second cannot keep its rows.
-func (r *resolver) continuation(old, name string) (_ *Continuation, ok bool) {
+func (r *resolver) continuation(old, name string, hasOtherJoins bool) (_ *Continuation, ok bool) {
 	current := old
 	if r.was.State(old) == nil {
 		current = r.out.NewName(old)
@@ -59,7 +59,7 @@ func (r *resolver) continuation(old, name string) (_ *Continuation, ok bool) {
 	if r.is.Operators == nil || r.was.State(current) == nil || r.is.State(name) == nil {
 		return nil, false
 	}
-	c, ok := r.is.Operators.Continue(r.was.Logical, r.d.Sources, old, name)
+	c, ok := r.is.Operators.Continue(r.was.Logical, r.d.Sources, old, name, hasOtherJoins)
 	if !ok {
 		return nil, false
 	}

@@ -70,8 +70,9 @@ type Resolution struct {
 
 	// Rewrites lists the aggregates and views that keep their rows with other columns.
 	Rewrites []Rewrite
-	// Begun lists the states of the new joins that begin empty before an aggregate which keeps its rows.
-	Begun []string
+	// Rejoined lists the aggregates in SQL that keep their rows although the joins before them change. Begun has the states
+	// of their new joins, which begin empty, and Ended those of the joins that they no longer have.
+	Rejoined, Begun, Ended []string
 	// Timers lists the kept states whose timers are set again.
 	Timers []MovedTimers
 	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.
@@ -176,6 +177,9 @@ func (r *Resolution) Dropped() (states []string) {
 	}
 	return states
 }
+
+// FollowsRejoined reports whether one of the operators before a view or a sink is among Rejoined.
+func (r *Resolution) FollowsRejoined(operators []string) bool { return overlap(operators, r.Rejoined) }
 
 // Resent reports whether a sink is among Resends.
 func (r *Resolution) Resent(sink string) bool {

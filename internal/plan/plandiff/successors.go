@@ -50,20 +50,28 @@ func (s *succession) operator(next *plan.Successor) {
 		return
 	}
 	var newJoins []string
-	if next.HasMoreJoins && s.mayAccept(next) {
+	if next.HasOtherJoins && s.mayAccept(next) {
 		newJoins = s.joinsToBegin(next)
 	}
 	isKept := next.OldStates != nil && s.mayKeep(next, newJoins...) && s.takeOver(next, next.OldStates, next.States)
-	if isKept && newJoins != nil {
+	if isKept && next.HasOtherJoins {
 		s.begin(newJoins)
+		s.out.Rejoined = append(s.out.Rejoined, next.States[0])
+		s.out.Ended = append(s.out.Ended, slices.DeleteFunc(slices.Clone(s.was.State(next.OldStates[0]).Joins), s.continues)...)
 		i := slices.IndexFunc(s.out.Steps, func(o Step) bool { return o.Action == ActionAccept && o.Name == next.Query })
 		if i >= 0 {
-			s.out.Steps[i].Means = "its rows are kept, and its new join or lookup applies only to later rows of streams"
+			s.out.Steps[i].Means = "its rows are kept, and its new joins and lookups apply only to later rows of streams"
 		}
 	}
 	for _, name := range next.States {
 		s.needsInput[name] = !isKept && !s.followsFromRows(next)
 	}
+}
+
+// continues reports whether a stored operator, or the owner of a companion, stays in use under any name.
+func (s *succession) continues(old string) bool {
+	owner := s.roles.Owner(old)
+	return s.is.State(owner) != nil || slices.Contains(slices.Sorted(maps.Values(s.from)), owner)
 }
 
 // joinsToBegin lists the new joins and lookups before an operator that can do without earlier input.
@@ -154,9 +162,17 @@ func (s *succession) differsOnlyInQuery(is *plan.StateDefinition) bool {
 	return was != nil && s.keepsSchemas(is.Schema.Name) && slices.EqualFunc(was.Paths, is.Paths, isSame)
 }
 
+// keepsInput is keepsSources for a successor that takes the rows of old. An aggregate may lose the sources of a join.
+func (s *succession) keepsInput(next *plan.Successor, old, name string) bool {
+	return next.HasOtherJoins && s.mayAccept(next) || s.keepsSources(s.was.State(old), s.is.State(name))
+}
+
 // keepsSources reports whether a state still has all sources that its predecessor had. An accepted edit may leave a
 // table, as when it removes a lookup.
 func (s *succession) keepsSources(was, is *plan.StateDefinition) bool {
+	if s.out.FollowsRejoined(is.Joins) {
+		return true
+	}
 	return !slices.ContainsFunc(was.Paths, func(w plan.Path) bool {
 		hasHistory := s.was.State(plan.RoleHistory.Of(w.Source)) != nil // rows may be waiting in an as-of lookup
 		mayLeave := s.d.Accept && !s.d.FillsQueries && IsTable(&s.was, w.Source) && !hasHistory
@@ -201,7 +217,7 @@ func (s *succession) takeOver(next *plan.Successor, old, names []string) bool {
 func (s *succession) continueStates(next *plan.Successor, old, names []string, isAccepted bool) bool {
 	all := make([]*Continuation, len(names))
 	for i, name := range names {
-		if !s.canMove(old[i], name) {
+		if !s.canMove(old[i], name) || !s.keepsInput(next, old[i], name) {
 			return false
 		}
 		if next.States == nil && !next.Input.Appends { // it has the same input and the same columns
@@ -211,7 +227,7 @@ func (s *succession) continueStates(next *plan.Successor, old, names []string, i
 		if next.States == nil {
 			stored = next.OldQuery
 		}
-		k, ok := s.continuation(stored, name)
+		k, ok := s.continuation(stored, name, next.HasOtherJoins)
 		if !ok || next.Input.Updaters != nil && !k.SameInput {
 			return false
 		}
@@ -240,8 +256,7 @@ func (s *succession) mayAccept(next *plan.Successor) bool {
 
 // canMove reports whether the decisions leave a state free to take the rows of another.
 func (s *succession) canMove(old, name string) bool {
-	was, is := s.was.State(old), s.is.State(name)
-	if was == nil || is == nil || s.asked(name) || s.filled(name) || s.leaves(old) || !s.keepsSources(was, is) {
+	if s.was.State(old) == nil || s.is.State(name) == nil || s.asked(name) || s.filled(name) || s.leaves(old) {
 		return false
 	}
 	replacesView := old != name && s.holds(name) && !s.roles.IsOperator(name)

@@ -1,6 +1,9 @@
 package waiting
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 const (
 	sqlTotals = `CREATE MATERIALIZED VIEW totals AS SELECT i.k, sum(i.id) AS amount, count(*) AS n FROM invoices i /* join */
@@ -30,4 +33,41 @@ func TestAnAggregateKeepsItsRowsAfterANewJoin(t *testing.T) {
 	s.check(s.migrate(s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid"), "--accept"))
 	s.bill([]event{{7, "a", minute(10)}, {3, "b", minute(10)}}, []event{{9, "a", minute(15)}}, 100)
 	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2,9", "b,200,1,")
+}
+
+func TestAnAggregateKeepsItsRowsAfterItsJoinIsEdited(t *testing.T) {
+	const joinByID = "JOIN payments p ON p.id = i.id AND p.at BETWEEN i.at AND i.at + interval '1 hour'"
+	for name, c := range map[string]struct {
+		join string
+		want []string
+	}{
+		"removed":     {"", []string{"a,507,2", "b,300,1", "c,400,1"}},
+		"another key": {joinByID, []string{"a,507,2", "c,400,1"}},
+		"left":        {"LEFT " + intervalJoin, []string{"a,507,2", "b,300,1", "c,400,1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openSQL(t, strings.Replace(sqlTotals, "/* join */", intervalJoin, 1))
+			s.bill([]event{{500, "a", minute(1)}, {200, "b", minute(2)}}, []event{{1, "a", minute(3)}}, 5)
+			text := s.edited(intervalJoin, c.join)
+			s.refuses(s.migrate(text), "--accept --accept-loss totals")
+			s.refuses(s.migrate(text, "--accept"), "view totals may miss the results of")
+			s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
+			invoices := []event{{7, "a", minute(10)}, {300, "b", minute(10)}, {400, "c", minute(11)}}
+			s.bill(invoices, []event{{7, "a", minute(15)}, {400, "c", minute(16)}}, 100)
+			s.expect("totals", s.query("SELECT * FROM totals"), c.want...)
+		})
+	}
+}
+
+func TestAnAggregateKeepsItsRowsAfterItsLookupIsRemoved(t *testing.T) {
+	s := openSQL(t, sqlCustomers+strings.Replace(sqlTotals, "/* join */", asOfLookup, 1))
+	s.read(input{
+		"customers": {customer{"a", "north", 1, minute(0)}, customer{"c", "west", 1, minute(20)}},
+		"invoices":  {event{500, "a", minute(1)}, event{200, "a", minute(30)}}, // the second waits for the table
+	})
+	text := s.edited(asOfLookup, "")
+	s.refuses(s.migrate(text, "--accept"), "view totals may miss the results of")
+	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
+	s.read(input{"invoices": {event{7, "a", minute(40)}}})
+	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2")
 }
