@@ -3,6 +3,7 @@ package changeplan
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
@@ -96,7 +97,9 @@ func (l *partList) add(p Part) {
 		own.Details = nil
 	}
 	if slices.Index(precedence, p.Outcome) > slices.Index(precedence, own.Outcome) {
-		own.Outcome, own.From = p.Outcome, p.From
+		own.Outcome = p.Outcome
+		own.From = p.From
+		own.Since = p.Since
 	}
 	for _, text := range p.Details {
 		if !slices.Contains(own.Details, text) {
@@ -138,6 +141,7 @@ func (a *assessor) partOf(s *plandiff.Step) Part {
 	}
 	if s.Action == plandiff.ActionBackfill || s.Action == plandiff.ActionRebuild {
 		p.From = a.originOf(s.Name)
+		p.Since = a.completeSince(s.Name)
 	}
 	p.Details = []string{detail}
 	return p
@@ -157,6 +161,22 @@ func (a *assessor) originOf(name string) Origin {
 		return RemainingInput
 	}
 	return RecordedInput
+}
+
+// completeSince returns Part.Since for a filled state.
+func (a *assessor) completeSince(name string) (since time.Time) {
+	for _, e := range a.Fills.Losses {
+		if !e.IsOfInput() || !slices.Contains(e.States, name) {
+			continue
+		}
+		if e.Until.IsZero() {
+			return time.Time{}
+		}
+		if e.Until.After(since) {
+			since = e.Until.UTC()
+		}
+	}
+	return since
 }
 
 // describeAspect says what differs. If a difference has no old or new value, its Aspect is already a full description.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -43,6 +44,8 @@ type Part struct {
 	Outcome Outcome `json:"outcome"`
 	// From is set if the outcome is Filled.
 	From Origin `json:"from,omitempty"`
+	// Since is set if the fill lacks input that was read up to a known time. It has all that was read after it.
+	Since time.Time `json:"since,omitzero"`
 	// Details describe the outcome for people.
 	Details []string `json:"details,omitempty"`
 }

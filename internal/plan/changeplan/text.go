@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/safetext"
 )
@@ -39,6 +40,9 @@ func (p *Plan) Table() string {
 		details := part.Details
 		if details == nil && part.Outcome == Changed {
 			details = []string{"its rows are kept, and the edit applies from now on"}
+		}
+		if !part.Since.IsZero() {
+			details = append(slices.Clip(details), "it has only the input that was read after "+part.Since.Format(time.RFC3339))
 		}
 		lead := string(part.Outcome) + "\t" + safetext.EscapeLine(part.Subject.String())
 		for _, text := range details {

@@ -1,5 +1,7 @@
 package fillplan
 
+import "time"
+
 // Facts is what the planner knows about a store and its sources. States and sources have their names after the migration.
 type Facts struct {
 	Losses []Loss
@@ -18,6 +20,8 @@ type Loss struct {
 	Source string
 	// Text is a clause for users, such as "orders/orders-0 has lost offsets 0 to 499".
 	Text string
+	// Until is when the last of the input that is gone was read. It is zero if that is not known.
+	Until time.Time
 }
 
 // IsOfInput reports whether input is gone. A replay then needs the decision from_input.

@@ -40,7 +40,7 @@ func lostInput(past plan.Past) (losses []fillplan.Loss) {
 	for _, source := range slices.Sorted(maps.Keys(past.Gone)) {
 		for _, gap := range past.Gone[source] {
 			if gap.Kind != plan.GapTrimmed { // that is changeplan.TrimmedLedger
-				losses = append(losses, fillplan.Loss{Source: source, Text: gap.String()})
+				losses = append(losses, fillplan.Loss{Source: source, Text: gap.String(), Until: gap.Time})
 			}
 		}
 	}

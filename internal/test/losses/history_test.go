@@ -3,6 +3,7 @@ package losses
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 const revenue = "CREATE MATERIALIZED VIEW revenue AS SELECT customer, count(*) AS n, sum(amount) AS total FROM orders GROUP BY customer;\n"
@@ -131,4 +132,19 @@ func TestADryRunPrintsThePlan(t *testing.T) {
 		parts = append(parts, part.Subject.String()+" "+string(part.Outcome)+" "+string(part.From))
 	}
 	p.expect("the parts", parts, "view overall filled recorded_input", "view revenue filled recorded_input")
+}
+
+func TestThePlanSaysSinceWhenAFillHasItsInput(t *testing.T) {
+	before := time.Now().Truncate(time.Second)
+	p := withRevenue(t)
+	if part := p.migrate(0, "--dry-run", "--rebuild", "revenue").Parts[0]; !part.Since.IsZero() {
+		t.Errorf("with all input, the plan has %+v", part)
+	}
+	p.expire("orders")
+	flags := []string{"--dry-run", "--rebuild", "revenue", "--from-input"}
+	since := p.migrate(0, flags...).Parts[0].Since
+	if since.Before(before) || since.After(time.Now()) {
+		t.Errorf("the input was read after %s, but the plan says %s", before, since)
+	}
+	p.says(p.exits(0, "migrate", flags...), "only the input that was read after "+since.Format(time.RFC3339))
 }
