@@ -73,6 +73,8 @@ func (c *comparison) followers(operator string) (all []string) {
 // ActionRetime is the action of a step that sets the timers of a state again.
 const ActionRetime = "retime"
 
+const meansRetimed = "its timers are set again: what has stopped waiting does not return, and what is overdue is emitted at once"
+
 // MovedTimers is a state that keeps its rows, and gets new timers for them.
 type MovedTimers struct {
 	State string
@@ -99,7 +101,7 @@ func (r *resolver) moveTimers() {
 		}
 		r.out.Timers = append(r.out.Timers, moved)
 		owner := r.roles.Owner(name)
-		r.step(Step{Action: ActionRetime, Kind: State, Subject: owner, Name: owner, Means: "its timers are set again"})
+		r.step(Step{Action: ActionRetime, Kind: State, Subject: owner, Name: owner, Means: meansRetimed})
 	}
 }
 
