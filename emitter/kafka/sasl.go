@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/client"
-	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/krberror"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -230,14 +229,9 @@ func (s *SASL) password() (string, error) {
 
 // krb5 returns a Kerberos client that has not logged in yet.
 func (s *SASL) krb5() (*client.Client, error) {
-	path := orDefault(s.KRB5Conf, DefaultKRB5Conf)
-	text, err := readSecret("sasl.krb5_conf", path)
+	conf, err := loadKRB5Conf(orDefault(s.KRB5Conf, DefaultKRB5Conf))
 	if err != nil {
 		return nil, err
-	}
-	conf, err := config.NewFromString(text)
-	if err != nil {
-		return nil, configError("sasl.krb5_conf", "write it in the form of krb5.conf", "%s: %w", path, err)
 	}
 	name, realm, _ := strings.Cut(s.Principal, "@")
 	settings := client.DisablePAFXFAST(s.DisableFAST)

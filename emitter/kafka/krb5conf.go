@@ -1,0 +1,176 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jcmturner/gokrb5/v8/config"
+)
+
+// The Kerberos library's parser ignores includes, keeps only the last [realms] section, and refuses valid values of
+// settings that it never uses. This file therefore reads krb5.conf by MIT's rules, and passes the library one flat text
+// with the settings that a client needs.
+
+// maxIncludeDepth ends a cycle of includes.
+const maxIncludeDepth = 10
+
+var (
+	// usedDefaults lists the settings of [libdefaults] that affect the library's client.
+	usedDefaults = []string{
+		"allow_weak_crypto", "canonicalize", "clockskew", "default_realm", "default_tgs_enctypes", "default_tkt_enctypes",
+		"dns_lookup_kdc", "extra_addresses", "forwardable", "kdc_default_options", "noaddresses",
+		"preferred_preauth_types", "proxiable", "renew_lifetime", "ticket_lifetime", "udp_preference_limit",
+	}
+	includeDirective = regexp.MustCompile(`^(include|includedir)\s+([^=\s].*?)\s*$`)
+	// includedName matches the files that includedir reads. It leaves out the backups of editors and package managers.
+	includedName = regexp.MustCompile(`^([\w-]+|[^.].*\.conf)$`)
+)
+
+// krb5Setting is a line NAME = VALUE of krb5.conf.
+type krb5Setting struct {
+	path  []string // the section, the enclosing groups such as a realm, and the name
+	value string
+}
+
+// loadKRB5Conf reads a Kerberos configuration with the files that it includes.
+func loadKRB5Conf(path string) (*config.Config, error) {
+	const remedy = "write it in the form of krb5.conf"
+	text, err := readSecret("sasl.krb5_conf", path)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := parseKRB5Conf(path, text, 0)
+	if err != nil {
+		return nil, configError("sasl.krb5_conf", remedy+", and include only readable files", "%w", err)
+	}
+	conf, err := config.NewFromString(flattenKRB5Conf(settings))
+	if err != nil {
+		return nil, configError("sasl.krb5_conf", remedy, "%s or a file that it includes: %w", path, err)
+	}
+	return conf, nil
+}
+
+// parseKRB5Conf returns the settings of a file in their order, with those of an included file in place of its directive.
+func parseKRB5Conf(file, text string, depth int) (all []krb5Setting, _ error) {
+	var path []string // the current section and groups
+	for i, line := range strings.Split(text, "\n") {
+		if directive := includeDirective.FindStringSubmatch(line); directive != nil {
+			included, err := includeKRB5Conf(directive[2], directive[1] == "includedir", depth+1)
+			if err != nil {
+				return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)
+			}
+			all = append(all, included...)
+			continue
+		}
+		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
+			line = line[:comment]
+		}
+		line = strings.TrimSpace(line)
+		name, value, isSetting := strings.Cut(line, "=")
+		name = strings.TrimRight(name, "* \t")
+		value = strings.TrimSpace(value)
+		switch {
+		case strings.HasPrefix(line, "["):
+			section, _, _ := strings.Cut(line[1:], "]")
+			path = []string{section}
+		case path == nil, line == "":
+		case line == "{" && len(all) > 0 && all[len(all)-1].value == "": // the group's name is on the line before
+			path = all[len(all)-1].path
+			all = all[:len(all)-1]
+		case strings.HasPrefix(line, "}") && len(path) > 1:
+			path = path[:len(path)-1]
+		case isSetting && value == "{":
+			path = slices.Concat(path, []string{name})
+		case isSetting:
+			all = append(all, krb5Setting{slices.Concat(path, []string{name}), value})
+		case path[0] == "libdefaults", path[0] == "realms", path[0] == "domain_realm":
+			return nil, fmt.Errorf("%s:%d: expected NAME = VALUE", file, i+1)
+		}
+	}
+	return all, nil
+}
+
+// includeKRB5Conf returns the settings of a file, or of a directory's files in the order of their names. Unlike MIT's
+// library, it skips what does not exist, because containers often get a host's krb5.conf without its directories.
+func includeKRB5Conf(path string, isDir bool, depth int) ([]krb5Setting, error) {
+	if depth > maxIncludeDepth {
+		return nil, errors.New("the files include each other")
+	}
+	files := []string{path}
+	if isDir {
+		var err error
+		if files, err = includedFiles(path); err != nil {
+			return nil, err
+		}
+	}
+	var all []krb5Setting
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		settings, err := parseKRB5Conf(file, string(text), depth)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, settings...)
+	}
+	return all, nil
+}
+
+func includedFiles(dir string) (files []string, _ error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		if !e.IsDir() && includedName.MatchString(e.Name()) {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files, nil
+}
+
+// flattenKRB5Conf writes each section and realm once. The first value of a setting wins, but a realm has all its KDCs.
+func flattenKRB5Conf(settings []krb5Setting) string {
+	var defaults, domains, realms []string
+	kdcs := map[string]string{} // the lines of each realm
+	seen := map[string]bool{}
+	for _, s := range settings {
+		section := s.path[0]
+		name := strings.ToLower(s.path[len(s.path)-1])
+		line := name + " = " + s.value + "\n"
+		isFirst := len(s.path) == 2 && !seen[section+" "+name]
+		if isFirst {
+			seen[section+" "+name] = true
+		}
+		switch {
+		case section == "libdefaults" && isFirst && slices.Contains(usedDefaults, name):
+			defaults = append(defaults, line)
+		case section == "domain_realm" && isFirst:
+			domains = append(domains, line)
+		case section == "realms" && len(s.path) == 3 && name == "kdc" && s.value != "":
+			realm := s.path[1]
+			if kdcs[realm] == "" {
+				realms = append(realms, realm)
+			}
+			kdcs[realm] += line
+		}
+	}
+
+	// The library confuses an empty section with the next one, so each begins with an empty line.
+	var text strings.Builder
+	text.WriteString("[libdefaults]\n\n" + strings.Join(defaults, ""))
+	text.WriteString("[domain_realm]\n\n" + strings.Join(domains, ""))
+	text.WriteString("[realms]\n\n")
+	for _, realm := range realms {
+		text.WriteString(realm + " = {\n" + kdcs[realm] + "}\n")
+	}
+	return text.String()
+}
