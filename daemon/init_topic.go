@@ -90,7 +90,11 @@ func connectionFromEnv() []starter.Setting {
 	settings := []starter.Setting{{Name: "brokers", Values: []string{"${KAFKA_BROKERS}"}, List: true}}
 	for _, group := range [][]string{
 		{"tls", "", "ca_file", "cert_file", "key_file", "server_name"},
-		{"sasl", "mechanism", "user", "password", "password_file", "token_file", "principal", "keytab_file", "krb5_conf", "service"},
+		{
+			"sasl", "mechanism", "user", "password", "password_file",
+			"token_file", "token_url", "token_ca_file", "client_id", "client_secret", "client_secret_file", "scope",
+			"extensions", "principal", "keytab_file", "krb5_conf", "service",
+		},
 	} {
 		var set []starter.Setting
 		for _, key := range group[1:] {

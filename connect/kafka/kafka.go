@@ -60,8 +60,10 @@ func New(brokers ...string) *Cluster {
 
 // FromEnv reads the settings from the environment: KAFKA_BROKERS (host:port, separated by commas), KAFKA_CLIENT_ID;
 // KAFKA_RACK; KAFKA_TLS (true or false), KAFKA_TLS_CA_FILE, KAFKA_TLS_CERT_FILE, KAFKA_TLS_KEY_FILE,
-// KAFKA_TLS_SERVER_NAME; KAFKA_SASL_MECHANISM, KAFKA_SASL_USER, KAFKA_SASL_PASSWORD, KAFKA_SASL_PASSWORD_FILE,
-// KAFKA_SASL_TOKEN_FILE; KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE.
+// KAFKA_TLS_SERVER_NAME; KAFKA_SASL_MECHANISM, KAFKA_SASL_USER, KAFKA_SASL_PASSWORD, KAFKA_SASL_PASSWORD_FILE;
+// KAFKA_SASL_TOKEN_FILE, KAFKA_SASL_TOKEN_URL, KAFKA_SASL_TOKEN_CA_FILE, KAFKA_SASL_CLIENT_ID,
+// KAFKA_SASL_CLIENT_SECRET, KAFKA_SASL_CLIENT_SECRET_FILE, KAFKA_SASL_SCOPE, KAFKA_SASL_EXTENSIONS;
+// KAFKA_SASL_PRINCIPAL, KAFKA_SASL_KEYTAB_FILE, KAFKA_SASL_KRB5_CONF, KAFKA_SASL_SERVICE.
 // AWS_MSK_IAM uses the standard AWS variables.
 //
 // A missing or invalid setting is reported only when a source or a sink is opened, so a pipeline can be built and
@@ -97,15 +99,22 @@ func FromEnv() *Cluster {
 		}
 	}
 	c.cfg.SASL = SASL{
-		Mechanism:    os.Getenv("KAFKA_SASL_MECHANISM"),
-		User:         os.Getenv("KAFKA_SASL_USER"),
-		Password:     os.Getenv("KAFKA_SASL_PASSWORD"),
-		PasswordFile: os.Getenv("KAFKA_SASL_PASSWORD_FILE"),
-		TokenFile:    os.Getenv("KAFKA_SASL_TOKEN_FILE"),
-		Principal:    os.Getenv("KAFKA_SASL_PRINCIPAL"),
-		KeytabFile:   os.Getenv("KAFKA_SASL_KEYTAB_FILE"),
-		KRB5Conf:     os.Getenv("KAFKA_SASL_KRB5_CONF"),
-		Service:      os.Getenv("KAFKA_SASL_SERVICE"),
+		Mechanism:        os.Getenv("KAFKA_SASL_MECHANISM"),
+		User:             os.Getenv("KAFKA_SASL_USER"),
+		Password:         os.Getenv("KAFKA_SASL_PASSWORD"),
+		PasswordFile:     os.Getenv("KAFKA_SASL_PASSWORD_FILE"),
+		TokenFile:        os.Getenv("KAFKA_SASL_TOKEN_FILE"),
+		TokenURL:         os.Getenv("KAFKA_SASL_TOKEN_URL"),
+		TokenCAFile:      os.Getenv("KAFKA_SASL_TOKEN_CA_FILE"),
+		ClientID:         os.Getenv("KAFKA_SASL_CLIENT_ID"),
+		ClientSecret:     os.Getenv("KAFKA_SASL_CLIENT_SECRET"),
+		ClientSecretFile: os.Getenv("KAFKA_SASL_CLIENT_SECRET_FILE"),
+		Scope:            os.Getenv("KAFKA_SASL_SCOPE"),
+		Extensions:       os.Getenv("KAFKA_SASL_EXTENSIONS"),
+		Principal:        os.Getenv("KAFKA_SASL_PRINCIPAL"),
+		KeytabFile:       os.Getenv("KAFKA_SASL_KEYTAB_FILE"),
+		KRB5Conf:         os.Getenv("KAFKA_SASL_KRB5_CONF"),
+		Service:          os.Getenv("KAFKA_SASL_SERVICE"),
 	}
 	return c
 }

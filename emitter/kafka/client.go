@@ -61,20 +61,15 @@ func (c Config) ClientOptions(log hclog.Logger) ([]kgo.Opt, error) {
 }
 
 func (t TLS) config() (*tls.Config, error) {
+	roots, err := readCAs("tls.ca_file", t.CAFile)
+	if err != nil {
+		return nil, err
+	}
 	conf := &tls.Config{
 		MinVersion:         tls.VersionTLS12,
+		RootCAs:            roots,
 		ServerName:         t.ServerName,
 		InsecureSkipVerify: t.InsecureSkipVerify, //nolint:gosec // the user's explicit choice
-	}
-	if t.CAFile != "" {
-		pem, err := os.ReadFile(t.CAFile)
-		if err != nil {
-			return nil, configError("tls.ca_file", "name a readable PEM file", "%w", err)
-		}
-		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, configError("tls.ca_file", "name a PEM file with certificates", "%s holds no certificate", t.CAFile)
-		}
 	}
 	if t.CertFile != "" {
 		load := func() (*tls.Certificate, error) {
@@ -88,6 +83,22 @@ func (t TLS) config() (*tls.Config, error) {
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return load() }
 	}
 	return conf, nil
+}
+
+// readCAs returns the certificates of a PEM file. For an empty path it returns nil, which selects the system's roots.
+func readCAs(field, path string) (*x509.CertPool, error) {
+	if path == "" {
+		return nil, nil //nolint:nilnil // see above
+	}
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return nil, configError(field, "name a readable PEM file", "%w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, configError(field, "name a PEM file with certificates", "%s holds no certificate", path)
+	}
+	return roots, nil
 }
 
 func readSecret(field, path string) (string, error) {

@@ -65,7 +65,7 @@ func (e *Emitter) unreachable(err error) *batch.Error {
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "open", fmt.Errorf("brokers %s: %w", brokers, err),
 			"correct the user and the password or token, or grant the user Read and Describe on the topics")
 	}
-	if k, ok := errors.AsType[*batch.Error](err); ok && k.Op == opKerberos {
+	if k, ok := loginError(err); ok {
 		return batch.NewError(k.Kind, k.Code, "open", fmt.Errorf("brokers %s: %w", brokers, k.Err), k.Remedy)
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {

@@ -277,7 +277,7 @@ func dialFault(err error) *fault {
 func (c *checker) refusal(err error) *fault {
 	sasl := c.e.cfg.SASL
 	who := sasl.who()
-	if k, ok := errors.AsType[*batch.Error](err); ok && k.Op == opKerberos {
+	if k, ok := loginError(err); ok {
 		return newFault(k.Code, k.Err.Error(), k.Remedy)
 	}
 	switch {
@@ -309,6 +309,8 @@ func (s *SASL) who() string {
 		return "user " + s.User
 	case s.Principal != "":
 		return s.Principal
+	case s.ClientID != "":
+		return "client " + s.ClientID
 	}
 	return "these credentials"
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/aws"
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -50,7 +49,18 @@ type SASL struct {
 	User         string
 	Password     string
 	PasswordFile string // instead of Password; trailing newlines are removed
-	TokenFile    string // OAUTHBEARER: the file with the token
+
+	// OAUTHBEARER reads its token from TokenFile, or requests it from TokenURL with the client credentials flow, like
+	// Java's sasl.oauthbearer.token.endpoint.url. A requested token is renewed before it expires.
+	TokenFile        string
+	TokenURL         string
+	TokenCAFile      string // the CAs of TokenURL, in PEM; empty: the system's roots
+	ClientID         string // at the identity provider
+	ClientSecret     string
+	ClientSecretFile string // instead of ClientSecret
+	Scope            string // optional; separate several by spaces
+	// Extensions are sent with each token. Confluent Cloud requires "logicalCluster=lkc-123,identityPoolId=pool-456".
+	Extensions string
 
 	// GSSAPI is Kerberos. Each connection gets its own ticket, using KeytabFile, Password or PasswordFile.
 	Principal  string // app@EXAMPLE.COM, or app/host@EXAMPLE.COM
@@ -75,11 +85,19 @@ func (s *SASL) settings() []saslSetting {
 	passwords := []string{mechanismPlain, mechanismSHA256, mechanismSHA512}
 	withKRB5 := append(slices.Clone(passwords), mechanismKRB5)
 	krb5, iam := []string{mechanismKRB5}, []string{mechanismIAM}
+	bearer := []string{mechanismToken}
 	return []saslSetting{
 		{"user", s.User != "", passwords},
 		{"password", s.Password != "", withKRB5},
 		{"password_file", s.PasswordFile != "", withKRB5},
-		{"token_file", s.TokenFile != "", []string{mechanismToken}},
+		{"token_file", s.TokenFile != "", bearer},
+		{"token_url", s.TokenURL != "", bearer},
+		{"token_ca_file", s.TokenCAFile != "", bearer},
+		{"client_id", s.ClientID != "", bearer},
+		{"client_secret", s.ClientSecret != "", bearer},
+		{"client_secret_file", s.ClientSecretFile != "", bearer},
+		{"scope", s.Scope != "", bearer},
+		{"extensions", s.Extensions != "", bearer},
 		{"principal", s.Principal != "", krb5},
 		{"keytab_file", s.KeytabFile != "", krb5},
 		{"krb5_conf", s.KRB5Conf != "", krb5},
@@ -121,9 +139,7 @@ func (s *SASL) validate() error {
 	}
 	switch s.Mechanism {
 	case mechanismToken:
-		if s.TokenFile == "" {
-			return configError("sasl.token_file", "name the file that holds the token", "none is given")
-		}
+		return s.validateOAuth()
 	case mechanismKRB5:
 		return s.validateKRB5()
 	case mechanismIAM:
@@ -188,11 +204,7 @@ func (s SASL) mechanism() (sasl.Mechanism, error) {
 		}
 		return scram.Sha512(auth), try(s.password)
 	case mechanismToken:
-		token := func() (string, error) { return readSecret("sasl.token_file", s.TokenFile) }
-		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			t, err := token()
-			return oauth.Auth{Token: t}, err
-		}), try(token)
+		return s.oauthMechanism()
 	case mechanismKRB5:
 		return kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
 			c, err := s.krb5()
@@ -254,8 +266,17 @@ func (s *SASL) krb5() (*client.Client, error) {
 	return nil, configError("sasl.keytab_file", "name the keytab of this principal", "%s has no key of %s", s.KeytabFile, s.Principal)
 }
 
-// opKerberos is the Op of errors that come from Kerberos and not from the brokers.
-const opKerberos = "kerberos"
+// The Op of errors that come from a KDC or an identity provider, and not from the brokers.
+const (
+	opKerberos = "kerberos"
+	opOAuth    = "oauth"
+)
+
+// loginError returns the error of a KDC or an identity provider that err wraps, if there is one.
+func loginError(err error) (*batch.Error, bool) {
+	e, ok := errors.AsType[*batch.Error](err)
+	return e, ok && (e.Op == opKerberos || e.Op == opOAuth)
+}
 
 // login gets the client its first ticket, from the realm's KDC.
 func (s *SASL) login(c *client.Client) error {

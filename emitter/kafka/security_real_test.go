@@ -10,12 +10,15 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -329,6 +332,37 @@ func TestRealSecurity(t *testing.T) {
 		rotates(t, cfg,
 			func() { replaceFile(t, file, expired) },
 			func() { replaceFile(t, file, bearerToken("bearer", 2*time.Hour)) })
+	})
+
+	run("credentials", func(t *testing.T, b secured, cfg Config) {
+		var accepted atomic.Value
+		accepted.Store("old")
+		provider := func(w http.ResponseWriter, r *http.Request) {
+			if !grants(r, accepted.Load().(string)) {
+				respond(w, http.StatusUnauthorized, `{"error": "invalid_client"}`)
+				return
+			}
+			respond(w, http.StatusOK, fmt.Sprintf(`{"access_token": %q, "expires_in": 1}`, bearerToken("app", time.Hour)))
+		}
+		cfg.SASL = startProvider(t, provider)
+		cfg.SASL.Extensions = "logicalCluster=lkc-1,identityPoolId=pool-2"
+		refuses(t, cfg, "client secret")
+
+		file := tempFile(t, "old\n")
+		cfg.SASL.ClientSecret = ""
+		cfg.SASL.ClientSecretFile = file
+		b.permit(true, "app", cfg.Topics[0])
+		tokens := sharedTokenCache(cfg.SASL.tokenEndpoint())
+		revoke := func() {
+			accepted.Store("new")
+			for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+				if _, err := tokens.get(t.Context()); err != nil {
+					return
+				}
+			}
+			t.Fatal("the token has not expired")
+		}
+		rotates(t, cfg, revoke, func() { replaceFile(t, file, "new\n") })
 	})
 
 	run("subject", func(t *testing.T, b secured, cfg Config) {

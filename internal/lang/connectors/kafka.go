@@ -152,6 +152,33 @@ func KafkaConnection(shared bool) []connector.Setting {
 				Doc: "`OAUTHBEARER`: a token file, read for each authentication.",
 			},
 			{
+				Name: "token_url", Kind: connector.String,
+				Doc: "`OAUTHBEARER`: the token endpoint for the client credentials flow, instead of `token_file`.",
+			},
+			{
+				Name: "token_ca_file", Kind: connector.String,
+				Doc: "`OAUTHBEARER`: the CAs (PEM) of `token_url`, replacing the system's.",
+			},
+			{Name: "client_id", Kind: connector.String, Doc: "`OAUTHBEARER`: the client ID at `token_url`."},
+			{
+				Name: "client_secret", Kind: connector.String,
+				Doc:     "`OAUTHBEARER`: the client secret. Prefer an environment variable or file.",
+				Example: "client_secret: ${KAFKA_CLIENT_SECRET}",
+			},
+			{
+				Name: "client_secret_file", Kind: connector.String,
+				Doc: "`OAUTHBEARER`: a file with the client secret, read for each new token.",
+			},
+			{
+				Name: "scope", Kind: connector.String, Default: "none",
+				Doc: "`OAUTHBEARER`: the scopes to request, separated by spaces.",
+			},
+			{
+				Name: "extensions", Kind: connector.String, Default: "none",
+				Doc:     "`OAUTHBEARER`: SASL extensions, as `NAME=VALUE` separated by commas.",
+				Example: `extensions: "logicalCluster=lkc-123,identityPoolId=pool-456"`,
+			},
+			{
 				Name: "principal", Kind: connector.String, Doc: "`GSSAPI`: the client principal, `NAME@REALM`.",
 				Example: "principal: app@EXAMPLE.COM",
 			},
@@ -258,7 +285,11 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 	cfg.SASL = kafka.SASL{
 		Mechanism: sasl.Get("mechanism").Text, User: sasl.Get("user").Text, Password: sasl.Get("password").Text,
 		PasswordFile: sasl.Get("password_file").Text, TokenFile: sasl.Get("token_file").Text,
-		Principal: sasl.Get("principal").Text, KeytabFile: sasl.Get("keytab_file").Text,
+		TokenURL: sasl.Get("token_url").Text, TokenCAFile: sasl.Get("token_ca_file").Text,
+		ClientID: sasl.Get("client_id").Text, ClientSecret: sasl.Get("client_secret").Text,
+		ClientSecretFile: sasl.Get("client_secret_file").Text, Scope: sasl.Get("scope").Text,
+		Extensions: sasl.Get("extensions").Text,
+		Principal:  sasl.Get("principal").Text, KeytabFile: sasl.Get("keytab_file").Text,
 		KRB5Conf: sasl.Get("krb5_conf").Text, Service: sasl.Get("service").Text,
 		DisableFAST: sasl.Get("disable_fast").Bool,
 		AccessKey:   sasl.Get("access_key").Text, SecretKey: sasl.Get("secret_key").Text,

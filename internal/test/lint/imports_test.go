@@ -56,6 +56,7 @@ var owners = map[string][]string{
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},
 	"github.com/aws":            {"connect/blob/s3"},
+	"golang.org/x/oauth2":       {"emitter/kafka"},
 	"gocloud.dev":               {"connect/blob"},
 
 	// Formats.

@@ -31,6 +31,7 @@ var (
 
 	libKafka     = library{"twmb/franz-go", "klauspost/compress", "pierrec/lz4"}
 	libKerberos  = library{"jcmturner", "hashicorp/go-uuid", "golang.org/x/crypto", "golang.org/x/net"}
+	libOAuth     = library{"golang.org/x/oauth2"}
 	libZooKeeper = library{"go-zookeeper/zk"}
 	libPostgres  = library{"jackc"}
 	libRedis     = library{"redis/go-redis", "go.uber.org/atomic"}
@@ -66,7 +67,8 @@ var (
 	libYAML      = library{"goccy/go-yaml", "expr-lang/expr"}
 
 	// A pipeline file can name any connector and format.
-	libPipelineFiles = slices.Concat(libSQLTypes, libSQLParser, libYAML, libKafka, libKerberos, libZooKeeper, libPostgres,
+	libPipelineFiles = slices.Concat(libSQLTypes, libSQLParser, libYAML, libKafka, libKerberos, libOAuth, libZooKeeper,
+		libPostgres,
 		libRedis, libSQLite, libFiles, libXZ, libSchemas, libParquet)
 
 	libTestKits = library{"cockroachdb/datadriven", "pmezard/go-difflib", "go.uber.org/goleak", "pgregory.net/rapid"}
@@ -85,7 +87,7 @@ var mayLink = map[string][]library{
 	"connect/blob/gcs":         {libAWS, libAzure, libGoCloud, libGCS},
 	"connect/blob/s3":          {libAWS},
 	"connect/debezium":         {libSchemas},
-	"connect/kafka":            {libKafka, libKerberos},
+	"connect/kafka":            {libKafka, libKerberos, libOAuth},
 	"connect/postgres":         {libPostgres, libSQLTypes}, // it parses the text of PostgreSQL's values
 	"connect/schema":           {libSchemas},
 	"connect/zookeeper":        {libZooKeeper},
@@ -94,7 +96,7 @@ var mayLink = map[string][]library{
 	"emitter/emittertest":      {libTestKits},
 	"emitter/file":             {libFiles},
 	"emitter/file/container":   {libFiles, libXZ, libSchemas, libParquet},
-	"emitter/kafka":            {libKafka, libKerberos},
+	"emitter/kafka":            {libKafka, libKerberos, libOAuth},
 	"engine":                   {libPebble},
 	"engine/enginetest":        {libPebble},
 	"migrate/storm":            {libZooKeeper},
@@ -113,7 +115,7 @@ var mayLink = map[string][]library{
 	"state/redisstate":         {libRedis},
 	"state/sqlstate":           {libPostgres, libSQLite},
 	"txstate/kafkagroup":       {libKafka},
-	"txstate/kafkajournal":     {libKafka, libKerberos},
+	"txstate/kafkajournal":     {libKafka, libKerberos, libOAuth},
 	"txstate/pgjournal":        {libPostgres},
 	"txstate/txstatetest":      {libTestKits},
 	"txstate/zkstore":          {libZooKeeper},
