@@ -97,8 +97,10 @@ type shuffle struct {
 // resolve returns the column of a field by its name in the results.
 func (s *shuffle) resolve(name string) (rel.Column, bool) {
 	first, rest, _ := strings.Cut(name, ".")
+	_, isEvents := s.op.(*rel.Events)
+	ofQuery := isEvents && s.b.FlatNames // in SQL, the input is a sink's query, whose columns can have any name
 	switch {
-	case catalog.IsProperty(name) && !rel.Forwards(s.op):
+	case catalog.IsProperty(name) && !rel.Forwards(s.op) && !ofQuery:
 		return rel.Column{}, false
 	case s.alias == "" || first != s.alias:
 		return s.column(0, name)
