@@ -47,6 +47,8 @@ type Sink struct {
 	Folder func(time.Time) string
 	// Convert, if it is not nil, returns the expression that is encoded in place of a field, or nil for the field itself.
 	Convert func(field rel.Column) *scalar.Expr
+	// WritesNumbers, if it is not nil, reports whether the decimals in a field are numbers in JSON, and not strings.
+	WritesNumbers func(field string) bool
 	// NewWriter returns one task's encoder of the given columns. If it is nil, rows are written as JSON objects.
 	NewWriter func(fields []types.Field, columns []*vec.Column) RowWriter
 	// NewKeyWriter is the same for rel.Write.KeyFields. It is nil if keys are text.

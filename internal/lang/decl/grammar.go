@@ -50,6 +50,7 @@ func Grammar(streams, queries, tests *setting.Field) *setting.Field {
 				},
 			},
 			deadLettersField(),
+			defaultDecimalsField(),
 			{
 				Name: "sources", Kind: setting.Map, Keys: setting.Name, Required: true, Doc: "The inputs, by name.",
 				Item: sourceField(),

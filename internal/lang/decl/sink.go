@@ -34,6 +34,7 @@ func sinkField() *setting.Field {
 			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats("value")},
 		},
 		encodeKeyField(),
+		sinkDecimalsField(),
 		changesField(),
 		deliveredByField(),
 		{
@@ -82,7 +83,8 @@ type Sink struct {
 	WiderKey bool // see sinkport.Form
 	Outdated bool // see sinkport.Form
 
-	columnTypes map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
+	decimalNumbers bool                         // it writes JSON with json_decimals: number
+	columnTypes    map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
 }
 
 func (b *reader) sink(name string, n *setting.Node) *Sink {
@@ -121,6 +123,7 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 			s.Key = &b.AppendExpr(nil, "key", k)[0]
 		}
 	}
+	b.readDecimals(s, n.Get(jsonDecimals))
 	b.readEncodeKey(s, n.Get("encode_key"))
 	if changes := n.Get("changes"); changes != nil {
 		b.readChanges(s, changes)
@@ -169,6 +172,9 @@ func (s *Sink) Destination() string {
 		}
 	case !s.Table:
 		parts = append(parts, s.Encode.text())
+	}
+	if s.decimalNumbers {
+		parts = append(parts, "decimals as numbers")
 	}
 	if s.Key != nil {
 		parts = append(parts, "key "+s.Key.Parsed.String())

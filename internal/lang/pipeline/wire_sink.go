@@ -79,6 +79,7 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 				return s.EncodeKey.Writer(codecFields(fields), columns)
 			}
 		}
+		out.WritesNumbers = s.WritesNumbers
 		out.Convert, out.Connector.BySlots = s.Convert, s.BySlots != nil
 		if s.File != nil {
 			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.File.Unit) }

@@ -194,6 +194,7 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 	}
 	t.line("SET pipeline = %s;\n", sqldb.Literal(f.Name))
 	t.migratesAutomatically()
+	t.writesNumbers()
 	t.line("SET connections.postgres.url = '${%s}';", URLVariable)
 	t.line("")
 	t.comment("When the database's schema changes, wider types are adopted, and only the views that need something that is\n" +

@@ -64,7 +64,9 @@ func (d *Database) Following(patterns []string) Written {
 	t.comment("A view that multiplies the rows of a change for this long is suspended, so that the others continue.")
 	t.line("SET view_timeout = '30s';")
 	f.sessionPath(t)
-	t.line("\n-- Add your own indexes, sinks and further views below.")
+	t.line("")
+	t.writesNumbers()
+	t.line("-- Add your own indexes, sinks and further views below.")
 	f.IgnoreRowSecurity = true // readers do not see the tables, so those need no warning
 	var matching, taken int
 	for _, v := range f.views {

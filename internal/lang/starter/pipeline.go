@@ -189,6 +189,8 @@ func (p *Pipeline) Text() []byte {
 	t.line("pipeline: %s\n", p.Name)
 	t.line("# A record that does not fit stops the run. With skip, it is kept in the state _rejected instead.")
 	t.line("on_bad_record: stop\n")
+	t.line("# Sinks write a decimal as a number in JSON. The default is a string.")
+	t.line("json_decimals: number\n")
 	clock := p.first(func(f *Field) bool { return strings.HasPrefix(f.Type, "timestamp") })
 	if p.Changes != nil { // windows need rows that never change
 		clock = nil

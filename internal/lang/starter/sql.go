@@ -82,6 +82,7 @@ func (p *Pipeline) SQL() []byte {
 	}
 	t.line("SET pipeline = '%s';\n", p.Name)
 	t.migratesAutomatically()
+	t.writesNumbers()
 	t.line("-- If a query fails on a row that can change, only its view fails, until the row is corrected. Any other record")
 	t.line("-- that does not fit stops the run. With 'skip', both are kept in the state _rejected instead.")
 	t.line("SET on_bad_record = 'fail_view';\n")
@@ -180,4 +181,10 @@ func (p *Pipeline) views(t *text) {
 func (t *text) migratesAutomatically() {
 	t.line("-- A start fills the views that you have added or changed. So does each save, under run --watch.")
 	t.line("SET migration.auto = true;\n")
+}
+
+// writesNumbers writes the setting that makes the sinks of a new pipeline write decimals as JSON numbers.
+func (t *text) writesNumbers() {
+	t.line("-- Sinks write a numeric, such as a sum, as a number in JSON. The default is a string.")
+	t.line("SET json_decimals = 'number';\n")
 }

@@ -37,8 +37,9 @@ const shortLead = 16
 
 // jsonColumn writes one member of JSON objects.
 type jsonColumn struct {
-	lead  []byte // a comma, the name as a JSON key and a colon
-	times value.TimeWriter
+	lead    []byte // a comma, the name as a JSON key and a colon
+	times   value.TimeWriter
+	numbers bool // its decimals are written as numbers
 }
 
 // New returns the encoder of a write. column returns where the caller keeps a column, or nil for 0. computed returns
@@ -61,7 +62,8 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 		}
 		lead := append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(c.Name)), ':')
 		e.columns = append(e.columns, values)
-		e.members = append(e.members, jsonColumn{lead: lead})
+		numbers := to.WritesNumbers != nil && to.WritesNumbers(c.Name)
+		e.members = append(e.members, jsonColumn{lead: lead, numbers: numbers})
 		e.all = append(e.all, i)
 	}
 	if to.NewWriter != nil {
@@ -172,6 +174,8 @@ func (e *Encoder) appendObject(dst []byte, i int, columns []int) []byte {
 			dst = value.AppendJSONString(dst, c.Str[i])
 		case kind == vec.Time:
 			dst = append(m.times.Append(append(dst, '"'), c.Instant(i)), '"')
+		case m.numbers:
+			dst = appendWithNumbers(dst, c.Value(i))
 		default:
 			dst = value.AppendJSON(dst, c.Value(i))
 		}

@@ -312,3 +312,18 @@ func TestAppendedDocumentsKeepTheirFieldsInRedis(t *testing.T) {
 		t.Errorf("the hash has the fields %q, error %v", fields, err)
 	}
 }
+
+func TestDecimalsAsNumbersInRedis(t *testing.T) {
+	t.Parallel()
+	p, addr, hash := newProject(t), testenv.Redis(t).Addr, testenv.Unique("decimals")
+	p.write("in.jsonl", `{"d":1.5,"n":2}`+"\n")
+	p.run(0, "SET json_decimals = 'number';"+fromJSON("src (d numeric NOT NULL, n bigint NOT NULL)")+
+		fmt.Sprintf(`CREATE TABLE s WITH (connector = 'redis', url = 'redis://%s', hash = '%s')
+		AS SELECT d, n, sum(n) AS total, count(*) AS records FROM src GROUP BY d, n`, addr, hash))
+	client := redis.NewClient(&redis.Options{Addr: addr})
+	defer client.Close()
+	stored, err := client.HGetAll(t.Context(), hash).Result()
+	if got, want := fmt.Sprint(stored), `map[["1.5",2]:{"total":2,"records":1}]`; err != nil || got != want {
+		t.Errorf("the hash is %s, error %v; want %s", got, err, want)
+	}
+}
