@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
 
-// KeyFormat encodes the keys of records. The results of schema.Avro and schema.Protobuf implement it.
+// KeyFormat encodes the keys of records. Serde and the results of schema.Avro and schema.Protobuf implement it.
 type KeyFormat[K any] interface {
 	// Describe identifies the format and its schema.
 	Describe() string
@@ -20,7 +20,7 @@ type KeyFormat[K any] interface {
 	KeyWriter(topic string) (codec.Encode[K], codec.Head, error)
 }
 
-// EncodedKey returns a copy of a target that writes its keys in a format with a schema, and not as text. Apply it
+// EncodedKey returns a copy of a target that writes its keys in a KeyFormat, and not as text. Apply it
 // directly to the result of JSON or Encoded, whose own key function may be nil:
 //
 //	kafka.EncodedKey(kafka.JSON[Stock, string](cluster, "stock", nil), Stock.Key, schema.Avro[StockKey](keySchema))

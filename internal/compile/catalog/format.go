@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/serde"
 )
 
 // Encoding is the encoding of a record's value.
@@ -16,11 +17,12 @@ type Encoding uint8
 
 // The encodings. The zero value is for a source whose settings are invalid.
 const (
-	JSON     Encoding = iota + 1
-	CSV               // with a header line
-	String            // UTF-8 text, in the field "value"
-	Bytes             // raw bytes, in the field "value"
-	BySchema          // decoded by Format.Schema, as Avro and Protobuf are
+	JSON       Encoding = iota + 1
+	CSV                 // with a header line
+	String              // UTF-8 text, in the field "value"
+	Bytes               // raw bytes, in the field "value"
+	BySchema            // decoded by Format.Schema, as Avro and Protobuf are
+	Serialized          // only for keys: the field "value", decoded by Format.Serializer
 )
 
 // Format says how the values of records become columns.
@@ -36,8 +38,9 @@ type Format struct {
 	// SQL has the columns of a table in SQL, including record properties, by name. See DeclareSQL.
 	SQL map[string]*SQLColumn
 	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
-	Times  map[string]*timefmt.Format
-	Schema Schema // BySchema
+	Times      map[string]*timefmt.Format
+	Schema     Schema           // BySchema; for Serialized, only its fields
+	Serializer serde.Serializer // Serialized
 
 	// Changes decodes the records instead if they are the change events of a database. The encoding is BySchema.
 	Changes NewChangeDecoder

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
+	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -67,7 +68,8 @@ type Decode struct {
 	Changes      *debezium.Options // nil unless the kind is debezium
 	IgnoresZones bool              // applies to change events: see cdc.CorrectZones
 
-	key            *Decode // from decode_key; nil if keys are not decoded
+	key            *Decode          // from decode_key; nil if keys are not decoded
+	serializer     serde.Serializer // empty unless this is a key in the format kafka
 	SkipTombstones bool
 	InSQL          bool // for hints
 }
@@ -89,14 +91,20 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 	}
 	d.SkipTombstones = n.Get("tombstones").Str() == "skip"
 	d.key = decodeKeyOf(n.Get("decode_key"))
-	types := n.Get("types")
+	b.readTypes(&d, n.Get("types"), what)
+	d.key.chooseSerializer(d.Types)
+	return d
+}
+
+// readTypes reads the setting types, which may be nil.
+func (b *reader) readTypes(d *Decode, types *setting.Node, what string) {
 	if types == nil {
-		return d
+		return
 	}
 	ofValue := func(name string) bool { _, inKey := catalog.KeyPath(name); return !inKey }
 	if (d.Kind == "string" || d.Kind == "bytes") && slices.ContainsFunc(types.Keys, ofValue) {
 		b.Add(types.KeyAt, "", "%s: types are for json and csv; %s gives the field value", what, phrase.Decode(d.Kind))
-		return d
+		return
 	}
 	for _, name := range types.Keys {
 		t := types.Values[name]
@@ -107,13 +115,12 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 		}
 		d.Types = append(d.Types, b.declaredType(name, t))
 	}
-	return d
 }
 
 var encodings = map[string]catalog.Encoding{
 	"json": catalog.JSON, "csv": catalog.CSV, "string": catalog.String, "bytes": catalog.Bytes,
 	"avro": catalog.BySchema, "protobuf": catalog.BySchema, "parquet": catalog.BySchema, "debezium": catalog.BySchema,
-	ReplicatedRows: catalog.BySchema,
+	ReplicatedRows: catalog.BySchema, SerializedKey: catalog.Serialized,
 }
 
 // Format converts the settings decode and types. It checks the declared fields against the header line, if any.
@@ -129,6 +136,8 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 	f.UnquotedNulls = d.unquotedNulls
 	if d.Kind == ReplicatedRows {
 		replicatedFormat(&f)
+	} else if d.Kind == SerializedKey {
+		d.serializedFormat(&f)
 	} else if d.Changes != nil {
 		d.changeFormat(&f)
 	} else if s := d.Schema; s != nil {
@@ -152,6 +161,9 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		f.Key = new(d.key.Format(r, nil))
 		f.Types, f.Key.Types = splitKeyTypes(f.Types)
 		f.Key.Times = timeFormats(d.Types, expr.Key+".")
+		if d.key.Kind == SerializedKey {
+			d.checkSerializedFields(r)
+		}
 	}
 	return f
 }
@@ -167,6 +179,9 @@ func (d *Decode) suggestColumn(name string, header []string) string {
 // Text returns the format's part of plan text.
 func (d *Decode) Text() string {
 	text := d.Kind
+	if d.serializer != "" {
+		text += " " + string(d.serializer)
+	}
 	if len(d.nulls) > 0 {
 		text += fmt.Sprintf(" nulls %q", d.nulls)
 	}

@@ -8,26 +8,46 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
 func encodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "encode_key", Kind: setting.Enum, Enum: []string{"avro", "protobuf"}, Default: "text",
+		Name: "encode_key", Kind: setting.Enum, Enum: []string{"avro", "protobuf", SerializedKey}, Default: "text",
 		Example: "encode_key: {avro: {schema: key.avsc}}",
-		Doc:     "The format of a Kafka sink's `key`, with a schema. See [Written keys](formats.md#written-keys).",
-		EnumOr:  &setting.Field{Kind: setting.Object, Fields: encodeFormats("key")},
+		Doc:     "The format of a Kafka sink's `key`. See [Written keys](formats.md#written-keys).",
+		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), serializedKeyField())},
 	}
 }
 
-// EncodeKey says how a Kafka sink writes its keys with a schema.
+// EncodeKey says how a Kafka sink writes its keys, with a schema or a serializer.
 type EncodeKey struct {
 	Encode
-	Fields []KeyField
+	Fields     []KeyField
+	serializer serde.Serializer // empty if the keys have a schema
+}
+
+// text returns the part of the plan text that identifies the bytes of the keys.
+func (k *EncodeKey) text() string {
+	if k.serializer != "" {
+		return k.Form + " " + string(k.serializer)
+	}
+	return k.Encode.text()
+}
+
+// Writer is like Encode.Writer, for keys.
+func (k *EncodeKey) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
+	if k.serializer != "" {
+		return serializedWriter{k.serializer, cols[0]}
+	}
+	return k.Encode.Writer(fields, cols)
 }
 
 // KeyField computes the field of a key's schema that has its name.
@@ -48,6 +68,8 @@ func (b *reader) readEncodeKey(s *Sink, n *setting.Node) {
 	case !s.Settings.Has("key"):
 		b.Advise(n.KeyAt, phrase.Option("key", "id"), "sink %s: encode_key needs a key", s.Name)
 	case k.Form == "" || s.Key == nil: // the mistake has been reported
+	case k.Form == SerializedKey:
+		b.readSerializedKey(s, k, n)
 	case k.settings == nil:
 		file := map[string]string{"avro": "key.avsc", "protobuf": "key.proto"}[k.Form]
 		b.Advise(n.At, phrase.Option("encode_key."+k.Form+".schema", file),
@@ -102,7 +124,9 @@ func (k *EncodeKey) hideIn(c *Changes) {
 // ConvertKey is like Convert for a field of the key, whose value is x. It returns x if that needs no conversion.
 func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 	switch t := s.SQLTypes[f.column]; {
-	case s.EncodeKey.hasType(f.Name, t):
+	case s.EncodeKey.hasType(f.Name, t),
+		s.EncodeKey.serializer == serde.Bytes && t == sqlfunc.Bytea,
+		s.EncodeKey.serializer == serde.Float && t == sqlfunc.Float4:
 		return sqlfunc.FromOutput(x, t)
 	case t.Elem().IsDocument() && s.EncodeKey.classOf(f.Name) == schemacodec.ObjectField:
 		return sqlfunc.DocumentValue(x)
@@ -113,6 +137,10 @@ func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 // CheckKey checks that keys with the given fields fit the schema of encode_key.
 func (s *Sink) CheckKey(r *diag.Reporter, fields []schemacodec.Field) {
 	k := s.EncodeKey
+	if k.serializer != "" {
+		s.checkSerializedKey(r, fields[0])
+		return
+	}
 	at := k.settings.Get("schema").At
 	hint := phrase.ByLanguage{
 		YAML: `give the key the schema's fields and types, as in key: "{shop: shop, item: item}"`,

@@ -80,8 +80,9 @@ type Sink struct {
 	// Only SQL sets these.
 	SQLTypes map[string]sqlfunc.Type // the types of its query's columns, by name
 	Locale   sqlfunc.Locale
-	WiderKey bool // see sinkport.Form
-	Outdated bool // see sinkport.Form
+	WiderKey bool     // see sinkport.Form
+	Outdated bool     // see sinkport.Form
+	Warnings []string // a run logs them when it opens the sink
 
 	decimalNumbers bool                         // it writes JSON with json_decimals: number
 	columnTypes    map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it

@@ -101,6 +101,7 @@ func (s *script) reportQueries() {
 		s.warnOfLostZeros(q)
 		s.warnOfTolerated(q)
 		s.warnOfMergedKeys(q)
+		s.warnOfHexadecimal(q)
 		if clockReads.Finds(q.root) {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}

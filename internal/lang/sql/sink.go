@@ -69,6 +69,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 				q.finalAlternative(),
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
 	}
+	w.chooseSerializer()
 }
 
 // addOmittedSinks adds the settings of the sinks that an import leaves out, so that they are checked. Their keys cannot

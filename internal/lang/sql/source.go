@@ -43,6 +43,7 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		s.Add(s.pos(v.At), "declare its PRIMARY KEY", "history needs a primary key, and %s has none", t.Name)
 	}
 	s.route(optionsByColumn(t), own, groups...)
+	s.chooseSerializer(entry.find("decode_key"), t)
 	if t.Duplicates {
 		s.checkKeyless(t, root.find("states", t.Name, "latest"))
 	}

@@ -58,6 +58,8 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 		return newCSVDecoder(f, fields, mem, task)
 	case catalog.String, catalog.Bytes:
 		return plainDecoder{}
+	case catalog.Serialized:
+		return newSerializedDecoder(f.Serializer, fields[0], mem)
 	case catalog.BySchema:
 		fields = slices.Clone(fields)
 		for i, field := range fields {

@@ -41,7 +41,7 @@ var (
 
 // primaryKeyRemedy is the advice for records whose keys do not hold the primary key.
 const primaryKeyRemedy = "make the PRIMARY KEY what the records are keyed by, such as the column _key text, " +
-	"or name the format of the keys in the option decode_key"
+	"or name the format of the keys in the option decode_key, such as 'kafka' for Java's LongSerializer"
 
 // NewPrimaryKey returns the reader of some columns of a format's values. It may allocate values in mem.
 func NewPrimaryKey(f *catalog.Format, columns []catalog.Target, mem *vec.Arena) *PrimaryKey {
@@ -117,9 +117,12 @@ func (k *PrimaryKey) read(rec *batch.Record) error {
 		return errNullKey
 	}
 	var err error
-	if k.text != nil {
+	switch {
+	case k.text != nil:
 		err = k.readUndeclared(rec)
-	} else {
+	case k.members.Decoder == nil:
+		err = k.readFields(&k.single, rec)
+	default:
 		err = k.readFields(&k.members, rec)
 		if err != nil && outsideFault(err) == nil {
 			if second := k.readFields(&k.single, rec); second == nil || outsideFault(second) != nil {

@@ -14,13 +14,18 @@ import (
 // Property fills the column of a record property.
 type Property struct {
 	catalog.Target
-	spelled *sqlReader // nil unless it is a catalog.Format.SpelledProperty
+	spelled    *sqlReader         // nil unless it is a catalog.Format.SpelledProperty
+	serialized *serializedDecoder // replaces spelled for a key that has a serializer
 }
 
 // NewProperty returns the Property of a target. It may allocate values in mem.
 func NewProperty(f *catalog.Format, target catalog.Target, mem *vec.Arena) Property {
 	p := Property{Target: target}
-	if f.SpelledProperty(target.Name) != nil {
+	switch {
+	case f.SpelledProperty(target.Name) == nil:
+	case target.Name == catalog.RecordKey && f.Key != nil && f.Key.Encoding == catalog.Serialized:
+		p.serialized = newSerializedDecoder(f.Key.Serializer, target, mem)
+	default:
 		p.spelled = newSQLReader(target, mem, nil)
 	}
 	return p
@@ -80,6 +85,10 @@ func (p *Property) setBytes(i int, b []byte) error {
 	switch {
 	case b == nil:
 		p.Column.SetNull(i)
+	case p.serialized != nil:
+		if err := p.serialized.set(i, b); err != nil {
+			return fmt.Errorf("key: %w", err)
+		}
 	case p.spelled == nil:
 		p.Column.Str[i] = b
 	default:

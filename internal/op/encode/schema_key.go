@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// schemaKey writes the keys of a sink's records in Avro or Protobuf.
+// schemaKey writes the keys of a sink's records in the format of encode_key.
 type schemaKey struct {
 	columns []*vec.Column
 	writer  catalog.RowWriter

@@ -1,0 +1,136 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/serde"
+	"github.com/tridentd/tridentd/internal/lang/decl"
+	"github.com/tridentd/tridentd/internal/lang/expr"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+)
+
+// This file chooses the serializer of a key in the format kafka by the type of its column. The choice becomes a setting,
+// so it is part of the plan, and a migration notices when another type changes the bytes of the keys.
+
+// serializerOf returns the serializer of Kafka's Java client for a type, if there is one.
+func serializerOf(t sqlfunc.Type) (serde.Serializer, bool) {
+	switch plain := t.Plain(); {
+	case t.Array:
+		return "", false
+	case plain == sqlfunc.Int8:
+		return serde.Long, true
+	case plain == sqlfunc.Int4:
+		return serde.Integer, true
+	case plain == sqlfunc.Int2:
+		return serde.Short, true
+	case plain == sqlfunc.Float8:
+		return serde.Double, true
+	case plain == sqlfunc.Float4:
+		return serde.Float, true
+	case plain == sqlfunc.Bool:
+		return serde.Boolean, true
+	case plain == sqlfunc.Text, plain == sqlfunc.Char, plain.IsEnum():
+		return serde.String, true
+	case plain == sqlfunc.UUID:
+		return serde.UUID, true
+	case plain == sqlfunc.Bytea:
+		return serde.Bytes, true
+	}
+	return "", false
+}
+
+// lacksSerializer reports whether the option decode_key or encode_key, which may be nil, is just the format kafka.
+func lacksSerializer(format *option) bool {
+	return format != nil && len(format.values) == 1 && format.values[0].Text == decl.SerializedKey
+}
+
+// implySerializer replaces the value of the option decode_key or encode_key with the setting of a serializer.
+func implySerializer(format *option, s serde.Serializer) {
+	format.values = nil
+	format.below(format.at, decl.SerializedKey, "serializer").imply(string(s))
+}
+
+// chooseSerializer completes the option decode_key of a table, which may be nil.
+func (s *script) chooseSerializer(format *option, t *sqlfile.Table) {
+	if !lacksSerializer(format) {
+		return
+	}
+	const explicit = `replace the option with one such as "decode_key.kafka.serializer" = 'long'`
+	name, typ := serializedColumn(t)
+	switch serializer, exists := serializerOf(typ); {
+	case name == "":
+		s.Add(s.pos(format.at), "declare a column such as _key bigint, or a PRIMARY KEY of one column",
+			"the format %s reads a key by the type of its column, and table %s has no such column",
+			decl.SerializedKey, t.Name)
+	case !exists:
+		s.Add(s.pos(format.at), explicit, "Kafka has no serializer for column %s, which has the type %s", name, typ)
+	default:
+		implySerializer(format, serializer)
+	}
+}
+
+// serializedColumn returns the column that a table reads a serialized key into. The name is empty if there is none.
+func serializedColumn(t *sqlfile.Table) (name string, _ sqlfunc.Type) {
+	candidates := []string{decl.SerializedField, catalog.RecordKey}
+	if inValue := slices.DeleteFunc(slices.Clone(t.Key), catalog.IsProperty); len(inValue) == 1 {
+		candidates = append(candidates, inValue[0])
+	}
+	for _, candidate := range candidates {
+		for _, c := range t.Columns {
+			isRawKey := c.Name == catalog.RecordKey && c.Type == sqlfunc.Bytea
+			if c.Name == candidate && !isRawKey {
+				return c.Name, c.Type
+			}
+		}
+	}
+	return "", sqlfunc.Type{}
+}
+
+// chooseSerializer completes the option encode_key of a sink whose key is a column. Package decl reports any other key.
+func (w sqlSink) chooseSerializer() {
+	format := w.entry.find("encode_key")
+	key := w.target.find("key")
+	if !lacksSerializer(format) || key == nil || len(key.values) != 1 {
+		return
+	}
+	if serializer, exists := serializerOf(w.sinkTypes(w.q.Name)[copiedColumn(key.values[0].Text)]); exists {
+		implySerializer(format, serializer)
+	}
+}
+
+// copiedColumn returns the column that an expression in an option consists of, or "".
+func copiedColumn(expression string) string {
+	x, err := expr.Parse(expression)
+	if err != nil {
+		return ""
+	}
+	name, _ := x.Name()
+	return name
+}
+
+// warnOfHexadecimal warns of a Kafka sink whose key or header is the text of a bytea. The consumers of existing topics
+// rely on that text, so the bytes need an option.
+func (s *script) warnOfHexadecimal(q *query) {
+	if !q.sink || q.target.Connector != "kafka" {
+		return
+	}
+	warn := func(column, part, remedy string) {
+		text := fmt.Sprintf(`%s writes the bytea %s into %s as hexadecimal text, such as \x6162; to write the bytes, %s; `+
+			"to keep the text, cast the column to text", q.label(), column, part, remedy)
+		s.binder.Warn("%s", text)
+		q.target.Warnings = append(q.target.Warnings, text)
+	}
+	types := q.target.SQLTypes
+	key := copiedColumn(q.target.Settings.Get("key").Str())
+	if types[key] == sqlfunc.Bytea && q.target.EncodeKey == nil {
+		warn(key, "its keys", "add the option encode_key = 'kafka'")
+	}
+	for name, header := range q.target.Settings.Get("headers").All() {
+		if column := copiedColumn(header.Str()); types[column] == sqlfunc.Bytea {
+			warn(column, "the header "+name, "set it to 'from_hex(substr("+header.Str()+", 2))'")
+		}
+	}
+}
