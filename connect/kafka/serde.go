@@ -17,12 +17,13 @@ import (
 // Serde reads and writes a T like the matching serializer of Kafka's Java client, so that Java programs can share a
 // topic and its partitioning. Its zero value is a codec.Decoder, a codec.Encoder and a KeyFormat:
 //
-//	users := engine.From(p, "users", cluster.Topics("users"), codec.KeyValue(kafka.Serde[int64]{}, codec.StdJSON[User]()))
+//	entries := codec.KeyValue(kafka.Serde[int64]{}, codec.StdJSON[User]())
+//	users := engine.From(p, "users", cluster.Topics("users"), entries)
 //	target := kafka.EncodedKey(kafka.JSON[User, string](cluster, "copy", nil), User.ID, kafka.Serde[int64]{})
 //
-// The types stand for Java's Long, Integer, Short, Double, Float, Boolean, String, byte[] and UUID, in that order. Null,
-// or input of another length, is a bad record; codec.Nullable accepts null. A nil []byte is written as null, and a
-// negative zero as zero.
+// The types stand for Java's Long, Integer, Short, Double, Float, Boolean, String, byte[] and UUID, in that order.
+// Null, or input of another length, is a bad record; codec.Nullable accepts null. A nil []byte is written as null, and
+// a negative zero as zero.
 type Serde[T ~int64 | ~int32 | ~int16 | ~float64 | ~float32 | ~bool | ~string | ~[]byte | ~[16]byte] struct{}
 
 var serializers = map[reflect.Kind]serde.Serializer{

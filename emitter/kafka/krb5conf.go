@@ -23,8 +23,8 @@ const maxIncludeDepth = 10
 var (
 	// usedDefaults lists the settings of [libdefaults] that affect the library's client.
 	usedDefaults = []string{
-		"allow_weak_crypto", "canonicalize", "clockskew", "default_realm", "default_tgs_enctypes", "default_tkt_enctypes",
-		"dns_lookup_kdc", "extra_addresses", "forwardable", "kdc_default_options", "noaddresses",
+		"allow_weak_crypto", "canonicalize", "clockskew", "default_realm", "default_tgs_enctypes",
+		"default_tkt_enctypes", "dns_lookup_kdc", "extra_addresses", "forwardable", "kdc_default_options", "noaddresses",
 		"preferred_preauth_types", "proxiable", "renew_lifetime", "ticket_lifetime", "udp_preference_limit",
 	}
 	includeDirective = regexp.MustCompile(`^(include|includedir)\s+([^=\s].*?)\s*$`)
@@ -56,7 +56,7 @@ func loadKRB5Conf(path string) (*config.Config, error) {
 	return conf, nil
 }
 
-// parseKRB5Conf returns the settings of a file in their order, with those of an included file in place of its directive.
+// parseKRB5Conf returns a file's settings in order, with those of an included file in place of its directive.
 func parseKRB5Conf(file, text string, depth int) (all []krb5Setting, _ error) {
 	var path []string // the current section and groups
 	for i, line := range strings.Split(text, "\n") {

@@ -19,7 +19,8 @@ func writeKRB5Files(t *testing.T, files map[string]string) string {
 		t.Fatal(err)
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o600); err != nil {
+		text = strings.ReplaceAll(text, "DIR", dir)
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,13 +55,15 @@ include DIR/extra
 [domain_realm]
   .example.com = LATER.COM
 `,
-		"conf.d/10-first":       "[libdefaults]\ndefault_realm = EXAMPLE.COM\n[realms]\nEXAMPLE.COM = {\nkdc = first\n}\n",
+		"conf.d/10-first": "[libdefaults]\ndefault_realm = EXAMPLE.COM\n" +
+			"[realms]\nEXAMPLE.COM = {\nkdc = first\n}\n",
 		"conf.d/20.second.conf": "[realms]\r\nEXAMPLE.COM =\r\n{\r\nkdc = second\r\n}\r\n",
 		"conf.d/empty":          "",
 		"conf.d/old.rpmsave":    ignored,
 		"conf.d/.hidden.conf":   ignored,
 		"conf.d/backup~":        ignored,
-		"extra":                 "[domain_realm]\n.example.com = EXAMPLE.COM\n[realms]\nOTHER.COM = {\nkdc = other\n}\n",
+		"extra": "[domain_realm]\n.example.com = EXAMPLE.COM\n" +
+			"[realms]\nOTHER.COM = {\nkdc = other\n}\n",
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +72,8 @@ include DIR/extra
 	for _, r := range conf.Realms {
 		realms = append(realms, fmt.Sprint(r.Realm, r.KDC))
 	}
-	if want := []string{"EXAMPLE.COM[first:88 second:88 third:750]", "OTHER.COM[other:88]"}; !slices.Equal(realms, want) {
+	want := []string{"EXAMPLE.COM[first:88 second:88 third:750]", "OTHER.COM[other:88]"}
+	if !slices.Equal(realms, want) {
 		t.Errorf("the realms are %q, want %q", realms, want)
 	}
 	if d := conf.LibDefaults; d.DefaultRealm != "EXAMPLE.COM" || !d.Forwardable {
@@ -88,7 +92,8 @@ func TestKRB5ConfMistakes(t *testing.T) {
 		"include DIR/conf.d\n":                 "is a directory",
 		"[libdefaults]\nforwardable = maybe\n": "forwardable = maybe",
 	} {
-		_, err := loadKRB5Conf(writeKRB5Files(t, map[string]string{"krb5.conf": "includedir DIR/conf.d", "conf.d/a": included}))
+		files := map[string]string{"krb5.conf": "includedir DIR/conf.d", "conf.d/a": included}
+		_, err := loadKRB5Conf(writeKRB5Files(t, files))
 		if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %q", included, err, want)
 		}
@@ -99,7 +104,8 @@ func TestKerberosFindsAnIncludedKDC(t *testing.T) {
 	t.Parallel()
 	kdc := newKDC(t)
 	conf := writeKRB5Files(t, map[string]string{
-		"krb5.conf":    "includedir DIR/conf.d\n[libdefaults]\ndns_canonicalize_hostname = fallback\nudp_preference_limit = 1\n",
+		"krb5.conf": "includedir DIR/conf.d\n" +
+			"[libdefaults]\ndns_canonicalize_hostname = fallback\nudp_preference_limit = 1\n",
 		"conf.d/realm": "[realms]\nEXAMPLE.COM = {\nkdc = " + kdc.addr + "\n}\n",
 	})
 	s := SASL{Mechanism: "GSSAPI", Principal: "app@EXAMPLE.COM", Password: "secret", KRB5Conf: conf}

@@ -92,8 +92,8 @@ func (c *tokenCache) renew(ctx context.Context) {
 	c.pending = nil
 }
 
-// current returns the token, or the last request's error if the token has expired. Once the credentials have worked, that
-// error is transient, because they are probably being replaced.
+// current returns the token, or the last request's error if the token has expired. Once the credentials have worked,
+// that error is transient, because they are probably being replaced.
 func (c *tokenCache) current() (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

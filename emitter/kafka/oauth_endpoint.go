@@ -130,8 +130,8 @@ func (e tokenEndpoint) refusal(r *oauth2.RetrieveError, clientSecret string) *ba
 		return e.errorf(batch.Transient, batch.CodeUnavailable, "if this persists, check the identity provider",
 			"is unavailable (%s)", answer)
 	case r.ErrorCode != "", status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return e.errorf(batch.Permanent, batch.CodeUnauthorized, "check sasl.client_id, the client secret and sasl.scope",
-			"rejects the client %s (%s)", e.clientID, answer)
+		return e.errorf(batch.Permanent, batch.CodeUnauthorized,
+			"check sasl.client_id, the client secret and sasl.scope", "rejects the client %s (%s)", e.clientID, answer)
 	}
 	return e.errorf(batch.Permanent, batch.CodeConfiguration,
 		"set sasl.token_url to the token endpoint itself; redirects are not followed", "issues no token (%s)", answer)

@@ -33,8 +33,8 @@ func startProvider(t *testing.T, handler http.HandlerFunc) SASL {
 	t.Cleanup(server.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	return SASL{
-		Mechanism: mechanismToken, TokenURL: server.URL + "/token?key=S3CR3T", TokenCAFile: writeFile(t, "ca", string(ca)),
-		ClientID: "app", ClientSecret: clientSecret,
+		Mechanism: mechanismToken, TokenURL: server.URL + "/token?key=S3CR3T",
+		TokenCAFile: writeFile(t, "ca", string(ca)), ClientID: "app", ClientSecret: clientSecret,
 	}
 }
 
@@ -92,7 +92,7 @@ func TestFailuresOfTheTokenEndpoint(t *testing.T) {
 		kind    batch.Kind
 		want    string
 	}{
-		"an echo":    {echo, nil, batch.Permanent, `rejects the client app (status 401, "invalid_client: ***, Basic ***")`},
+		"an echo":    {echo, nil, batch.Permanent, `client app (status 401, "invalid_client: ***, Basic ***")`},
 		"a scope":    {answer(400, `{"error": "invalid_scope"}`), nil, batch.Permanent, `"invalid_scope"`},
 		"a path":     {answer(404, clientSecret), nil, batch.Permanent, "issues no token (status 404)"},
 		"a redirect": {redirect, nil, batch.Permanent, "issues no token (status 307)"},
@@ -137,18 +137,19 @@ func TestOAuthMistakes(t *testing.T) {
 		"client_id: none is given":                  func(s *SASL) { s.ClientID = "" },
 		"client_secret: none is given":              func(s *SASL) { s.ClientSecret = "" },
 		"client_secret_file: given together":        func(s *SASL) { s.ClientSecretFile = "f" },
-		"client_secret_file: absent: no such file":  func(s *SASL) { s.ClientSecret, s.ClientSecretFile = "", "absent" },
+		"client_secret_file: gone: no such file":    func(s *SASL) { s.ClientSecret, s.ClientSecretFile = "", "gone" },
 		"token_ca_file: open absent":                func(s *SASL) { s.TokenCAFile = "absent" },
 		"extensions: extension 2 is not NAME=VALUE": func(s *SASL) { s.Extensions = "a=b,S3CR3T" },
 		"extensions: extension 1 is not NAME=VALUE": func(s *SASL) { s.Extensions = "a=b\x01auth=S3CR3T" },
 		"extensions: the name auth is reserved":     func(s *SASL) { s.Extensions = "auth=S3CR3T" },
 		"extensions: a is given twice":              func(s *SASL) { s.Extensions = "a=b,a=c" },
 	} {
-		s := SASL{Mechanism: mechanismToken, TokenURL: "https://127.0.0.1:1/", ClientID: "app", ClientSecret: clientSecret}
+		s := SASL{Mechanism: mechanismToken, TokenURL: "https://127.0.0.1:1/", ClientID: "app", ClientSecret: "S3CR3T"}
 		change(&s)
 		_, err := New("s", Config{Brokers: []string{"127.0.0.1:1"}, Topics: []string{"t"}, SASL: s}, emitter.Env{})
 		text := fmt.Sprint(err)
-		if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(text, want) || strings.Contains(text, "S3CR3T") {
+		leaks := strings.Contains(text, "S3CR3T")
+		if batch.CodeOf(err) != batch.CodeConfiguration || !strings.Contains(text, want) || leaks {
 			t.Errorf("%s, want %q and no secret", text, want)
 		}
 	}

@@ -342,7 +342,8 @@ func TestRealSecurity(t *testing.T) {
 				respond(w, http.StatusUnauthorized, `{"error": "invalid_client"}`)
 				return
 			}
-			respond(w, http.StatusOK, fmt.Sprintf(`{"access_token": %q, "expires_in": 1}`, bearerToken("app", time.Hour)))
+			token := bearerToken("app", time.Hour)
+			respond(w, http.StatusOK, fmt.Sprintf(`{"access_token": %q, "expires_in": 1}`, token))
 		}
 		cfg.SASL = startProvider(t, provider)
 		cfg.SASL.Extensions = "logicalCluster=lkc-1,identityPoolId=pool-2"

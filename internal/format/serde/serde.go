@@ -117,7 +117,7 @@ func (s Serializer) Decode(b []byte) (value.Value, error) {
 // Append appends a value that is not null. It fails unless the serializer holds the value exactly.
 func (s Serializer) Append(dst []byte, v value.Value) ([]byte, error) {
 	if kind := vec.KindOf(v); kind != s.Kind() {
-		return dst, fmt.Errorf("Kafka's %s serializer cannot write %s", s, vec.Type{Kind: kind}.Article()) //nolint:staticcheck // a name
+		return dst, fmt.Errorf("the serializer %s cannot write %s", s, vec.Type{Kind: kind}.Article())
 	}
 	switch s {
 	case Long, Integer, Short:

@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
-// This file chooses the serializer of a key in the format kafka by the type of its column. The choice becomes a setting,
-// so it is part of the plan, and a migration notices when another type changes the bytes of the keys.
+// This file chooses the serializer of a key in the format kafka by the type of its column. The choice becomes a
+// setting, so it is part of the plan, and a migration notices when another type changes the bytes of the keys.
 
 // serializerOf returns the serializer of Kafka's Java client for a type, if there is one.
 func serializerOf(t sqlfunc.Type) (serde.Serializer, bool) {
@@ -118,8 +118,8 @@ func (s *script) warnOfHexadecimal(q *query) {
 		return
 	}
 	warn := func(column, part, remedy string) {
-		text := fmt.Sprintf(`%s writes the bytea %s into %s as hexadecimal text, such as \x6162; to write the bytes, %s; `+
-			"to keep the text, cast the column to text", q.label(), column, part, remedy)
+		text := fmt.Sprintf(`%s writes the bytea %s into %s as hexadecimal text, such as \x6162; `+
+			"to write the bytes, %s; to keep the text, cast the column to text", q.label(), column, part, remedy)
 		s.binder.Warn("%s", text)
 		q.target.Warnings = append(q.target.Warnings, text)
 	}

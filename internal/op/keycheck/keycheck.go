@@ -97,8 +97,8 @@ func (o *operator) conflict(tombstone, otherKey []byte) error {
 	cause := fmt.Errorf("tombstones, such as that at %s, could delete the wrong row or miss theirs: "+
 		"the key of the record at %s differs from the primary key in its value", tombstone, otherKey)
 	remedy := phrase.Of("make the PRIMARY KEY what the records are keyed by, such as the column _key text, or name the "+
-		"format of the keys, as in decode_key = 'json' or 'kafka', and %s; or add the option tombstone_keys = 'reject' "+
-		"to make tombstones bad records, or 'trust' to delete by their keys anyway",
+		"format of the keys, as in decode_key = 'json' or 'kafka', and %s; or add the option "+
+		"tombstone_keys = 'reject' to make tombstones bad records, or 'trust' to delete by their keys anyway",
 		cmdline.Migrate.With(cmdline.Rebuild.Set(o.table)).Run())
 	return phrase.NewError(batch.Permanent, batch.CodeBadRecord, "table "+o.table, cause, remedy)
 }

@@ -18,7 +18,8 @@ const (
 func (s stock) forward(columns, readOptions, writeOptions, query string) string {
 	return s.broker.connection() + fmt.Sprintf(`
 		CREATE TABLE t (%s) WITH (connector = 'kafka', topics = 'rows', format = 'json'%s);
-		CREATE TABLE copy WITH (connector = 'kafka', topic = 'stock'%s) AS %s`, columns, readOptions, writeOptions, query)
+		CREATE TABLE copy WITH (connector = 'kafka', topic = 'stock'%s) AS %s`,
+		columns, readOptions, writeOptions, query)
 }
 
 const (

@@ -26,12 +26,14 @@ func TestDecimalsAsNumbersInSQL(t *testing.T) {
 	p := newProject(t)
 	p.write("in.jsonl", `{"d":"-0.50","list":[1e30,null,"NaN"],"text":"1"}`+"\n"+`{"d":"NaN"}`+"\n")
 	p.run(0, `SET json_decimals = 'number';
-		CREATE TABLE t (d numeric(12,2), list numeric[], text text) WITH (connector = 'file', paths = 'in.jsonl', format = 'json');
+		CREATE TABLE t (d numeric(12,2), list numeric[], text text)
+			WITH (connector = 'file', paths = 'in.jsonl', format = 'json');
 		CREATE TABLE numbers WITH (connector = 'file', dir = 'numbers') AS TABLE t;
 		CREATE TABLE strings WITH (connector = 'file', dir = 'strings', json_decimals = 'string') AS SELECT d FROM t;
 		CREATE TABLE cells WITH (connector = 'file', dir = 'cells', format = 'csv') AS TABLE t`)
 	p.expectJSON("numbers",
-		`{"d":-0.5,"list":[1000000000000000000000000000000,null,"NaN"],"text":"1"}`, `{"d":"NaN","list":null,"text":null}`)
+		`{"d":-0.5,"list":[1000000000000000000000000000000,null,"NaN"],"text":"1"}`,
+		`{"d":"NaN","list":null,"text":null}`)
 	p.expectJSON("strings", `{"d":"-0.5"}`, `{"d":"NaN"}`)
 	p.exits(0, "replay", "--verify")
 
@@ -63,7 +65,8 @@ func TestDecimalsAsNumbersLeaveKeysUnchanged(t *testing.T) {
 	s.broker.send(kgo.StringRecord(`{"d":1.5,"cents":59851787}`))
 	s.run(0, s.forward("d numeric NOT NULL, cents bigint", "", ", json_decimals = 'number'",
 		"SELECT d, 1 AS n, sum(cents) AS total FROM t GROUP BY d")+";\n"+
-		"CREATE TABLE pairs WITH (connector = 'kafka', topic = 'stock', json_decimals = 'number', key = 'd, cents') AS TABLE t")
+		`CREATE TABLE pairs WITH (connector = 'kafka', topic = 'stock', json_decimals = 'number', key = 'd, cents')
+			AS TABLE t`)
 	s.expectKeys("1.5", `{"cents":59851787,"d":"1.5"}`)
 
 	client := s.broker.client(kgo.ConsumeTopics("stock"))
