@@ -205,3 +205,17 @@ func TestMirrorShows(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFromEnvReadsTheSettingsOfOAuth(t *testing.T) {
+	for name, value := range map[string]string{
+		"TOKEN_URL": "url", "TOKEN_CA_FILE": "ca", "CLIENT_ID": "id", "CLIENT_SECRET": "secret",
+		"CLIENT_SECRET_FILE": "file", "SCOPE": "scope", "EXTENSIONS": "a=b",
+	} {
+		t.Setenv("KAFKA_SASL_"+name, value)
+	}
+	s := FromEnv().cfg.SASL
+	got := []string{s.TokenURL, s.TokenCAFile, s.ClientID, s.ClientSecret, s.ClientSecretFile, s.Scope, s.Extensions}
+	if want := "url ca id secret file scope a=b"; strings.Join(got, " ") != want {
+		t.Errorf("the settings are %q, want %s", got, want)
+	}
+}

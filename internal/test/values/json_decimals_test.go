@@ -81,3 +81,18 @@ func TestDecimalsAsNumbersLeaveKeysUnchanged(t *testing.T) {
 		}
 	}
 }
+
+func TestASinkAddedToAFileFromInitWritesNumbers(t *testing.T) {
+	t.Parallel()
+	for file, sink := range map[string]string{
+		"p.sql":  "CREATE TABLE copy WITH (connector = 'file', dir = 'out') AS SELECT amount FROM sales;",
+		"p.yaml": "sinks: {copy: {from: input, file: {dir: out}}}",
+	} {
+		p := newProject(t)
+		p.write("sales.jsonl", `{"amount":19.95}`+"\n")
+		p.succeeds("init", "-o", p.path(file), "--name", "p", p.path("sales.jsonl"))
+		p.write(file, p.read(file)+sink)
+		p.succeeds("run", p.path(file), "--data", p.path("data"), "--until", "caught-up", "--listen", "off")
+		p.expectJSON("out", `{"amount":19.95}`)
+	}
+}
