@@ -73,7 +73,7 @@ func (c *comparison) followers(operator string) (all []string) {
 // ActionRetime is the action of a step that sets the timers of a state again.
 const ActionRetime = "retime"
 
-const meansRetimed = "its timers are set again: what has stopped waiting does not return, and what is overdue is emitted at once"
+const meansRetimed = "its rows get new timers; what has stopped waiting does not return, and what is overdue is emitted at once"
 
 // MovedTimers is a state that keeps its rows, and gets new timers for them.
 type MovedTimers struct {
