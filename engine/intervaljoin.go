@@ -140,6 +140,7 @@ func joinInTime[K comparable, A, B, R any](
 ) Stream[R] {
 	p := a.p
 	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
+	unnamed := plan.UnnamedJoin{Kind: strings.ReplaceAll(j.kind, " ", "_"), Step: p.steps}
 	p.report.dependsOnBatches(&out.n.step, lateByBatches)
 	after(out.flow, a.flow)
 	after(out.flow, b.flow)
@@ -182,8 +183,10 @@ func joinInTime[K comparable, A, B, R any](
 		}
 		p.states[name] = plan.Identity{Role: plan.RoleJoin, Owner: stream}
 		e.OwnState().Schema.Name, p.defined[defined].Schema.Name = name, name
+		p.defined[defined].Unnamed = plan.UnnamedJoin{}
 	}
 	out.n.renamed()
+	p.defined[defined].Unnamed = unnamed
 	p.orderOf(e).Emits = roworder.Triggered
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
 	right := reflect.TypeFor[B]()

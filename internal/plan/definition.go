@@ -228,6 +228,8 @@ type StateDefinition struct {
 	Joins []string `json:"joins,omitempty"`
 	// Sinks names the sinks that an interval join in Go feeds, sorted. A definition without Settings lacks it.
 	Sinks []string `json:"sinks,omitempty"`
+	// Unnamed is set for an interval join in Go that has no name of its own. A definition without Settings lacks it.
+	Unnamed UnnamedJoin `json:"unnamed,omitzero"`
 	// Versions are those of the steps in Go that its rows depend on, sorted by subject.
 	Versions []StepVersion `json:"versions,omitempty"`
 	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
@@ -239,6 +241,12 @@ type StateDefinition struct {
 	NeedsAllInput bool `json:"whole,omitempty"`
 	// IndexOf names the view if the state is that of an Index. Such a state is always filled from the view's rows.
 	IndexOf string `json:"index_of,omitempty"`
+}
+
+// UnnamedJoin has what the name of an unnamed join's state is made of.
+type UnnamedJoin struct {
+	Kind string `json:"kind"` // such as "left_join"
+	Step int    `json:"step"` // counts the steps of the program from 1, in the order of their declaration
 }
 
 // Path is one chain of steps from a source to a state.

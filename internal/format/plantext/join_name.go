@@ -15,7 +15,8 @@ type UnnamedJoin struct {
 
 var unnamedJoin = regexp.MustCompile(`^((?:left_|right_|full_|anti_)?join)_(\d+)\.join$`)
 
-// ParseUnnamedJoin decodes the name of a state. A user can choose a name of the same form.
+// ParseUnnamedJoin decodes the name of a state in a store of 250828ac or an earlier release, which has no other record
+// of these parts. A user can choose a name of the same form.
 func ParseUnnamedJoin(state string) (_ UnnamedJoin, ok bool) {
 	match := unnamedJoin.FindStringSubmatch(state)
 	if match == nil {

@@ -16,25 +16,34 @@ import (
 
 // unnamedJoin is such a join in one of the two definitions. Its sources and readers have their new names.
 type unnamedJoin struct {
-	plantext.UnnamedJoin
+	plan.UnnamedJoin
 	state   string
 	paths   []plan.Path
 	sources []string
 	readers []string // the states and the sinks that it feeds, sorted
 }
 
+// unnamedJoinOf returns plan.StateDefinition.Unnamed. In the definitions of 250828ac and earlier releases, only the name of
+// the state shows that.
+func unnamedJoinOf(d *plan.Definition, s *plan.StateDefinition) plan.UnnamedJoin {
+	if s.Settings != nil {
+		return s.Unnamed
+	}
+	parsed, hasForm := plantext.ParseUnnamedJoin(s.Schema.Name)
+	isOwner := func(f plan.Flow) bool {
+		kind, subject := plan.SubjectOf(f)
+		return kind != Sink && subject == d.Roles[s.Schema.Name].Owner
+	}
+	if !hasForm || len(s.Paths) == 0 || slices.ContainsFunc(d.Flows, isOwner) {
+		return plan.UnnamedJoin{}
+	}
+	return plan.UnnamedJoin(parsed)
+}
+
 // isUnnamedJoin reports whether a state of a definition is one whose name says nothing about it.
 func isUnnamedJoin(d *plan.Definition, name string) bool {
-	_, hasForm := plantext.ParseUnnamedJoin(name)
-	if !hasForm {
-		return false
-	}
-	isNamed := slices.ContainsFunc(d.Flows, func(f plan.Flow) bool {
-		kind, subject := plan.SubjectOf(f)
-		return kind != Sink && subject == d.Roles[name].Owner
-	})
 	s := d.State(name)
-	return s != nil && len(s.Paths) > 0 && !isNamed
+	return s != nil && unnamedJoinOf(d, s) != plan.UnnamedJoin{}
 }
 
 // followUnnamedJoins renames the state of each unnamed join whose name has changed. It returns a difference for each new
@@ -95,8 +104,7 @@ func (r *resolver) unnamedJoins() (was, is []*unnamedJoin) {
 
 // describeJoin describes an unnamed join after the renames of some decisions.
 func describeJoin(d *plan.Definition, name string, renames Decisions, withSinks bool) *unnamedJoin {
-	j := &unnamedJoin{state: name}
-	j.UnnamedJoin, _ = plantext.ParseUnnamedJoin(name)
+	j := &unnamedJoin{UnnamedJoin: unnamedJoinOf(d, d.State(name)), state: name}
 	for _, p := range d.State(name).Paths {
 		p.Source = cmp.Or(renames.Sources[p.Source], p.Source)
 		j.paths = append(j.paths, p)
