@@ -32,6 +32,9 @@ const (
 	FitVoid     Fit = "void"    // they are unusable, and the operator could not retract the results that it has emitted
 )
 
+// IsUsable reports whether an operator may keep its rows.
+func (f Fit) IsUsable() bool { return f != FitUnusable && f != FitVoid }
+
 // fitsByCost lists each Fit after those that allow more.
 var fitsByCost = []Fit{FitSame, FitUsable, FitRetimed, FitUnusable, FitVoid}
 

@@ -14,6 +14,8 @@ type History struct {
 	RemovedViews map[string]string `json:"removed_views,omitempty"`
 	// Retired describes those of RemovedViews that read a stream, sorted by name.
 	Retired []RetiredView `json:"retired,omitempty"`
+	// RemovedSettings has the settings of each removed operator whose rows are kept, if the store had recorded them.
+	RemovedSettings map[string]OperatorSettings `json:"removed_settings,omitempty"`
 	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
 	IncompleteViews []string `json:"incomplete_views,omitempty"`
 	// Split names the states that a cluster of an earlier release has continued without their rows, until they are

@@ -226,7 +226,7 @@ func (r *resolver) renames() error {
 			} else { // the store still has the state, but the previous definition no longer declares it
 				s := r.stored[i]
 				s.Name = name
-				w.States = append(w.States, plan.StateDefinition{Schema: s})
+				w.States = append(w.States, plan.StateDefinition{Schema: s, Settings: r.was.RemovedSettings[old]})
 			}
 			r.step(Step{Action: ActionRename, Kind: State, Subject: old, Old: old, Name: name, Means: "its rows are kept under the new name"})
 		}
@@ -256,7 +256,9 @@ func (r *resolver) left() {
 		d.Like = ""
 		d.Was = schemaText(&r.stored[at])
 		d.Means = "the store holds rows of it that nothing has changed since it was taken out of the pipeline"
-		if is := r.is.State(d.Name); is.NeedsAllInput || dropsLateChanges(&r.is, is) || !sameForm(&r.stored[at], &is.Schema) {
+		is := r.is.State(d.Name)
+		fits := sameForm(&r.stored[at], &is.Schema) && r.canReturn(is)
+		if is.NeedsAllInput || dropsLateChanges(&r.is, is) || !fits {
 			d.Need = Rebuild
 		}
 	}

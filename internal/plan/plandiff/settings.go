@@ -35,10 +35,16 @@ func settingsFit(was, is *plan.StateDefinition, roles plan.Roles) plan.Fit {
 	return plan.FitUnusable
 }
 
+// canReturn reports whether an operator can use the rows that a removed one of its name has left.
+func (r *resolver) canReturn(is *plan.StateDefinition) bool {
+	was := r.was.RemovedSettings[is.Schema.Name]
+	return was == nil || is.Settings.Fit(was).IsUsable()
+}
+
 // operator reports settings under which the stored rows of an operator cannot be used.
 func (c *comparison) operator(was, is *plan.StateDefinition) {
 	fit := settingsFit(was, is, c.is.Roles)
-	if fit != plan.FitUnusable && fit != plan.FitVoid {
+	if fit.IsUsable() {
 		return
 	}
 	name := c.is.Roles.Owner(is.Schema.Name)
@@ -92,7 +98,7 @@ func (r *resolver) moveTimers() {
 		if !is.Settings.Allows(plan.FitRetimed) || !r.holds(stored) || r.remade(name) {
 			continue
 		}
-		moved := MovedTimers{State: name}
+		moved := MovedTimers{State: name, Was: r.was.RemovedSettings[stored]}
 		if was := r.was.State(name); was != nil {
 			moved.Was = was.Settings
 		}

@@ -70,6 +70,7 @@ func (c *Change) After(t *Transition) plan.Definition {
 		Revision:          was.Revision.Advance(c.Plan.Revision),
 		RemovedViews:      c.RemovedViews(t.Stays),
 		Retired:           c.retired(t.Stays, t.Sources, t.Txid),
+		RemovedSettings:   c.removedSettings(t),
 		IncompleteViews:   t.Incomplete,
 		Split:             notRebuilt(was.Split, t.Resolution),
 		CallsUnmarshalers: c.Is.CallsUnmarshalers,
@@ -86,6 +87,20 @@ func (c *Change) After(t *Transition) plan.Definition {
 	t.addResults(&d.History)
 	d.PassMarks()
 	return d
+}
+
+// removedSettings returns plan.History.RemovedSettings after a transition.
+func (c *Change) removedSettings(t *Transition) map[string]plan.OperatorSettings {
+	all := map[string]plan.OperatorSettings{}
+	maps.Copy(all, c.Was.RemovedSettings)
+	for _, s := range c.Was.States {
+		if s.Settings != nil {
+			all[s.Schema.Name] = s.Settings
+		}
+	}
+	all = OfKeptRows(t, all)
+	maps.DeleteFunc(all, func(name string, _ plan.OperatorSettings) bool { return c.Is.State(name) != nil })
+	return all
 }
 
 // addResults adds the results of a fill to a history.
