@@ -79,17 +79,18 @@ type GapKind uint8
 
 // The kinds of Gap.
 const (
-	GapTrimmed   GapKind = iota // the ledger lacks its first batches, but the source may still hold their records
-	GapExpired                  // the source has deleted the first records of a partition
-	GapRecreated                // the partition has been deleted or replaced
-	GapChanged                  // the records differ from the ledger's digests, as they do after compaction
-	GapUnproven                 // offsets from before the ledger have no records, and no digest says whether they had any
+	GapTrimmed    GapKind = iota // the ledger lacks its first batches, but the source may still hold their records
+	GapExpired                   // the source has deleted the first records of a partition
+	GapRecreated                 // the partition has been deleted or replaced
+	GapChanged                   // the records differ from the ledger's digests, as they do after compaction
+	GapUnproven                  // offsets from before the ledger have no records, and no digest says whether they had any
+	GapUnanswered                // the source has not said what it holds
 )
 
 // Gap is input that cannot be read as it was recorded.
 type Gap struct {
 	Kind      GapKind
-	Partition batch.Partition // only its Source is set for GapTrimmed
+	Partition batch.Partition // only its Source is set for GapTrimmed and GapUnanswered
 	End       int64           // the offset after the gap
 	// Txid is the last batch that is affected. No affected record was read after Time.
 	Txid batch.Txid
@@ -110,6 +111,8 @@ func (g Gap) String() string {
 		return fmt.Sprintf("%s has been deleted or recreated since txid %d read it", g.Partition, g.Txid)
 	case GapChanged:
 		return fmt.Sprintf("%s has been compacted or changed below offset %d", g.Partition, g.End)
+	case GapUnanswered:
+		return fmt.Sprintf("%s has not answered, so its earlier records may be gone", g.Partition.Source)
 	case GapUnproven:
 	}
 	return fmt.Sprintf("%s may have been compacted below offset %d, which the trimmed ledger cannot rule out", g.Partition, g.End)

@@ -27,6 +27,9 @@ type GapQuery struct {
 	Unlisted bool
 	// Patience, if not zero, limits the wait for each source's offsets. One that does not answer is then left out.
 	Patience time.Duration
+	// Doubts reports such a source, or one with a partition that cannot be read, as a gap instead. It is for callers
+	// that no exact replay follows, which would fail on missing input.
+	Doubts bool
 }
 
 // FindGaps returns the recorded input of o.Store that cannot be read again, by source.
@@ -89,10 +92,11 @@ func (f *gapFinder) find(ctx context.Context) (err error) {
 		return nil
 	}
 	if err := f.askOffsets(ctx); err != nil {
-		if f.query.Patience > 0 { // the fill itself reports it
-			return ctx.Err()
+		if f.query.Patience == 0 {
+			return err
 		}
-		return err
+		f.doubt()
+		return ctx.Err()
 	}
 	defer func() { err = errors.Join(err, f.closeReader(ctx)) }()
 	if f.query.Reread && len(f.held) > 0 {
@@ -104,6 +108,13 @@ func (f *gapFinder) find(ctx context.Context) (err error) {
 		return err
 	}
 	return f.checkRecorded(ctx)
+}
+
+// doubt notes that the source has failed to answer, if the query asks for that.
+func (f *gapFinder) doubt() {
+	if f.query.Doubts {
+		f.note(plan.Gap{Kind: plan.GapUnanswered, Partition: batch.Partition{Source: f.source.ID}})
+	}
 }
 
 // openReader sets f.reader. It tries only once.
@@ -146,6 +157,9 @@ func (f *gapFinder) isDeleted(ctx context.Context, g batch.Range) bool {
 		err = f.reader.Read(reading, g, func(*batch.Chunk) error { return nil })
 	}
 	f.deleted[g.Partition] = isLoss(batch.CodeOf(err))
+	if err != nil && !f.deleted[g.Partition] {
+		f.doubt()
+	}
 	return f.deleted[g.Partition]
 }
 
