@@ -10,6 +10,13 @@ type Holder struct {
 	// Timing is the same for two operators that release the results of the same input at the same times. It is empty if
 	// each result is emitted as soon as its last row arrives.
 	Timing string `json:"timing,omitempty"`
+	// IsSensitive says that the release of a row also depends on other rows or on the user's functions, as the end of a
+	// session does. Any edit upstream can then change what waits.
+	IsSensitive bool `json:"sensitive,omitempty"`
+	// IsUntimed says that rows wait for further rows, without a timer.
+	IsUntimed bool `json:"untimed,omitempty"`
+	// IsJoin says that rows wait for those of another stream.
+	IsJoin bool `json:"join,omitempty"`
 	// Unmatched has the sides of a join whose rows are emitted without a match.
 	Unmatched [2]bool `json:"unmatched,omitzero"`
 	// Sinks and States name all that are downstream of it, sorted. States has only those that the user has named.

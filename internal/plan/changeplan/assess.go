@@ -45,6 +45,12 @@ type Facts interface {
 	// KeepsWindows reports whether a state that is filled from partial input keeps its stored rows of the incomplete
 	// windows.
 	KeepsWindows(state string) bool
+	// Followers names the states of the new pipeline that are computed from the current rows of one.
+	Followers(state string) []string
+	// SinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
+	SinksAfter(state string) []string
+	// HasOtherTimers reports whether the fill of an updater is known to set other timers than the store has.
+	HasOtherTimers(state string) bool
 }
 
 // Assess returns the plan of a change.
@@ -61,6 +67,7 @@ func Assess(c Change) *Plan {
 	if c.MayLose {
 		a.assessFills()
 		a.assessWaiting()
+		a.assessFollowers()
 		a.assessDiscarded()
 		a.assessColumns()
 	}

@@ -1,7 +1,6 @@
 package changeplan
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
@@ -63,7 +62,7 @@ func (a *assessor) hasInput(sources []string) bool {
 func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 	old := was.Schema.Name
 	streams := slices.DeleteFunc(a.streamsOf(was), func(source string) bool {
-		return slices.Contains(refilled, cmp.Or(a.Decisions.Sources[source], source))
+		return slices.Contains(refilled, a.newSource(source))
 	})
 	if len(streams) == 0 || a.Facts.IsDerived(old) {
 		return

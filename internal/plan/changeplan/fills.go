@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
 // This file finds what the filled states lack afterwards.
@@ -16,7 +18,7 @@ var TrimmedLedger = fillplan.Loss{
 }
 
 func (a *assessor) assessFills() {
-	for _, s := range a.subjectsOf(a.Is, a.startingEmpty()) {
+	for _, s := range a.subjectsOfFill(a.startingEmpty()) {
 		a.lose(Loss{
 			Subject: s, What: History, Text: "loses all history, and counts only the records that are read from now on",
 			Needs: Decision{StartEmpty, s.Name}, IsDecided: true,
@@ -25,7 +27,7 @@ func (a *assessor) assessFills() {
 	var subjects []Subject
 	causes := map[Subject][]fillplan.Loss{}
 	for _, e := range a.Fills.Losses {
-		for _, s := range a.subjectsOf(a.Is, e.States) {
+		for _, s := range a.subjectsOfFill(e.States) {
 			if causes[s] == nil {
 				subjects = append(subjects, s)
 			}
@@ -37,6 +39,21 @@ func (a *assessor) assessFills() {
 	for _, s := range subjects {
 		a.assessReplay(s, causes[s])
 	}
+}
+
+// subjectsOfFill returns the subjects whose results depend on the history of some filled states. In YAML that includes the
+// sinks after a step such as dedup, whose state the user has not named.
+func (a *assessor) subjectsOfFill(states []string) []Subject {
+	all := a.subjectsOf(a.Is, states)
+	for _, name := range states {
+		if !a.Is.Roles.Is(name, plan.RoleStep) {
+			continue
+		}
+		for _, sink := range a.Facts.SinksAfter(name) {
+			all = append(all, Subject{plandiff.Sink, sink})
+		}
+	}
+	return all
 }
 
 // startingEmpty lists the states that start empty, and those that are filled from their rows.

@@ -19,6 +19,9 @@ func (waitingRows) HasInput(string) bool                { return false }
 func (waitingRows) IsDerived(string) bool               { return false }
 func (waitingRows) IsLookup(string) bool                { return false }
 func (waitingRows) KeepsWindows(string) bool            { return false }
+func (waitingRows) Followers(string) []string           { return nil }
+func (waitingRows) SinksAfter(string) []string          { return nil }
+func (waitingRows) HasOtherTimers(string) bool          { return false }
 
 // removingJoin returns a change that removes the join before a sink, and keeps a total.
 func removingJoin(t *testing.T, d plandiff.Decisions, waiting waitingRows) Change {

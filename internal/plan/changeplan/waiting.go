@@ -78,6 +78,11 @@ func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder
 	for _, old := range before {
 		a.loseMissed(recipient, old)
 	}
+	for _, h := range others {
+		if h.IsJoin && (!a.hasEarlierInput(h.State) || a.lacksInput(h.State)) {
+			a.loseMatches(recipient, h)
+		}
+	}
 }
 
 // hasEarlierInput reports whether an operator has rows from the input before the change.
@@ -95,11 +100,41 @@ func (a *assessor) canReplace(h, old plan.Holder) bool {
 	if was == nil || h.Item != old.Item || h.Timing != old.Timing {
 		return false
 	}
+	isSame := a.Resolution.OldName(h.State) == old.State && !a.isEdited(h.State) && !a.lacksInput(h.State)
+	if (h.IsSensitive || old.IsSensitive) && (!isSame || a.Facts.HasOtherTimers(h.State)) {
+		return false
+	}
 	sources := a.Is.SourcesOf(a.Is.State(h.State).Paths)
-	return !slices.ContainsFunc(a.streamsOf(was), func(source string) bool {
-		return !slices.Contains(sources, cmp.Or(a.Decisions.Sources[source], source))
+	return !slices.ContainsFunc(a.streamsOf(was), func(source string) bool { return !slices.Contains(sources, a.newSource(source)) })
+}
+
+// isEdited reports whether a state or a step before it has changed in a way that needs a decision.
+func (a *assessor) isEdited(owner string) bool {
+	isPart := func(name string) bool { return a.Resolution.Roles.Owner(name) == owner }
+	return slices.ContainsFunc(a.Resolution.Differences, func(d plandiff.Difference) bool {
+		return d.Need != plandiff.Nothing && slices.ContainsFunc(d.States, isPart)
 	})
 }
+
+// loseMatches adds the loss for a join that lacks earlier rows, unless the recipient is known to miss results anyway. If
+// one of two streams is new, the earlier rows of the other have had their results without the join.
+func (a *assessor) loseMatches(recipient Subject, h plan.Holder) {
+	streams := a.Is.SourcesOf(a.Is.State(h.State).Paths)
+	read := 0
+	for _, s := range a.Was.Sources {
+		if slices.Contains(streams, a.newSource(s.Name)) {
+			read++
+		}
+	}
+	isStated := slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == recipient && l.What == Missed })
+	if read >= min(len(streams), 2) && !isStated {
+		text := fmt.Sprintf("may miss matches with earlier rows, because %s lacks those", a.describe(a.Is, h))
+		a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, h.State)
+	}
+}
+
+// newSource returns the name that a stored source has after the change.
+func (a *assessor) newSource(name string) string { return cmp.Or(a.Decisions.Sources[name], name) }
 
 // loseRepeated adds the loss for an operator that holds back rows whose results a recipient may have had.
 func (a *assessor) loseRepeated(recipient Subject, h plan.Holder) {

@@ -26,7 +26,7 @@ func (d *Decision) assess(f *Facts) error {
 	hasLosses := c.HasCommitted && !o.describing && len(d.Open) == 0
 	if hasLosses {
 		is.Holders = definition.HoldersOf(c.Plan, &is)
-		was.Holders = c.StoredHolders(is.Holders)
+		was.Holders = c.StoredHolders(is.Holders, d.Resolution)
 	}
 	a := &answers{f: f, d: d}
 	d.Plan = changeplan.Assess(changeplan.Change{
@@ -44,6 +44,22 @@ func (d *Decision) assess(f *Facts) error {
 		d.Refusal = c.Refusal(lossError(undecided))
 	}
 	return d.checkAcceptedNames()
+}
+
+// AssessOtherTimers adds the losses for an updater whose fill has set other timers than the store has, and returns the
+// refusal if no decision allows them. The definitions do not show a function that has changed without a new version.
+func (d *Decision) AssessOtherTimers(f *Facts, updater string) error {
+	f.survey.otherTimers = append(f.survey.otherTimers, updater)
+	again := *d
+	if err := again.assess(f); err != nil {
+		return err
+	}
+	d.Plan.Losses = again.Plan.Losses
+	if again.Refusal == nil {
+		return nil
+	}
+	again.advise(f, d.Change.Plan)
+	return usage.Wrap(again.Refusal)
 }
 
 // lossError returns the cause of the refusal for some losses.
@@ -77,6 +93,8 @@ type answers struct {
 	f   *Facts
 	d   *Decision
 	err error // the first failure, after which the answers mean nothing
+
+	operators []plan.FillOperator // nil until they are needed
 }
 
 // IsDerived implements changeplan.Facts.
@@ -95,6 +113,22 @@ func (a *answers) KeepsWindows(name string) bool {
 	return slices.ContainsFunc(a.d.Change.Plan.Exchanges, func(e *plan.Exchange) bool {
 		return e.HasTimeWindows() && e.Rows().Schema.Name == name && a.d.CanRestoreWindows(e)
 	})
+}
+
+// Followers implements changeplan.Facts.
+func (a *answers) Followers(name string) []string {
+	if filler := a.d.Change.Plan.RowFiller; filler != nil && a.operators == nil {
+		a.operators = filler.Operators()
+	}
+	return fillplan.StaleReaders(a.operators, name, func(string) bool { return true })
+}
+
+// SinksAfter implements changeplan.Facts.
+func (a *answers) SinksAfter(name string) []string { return a.d.Change.RemainingSinksAfter(name) }
+
+// HasOtherTimers implements changeplan.Facts.
+func (a *answers) HasOtherTimers(name string) bool {
+	return slices.Contains(a.f.survey.otherTimers, name)
 }
 
 // HasInput implements changeplan.Facts.

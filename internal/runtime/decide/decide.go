@@ -59,6 +59,8 @@ type Decision struct {
 	fetched []string
 	// needsAccept says that the decision accept would end the refusal, although no difference or loss shows that.
 	needsAccept bool
+	// needsRebuild names the states of which the same holds for a rebuild.
+	needsRebuild []string
 	// requested is set in the decision about an offer, and has its decisions.
 	requested plan.Migration
 }

@@ -58,6 +58,12 @@ func (f *Facts) waitingIn(s state.Schema, h plan.Holder) (count int64, waits boo
 		return 0, false, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	if h.IsUntimed {   // any key may have a window that is not full
+		for _, err := range snap.Scan(f.ctx, s.Name, nil, nil) {
+			return 0, true, err
+		}
+		return 0, false, nil
+	}
 	prefix := value.AppendKeyString(nil, s.Name)
 	for row, err := range snap.Scan(f.ctx, compute.WindowsSchema().Name, prefix, enc.PrefixEnd(prefix)) {
 		if err != nil {

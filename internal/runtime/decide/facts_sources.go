@@ -20,6 +20,8 @@ type Survey struct {
 	Rereads bool
 
 	answers map[string]any // by their questions
+	// otherTimers names the updaters whose fill has set other timers than the store has.
+	otherTimers []string
 }
 
 // surveyPatience bounds the wait for a source's offsets before a migration.
@@ -52,7 +54,7 @@ func (f *Facts) past(d *Decision, states []string, reread bool) (plan.Past, erro
 	return remembered(f.survey, question, func() (past plan.Past, err error) {
 		past.Gone, err = replay.FindGaps(f.ctx, c.Plan, replay.Options{Store: f.db}, replay.GapQuery{
 			Sources: c.Plan.SourcesFor(&c.Is, states), Renamed: d.SourceRenames(), Reread: reread, Patience: surveyPatience,
-			Unlisted: !d.decisions.FromInput,
+			Unlisted: !d.decisions.FromInput, Doubts: d.decisions.FromInput,
 		})
 		if err != nil {
 			return past, err
@@ -77,7 +79,7 @@ func (f *Facts) deletions(d *Decision) ([]replay.Deletion, error) {
 // hasInput reports whether a source of p still has all the input that the store has read under the name old.
 func (f *Facts) hasInput(p *plan.Plan, old, name string) (bool, error) {
 	return remembered(f.survey, "input "+name, func() (bool, error) {
-		q := replay.GapQuery{Sources: []string{name}, Patience: surveyPatience, Unlisted: true}
+		q := replay.GapQuery{Sources: []string{name}, Patience: surveyPatience, Unlisted: true, Doubts: true}
 		if old != name {
 			q.Renamed = map[string]string{old: name}
 		}

@@ -5,8 +5,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/updater"
@@ -82,11 +80,10 @@ func (d *Decision) checkWaitingRecords(f *Facts) error {
 			return err
 		}
 		if count > 0 {
-			return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "migrate",
-				phrase.Errorf("%s is no longer updated in time order, but %s for the watermark",
-					phrase.State(table), humanize.Count(count, "record still waits", "records still wait")),
-				phrase.Of("keep engine.UpdateInTimeOrder; or, if the input has ended, drain the previous program first; "+
-					"or add %s, which sends no results of those records to sinks", cmdline.Rebuild.Set(table)))
+			d.needsRebuild = append(d.needsRebuild, table)
+			d.Refusal = d.Change.Refusal(phrase.Errorf("%s is no longer updated in time order, but %s for the watermark; "+
+				"if the input has ended, drain the previous program first",
+				phrase.State(table), humanize.Count(count, "record still waits", "records still wait")))
 		}
 	}
 	return nil

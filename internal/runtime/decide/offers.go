@@ -150,6 +150,9 @@ func (d *Decision) amended() plan.Migration {
 		given = d.Change.Suggest(given)
 	}
 	given.Accept = given.Accept || d.needsAccept
+	for _, name := range d.needsRebuild {
+		given = d.requesting(given, name)
+	}
 	for _, l := range d.Plan.Undecided() {
 		switch l.Needs.Setting {
 		case changeplan.Accept:

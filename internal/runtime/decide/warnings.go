@@ -17,7 +17,6 @@ import (
 // warnOfMeanings adds the warnings of this file that also apply to a refused change.
 func (d *Decision) warnOfMeanings() {
 	d.warnOfStaleReaders()
-	d.warnOfKeptReaders()
 	d.warnOfSharedOperators()
 	d.warnOfRenamedFields()
 	d.warnOfUnguardedConversions()
@@ -98,20 +97,6 @@ func (d *Decision) unconvertedReaders(converted string, except []string) (names 
 		}
 	}
 	return names
-}
-
-// warnOfKeptReaders names the states that keep results of the rows which another state loses in its fill.
-func (d *Decision) warnOfKeptReaders() {
-	changed := slices.Clone(d.Fill.Emptied)
-	for _, loss := range d.Fill.Losses {
-		changed = append(changed, loss.States...)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(changed))) {
-		if readers := d.Change.StaleReaders(d.Resolution, name); len(readers) > 0 {
-			d.Warn("%s may disagree with the new rows of %s: rebuild both together, or the former afterwards",
-				d.shown(readers...), d.shown(name))
-		}
-	}
 }
 
 // warnOfSharedOperators names the views that the user wants to give another history, but that keep all their operators.

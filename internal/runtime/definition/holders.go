@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -50,29 +51,36 @@ func holderOf(e *plan.Exchange) (_ plan.Holder, holds bool) {
 	}
 	if e.HasTimeWindows() {
 		rows := e.Rows()
-		h := plan.Holder{Item: "open session", Timing: fmt.Sprintf("gap %d, clock %d", rows.Gap, own.Clock)}
+		h := plan.Holder{Item: "open session", Timing: fmt.Sprintf("gap %d, clock %d", rows.Gap, own.Clock), IsSensitive: true}
 		if w := rows.Schema.Window; w != nil {
-			h.Item = "open window"
-			h.Timing = fmt.Sprintf("size %d, slide %d, offset %d, zone %q, clock %d", w.Size, w.Slide, w.Offset, w.Zone, own.Clock)
+			timing := fmt.Sprintf("size %d, slide %d, offset %d, zone %q, clock %d", w.Size, w.Slide, w.Offset, w.Zone, own.Clock)
+			h = plan.Holder{Item: "open window", Timing: timing}
 		}
-		return h, rows.Emit&plan.EmitCloses != 0 && rows.Emit&plan.EmitUpdates == 0
-	}
-	if e.Process() == nil {
-		return plan.Holder{}, false
+		return h, emitsOnlyClosed(rows)
 	}
 	switch op := e.NewOperator().(type) {
+	case *keyedwindow.Count:
+		timing := fmt.Sprintf("count %d, every %d", op.N, op.Every)
+		return plan.Holder{Item: "open count window", Timing: timing, IsSensitive: true, IsUntimed: true}, emitsOnlyClosed(e.Rows())
 	case *join.Interval:
-		if op.Alone != [2]bool{} {
-			return plan.Holder{Item: op.WaitsWith(), Timing: joinTiming(op), Unmatched: op.Alone}, true
+		if op.Alone == [2]bool{} {
+			return plan.Holder{Item: "waiting row", IsJoin: true}, true
 		}
-		return plan.Holder{Item: "waiting row"}, true
+		// A row of an outer join has its result early if it finds a match.
+		return plan.Holder{Item: op.WaitsWith(), Timing: joinTiming(op), IsSensitive: op.Pairs, IsJoin: true, Unmatched: op.Alone}, true
 	case plan.Waiting:
 		if op.WaitsWith() == "" { // it is an inner join
-			return plan.Holder{Item: "waiting row"}, true
+			return plan.Holder{Item: "waiting row", IsJoin: true}, true
 		}
-		return plan.Holder{Item: op.WaitsWith(), Timing: fmt.Sprintf("clock %d, as of %t", own.Clock, own.AsOf != nil)}, true
+		timing := fmt.Sprintf("clock %d, as of %t", own.Clock, own.AsOf != nil)
+		hasHandler := own.UserTimers && (own.Clock == plan.ClockEvent || len(own.AwaitedSources) > 0)
+		return plan.Holder{Item: op.WaitsWith(), Timing: timing, IsSensitive: hasHandler}, true
 	}
 	return plan.Holder{}, false
+}
+
+func emitsOnlyClosed(rows *plan.State) bool {
+	return rows.Emit&plan.EmitCloses != 0 && rows.Emit&plan.EmitUpdates == 0
 }
 
 func joinTiming(j *join.Interval) string {
@@ -86,8 +94,8 @@ func joinTiming(j *join.Interval) string {
 }
 
 // StoredHolders returns the holders of the previous pipeline. Release 250828ac and earlier ones did not store them, so
-// for those they are inferred. now has the holders of the new pipeline.
-func (c *Change) StoredHolders(now []plan.Holder) []plan.Holder {
+// for those they are inferred. now has the holders of the new pipeline, and r says which states they continue.
+func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan.Holder {
 	if c.Was.Holders != nil {
 		return c.Was.Holders
 	}
@@ -97,26 +105,39 @@ func (c *Change) StoredHolders(now []plan.Holder) []plan.Holder {
 	var all []plan.Holder
 	for i := range c.Was.States {
 		was := &c.Was.States[i]
-		name := was.Schema.Name
+		name := r.NewName(was.Schema.Name)
 		at := slices.IndexFunc(now, func(h plan.Holder) bool { return h.State == name })
 		switch {
 		case at >= 0:
 			h := now[at]
+			h.State = was.Schema.Name
 			if !hasSameLastStep(was, c.Is.State(name)) {
 				h.Timing = "unknown"
+				h.IsUntimed = c.Was.Companion(h.State, plan.RoleOpen) != nil // it may have had count windows
 			}
 			all = append(all, h)
-		case c.Was.Roles.Is(name, plan.RoleJoin) && c.Is.State(name) == nil:
+		case c.Was.Roles.Is(was.Schema.Name, plan.RoleJoin) && c.Is.State(name) == nil:
 			all = append(all, c.removedJoin(was))
 		}
 	}
 	return all
 }
 
+// RemainingSinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
+func (c *Change) RemainingSinksAfter(state string) (sinks []string) {
+	for _, s := range c.Plan.Sinks {
+		existed := slices.ContainsFunc(c.Was.Flows, func(flow plan.Flow) bool { return flow.Name == plan.SinkFlow(s.Name) })
+		if existed && c.Is.Lineage(c.Plan.Report.SinkStates[s.Name])[c.Is.Roles.Owner(state)] {
+			sinks = append(sinks, s.Name)
+		}
+	}
+	return sinks
+}
+
 // hasSameLastStep reports whether two versions of a state have the same windows or, without windows, the same operator.
 func hasSameLastStep(was, is *plan.StateDefinition) bool {
-	if a, b := was.Schema.Window, is.Schema.Window; a != nil && b != nil {
-		return a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone
+	if a, b := was.Schema.Window, is.Schema.Window; a != nil || b != nil {
+		return a != nil && b != nil && a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone
 	}
 	last := func(s *plan.StateDefinition) []string {
 		if len(s.Paths) == 0 {

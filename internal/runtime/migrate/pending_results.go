@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -49,19 +50,19 @@ func (f *filling) checkUpdater(ctx context.Context, staged *pebblestate.DB, time
 	table := f.r.Roles.Owner(timers.Schema.Name)
 	isUnchanged := f.r.IsUnchanged(table)
 	if was := f.r.Change.Was.State(f.edits.oldName(timers.Schema.Name)); was != nil {
-		changed, err := compareTimers(timersIn(ctx, f.env.Host, was.Schema), timersIn(ctx, staged, timers.Schema))
+		isSame, err := sameTimers(timersIn(ctx, f.env.Host, was.Schema), timersIn(ctx, staged, timers.Schema))
 		switch {
 		case err != nil:
 			return err
-		case changed.keys == 0:
+		case isSame:
 		case isUnchanged && f.o.FromInput && hasBatchTimers(timers):
 			f.r.Warn("%s keeps its stored values and timers: its code is unchanged, and the input that is left would change "+
-				"the timers of %s; to rebuild it nevertheless, give it a new Version", phrase.State(table), changed)
+				"its timers; to rebuild it nevertheless, give it a new Version", phrase.State(table))
 			return f.restoreUpdater(ctx, staged, table, timers.Schema.Name)
 		default:
-			f.r.Warn("the rebuild of %s changes the timers of %s; sinks get nothing from a timer that has fired only in the "+
-				"rebuild, and a second result from one that is set again; to keep the stored timers, restore the savepoint "+
-				"and use %s", phrase.State(table), changed, cmdline.Accept)
+			if err := f.assessOtherTimers(ctx, table); err != nil {
+				return err
+			}
 		}
 	}
 	if hasBatchTimers(timers) && !isUnchanged {
@@ -70,6 +71,14 @@ func (f *filling) checkUpdater(ctx context.Context, staged *pebblestate.DB, time
 		}
 	}
 	return f.checkWaiting(ctx, staged, timers, updater.WaitingRecords{})
+}
+
+func (f *filling) assessOtherTimers(ctx context.Context, table string) error {
+	facts, err := decide.Read(ctx, f.db, f.survey)
+	if err != nil {
+		return err
+	}
+	return f.r.AssessOtherTimers(facts, table)
 }
 
 // restoreUpdater replaces the replayed values and timers of an updater with the stored ones.
@@ -90,7 +99,10 @@ func (f *filling) restoreUpdater(ctx context.Context, staged *pebblestate.DB, ta
 // checkWaiting warns if another number of rows waits for the watermark, and a sink has had the results of the others.
 func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *plan.State, items plan.Waiting) error {
 	name := st.Schema.Name
-	sinks := f.existingSinksAfter(name)
+	var sinks []string
+	for _, sink := range f.r.Change.RemainingSinksAfter(name) {
+		sinks = append(sinks, "sink "+sink)
+	}
 	if sinks == nil {
 		return nil
 	}
@@ -114,18 +126,6 @@ func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *
 			f.label(name), humanize.Count(before-now, "row", "rows"), humanize.And(sinks))
 	}
 	return nil
-}
-
-// existingSinksAfter labels the sinks that depend on a state, and that the previous version has had too.
-func (f *filling) existingSinksAfter(name string) (sinks []string) {
-	c := f.r.Change
-	for _, s := range f.Plan.Sinks {
-		existed := slices.ContainsFunc(c.Was.Flows, func(flow plan.Flow) bool { return flow.Name == plan.SinkFlow(s.Name) })
-		if existed && c.Is.Lineage(f.Plan.Report.SinkStates[s.Name])[c.Is.Roles.Owner(name)] {
-			sinks = append(sinks, "sink "+s.Name)
-		}
-	}
-	return sinks
 }
 
 // checkRestarts warns of the restarts at which a run would have held the clock of an updater's timers, but the ledger

@@ -52,13 +52,21 @@ func firedAndPending(t *testing.T, out *alerts, deadline *time.Duration) *servic
 	return s
 }
 
-func TestARebuildNamesTheTimersThatChange(t *testing.T) {
+// The deadline changes without a new version, so only the fill shows it.
+func TestARebuildThatChangesTimersNeedsADecision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deadline := timeout
 		s := firedAndPending(t, new(alerts), &deadline)
 		s.migrate(rebuildDeadlines)
 		deadline = time.Hour
-		s.migrate(rebuildDeadlines, "timers of 2 keys", "from none to 2000-01-01T01:00", "from 2000-01-01T00:11")
+		time.Sleep(time.Second) // the savepoint is named after the time
+		_, err := admin.Migrate(t.Context(), admin.Target{Pipeline: s.pipeline(), DataDir: s.dir}, rebuildDeadlines)
+		for _, part := range []string{"sink alerts may miss the results of any timers", "MigrateOptions.AcceptLoss alerts"} {
+			if err == nil || !strings.Contains(err.Error(), part) {
+				t.Errorf("want a refusal with %q, got: %v", part, err)
+			}
+		}
+		s.migrate(admin.MigrateOptions{Rebuild: []string{"deadlines"}, AcceptLoss: []string{"alerts"}}, "may get results twice")
 	})
 }
 

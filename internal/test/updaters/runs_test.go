@@ -260,7 +260,7 @@ func TestEditsKeepTheTimers(t *testing.T) {
 	}{
 		{engine.Migration{Name: "convert", Convert: convert}, cents, `{"Wallet":{"Cents":500}}`},
 		{engine.Migration{Name: "accept", Accept: true}, euros("held", "2"), `{"Euros":5}`},
-		{engine.Migration{Name: "rebuild", Rebuild: []string{"held"}}, euros("held", "2"), `{"Euros":6}`},
+		{engine.Migration{Name: "rebuild", Rebuild: []string{"held"}, AcceptLoss: []string{"out"}}, euros("held", "2"), `{"Euros":6}`},
 		{engine.Migration{Name: "rename", Rename: map[string]string{"held": "kept"}}, euros("kept", ""), `{"Euros":5}`},
 	} {
 		t.Run(c.migration.Name, func(t *testing.T) {

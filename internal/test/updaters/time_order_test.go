@@ -305,9 +305,9 @@ func TestTimeOrderCannotBeRemovedWhileRecordsWait(t *testing.T) {
 			run(t, edited.pipeline(accept), dir, false)
 			expectForwarded(t, f.out, `{"Euros":5}`)
 		} else {
-			rebuild := engine.WithMigration(engine.Migration{Name: "edit", Rebuild: []string{"x"}})
+			rebuild := engine.WithMigration(engine.Migration{Name: "edit", Rebuild: []string{"x"}, AcceptLoss: []string{"out"}})
 			expect(t, "open", run(t, edited.pipeline(rebuild), dir, false), []string{"x: 1 timer until 1m0s"})
-			expectError(t, err, "sends no results")
+			expectError(t, err, "sink out may miss the results")
 			expect(t, "results", linesIn(t, f.out), nil)
 		}
 	}
