@@ -235,7 +235,11 @@ func TestAnotherKindOfJoinCannotBeAccepted(t *testing.T) {
 				invoices, payments := []event{{1, "a", minute(0)}, {2, "b", minute(1)}}, []event{{3, "a", minute(2)}}
 				s.bill(invoices, payments, 10)
 				m.bill(invoices, payments, 10)
-				s.refuses(s.accept(terms{kinds[1], -60, 60}), "its stored state is incompatible")
+				refusal := "its stored state is incompatible"
+				if language == "sql" { // another join can replace it
+					refusal = "sink results may miss the results of"
+				}
+				s.refuses(s.accept(terms{kinds[1], -60, 60}), refusal)
 				s.options = nil
 				s.begin(language, m.terms)
 				s.bill(nil, nil, 100)

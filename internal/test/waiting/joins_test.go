@@ -71,3 +71,12 @@ func TestAnAggregateKeepsItsRowsAfterItsLookupIsRemoved(t *testing.T) {
 	s.read(input{"invoices": {event{7, "a", minute(40)}}})
 	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2")
 }
+
+// Here the pipeline has read the payments before the edit.
+func TestANewJoinMissesTheEarlierRowsOfAStream(t *testing.T) {
+	s := openSQL(t, "CREATE MATERIALIZED VIEW paid AS SELECT count(*) FROM payments;"+sqlTotals)
+	s.bill([]event{{500, "a", minute(1)}}, []event{{9, "a", minute(15)}}, 15)
+	text := s.edited("/* join */", intervalJoin)
+	s.refuses(s.migrate(text, "--accept"), "view totals may miss matches with earlier rows")
+	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
+}

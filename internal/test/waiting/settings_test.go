@@ -2,7 +2,7 @@ package waiting
 
 import (
 	"context"
-	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,14 +34,15 @@ func (s *site) forgetSettings() {
 	var d plan.Definition
 	d, err = definition.Decode(stored.Definition)
 	s.check(err)
-	before, err := json.Marshal(d.States)
-	s.check(err)
-	if !strings.Contains(string(before), `"settings"`) {
-		s.t.Fatal("the definition has no settings")
+	if len(d.States) == 0 {
+		s.t.Fatal("the definition has no states")
 	}
+	d.Holders = nil
+	d.RemovedSettings = nil
 	for i := range d.States {
 		d.States[i].Settings = nil
 		d.States[i].Sinks = nil
+		d.States[i].Unnamed = plan.UnnamedJoin{}
 	}
 	s.check(db.SetPlan(ctx, definition.PlanFor(stored.Sum, d)))
 }
@@ -243,4 +244,22 @@ CREATE TABLE results WITH (connector = 'file', dir = 'results') AS SELECT count(
 			s.expect("the sink results", s.written("results", "n"), "1", "2")
 		})
 	}
+}
+
+func TestARemovedOperatorReturnsOnlyWithUsableSettings(t *testing.T) {
+	version := func(join string) string {
+		return yamlSources + "streams: {" + yamlPaid + ", billed: {from: invoices, steps: [{aggregate: {n: count()}}]}" +
+			optional(", op: {from: invoices, steps: [{join: {with: payments, on: {k: k}, as: p, %s}}, {keep: [id]}]}}\n"+
+				"sinks: {results: {from: op, file: {dir: results}}", join) + "}\n"
+	}
+	s := newSite(t)
+	s.name, s.text = "billing.yaml", version("kind: left, within: 1h")
+	s.bill(someInvoices, somePayments, 10)
+	s.text = version("")
+	s.bill(nil, nil, 20)
+	s.bill(nil, nil, 21)
+	s.refuses(s.migrate(version("kind: right, within: 1h"), "--accept"), "back again")
+	s.check(s.migrate(version("kind: left, within: 3h"), "--accept"))
+	s.bill(nil, []event{{5, "b", minute(150)}}, 1000)
+	s.expect("the invoices", slices.DeleteFunc(s.written("results", "id"), func(id string) bool { return id[0] == '-' }), "1", "2", "3")
 }

@@ -38,9 +38,9 @@ func timeOf(e event) time.Time { return e.At }
 
 // site is a directory with the input, the store and the output of one pipeline.
 type site struct {
-	t     *testing.T
-	dir   string
-	files int
+	t        *testing.T
+	dir      string
+	expiries int
 
 	// The deployed version is either a program, or a file with a name and a text.
 	program    func(p *engine.Pipeline)
@@ -106,12 +106,19 @@ func (s *site) run() error {
 	return err
 }
 
+// execute runs a command, and returns its standard output even if it fails.
 func (s *site) execute(command string, args ...string) (string, error) {
-	s.check(os.WriteFile(s.path(s.name), []byte(s.text), 0o600))
+	args = append([]string{command, "--data", s.path("data")}, args...)
+	var programs []*engine.Pipeline
+	if s.program != nil {
+		programs = append(programs, s.pipeline())
+	} else {
+		s.check(os.WriteFile(s.path(s.name), []byte(s.text), 0o600))
+		args = slices.Insert(args, 1, s.path(s.name))
+	}
 	var stdout, stderr strings.Builder
-	args = append([]string{command, s.path(s.name), "--data", s.path("data")}, args...)
-	if status := daemon.Execute(s.t.Context(), args, &stdout, &stderr); status != 0 {
-		return "", fmt.Errorf("%s exits with %d:\n%s%s", command, status, &stdout, &stderr)
+	if status := daemon.Execute(s.t.Context(), args, &stdout, &stderr, programs...); status != 0 {
+		return stdout.String(), fmt.Errorf("%s exits with %d:\n%s%s", command, status, &stdout, &stderr)
 	}
 	return stdout.String(), nil
 }
@@ -122,19 +129,35 @@ type input map[string][]any
 // read runs the pipeline on some records, and then deletes them.
 func (s *site) read(in input) {
 	s.t.Helper()
-	s.files++
-	var paths []string
+	s.send(in)
+	s.expire()
+}
+
+// send runs the pipeline on some records. It appends them to the files of earlier calls, because a quiet file would hold
+// the watermark back.
+func (s *site) send(in input) {
+	s.t.Helper()
 	for source, records := range in {
-		var lines bytes.Buffer
+		file, err := os.OpenFile(s.path(fmt.Sprintf("%s-%03d.jsonl", source, s.expiries)), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		s.check(err)
 		for _, r := range records {
-			s.check(json.NewEncoder(&lines).Encode(r))
+			s.check(json.NewEncoder(file).Encode(r))
 		}
-		path := s.path(fmt.Sprintf("%s-%03d.jsonl", source, s.files))
-		s.check(os.WriteFile(path, lines.Bytes(), 0o600))
-		paths = append(paths, path)
+		s.check(file.Close())
 	}
 	s.check(s.run())
-	for _, path := range paths {
+}
+
+func (s *site) inputFiles() []string {
+	paths, err := filepath.Glob(s.path("*.jsonl"))
+	s.check(err)
+	return paths
+}
+
+// expire deletes all input.
+func (s *site) expire() {
+	s.expiries++
+	for _, path := range s.inputFiles() {
 		s.check(os.Remove(path))
 	}
 }
@@ -147,7 +170,7 @@ func (s *site) bill(invoices, payments []event, until int) {
 		for _, e := range events {
 			all = append(all, e)
 		}
-		return append(all, event{int64(-s.files), tick, minute(until)}) // equal files would count as rotated
+		return append(all, event{int64(-1 - s.expiries), tick, minute(until)}) // equal files would count as rotated
 	}
 	s.read(input{"invoices": withTick(invoices), "payments": withTick(payments)})
 	s.read(input{"invoices": withTick(nil), "payments": withTick(nil)})
