@@ -37,6 +37,13 @@ own_port() {
   if [[ -s $DIR/port && $(<"$DIR/port") != "$PORT" ]]; then die "$DIR was made for port $(<"$DIR/port"), not $PORT; use another --dir, or clean it first"; fi
 }
 
+# answers PORT PATH: true if an HTTP GET returns 200.
+answers() {
+  local out
+  out=$( { exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1; printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3; timeout 5 head -n 1 <&3; } 2>/dev/null ) || return 1
+  [[ $out == *" 200 "* ]]
+}
+
 # await_ready SECONDS: wait until the server, which has been started, is ready.
 await_ready() {
   local t0=$SECONDS

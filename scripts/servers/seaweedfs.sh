@@ -54,13 +54,6 @@ find_server() {
   exec 8>&-
 }
 
-# answers PORT PATH: true if an HTTP GET returns 200.
-answers() {
-  local out
-  out=$( { exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1; printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3; timeout 5 head -n 1 <&3; } 2>/dev/null ) || return 1
-  [[ $out == *" 200 "* ]]
-}
-
 # The master assigns a file id only once it leads and a volume server has joined.
 ready() { answers "$PORT" /healthz && answers $((PORT + 2)) /dir/assign; }
 
