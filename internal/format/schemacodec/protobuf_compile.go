@@ -123,6 +123,7 @@ func parseProto(path, text string, implicit nameSet) (protocompile.SearchResult,
 	if b, err := base64.StdEncoding.DecodeString(text); err == nil && len(b) > 0 {
 		if file := new(descriptorpb.FileDescriptorProto); proto.Unmarshal(b, file) == nil {
 			file.Name = &path
+			addJSONNames(file.GetExtension(), file.GetMessageType())
 			return protocompile.SearchResult{Proto: file}, nil
 		}
 	}
@@ -145,6 +146,30 @@ func parseProto(path, text string, implicit nameSet) (protocompile.SearchResult,
 	}
 	dropCustomOptions(result.FileDescriptorProto().ProtoReflect())
 	return protocompile.SearchResult{ParseResult: result}, nil
+}
+
+// addJSONNames gives some fields, and all those in some messages, their default JSON names if they have none. The
+// descriptors in Python's generated code omit them, and the compiler would take them all for the same name.
+func addJSONNames(fields []*descriptorpb.FieldDescriptorProto, messages []*descriptorpb.DescriptorProto) {
+	for _, f := range fields {
+		if f.JsonName == nil {
+			f.JsonName = new(jsonName(f.GetName()))
+		}
+	}
+	for _, m := range messages {
+		addJSONNames(slices.Concat(m.GetField(), m.GetExtension()), m.GetNestedType())
+	}
+}
+
+// jsonName removes the underscores from a field's name, and capitalizes the letters that follow them.
+func jsonName(field string) string {
+	words := strings.Split(field, "_")
+	for i, word := range words {
+		if i > 0 && word != "" {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 // markMapEntries interprets "option map_entry = true", which is how a registry renders the maps of a schema that was

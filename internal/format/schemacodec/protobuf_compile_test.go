@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
@@ -103,5 +104,36 @@ message M { E e = 1; int32 wide = 2; string names = 3; In parts = 4; bytes blob 
 	ts := columns("e", "wide", "names", "parts.a", "parts.b", "blob")
 	if got := rowText(t, protoReader(reader)(ts), b, ts); got != `e="7" wide=5 names="y" parts.a=1 parts.b=2 blob="CAE="` {
 		t.Error(got)
+	}
+}
+
+func TestADescriptorNeedsNoJSONNames(t *testing.T) {
+	file := protodesc.ToFileDescriptorProto(mustProto(t, `syntax = "proto3";
+message M { int32 order_id = 1; int32 n = 2; map<string, int32> by_shop = 3; }`, "M").desc.ParentFile())
+	for _, m := range []*descriptorpb.DescriptorProto{file.GetMessageType()[0], file.GetMessageType()[0].GetNestedType()[0]} {
+		for _, f := range m.GetField() {
+			f.JsonName = nil
+		}
+	}
+	b, err := proto.Marshal(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := mustProto(t, base64.StdEncoding.EncodeToString(b), "M")
+	ts := columns("order_id", "by_shop.a")
+	if got := rowText(t, protoReader(m)(ts), encodeProto(t, m, `{"orderId":1,"byShop":{"a":2}}`), ts); got != "order_id=1 by_shop.a=2" {
+		t.Error(got)
+	}
+}
+
+func TestGroupsAreReadAndWritten(t *testing.T) {
+	m := mustProto(t, `syntax = "proto2";
+message M { optional group One = 1 { optional int32 a = 2; } repeated group Many = 3 { optional string s = 4; } }`, "M")
+	b := encodeProto(t, m, `{"one":{"a":7},"many":[{"s":"x"},{"s":"y"}]}`)
+	for _, one := range []string{"one", "one.a"} {
+		r := rowOf(t, protoReader(m), b, one, "many")
+		if written := mustWrite(t, protoWriter(t, m, r)); string(written) != string(b) {
+			t.Errorf("from the field %s: %x, want %x", one, written, b)
+		}
 	}
 }

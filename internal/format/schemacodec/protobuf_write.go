@@ -91,7 +91,7 @@ func shapeOf(f protoreflect.FieldDescriptor) *protoShape {
 }
 
 func (s *protoShape) takes(k vec.Kind) bool {
-	return k == s.own && k != vec.Null || s.own == vec.Any || slices.Contains(s.also, k)
+	return k == s.own || s.own == vec.Any || slices.Contains(s.also, k)
 }
 
 // protoOutEntry is an entry of a map.
@@ -150,7 +150,7 @@ func planProtoValue(m *misfits, f protoreflect.FieldDescriptor, o *origin, path 
 			}
 			out.keys = append(out.keys, protoOutEntry{key, planProtoValue(m, f.MapValue(), e, path+"."+e.name, depth+1)})
 		}
-	case f.IsList() || f.Kind() != protoreflect.MessageKind || wellKnown(f.Message()).scalar() || wellKnown(f.Message()).dynamic():
+	case f.IsList() || f.Message() == nil || wellKnown(f.Message()).scalar() || wellKnown(f.Message()).dynamic():
 		m.add(path, "expected %s, but the rows have fields of it", protoText(f))
 	default:
 		out.inner = planProtoOut(m, f.Message(), o, path+".", depth+1)
@@ -219,8 +219,8 @@ func protoText(f protoreflect.FieldDescriptor) string {
 	return text
 }
 
-// protoKind returns the kind of value that one element of a field holds directly, or vec.Null if there is none. also
-// lists the kinds that it accepts after a conversion.
+// protoKind returns the kind of value that one element of a field holds directly. also lists the kinds that it accepts
+// after a conversion.
 func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 	switch f.Kind() {
 	case protoreflect.BoolKind:
@@ -235,9 +235,7 @@ func protoKind(f protoreflect.FieldDescriptor) (own vec.Kind, also []vec.Kind) {
 		return vec.Float, []vec.Kind{vec.Int}
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return vec.Int, []vec.Kind{vec.Decimal} // integers beyond int64 are decimals
-	case protoreflect.GroupKind:
-		return vec.Null, nil
-	case protoreflect.MessageKind:
+	case protoreflect.MessageKind, protoreflect.GroupKind:
 		switch wellKnown(f.Message()) {
 		case knownTime:
 			return vec.Time, nil
@@ -269,8 +267,6 @@ func protoTakes(f protoreflect.FieldDescriptor, t vec.Type) bool {
 		return k == vec.Null || k == vec.Any || own == vec.Any || k == own || slices.Contains(also, k)
 	}
 	switch {
-	case own == vec.Null:
-		return false
 	case f.IsList() && t.Kind == vec.List:
 		return takes(t.Elem)
 	case f.IsList():
@@ -325,11 +321,11 @@ func (w *ProtoWriter) field(dst []byte, o *protoOut, i int) (_ []byte, err error
 		if o.from.null(w.cols, i) && d.Cardinality() != protoreflect.Required {
 			return dst, nil
 		}
-		b, at := beginProto(dst, d.Number())
+		b, at := o.shape.beginMessage(append(dst, o.shape.tag...))
 		if dst, err = w.message(b, o.inner, i); err != nil {
 			return dst, err
 		}
-		return endProto(dst, at), nil
+		return o.shape.endMessage(dst, at), nil
 	}
 	if dst, err = appendProtoField(dst, o.shape, w.cols[o.from.at].Value(i)); err != nil {
 		return dst, fmt.Errorf("field %s: %w", o.path, err)
@@ -441,7 +437,7 @@ func appendProto(dst []byte, s *protoShape, v value.Value) ([]byte, error) {
 		return appendProtoText(dst, v)
 	case protoreflect.BytesKind:
 		return protowire.AppendBytes(dst, v.Bytes()), nil
-	case protoreflect.MessageKind:
+	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return appendProtoMessage(dst, s, v)
 	default:
 		return appendProtoInt(dst, s.kind, v)

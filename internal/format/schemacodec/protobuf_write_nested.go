@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -24,10 +25,25 @@ func (s *protoShape) members() []*protoShape {
 	return s.fields
 }
 
-// appendProtoMessage appends a value as a message, with its length.
+// beginMessage follows the tag of a message or a group. The content starts at the index at.
+func (s *protoShape) beginMessage(dst []byte) (_ []byte, at int) {
+	if s.kind != protoreflect.GroupKind {
+		dst = append(dst, 0) // for the length
+	}
+	return dst, len(dst)
+}
+
+// endMessage writes the length of a message, or the end tag of a group.
+func (s *protoShape) endMessage(dst []byte, at int) []byte {
+	if s.kind == protoreflect.GroupKind {
+		return protowire.AppendTag(dst, s.desc.Number(), protowire.EndGroupType)
+	}
+	return endProto(dst, at)
+}
+
+// appendProtoMessage appends a value as a message or a group, without its tag.
 func appendProtoMessage(dst []byte, s *protoShape, v value.Value) (_ []byte, err error) {
-	dst = append(dst, 0)
-	at := len(dst)
+	dst, at := s.beginMessage(dst)
 	switch fields := s.members(); {
 	case s.known == knownTime && v.Instant().IsInfinite():
 		err = errNotFinite(v, "a Timestamp")
@@ -56,7 +72,7 @@ func appendProtoMessage(dst []byte, s *protoShape, v value.Value) (_ []byte, err
 	if err != nil {
 		return dst, err
 	}
-	return endProto(dst, at), nil
+	return s.endMessage(dst, at), nil
 }
 
 // appendProtoFields appends values as the first fields of a message.
