@@ -55,6 +55,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Decoder describes how records become values of T. It is immutable.
@@ -168,6 +169,9 @@ func (n nullable[T]) Err() error           { return n.of.Err() }
 func (n nullable[T]) New() Decode[Null[T]] { return nullableDecode[T]{n.of.New()} }
 
 type nullableDecode[T any] struct{ of Decode[T] }
+
+// SetLookups implements schemaid.Decoder.
+func (n nullableDecode[T]) SetLookups(l *schemaid.Lookups) { schemaid.Announce(n.of, l) }
 
 func (n nullableDecode[T]) Begin(fields []string) error { return n.of.Begin(fields) }
 

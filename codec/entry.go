@@ -46,6 +46,12 @@ type keyValueDecode[K, V any] struct {
 	keys schemaid.Keys
 }
 
+// SetLookups implements schemaid.Decoder.
+func (d *keyValueDecode[K, V]) SetLookups(l *schemaid.Lookups) {
+	schemaid.Announce(d.key, l)
+	schemaid.Announce(d.val, l)
+}
+
 func (d *keyValueDecode[K, V]) Begin(fields []string) error {
 	return errors.Join(d.key.Begin(fields), d.val.Begin(fields))
 }

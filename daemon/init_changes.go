@@ -39,7 +39,9 @@ func keysOf(ctx context.Context, records []batch.Record, registry *schema.Regist
 			payload, _ := starter.Unwrap(doc)
 			return starter.RecordKeys{Fields: starter.MemberNames(payload)}
 		}
-		s, err := avroSchemaOf(ctx, r.Key, registry)
+		request := schemaid.RequestOf(ctx)
+		request.OfKey = true
+		s, err := avroSchemaOf(request.NewContext(ctx), r.Key, registry)
 		if err != nil { // the key is then guessed, and the file says so
 			return starter.RecordKeys{}
 		}
@@ -65,6 +67,7 @@ func avroEvents(ctx context.Context, records []batch.Record, registry *schema.Re
 	}
 	mem := new(vec.Arena)
 	decoder := schemadecode.Schemas{Registry: registry}.NewDecoder(targets, mem)
+	schemaid.Announce(decoder, schemaid.RequestOf(ctx).Lookups)
 	rows := map[*schemacodec.AvroSchema]*debezium.ConnectSchema{}
 	for _, r := range slices.Backward(records) {
 		s, err := avroSchemaOf(ctx, r.Value, registry)

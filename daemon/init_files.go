@@ -160,7 +160,7 @@ func describeContainers(samples []file.Sample, p *starter.Pipeline) error {
 		if err != nil {
 			return usage.Errorf("%s: its schema cannot be read: %v", s.Name, err)
 		}
-		columns, err := sampleSchema(schema, schemadecode.Schemas{Container: true}, s.Columns, s.Records)
+		columns, err := sampleSchema(schema, schemadecode.Schemas{Container: true}, nil, s.Columns, s.Records)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/op/schemadecode"
 )
@@ -25,8 +26,10 @@ type listedSchema interface {
 }
 
 // sampleSchema returns the fields of a schema, with example values from the records. from provides the decoder, and
-// header is the header of a container file, or nil.
-func sampleSchema(s listedSchema, from schemadecode.Schemas, header []string, records []batch.Record) ([]starter.Column, error) {
+// header is the header of a container file, or nil. lookups is nil without a registry.
+func sampleSchema(
+	s listedSchema, from schemadecode.Schemas, lookups *schemaid.Lookups, header []string, records []batch.Record,
+) ([]starter.Column, error) {
 	fields := s.Fields()
 	columns, targets := make([]starter.Column, len(fields)), make([]catalog.Target, len(fields))
 	unlisted := map[string]bool{}
@@ -51,6 +54,7 @@ func sampleSchema(s listedSchema, from schemadecode.Schemas, header []string, re
 	}
 	mem := new(vec.Arena)
 	decoder := from.NewDecoder(targets, mem)
+	schemaid.Announce(decoder, lookups)
 	if err := decoder.Header(header); err != nil {
 		return nil, err
 	}

@@ -158,6 +158,8 @@ func (f *initFlags) describeTagged(ctx context.Context, records []batch.Record, 
 	if err != nil {
 		return err
 	}
+	lookups := &schemaid.Lookups{Context: ctx, Topic: f.topic, Hurried: true}
+	ctx = schemaid.Request{Lookups: lookups}.NewContext(ctx)
 	url := starter.Setting{Name: "url", Values: []string{starter.Literal(f.registry)}}
 	registrySetting := starter.Setting{Name: "registry", Below: []starter.Setting{url}}
 	if events := avroEvents(ctx, records, registry); events != nil && p.FromEvents(events, keysOf(ctx, records, registry)) {
@@ -177,7 +179,7 @@ func (f *initFlags) describeTagged(ctx context.Context, records []batch.Record, 
 		}
 		format, from.Protobuf = "protobuf", true
 	}
-	columns, err := sampleSchema(listed, from, nil, records)
+	columns, err := sampleSchema(listed, from, lookups, nil, records)
 	p.Decode = starter.Setting{Name: format, Below: []starter.Setting{registrySetting}}
 	p.Fields, p.FromSchema = starter.FromSchema(columns), true
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/hive"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -297,6 +298,7 @@ func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error {
 	if d, ok := t.dec.(interface{ SetTopic(string) }); ok {
 		d.SetTopic(tc.Partition.Topic)
 	}
+	schemaid.Announce(t.dec, &tc.Lookups)
 	if !slices.Equal(t.inPath, tc.PartitionColumns) {
 		t.inPath = tc.PartitionColumns
 		t.header = false

@@ -40,6 +40,8 @@ const (
 	// clocksVersion adds Advanced, HeldClocks, Skipped, Uncombined, Deleted, Active and ResetSinks before the checksum.
 	// Only entries that need one of them have it.
 	clocksVersion = 12
+	// schemasVersion adds the UnknownSchemas of each range before the checksum. Only entries that have some have it.
+	schemasVersion = 13
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -65,6 +67,8 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
+	case slices.ContainsFunc(e.Ranges, func(r txstate.RangeEntry) bool { return r.UnknownSchemas != "" }):
+		return schemasVersion
 	case len(e.Advanced) > 0, len(e.HeldClocks) > 0, len(e.Skipped) > 0, len(e.Uncombined) > 0, len(e.Deleted) > 0,
 		len(e.Active) > 0, len(e.ResetSinks) > 0:
 		return clocksVersion
@@ -191,6 +195,11 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 		b = enc.AppendList(b, e.Active, appendPartition)
 		b = enc.AppendList(b, e.ResetSinks, enc.AppendString)
 	}
+	if version >= schemasVersion {
+		for i := range e.Ranges {
+			b = enc.AppendString(b, e.Ranges[i].UnknownSchemas)
+		}
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -229,8 +238,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > clocksVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, clocksVersion)
+	if r.Err() == nil && (version < plainVersion || version > schemasVersion) {
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, schemasVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -295,7 +304,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion, clocksVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion, clocksVersion,
+		schemasVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -337,6 +347,11 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			e.Deleted = readSlice(r, 4, func() txstate.Deletion { return readDeletion(r) })
 			e.Active = readSlice(r, 3, func() batch.Partition { return readPartition(r) })
 			e.ResetSinks = readSlice(r, 1, r.String)
+		}
+		if version >= schemasVersion {
+			for i := range e.Ranges {
+				e.Ranges[i].UnknownSchemas = r.String()
+			}
 		}
 	}
 	return e, r.Done()

@@ -21,6 +21,9 @@ type RangeEntry struct {
 	// EventTime is the largest event time seen in this partition up to the range's end, in nanoseconds since
 	// 1970; NoTime if none was.
 	EventTime int64
+	// UnknownSchemas encodes the schema IDs in the range that the registry did not know, so that a replay rejects the
+	// same records. It is opaque, and usually empty.
+	UnknownSchemas string
 }
 
 // NoTime stands for "no event time seen".

@@ -29,6 +29,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/debezium/debeziumavro"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -296,6 +297,9 @@ type decoder[V any] struct {
 
 // SetTopic is how package engine announces the topic of the records that follow.
 func (d *decoder[V]) SetTopic(topic string) { d.topic = topic }
+
+// SetLookups implements schemaid.Decoder.
+func (d *decoder[V]) SetLookups(l *schemaid.Lookups) { d.events.SetLookups(l) }
 
 // ChangeDecoder is how package engine reaches the decoder of the events.
 func (d *decoder[V]) ChangeDecoder() *debezium.Decoder { return d.events }

@@ -38,7 +38,7 @@ type form[T any] interface {
 	reader(header []string) (read[T], error)
 	// readerOf returns the decoder for records whose schema ID and message index are tag. lasts reports whether the
 	// result can be cached.
-	readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool)
+	readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[T], lasts bool)
 	encode(dst []byte, v T) ([]byte, error)
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
@@ -81,7 +81,7 @@ func (f Format[T]) Err() error {
 
 // New implements codec.Decoder. REQUIRES: Err is nil.
 func (f Format[T]) New() codec.Decode[T] {
-	d := &decoder[T]{form: f.form, registry: f.registry, tagged: map[string]reader[T]{}}
+	d := &decoder[T]{form: f.form, registry: f.registry}
 	d.plain.read, d.plain.err = f.form.reader(nil)
 	return d
 }
@@ -127,8 +127,8 @@ type reader[T any] struct {
 type decoder[T any] struct {
 	form     form[T]
 	registry *Registry
-	plain    reader[T]            // without a registry
-	tagged   map[string]reader[T] // with one, by schema ID and message index
+	plain    reader[T]                 // without a registry
+	tagged   schemaid.Cache[reader[T]] // with one
 }
 
 // ExpectedColumns and MissingColumns are how package engine finds the fields of T that stay zero because an Avro schema
@@ -147,6 +147,9 @@ func (d *decoder[T]) MissingColumns(_, columns []string) map[string]string {
 	return nil
 }
 
+// SetLookups implements schemaid.Decoder.
+func (d *decoder[T]) SetLookups(l *schemaid.Lookups) { d.tagged.SetLookups(l) }
+
 func (d *decoder[T]) Begin(header []string) error {
 	d.plain.read, d.plain.err = d.form.reader(header)
 	return d.plain.err
@@ -162,7 +165,7 @@ func (d *decoder[T]) Decode(r *batch.Record, into *T) (err error) {
 		if tag, data, err = schemaid.Split(r, d.form.indexed()); err != nil {
 			return err
 		}
-		known = d.readerOf(tag)
+		known = d.tagged.Get(r, tag, d.readerOf)
 	}
 	if known.err != nil {
 		return known.err
@@ -170,14 +173,6 @@ func (d *decoder[T]) Decode(r *batch.Record, into *T) (err error) {
 	return known.read(data, into)
 }
 
-func (d *decoder[T]) readerOf(tag []byte) reader[T] {
-	known, ok := d.tagged[string(tag)]
-	if !ok {
-		var lasts bool
-		known, lasts = d.form.readerOf(d.registry, tag)
-		if lasts {
-			d.tagged[string(tag)] = known
-		}
-	}
-	return known
+func (d *decoder[T]) readerOf(ctx context.Context, tag []byte) (_ reader[T], lasts bool) {
+	return d.form.readerOf(ctx, d.registry, tag)
 }

@@ -48,8 +48,8 @@ func (a *avroForm[T]) reader(header []string) (read[T], error) {
 	return a.resolve(writer)
 }
 
-func (a *avroForm[T]) readerOf(r *Registry, tag []byte) (_ reader[T], lasts bool) {
-	writer, err := r.AvroOf(context.Background(), tag)
+func (a *avroForm[T]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[T], lasts bool) {
+	writer, err := r.AvroOf(ctx, tag)
 	if err != nil {
 		return reader[T]{err: err}, Lasts(err)
 	}

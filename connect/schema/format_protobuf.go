@@ -44,8 +44,8 @@ func (protoForm[M]) indexed() bool { return true }
 
 func (p protoForm[M]) reader([]string) (read[M], error) { return p.decode, nil }
 
-func (p protoForm[M]) readerOf(r *Registry, tag []byte) (_ reader[M], lasts bool) {
-	lasts, err := r.Expect(context.Background(), tag, schemacodec.ProtoMessageOf(p.typ.Descriptor()))
+func (p protoForm[M]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[M], lasts bool) {
+	lasts, err := r.Expect(ctx, tag, schemacodec.ProtoMessageOf(p.typ.Descriptor()))
 	return reader[M]{p.decode, err}, lasts
 }
 

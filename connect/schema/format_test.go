@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -31,7 +33,7 @@ func must(t *testing.T, err error) {
 func registry(t *testing.T) (*schematest.Registry, *schema.Registry) {
 	t.Helper()
 	server := schematest.New(t)
-	r, err := schema.New(schema.Config{URLs: []string{server.URL}})
+	r, err := schema.New(schema.Config{URLs: []string{server.URL}, MaxLag: time.Millisecond})
 	must(t, err)
 	return server, r
 }
@@ -71,6 +73,29 @@ func TestAvroInAPipeline(t *testing.T) {
 		if _, err := try(rec); batch.CodeOf(err) != batch.CodeBadRecord {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestAPipelineSendsTheSubjectsOfKeysAndValues(t *testing.T) {
+	subjects := make(chan string, 2)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		subjects <- req.FormValue("subject")
+		fmt.Fprint(w, `{"schema":"\"long\""}`)
+	}))
+	defer server.Close()
+	r, err := schema.New(schema.Config{URLs: []string{server.URL}})
+	must(t, err)
+	long, c := schema.Avro[int64](`"long"`).Registry(r), kafka.New("127.0.0.1:1")
+	p := engine.New("p")
+	entries := engine.From(p, "in", c.Topics("in"), codec.KeyValue(long, codec.Nullable(long)))
+	key := func(codec.Entry[int64, codec.Null[int64]]) string { return "" }
+	engine.To(entries, "out", kafka.JSON(c, "out", key))
+	record := batch.Record{Key: withID(1, "\x02").Value, Value: withID(1, "\x04").Value}
+	_, err = enginetest.Try(t, p, enginetest.Input{"in": {enginetest.Record(record)}})
+	must(t, err)
+	close(subjects)
+	if key, value := <-subjects, <-subjects; key != "in-key" || value != "in-value" {
+		t.Errorf("the subjects are %q and %q", key, value)
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"math"
 	"slices"
 	"time"
 
@@ -18,15 +18,10 @@ import (
 // ErrUnknown reports that the registry has no schema with an ID.
 var ErrUnknown = errors.New("the registry doesn't know the schema")
 
-const (
-	// AskTimeout bounds the time to fetch a schema with all that it refers to.
-	AskTimeout = 30 * time.Second
+// AskTimeout bounds the time to fetch a schema with all that it refers to.
+const AskTimeout = 30 * time.Second
 
-	// unknownFor is how long an unknown ID is not requested again. It may be registered or replicated later.
-	unknownFor = 10 * time.Second
-	// maxUnknown bounds the number of unknown IDs that are remembered.
-	maxUnknown = 4096
-)
+func errUnknown(id schemaid.ID) error { return fmt.Errorf("schema %s: %w", id, ErrUnknown) }
 
 // Lasts reports whether the result of a schema lookup can be cached indefinitely. err is the lookup's error, and may be
 // nil.
@@ -106,111 +101,80 @@ type entry struct {
 	err   error
 }
 
-// lookUp returns the entry of an ID, which must be of the given type. It fetches the schema if necessary.
+// schemaKey is what a registry needs to find a schema. A GUID needs no subject.
+type schemaKey struct {
+	subject string
+	id      schemaid.ID
+}
+
+// lookUp returns the entry of an ID, which must be of the given type. ctx may carry a schemaid.Request.
 func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType, format string) entry {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e, ok := r.schemas[id]
-	if !ok {
-		if time.Now().Before(r.unknown[id]) {
-			return entry{err: fmt.Errorf("schema %s: %w", id, ErrUnknown)}
-		}
-		ctx, cancel := context.WithTimeout(ctx, AskTimeout)
-		defer cancel()
-		e = r.fetch(ctx, id)
-		if errors.Is(e.err, ErrUnknown) {
-			if len(r.unknown) >= maxUnknown {
-				clear(r.unknown)
-			}
-			r.unknown[id] = time.Now().Add(unknownFor)
-		}
-		if !Lasts(e.err) {
-			return e
-		}
-		r.schemas[id] = e
+	request := schemaid.RequestOf(ctx)
+	impossible := id.Number < 0 || id.Number > math.MaxInt32 // a registry would refuse the request as malformed
+	if impossible || request.IsUnknown(id) {
+		return entry{err: errUnknown(id)}
 	}
-	if e.typ != typ {
+	key := schemaKey{id: id}
+	if !id.ByGUID {
+		key.subject = request.Subject()
+	}
+	e := r.await(ctx, key, !request.Hurried)
+	switch unknown := errors.Is(e.err, ErrUnknown); {
+	case unknown && request.Repeats && !request.OfKey: // some keys are decoded only once in a run
+		e.err = batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
+			fmt.Errorf("%w, although it did when the batch was first computed", e.err),
+			"check the registry's URL, or import the schema again under its ID")
+	case unknown:
+		request.NoteUnknown(id)
+	case Lasts(e.err) && e.typ != typ:
 		return entry{err: fmt.Errorf("schema %s is of type %s, not %s", id, e.typ, format)}
 	}
 	return e
 }
 
-func (r *Registry) fetch(ctx context.Context, id schemaid.ID) (e entry) {
-	client, err := r.connected()
-	if err != nil {
-		return entry{err: err}
+// The pauses between the requests for an ID for which a record waits.
+const firstPause, longestPause = 50 * time.Millisecond, time.Second
+
+// await returns the entry of an ID. If waits is set, it gives a registry that lags the time to learn the ID.
+func (r *Registry) await(ctx context.Context, key schemaKey, waits bool) entry {
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		e, timeLeft := r.attempt(ctx, key, waits)
+		if timeLeft == 0 {
+			return e
+		}
+		select {
+		case <-time.After(min(pause, timeLeft)):
+		case <-ctx.Done():
+			return entry{err: r.failure("schema "+key.id.String(), ctx.Err())}
+		}
 	}
-	var found sr.SubjectSchema
-	if id.ByGUID {
-		found, err = client.SchemaByGUID(ctx, id.String())
-	} else {
-		found.Schema, err = client.SchemaByID(ctx, id.Number)
-	}
-	switch {
-	case notFound(err):
-		return entry{err: fmt.Errorf("schema %s: %w", id, ErrUnknown)}
-	case err != nil:
-		return entry{err: r.failure("schema "+id.String(), err)}
-	}
-	refs := references{registry: r, client: client, texts: map[string]string{}}
-	e.typ = found.Type
-	if e.err = refs.follow(ctx, id, found.References, 0); e.err != nil {
-		return e
-	}
-	switch e.typ {
-	case sr.TypeAvro:
-		e.avro, err = schemacodec.ParseAvroWriter(found.Schema.Schema, refs.ordered...)
-	case sr.TypeProtobuf:
-		const root = "registry.proto"
-		refs.texts[root] = found.Schema.Schema
-		e.proto, err = schemacodec.ParseProtoText(root, refs.texts)
-	default:
-	}
-	if err != nil {
-		e.err = fmt.Errorf("schema %s: %w", id, err)
-	}
-	return e
 }
 
-// notFound reports whether a registry has answered that it lacks a schema. Any other 404 means a wrong URL.
-func notFound(err error) bool {
-	e, ok := errors.AsType[*sr.ResponseError](err)
-	return ok && e.StatusCode == http.StatusNotFound &&
-		(e.ErrorCode == sr.ErrSchemaNotFound.Code || e.ErrorCode == sr.ErrSubjectNotFound.Code)
-}
-
-// references collects the schemas that one schema refers to.
-type references struct {
-	registry *Registry
-	client   *sr.Client
-	texts    map[string]string // by the names that they are referred to by
-	ordered  []string          // each after those that it refers to
-}
-
-func (c *references) follow(ctx context.Context, id schemaid.ID, refs []sr.SchemaReference, depth int) error {
-	const deepest = 32
-	if depth > deepest {
-		return fmt.Errorf("schema %s: references are nested more than %d deep", id, deepest)
+// attempt returns the entry of an ID from the cache or from the registry. timeLeft is 0 unless the ID is unknown and
+// the caller should retry.
+func (r *Registry) attempt(ctx context.Context, key schemaKey, waits bool) (e entry, timeLeft time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if known, ok := r.schemas[key]; ok {
+		return known, 0
 	}
-	for _, ref := range refs {
-		if _, ok := c.texts[ref.Name]; ok {
-			continue
-		}
-		// Include soft-deleted schemas, because old records may still refer to them.
-		sub, err := c.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
-		if err != nil {
-			op := fmt.Sprintf("schema %s refers to version %d of %s", id, ref.Version, ref.Subject)
-			if e, ok := errors.AsType[*sr.ResponseError](err); ok && e.StatusCode == http.StatusNotFound {
-				return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry: "+op, err,
-					"restore that version in the registry")
-			}
-			return c.registry.failure(op, err)
-		}
-		if err := c.follow(ctx, id, sub.References, depth+1); err != nil {
-			return err
-		}
-		c.texts[ref.Name] = sub.Schema.Schema
-		c.ordered = append(c.ordered, sub.Schema.Schema)
+	if !r.lag.isDue(key, waits, time.Now()) {
+		return entry{err: errUnknown(key.id)}, 0
 	}
-	return nil
+	e = r.fetch(ctx, key)
+	if Lasts(e.err) {
+		r.schemas[key] = e
+		r.lag.found(key)
+	}
+	if !errors.Is(e.err, ErrUnknown) {
+		return e, 0
+	}
+	r.lag.missed(key, time.Now())
+	if waits {
+		timeLeft = r.lag.timeLeft(key, time.Now())
+	}
+	if timeLeft > 0 {
+		r.turnToNextURL() // another replica may have it
+	}
+	return e, timeLeft
 }

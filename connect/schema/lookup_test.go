@@ -1,18 +1,15 @@
 package schema
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
-	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 func TestSoftDeletedReferencesAreFollowed(t *testing.T) {
@@ -22,26 +19,6 @@ func TestSoftDeletedReferencesAreFollowed(t *testing.T) {
 	server.Delete("part")
 	if s, err := newRegistry(t, server.URL).Avro(t.Context(), id); err != nil || !s.Has("n") {
 		t.Errorf("%v, %v", s, err)
-	}
-}
-
-func TestAnUnknownIDIsRememberedForAWhile(t *testing.T) {
-	server := schematest.New(t)
-	r := newRegistry(t, server.URL)
-	const id = 70_001
-	for range 100 {
-		if _, err := r.Avro(t.Context(), id); !errors.Is(err, ErrUnknown) {
-			t.Fatal(err)
-		}
-		r.unknown[schemaid.ID{Number: id}] = r.unknown[schemaid.ID{Number: id}].Add(time.Minute) // however slow the machine is
-	}
-	if n := server.Asked("GET /schemas/ids/70001"); n != 1 {
-		t.Errorf("%d requests", n)
-	}
-	server.Add("late", "AVRO", avroText)
-	r.unknown[schemaid.ID{Number: id}] = time.Now().Add(-time.Second)
-	if _, err := r.Avro(t.Context(), id); err != nil {
-		t.Errorf("after it was registered: %v", err)
 	}
 }
 
@@ -55,7 +32,7 @@ func TestAMessageIsCheckedOnceItsIDIsKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Add("late", "PROTOBUF", `syntax = "proto3"; message Refund {}`)
-	clear(r.unknown)
+	clear(r.lag.unknown)
 	if err := dec.Decode(record, &v); err == nil || !strings.Contains(err.Error(), "is a Refund") {
 		t.Errorf("after it was registered: %v", err)
 	}

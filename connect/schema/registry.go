@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,17 +18,16 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Config has the address of a registry and the credentials for it.
 type Config struct {
-	URLs []string // http or https; if one does not answer, the next is tried
+	URLs []string // http or https; if one is unavailable, the next is tried
 
 	// User and one of the passwords select basic authentication.
 	User         string
 	Password     string
-	PasswordFile string // read at the first request
+	PasswordFile string // read for each request, so the password can be rotated
 
 	// Token or TokenFile selects bearer authentication. The file is read for each request, so the token can be rotated.
 	Token     string
@@ -41,9 +41,15 @@ type Config struct {
 	KeyFile  string // its key
 
 	Timeout time.Duration // of one request; 0 means 10 s
+	// MaxLag is how long a record waits for the registry to learn its schema ID, as a replica does some time after the
+	// leader. After that it is a bad record. 0 means 10 s. Many unknown IDs in a row shorten the wait.
+	MaxLag time.Duration
 }
 
-const defaultTimeout = 10 * time.Second
+const (
+	defaultTimeout = 10 * time.Second
+	defaultMaxLag  = 10 * time.Second
+)
 
 // maxAnswer limits the size of a registry's response, in bytes.
 const maxAnswer = 16 << 20
@@ -53,9 +59,10 @@ type Registry struct {
 	cfg Config
 
 	mu      sync.Mutex
-	client  *sr.Client
-	schemas map[schemaid.ID]entry
-	unknown map[schemaid.ID]time.Time // until when each ID is not requested again
+	clients []*sr.Client // one for each URL; nil before the first request
+	current int          // the index of the URL to try first
+	schemas map[schemaKey]entry
+	lag     lag
 }
 
 // New validates the settings of a registry. It does no I/O.
@@ -86,12 +93,14 @@ func New(cfg Config) (*Registry, error) {
 		return nil, wrong("set a user or a token", "user, token: both are set")
 	case (cfg.CertFile == "") != (cfg.KeyFile == ""):
 		return nil, wrong("give both", "tls.cert_file, tls.key_file: one without the other")
+	case cfg.MaxLag < 0:
+		return nil, wrong("set a positive duration", "max_lag: it is negative")
 	}
 	cfg.URLs, cfg.Headers = slices.Clone(cfg.URLs), maps.Clone(cfg.Headers)
 	if cfg.Timeout == 0 {
 		cfg.Timeout = defaultTimeout
 	}
-	return &Registry{cfg: cfg, schemas: map[schemaid.ID]entry{}, unknown: map[schemaid.ID]time.Time{}}, nil
+	return &Registry{cfg: cfg, schemas: map[schemaKey]entry{}, lag: newLag(cmp.Or(cfg.MaxLag, defaultMaxLag))}, nil
 }
 
 func redacted(raw string) string {
@@ -104,10 +113,10 @@ func redacted(raw string) string {
 // Describe names the registry, without secrets.
 func (r *Registry) Describe() string { return "schema registry " + strings.Join(r.cfg.URLs, ",") }
 
-// connected returns the client, which it creates on first use. The caller holds r.mu.
-func (r *Registry) connected() (*sr.Client, error) {
-	if r.client != nil {
-		return r.client, nil
+// connect creates the clients, unless they exist. The caller holds r.mu.
+func (r *Registry) connect() error {
+	if r.clients != nil {
+		return nil
 	}
 	wrong := func(err error, remedy string) error {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry", err, remedy)
@@ -117,62 +126,64 @@ func (r *Registry) connected() (*sr.Client, error) {
 	if r.cfg.CAFile != "" {
 		pem, err := os.ReadFile(r.cfg.CAFile)
 		if err != nil {
-			return nil, wrong(fmt.Errorf("tls.ca_file: %w", err), "name a file that can be read")
+			return wrong(fmt.Errorf("tls.ca_file: %w", err), "name a file that can be read")
 		}
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, wrong(fmt.Errorf("tls.ca_file: %s holds no certificate", r.cfg.CAFile), "name a file in PEM form")
+			return wrong(fmt.Errorf("tls.ca_file: %s holds no certificate", r.cfg.CAFile), "name a file in PEM form")
 		}
 	}
 	if r.cfg.CertFile != "" {
 		cert, err := tls.LoadX509KeyPair(r.cfg.CertFile, r.cfg.KeyFile)
 		if err != nil {
-			return nil, wrong(fmt.Errorf("tls.cert_file, tls.key_file: %w", err), "name a certificate and its key, in PEM form")
+			return wrong(fmt.Errorf("tls.cert_file, tls.key_file: %w", err), "name a certificate and its key, in PEM form")
 		}
 		t.TLSClientConfig.Certificates = []tls.Certificate{cert}
 	}
-	opts := []sr.ClientOpt{
-		sr.URLs(r.cfg.URLs...), sr.UserAgent("tridentd"), sr.PreReq(r.authorize),
-		sr.HTTPClient(&http.Client{Timeout: r.cfg.Timeout, Transport: bounded{t}}),
-	}
-	if r.cfg.User != "" {
-		password := r.cfg.Password
-		if r.cfg.PasswordFile != "" {
-			b, err := os.ReadFile(r.cfg.PasswordFile)
-			if err != nil {
-				return nil, wrong(fmt.Errorf("password_file: %w", err), "name a file that can be read")
-			}
-			password = strings.TrimRight(string(b), "\r\n")
+	shared := &http.Client{Timeout: r.cfg.Timeout, Transport: bounded{t}}
+	var clients []*sr.Client
+	for _, u := range r.cfg.URLs { // the library would try the next URL only if there is no response at all
+		client, err := sr.NewClient(sr.URLs(u), sr.UserAgent("tridentd"), sr.PreReq(r.authorize), sr.HTTPClient(shared))
+		if err != nil {
+			return wrong(err, "fix the settings")
 		}
-		opts = append(opts, sr.BasicAuth(r.cfg.User, password))
+		clients = append(clients, client)
 	}
-	client, err := sr.NewClient(opts...)
-	if err != nil {
-		return nil, wrong(err, "fix the settings")
-	}
-	r.client = client
-	return client, nil
+	r.clients = clients
+	return nil
 }
 
-// authorize adds the configured headers and the bearer token to a request.
+// authorize adds the configured headers and the credentials to a request.
 func (r *Registry) authorize(req *http.Request) error {
+	if r.cfg.User != "" {
+		password, err := secret(r.cfg.Password, "password_file", r.cfg.PasswordFile)
+		if err != nil {
+			return err
+		}
+		req.SetBasicAuth(r.cfg.User, password)
+	}
 	for name, text := range r.cfg.Headers { // order: a header is a map too
 		req.Header.Set(name, text)
 	}
-	token := r.cfg.Token
-	if r.cfg.TokenFile != "" {
-		b, err := os.ReadFile(r.cfg.TokenFile)
-		if err != nil {
-			return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry",
-				fmt.Errorf("token_file: %w", err), "name a file that can be read")
-		}
-		token = string(b)
-	}
+	token, err := secret(r.cfg.Token, "token_file", r.cfg.TokenFile)
 	token = strings.TrimSpace(token)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	return nil
+	return err
+}
+
+// secret returns the line in the file that a setting names, or text if there is no such file.
+func secret(text, setting, path string) (string, error) {
+	if path == "" {
+		return text, nil
+	}
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return "", batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry",
+			fmt.Errorf("%s: %w", setting, err), "name a file that can be read")
+	}
+	return strings.TrimRight(string(b), "\r\n"), nil
 }
 
 // bounded limits the size of responses to maxAnswer.
@@ -187,7 +198,7 @@ func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // failure classifies an error of the client.
-func (r *Registry) failure(op string, err error) error {
+func (r *Registry) failure(op string, err error) *batch.Error {
 	if known, ok := errors.AsType[*batch.Error](err); ok {
 		return known
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
@@ -62,43 +61,46 @@ func (s *Subject) Head(ctx context.Context) ([]byte, error) {
 
 func (s *Subject) op() string { return "subject " + s.name }
 
-func (s *Subject) id(ctx context.Context, register bool) (int, error) {
-	r := s.registry
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	client, err := r.connected()
-	if err != nil {
-		return 0, err
-	}
-	var id int
-	if register {
-		id, err = client.RegisterSchema(ctx, s.name, s.schema, -1, -1)
-	} else {
-		var found sr.SubjectSchema
-		found, err = client.LookupSchema(ctx, s.name, s.schema)
+func (s *Subject) id(ctx context.Context, register bool) (id int, _ error) {
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
+	err := s.registry.call(ctx, func(c *sr.Client) (err error) {
+		if register {
+			id, err = c.RegisterSchema(ctx, s.name, s.schema, -1, -1)
+			return err
+		}
+		found, err := c.LookupSchema(ctx, s.name, s.schema)
 		id = found.ID
-	}
+		return err
+	})
 	if err != nil {
 		return 0, s.failure(err)
 	}
 	return id, nil
 }
 
+func (s *Subject) refusal(cause error, remedy string) *batch.Error {
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry: "+s.op(), cause, remedy)
+}
+
+func (s *Subject) incompatible(reason error) error {
+	return s.refusal(fmt.Errorf("the sink's schema is incompatible with the registered versions: %w", reason),
+		"make it compatible, as by giving each new field a default, or write to another subject")
+}
+
 // failure classifies an error from looking up or registering the writer schema, and adds a remedy.
 func (s *Subject) failure(err error) error {
-	wrong := func(cause error, remedy string) *batch.Error {
-		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry: "+s.op(), cause, remedy)
-	}
 	e, ok := errors.AsType[*sr.ResponseError](err)
 	switch {
 	case ok && (e.ErrorCode == sr.ErrSubjectNotFound.Code || e.ErrorCode == sr.ErrSchemaNotFound.Code):
-		return phrase.Advise(wrong(fmt.Errorf("it doesn't hold the schema of the file: %w", err), ""),
+		return phrase.Advise(s.refusal(fmt.Errorf("it doesn't hold the schema of the sink: %w", err), ""),
 			phrase.Of("register the schema, name the subject that holds it, or let the sink do it: %s%s",
 				phrase.Option("register", "true").InGo("schema.Format.Register"), s.keyHint()))
 	case ok && e.StatusCode == http.StatusConflict:
-		return wrong(fmt.Errorf("the file's schema is incompatible with the registered versions: %w", err), "change the file so that it is compatible with them, or write to another subject")
+		return s.incompatible(err)
 	case ok && e.StatusCode == http.StatusUnprocessableEntity:
-		return wrong(fmt.Errorf("the registry rejects the file's schema: %w", err), "fix the problem that the registry reports in the file")
+		return s.refusal(fmt.Errorf("the registry rejects the sink's schema: %w", err),
+			"fix the problem that the registry reports")
 	}
 	return s.registry.failure(s.op(), err)
 }
@@ -107,17 +109,4 @@ func (s *Subject) failure(err error) error {
 func (s *Subject) keyHint() phrase.Phrase {
 	format := strings.ToLower(s.schema.Type.String())
 	return phrase.ByLanguage{SQL: `, or for a key "encode_key.` + format + `.register" = 'true'`}
-}
-
-// Check implements doctor.Checker. It looks up the schema's ID and registers nothing.
-func (s *Subject) Check(ctx context.Context, _ doctor.Env) []doctor.Finding {
-	subject := s.registry.Describe() + ", " + s.op()
-	id, err := s.id(ctx, false)
-	if err == nil {
-		return []doctor.Finding{{Subject: subject, Text: fmt.Sprintf("holds the schema under the id %d", id)}}
-	}
-	if e, ok := errors.AsType[*sr.ResponseError](err); s.register && ok && e.StatusCode == http.StatusNotFound {
-		return []doctor.Finding{{Subject: subject, Text: "doesn't hold the schema yet; the first run registers it"}}
-	}
-	return []doctor.Finding{doctor.Of(subject, phrase.FromContext(ctx).Error(err))}
 }

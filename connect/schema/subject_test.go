@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
@@ -18,7 +19,7 @@ const (
 
 func newRegistry(t *testing.T, url string) *Registry {
 	t.Helper()
-	r, err := New(Config{URLs: []string{url}})
+	r, err := New(Config{URLs: []string{url}, MaxLag: time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,10 +49,10 @@ func TestSubjectHead(t *testing.T) {
 	}
 
 	must := r.AvroSubject("orders-value", avroText, false)
-	if _, err := must.Head(t.Context()); batch.KindOf(err) != batch.Permanent || !strings.Contains(err.Error(), "it doesn't hold the schema of the file") {
+	if _, err := must.Head(t.Context()); batch.KindOf(err) != batch.Permanent || !strings.Contains(err.Error(), "it doesn't hold the schema of the sink") {
 		t.Errorf("a subject that isn't there: %v", err)
 	}
-	if got := check(must); !strings.HasPrefix(got, "error subject orders-value: ") || !strings.Contains(got, "it doesn't hold the schema of the file") {
+	if got := check(must); !strings.HasPrefix(got, "error subject orders-value: ") || !strings.Contains(got, "it doesn't hold the schema of the sink") {
 		t.Errorf("doctor says %s", got)
 	}
 	reg.Add("orders-value", "AVRO", strings.Replace(avroText, "long", "int", 1))
@@ -89,7 +90,7 @@ func TestSubjectFailures(t *testing.T) {
 		want   string
 	}{
 		{http.StatusConflict, batch.Permanent, batch.CodeConfiguration, "is incompatible with the registered versions"},
-		{http.StatusUnprocessableEntity, batch.Permanent, batch.CodeConfiguration, "rejects the file's schema"},
+		{http.StatusUnprocessableEntity, batch.Permanent, batch.CodeConfiguration, "rejects the sink's schema"},
 		{http.StatusForbidden, batch.Permanent, batch.CodeUnauthorized, "subject x"},
 		{http.StatusServiceUnavailable, batch.Transient, batch.CodeUnavailable, "subject x"},
 	} {

@@ -118,6 +118,10 @@ type Legacy struct {
 	OverDropsOrigins bool
 	// OmitsPages gives each key a row, so that the release that recorded the batch could still read the store.
 	OmitsPages bool
+	// OmitsSchemaSubjects looks up a schema ID without the subject, and so in the registry's default context.
+	OmitsSchemaSubjects bool
+	// ForgetsUnknownSchemas says that the ledger does not list the schema IDs that the registry did not know.
+	ForgetsUnknownSchemas bool
 }
 
 // LegacyOf returns the behaviours of a semantics version.
@@ -172,6 +176,8 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.DedupsByLatestTime = true
 		l.OverDropsOrigins = true
 		l.OmitsPages = true
+		l.OmitsSchemaSubjects = true
+		l.ForgetsUnknownSchemas = true
 	}
 	return l
 }

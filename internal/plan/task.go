@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/format/hive"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -77,6 +78,8 @@ type TaskContext struct {
 	Partition batch.Partition
 	// PartitionColumns are the values that the directories of a source task's file have for the columns that it lacks.
 	PartitionColumns hive.Columns
+	// Lookups is for the decoders of a source task that look up schemas. See schemaid.Announce.
+	Lookups schemaid.Lookups
 	// Shard is the shard of a task in a later stage. It is negative in a shared task, which fails on a rejected row.
 	Shard int
 	// Stage is 0 in the source stage, and increases with the order of the later stages.

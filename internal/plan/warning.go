@@ -45,7 +45,7 @@ type Fields struct {
 	// has, or "". It returns nil if that schema is unknown. It is set if Columns is.
 	Missing func(header, columns []string) map[string]string
 	// Header identifies the schema of a record, or returns nil if the record has none. If Header is nil, all records
-	// have the header of their chunk.
+	// have the header of their chunk. Otherwise Missing gets its result followed by the record's topic.
 	Header func(*batch.Record) []string
 
 	// Key lists the fields that are read from the records' keys; nil if there are none.

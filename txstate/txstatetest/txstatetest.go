@@ -104,6 +104,9 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 		if len(e.Ranges) > 0 && rapid.Bool().Draw(t, "skipped") {
 			e.Skipped = []txstate.Location{{Partition: e.Ranges[0].Partition, Offset: e.Ranges[0].Start}}
 		}
+		if len(e.Ranges) > 0 && rapid.Bool().Draw(t, "has unknown schemas") {
+			e.Ranges[len(e.Ranges)-1].UnknownSchemas = rapid.String().Draw(t, "unknown schemas")
+		}
 		if keys := optionalList(rapid.String()).Draw(t, "deleted keys"); len(keys) > 0 {
 			names := []txstate.KeyNames{{Of: "totals", Columns: []string{"customer"}}}
 			e.Deleted = []txstate.Deletion{{State: "totals", Keys: keys, Types: []string{"string"}, Names: names}}

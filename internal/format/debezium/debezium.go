@@ -174,7 +174,8 @@ type Decoder struct {
 	columns     []Column
 	assumed     []Type // the column types for events without a schema
 	reader      Reader
-	direct      *direct // nil unless the events are JSON and not flattened
+	readers     *readers // all that it has created
+	direct      *direct  // nil unless the events are JSON and not flattened
 	documents   *documents
 	flattened   bool
 	oneServer   bool
@@ -201,7 +202,10 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	for i := range columns {
 		columns[i].binary = o.Binary
 	}
+	all := &readers{create: newReader}
+	newReader = all.add
 	d := &Decoder{columns: columns, documents: newDocuments(columns, newReader, mem), flattened: o.Flattened, mem: mem}
+	d.readers = all
 	d.renamed, d.dropped = o.Renamed, o.Dropped
 	d.oneServer = o.OneServer
 	d.shards = o.Shards
@@ -220,6 +224,9 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	}
 	return d
 }
+
+// SetLookups implements schemaid.Decoder.
+func (d *Decoder) SetLookups(l *schemaid.Lookups) { d.readers.setLookups(l) }
 
 // IgnoreZones makes the decoder take the times without a zone for UTC, as release 7c4376b5 did.
 func (d *Decoder) IgnoreZones() {

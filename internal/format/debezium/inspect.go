@@ -45,7 +45,10 @@ func InspectJSON(flattened bool) Inspector {
 		})
 		return columns
 	}
-	return Inspector{header, MissingAmong}
+	missing := func(header, wanted []string) map[string]string {
+		return MissingAmong(header[:len(header)-1], wanted) // without the topic
+	}
+	return Inspector{header, missing}
 }
 
 // memberOf returns a Missing field unless object is an object with that member.

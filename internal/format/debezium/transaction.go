@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Transactions are the settings of a source whose transactions are applied whole. They need the connector's
@@ -59,6 +60,12 @@ func NewTransactionReader(newReader NewReader) *TransactionReader {
 	}
 	t.events, t.commits = reader("op", "source", "transaction"), reader("status", "id", "data_collections")
 	return t
+}
+
+// SetLookups implements schemaid.Decoder.
+func (t *TransactionReader) SetLookups(l *schemaid.Lookups) {
+	schemaid.Announce(t.events, l)
+	schemaid.Announce(t.commits, l)
 }
 
 // read returns the three members that a reader wants, or nulls.

@@ -2,6 +2,8 @@
 //
 // An ID is a zero byte and a big-endian number of four bytes, or the byte 1 and a GUID of 16 bytes. Protobuf adds the
 // message index after it. It is either a prefix of the value or the content of a record header.
+//
+// The package also connects the decoders of such records to their task: see Lookups and Cache.
 package schemaid
 
 import (
@@ -116,17 +118,6 @@ func cutTag(b []byte, indexed bool) (tag, rest []byte, err error) {
 	return b[:len(b)-len(rest)], rest, nil
 }
 
-// Header returns a plan.Fields.Header that yields the tag of a record. indexed is as for Split.
-func Header(indexed bool) func(*batch.Record) []string {
-	return func(r *batch.Record) []string {
-		tag, _, err := Split(r, indexed)
-		if err != nil || r.Value == nil {
-			return nil
-		}
-		return []string{string(tag)}
-	}
-}
-
 // ParseTag returns the ID and the message index, if any, of a tag that Split has returned.
 func ParseTag(tag []byte) (id ID, index []int) {
 	id, rest, _ := Cut(tag)
@@ -161,4 +152,9 @@ func (k *Keys) AsValue(r *batch.Record) *batch.Record {
 	}
 	k.record.Headers = k.headers
 	return &k.record
+}
+
+// isKey reports whether a record is a result of AsValue, whose value is the very slice of its key.
+func isKey(r *batch.Record) bool {
+	return r.Key != nil && len(r.Key) == len(r.Value) && (len(r.Key) == 0 || &r.Key[0] == &r.Value[0])
 }

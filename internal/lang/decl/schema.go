@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -34,7 +35,7 @@ func registryFields() []*setting.Field {
 			Name: "password", Kind: setting.String, Doc: "The password. Prefer an environment variable or file.",
 			Example: "password: ${REGISTRY_PASSWORD}",
 		},
-		{Name: "password_file", Kind: setting.String, Doc: "A password file."},
+		{Name: "password_file", Kind: setting.String, Doc: "A password file, read for each request."},
 		{
 			Name: "token", Kind: setting.String, Doc: "A bearer token, instead of a username.",
 			Example: "token: ${REGISTRY_TOKEN}",
@@ -43,6 +44,10 @@ func registryFields() []*setting.Field {
 		{
 			Name: "headers", Kind: setting.Map, Keys: setting.String, Item: &setting.Field{Kind: setting.String},
 			Doc: "Additional HTTP headers.", Example: "headers: {target-sr-cluster: lsrc-123}",
+		},
+		{
+			Name: "max_lag", Kind: setting.Duration, Min: int64(time.Millisecond), Default: "10s",
+			Doc: "How long a record waits for the registry to learn its schema ID, before it is a bad record.",
 		},
 		{Name: "tls", Kind: setting.Object, Doc: "Certificates for an https URL.", Fields: []*setting.Field{
 			{Name: "ca_file", Kind: setting.String, Doc: "Trusted CAs (PEM), replacing the system's."},
@@ -211,6 +216,13 @@ func (b *reader) schema(format string, n *setting.Node, at diag.Pos, dir, what s
 
 var errMessage = errors.New("message")
 
+func (d *Schema) parseAvro(text string) (err error) {
+	if d.avro, err = schemacodec.ParseAvro(text); err == nil {
+		d.digest = xxhash.Sum64String(d.avro.String())
+	}
+	return err
+}
+
 func (d *Schema) read(path, message string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -218,10 +230,9 @@ func (d *Schema) read(path, message string) error {
 	}
 	d.source = schemacodec.PlainText(string(text))
 	if d.format == "avro" {
-		if d.avro, err = schemacodec.ParseAvro(string(text)); err != nil {
+		if err := d.parseAvro(string(text)); err != nil {
 			return fmt.Errorf("%s is not a valid Avro schema: %w", filepath.Base(path), err)
 		}
-		d.digest = xxhash.Sum64String(d.avro.String())
 		return nil
 	}
 	file, err := schemacodec.ParseProto(filepath.Base(path), func(name string) (string, error) {
@@ -250,6 +261,9 @@ func (b *reader) registry(n *setting.Node) *schema.Registry {
 		CAFile:       tls.Get("ca_file").Str(), CertFile: tls.Get("cert_file").Str(),
 		KeyFile: tls.Get("key_file").Str(),
 		Token:   n.Get("token").Str(), TokenFile: n.Get("token_file").Str(), Headers: map[string]string{},
+	}
+	if lag := n.Get("max_lag"); lag != nil {
+		cfg.MaxLag = lag.Duration
 	}
 	if headers := n.Get("headers"); headers != nil {
 		for _, name := range headers.Keys {

@@ -160,7 +160,7 @@ func TestRegistryStandIn(t *testing.T) {
 	split := strings.Replace(saleSchema, shop, `"Shop"`, 1)
 	byRef := reg.Add("sales-value", "AVRO", split, schematest.Reference{Name: "Shop", Subject: "shop", Version: 1})
 	pid := reg.Add("sales-value", "PROTOBUF", saleProto)
-	settings := fmt.Sprintf("connections: {registry: {url: %q, user: me, password: secret}}", reg.URL)
+	settings := fmt.Sprintf("connections: {registry: {url: %q, user: me, password: secret, max_lag: 1ms}}", reg.URL)
 
 	file := saleYAML("avro", settings)
 	with := func(id int, b []byte) []byte { return append(schema.AppendID(nil, id), b...) }

@@ -104,6 +104,7 @@ type commitTask struct {
 // Begin implements plan.Task.
 func (t *commitTask) Begin(tc *plan.TaskContext) error {
 	t.tc = tc
+	t.reader.SetLookups(&tc.Lookups)
 	return t.Task.Begin(tc)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Changes fills columns from the change events of a database, and keeps the events of the block.
@@ -77,6 +78,9 @@ func (d *Changes) AppendNewRows(dst, rows []int32) []int32 {
 	}
 	return dst
 }
+
+// SetLookups implements schemaid.Decoder.
+func (d *Changes) SetLookups(l *schemaid.Lookups) { d.decoder.SetLookups(l) }
 
 // Header implements catalog.Decoder.
 func (*Changes) Header([]string) error { return nil }

@@ -75,6 +75,12 @@ func newKey(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) Key {
 	return Key{Decoder: New(f, fields, mem, nil), Fields: fields}
 }
 
+// SetLookups implements schemaid.Decoder.
+func (k *PrimaryKey) SetLookups(l *schemaid.Lookups) {
+	schemaid.Announce(k.members.Decoder, l)
+	schemaid.Announce(k.single.Decoder, l)
+}
+
 // Decode fills row i of the table's columns from the key of a tombstone.
 func (k *PrimaryKey) Decode(rec *batch.Record, i int) error {
 	if err := k.read(rec); err != nil {

@@ -32,9 +32,9 @@ type decoder struct {
 	schemas Schemas
 	fields  []catalog.Target
 	mem     *vec.Arena
-	current schemaReader            // the reader to use without a registry
-	readers map[string]schemaReader // the readers to use with a registry, by schema ID and message index
-	lacking map[string]string       // the fields that the current file does not have
+	current schemaReader                 // the reader to use without a registry
+	readers schemaid.Cache[schemaReader] // the readers to use with a registry
+	lacking map[string]string            // the fields that the current file does not have
 }
 
 // schemaReader decodes the records of one writer schema.
@@ -45,7 +45,7 @@ type schemaReader struct {
 
 // NewDecoder returns a decoder of the given fields for one task.
 func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Decoder {
-	d := &decoder{schemas: s, fields: fields, mem: mem, readers: map[string]schemaReader{}}
+	d := &decoder{schemas: s, fields: fields, mem: mem}
 	switch {
 	case s.Proto != nil:
 		d.current = d.proto(s.Proto)
@@ -100,6 +100,9 @@ func (d *decoder) Lacks(field string) bool {
 
 func (d *decoder) Reset() {}
 
+// SetLookups implements schemaid.Decoder.
+func (d *decoder) SetLookups(l *schemaid.Lookups) { d.readers.SetLookups(l) }
+
 func (d *decoder) Decode(r *batch.Record, i int) error {
 	switch {
 	case r.Value == nil:
@@ -122,14 +125,7 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 	if err != nil {
 		return err
 	}
-	known, ok := d.readers[string(tag)]
-	if !ok {
-		var lasts bool
-		known, lasts = d.readerOf(tag)
-		if lasts {
-			d.readers[string(tag)] = known
-		}
-	}
+	known := d.readers.Get(r, tag, d.readerOf)
 	if known.err != nil {
 		return known.err
 	}
@@ -137,8 +133,8 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 }
 
 // readerOf returns the reader of the records with a tag, and whether it can be kept.
-func (d *decoder) readerOf(tag []byte) (_ schemaReader, lasts bool) {
-	ctx, registry := context.Background(), d.schemas.Registry
+func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, lasts bool) {
+	registry := d.schemas.Registry
 	switch {
 	case d.schemas.Proto != nil:
 		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
@@ -164,7 +160,7 @@ func (d *decoder) readerOf(tag []byte) (_ schemaReader, lasts bool) {
 
 // MissingInRegistry is the plan.Fields.Missing for the headers of schemaid.Header.
 func (s Schemas) MissingInRegistry(header, paths []string) map[string]string {
-	ctx, tag := context.Background(), []byte(header[0])
+	ctx, tag := schemaid.ParseHeader(header)
 	if s.Protobuf {
 		if m, err := s.Registry.MessageOf(ctx, tag); err == nil {
 			return m.Missing(paths)

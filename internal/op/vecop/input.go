@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/format/hive"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/keycheck"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -88,6 +89,11 @@ func (in *recordInput) begin(tc *plan.TaskContext) {
 	if in.format.SQL != nil && in.ignoresSQL != tc.Legacy.IgnoresSQLTypes {
 		in.ignoresSQL = tc.Legacy.IgnoresSQLTypes
 		in.openDecoders()
+	}
+	schemaid.Announce(in.decoder, &tc.Lookups)
+	schemaid.Announce(in.key.Decoder, &tc.Lookups)
+	if in.primaryKey != nil {
+		in.primaryKey.SetLookups(&tc.Lookups)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // minReadAhead is the lowest limit on the number of records that scan reads ahead in a partition. It applies when
@@ -28,6 +29,7 @@ func (g *Group) scan(ctx context.Context, limit emitter.Limit) (grown bool, _ er
 		if !ok {
 			continue
 		}
+		p.source.reader.SetLookups(&schemaid.Lookups{Context: ctx, Topic: p.id.Topic})
 		err := p.source.Read(ctx, r, func(c *batch.Chunk) error {
 			for i := range c.Records {
 				if err := g.note(ctx, p, &c.Records[i]); err != nil {

@@ -121,8 +121,10 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 		entry.ResetSinks = j.Record.ResetSinks
 	}
 	for i, r := range j.Ranges {
-		entry.Ranges = append(entry.Ranges,
-			txstate.RangeEntry{Range: r, Input: res.Tasks[i].Input, EventTime: times.PartTime(r.Partition)})
+		entry.Ranges = append(entry.Ranges, txstate.RangeEntry{
+			Range: r, Input: res.Tasks[i].Input, EventTime: times.PartTime(r.Partition),
+			UnknownSchemas: res.Tasks[i].UnknownSchemas,
+		})
 	}
 	for i, out := range res.Outputs {
 		if adopted, ok := j.adoptedSink(p.plan.Sinks[i].Name); ok {

@@ -21,6 +21,7 @@ type Job struct {
 	Skipped    []txstate.Location // likewise
 	Uncombined []string           // likewise
 	Deleted    []txstate.Deletion // likewise
+	Lookups    EarlierLookups     // of schemas, if the batch has been computed before
 	Suspended  *runaway.Set       // the operators that it skips
 	Tables     []any              // the static tables, indexed like Plan.Statics
 	Versions   []*TableVersion    // the versions from which Tables were built

@@ -15,7 +15,7 @@ type Notices interface {
 	// Table is called with each static table when a run has loaded it.
 	Table(s *plan.Static, parts []plan.StaticPart)
 	// Read is called with the records that a source's task gets, in every attempt of a batch.
-	Read(source string, c *batch.Chunk, inPath hive.Columns)
+	Read(from batch.Partition, c *batch.Chunk, inPath hive.Columns)
 	// Rejected is called for each rejected row of a committed batch. A row that comes from no single record is at the
 	// shard of its stage, without an offset.
 	Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool)

@@ -230,6 +230,7 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 	tc := s.beginTask(&w.frame, j, before, 0)
 	tc.Meter = &w.meter
 	tc.Partition, tc.OnBad = r.Partition, src.OnBad
+	tc.Lookups = j.lookupsOf(r.Partition, &tc.Legacy)
 	if s.plan.ReadsPartitionColumns(src) && !tc.Legacy.IgnoresPartitionColumns {
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
 	}
@@ -267,6 +268,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 			err = &PanicError{Value: v, Stack: debug.Stack()}
 		}
 	}()
+	tc.Lookups.Context = ctx
 	if err := runner.Begin(tc); err != nil {
 		return t, err
 	}
@@ -277,7 +279,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 		in.add(c.Records)
 		c = skipped.filter(c)
 		if s.cfg.Notices != nil && !tc.Careful {
-			s.cfg.Notices.Read(r.Source, c, tc.PartitionColumns)
+			s.cfg.Notices.Read(r.Partition, c, tc.PartitionColumns)
 		}
 		return w.meter.Catch(func() error {
 			w.meter.Read(len(c.Records))
@@ -296,6 +298,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	}
 	t = w.frame.finish(r.Partition)
 	t.Input = in.result()
+	t.UnknownSchemas = tc.Lookups.Unknown()
 	return t, nil
 }
 

@@ -22,6 +22,8 @@ type TaskOutput struct {
 	Partition batch.Partition
 	// Input counts and digests the records that a source task read.
 	Input batch.Input
+	// UnknownSchemas is as in txstate.RangeEntry.
+	UnknownSchemas string
 	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.
 	EventTime int64
 	// Deltas holds the deltas for the exchanges that the task feeds.

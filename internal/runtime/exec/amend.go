@@ -55,6 +55,7 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	j := *was.Job
 	j.Record = &compute.Record{Entry: *x.ledgerEntry(was), PredatesOperators: was.Job.Adopts()}
 	j.Amending, j.Peeks = true, nil
+	j.Lookups = was.Lookups()
 	if was.Corrected {
 		j.Record = was.Job.Record.Copy()
 	}

@@ -255,6 +255,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		return err
 	}
 	again := *f.job
+	again.Lookups = res.Lookups()
 	again.Peeks, again.Space = nil, x.memory.NewSpace()
 	defer again.Space.Close()
 	defer x.remote.Again(&again)()

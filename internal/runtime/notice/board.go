@@ -115,14 +115,14 @@ func (b *Board) Table(s *plan.Static, parts []plan.StaticPart) {
 	w := newWatch(subject, fields, true, false, b.Warn)
 	w.usual = nil // a table has no later records
 	for i := range parts {
-		w.read(&parts[i].Chunk, plan.PartitionColumnsOf(&parts[i]))
+		w.read("", &parts[i].Chunk, plan.PartitionColumnsOf(&parts[i]))
 	}
 	w.finish()
 }
 
 // Read checks the fields of a source's records.
-func (b *Board) Read(source string, c *batch.Chunk, inPath hive.Columns) {
-	b.watches[source].read(c, inPath)
+func (b *Board) Read(from batch.Partition, c *batch.Chunk, inPath hive.Columns) {
+	b.watches[from.Source].read(from.Topic, c, inPath)
 }
 
 // Close logs what has not been logged yet.

@@ -54,6 +54,7 @@ type watch struct {
 	similar map[string]string // by unseen field, the name that it suggests
 
 	usual  []usualField
+	topic  string   // of the chunk in which they are looked for
 	latest struct { // see missingFromSchema
 		header  []string
 		missing map[string]string
@@ -76,11 +77,11 @@ func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan
 	return w
 }
 
-func (w *watch) read(c *batch.Chunk, inPath hive.Columns) {
+func (w *watch) read(topic string, c *batch.Chunk, inPath hive.Columns) {
 	if w.ofKey != nil {
-		w.ofKey.read(c, nil)
+		w.ofKey.read(topic, c, nil)
 	}
-	w.watchUsual(c, inPath)
+	w.watchUsual(topic, c, inPath)
 	if w.done.Load() || len(c.Records) == 0 {
 		return
 	}
@@ -92,7 +93,7 @@ func (w *watch) read(c *batch.Chunk, inPath hive.Columns) {
 	}
 	switch {
 	case w.schema != nil:
-		w.readSchemas(c)
+		w.readSchemas(topic, c)
 	case w.missing != nil:
 		w.readSchema(c.Fields, len(c.Records))
 	default:
@@ -111,11 +112,20 @@ func (w *watch) record(c *batch.Chunk, i int) *batch.Record {
 	return &c.Records[i]
 }
 
+// headerOf returns the header for w.missing of record i of a chunk, or nil if the record has no schema.
+func (w *watch) headerOf(topic string, c *batch.Chunk, i int) []string {
+	header := w.schema(w.record(c, i))
+	if header == nil {
+		return nil
+	}
+	return append(header, topic)
+}
+
 // readSchemas looks for the unseen fields in the schemas of a chunk's records. It stops at an unknown schema, so that a
 // registry that is unavailable is not asked for each record.
-func (w *watch) readSchemas(c *batch.Chunk) {
+func (w *watch) readSchemas(topic string, c *batch.Chunk) {
 	for i := 0; i < len(c.Records) && len(w.unseen) > 0 && w.records < maxWatched; i++ {
-		if header := w.schema(w.record(c, i)); header != nil && !w.readSchema(header, 1) {
+		if header := w.headerOf(topic, c, i); header != nil && !w.readSchema(header, 1) {
 			return
 		}
 	}

@@ -70,7 +70,7 @@ func TestOnlyAFieldThatNoRecordHasIsReported(t *testing.T) {
 	for _, doc := range []string{
 		`{"a":null,"\u00e9":1,"geo":{"city":"city"}}`, "[1]", "\x00\x00\x00\x00\x07" + `{"flat.name":1}`, `{"late":1}`,
 	} {
-		b.Read("in", &batch.Chunk{Records: []batch.Record{{Value: []byte(doc)}}}, nil)
+		b.Read(batch.Partition{Source: "in"}, &batch.Chunk{Records: []batch.Record{{Value: []byte(doc)}}}, nil)
 	}
 	b.Close()
 	if _, got := b.Report(); len(got) != 1 || !strings.HasPrefix(got[0], "source in, field city: no record has it") {

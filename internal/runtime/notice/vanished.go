@@ -83,9 +83,10 @@ const (
 )
 
 // watchUsual looks for vanished fields in a chunk.
-func (w *watch) watchUsual(c *batch.Chunk, inPath hive.Columns) {
+func (w *watch) watchUsual(topic string, c *batch.Chunk, inPath hive.Columns) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.topic = topic
 	for i := range w.usual {
 		f := &w.usual[i]
 		if inPath.Has(f.path) {
@@ -188,7 +189,7 @@ func hasNullParent(doc []byte, path string) bool {
 func (w *watch) missingFromSchema(c *batch.Chunk, i int) map[string]string {
 	header := c.Fields
 	if w.schema != nil {
-		header = w.schema(w.record(c, i))
+		header = w.headerOf(w.topic, c, i)
 		if header == nil {
 			return nil
 		}

@@ -17,7 +17,7 @@ func send(b *Board, n, size int, docs ...string) {
 		records[i] = batch.Record{Offset: int64(i), Value: []byte(docs[i%len(docs)])}
 	}
 	for chunk := range slices.Chunk(records, size) {
-		b.Read("in", &batch.Chunk{Records: chunk}, nil)
+		b.Read(batch.Partition{Source: "in"}, &batch.Chunk{Records: chunk}, nil)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestAColumnThatALaterSchemaLacksIsReported(t *testing.T) {
 	b.cfg.Plan.Sources[0].Fields = plan.Fields{Columns: []string{"units"}, Missing: missing}
 	b.Follow(b.cfg.Plan)
 	for _, column := range []string{"units", "quantity"} {
-		b.Read("in", &batch.Chunk{Fields: []string{column}, Records: make([]batch.Record, 200)}, nil)
+		b.Read(batch.Partition{Source: "in"}, &batch.Chunk{Fields: []string{column}, Records: make([]batch.Record, 200)}, nil)
 	}
 	if !strings.Contains(log.String(), "source in, field units: earlier records had it") {
 		t.Errorf("the log has %q", log)

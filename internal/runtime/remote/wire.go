@@ -114,6 +114,10 @@ func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
 	b = enc.AppendList(b, j.Skipped, func(b []byte, at txstate.Location) []byte {
 		return enc.AppendVarint(exchange.AppendPartition(b, at.Partition), at.Offset)
 	})
+	b = enc.AppendBool(b, j.Lookups.Complete)
+	for _, r := range j.Ranges {
+		b = enc.AppendString(b, j.Lookups.Unknown[r.Partition])
+	}
 	b = appendStrings(b, j.Uncombined)
 	b = enc.AppendList(b, j.Deleted, func(b []byte, d txstate.Deletion) []byte {
 		return appendStrings(enc.AppendString(b, d.State), d.Keys)
@@ -153,6 +157,10 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 	j.Skipped = enc.ReadList(in, func(in *enc.Reader) txstate.Location {
 		return txstate.Location{Partition: exchange.ReadPartition(in), Offset: in.Varint()}
 	})
+	j.Lookups.Complete = in.Bool()
+	for _, r := range b.Ranges {
+		j.Lookups.Add(r.Partition, in.String())
+	}
 	j.Uncombined = readStrings(in)
 	j.Deleted = enc.ReadList(in, func(in *enc.Reader) txstate.Deletion {
 		return txstate.Deletion{State: in.String(), Keys: readStrings(in)}

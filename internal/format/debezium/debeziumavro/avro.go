@@ -31,7 +31,7 @@ type reader struct {
 // layout reads the records of one kind into columns with a single row.
 type layout struct {
 	targets []schemacodec.Target
-	byTag   map[string]writerSchema
+	schemas schemaid.Cache[writerSchema]
 }
 
 type writerSchema struct {
@@ -42,7 +42,7 @@ type writerSchema struct {
 }
 
 func newLayout(paths []string) layout {
-	l := layout{byTag: map[string]writerSchema{}}
+	var l layout
 	for _, path := range paths {
 		c := new(vec.Column)
 		c.Reset(vec.Type{Kind: vec.Any}, 1)
@@ -68,6 +68,12 @@ func NewReader(registry *schema.Registry) debezium.NewReader {
 		}
 		return &reader{registry, columns, mem, newLayout(paths), newLayout(names), documents, debezium.NewJSON(columns, mem)}
 	}
+}
+
+// SetLookups implements schemaid.Decoder.
+func (r *reader) SetLookups(l *schemaid.Lookups) {
+	r.events.schemas.SetLookups(l)
+	r.key.schemas.SetLookups(l)
 }
 
 func (r *reader) ReadEvent(rec *batch.Record, p *debezium.Parts) error {
@@ -110,17 +116,13 @@ func (r *reader) read(rec *batch.Record, l *layout, p *debezium.Parts) (*layout,
 	if err != nil {
 		return nil, err
 	}
-	w, ok := l.byTag[string(tag)]
-	if !ok {
-		s, err := r.registry.AvroOf(context.Background(), tag)
-		if err != nil && !schema.Lasts(err) {
-			return nil, err
+	w := l.schemas.Get(rec, tag, func(ctx context.Context, tag []byte) (_ writerSchema, lasts bool) {
+		s, err := r.registry.AvroOf(ctx, tag)
+		if err != nil {
+			return writerSchema{err: err}, schema.Lasts(err)
 		}
-		if w.err = err; err == nil {
-			w = r.compile(s, l)
-		}
-		l.byTag[string(tag)] = w
-	}
+		return r.compile(s, l), true
+	})
 	if w.err != nil {
 		return nil, w.err
 	}
@@ -197,7 +199,7 @@ func typeOf(n *avro.SchemaNode) (debezium.Type, error) {
 // Inspect returns the Inspector of the events that use a registry. A header is the ID of an event's schema.
 func Inspect(registry *schema.Registry, flattened bool) debezium.Inspector {
 	missing := func(header, columns []string) map[string]string {
-		s, err := registry.AvroOf(context.Background(), []byte(header[0]))
+		s, err := registry.AvroOf(schemaid.ParseHeader(header))
 		if err != nil {
 			return nil
 		}

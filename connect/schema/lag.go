@@ -1,0 +1,121 @@
+package schema
+
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/internal/format/schemaid"
+)
+
+const (
+	// askAgainAfter is the time between two requests for an unknown ID for which no record waits.
+	askAgainAfter = time.Second
+	// maxUnknown bounds the number of unknown IDs that are remembered.
+	maxUnknown = 4096
+	// idsAhead is how far the ID of a new schema may be above the highest known one and still look genuine.
+	idsAhead = 1 << 20
+	// recoveryFactor is how much longer it takes to regain waiting time than to spend it.
+	recoveryFactor = 20
+)
+
+// lag decides how long records wait for an ID that the registry does not know. A replica may only be late, but a record
+// that was not written for a registry has an arbitrary ID, and each of those must not cost the full wait.
+//
+// So the waits that end without a schema are charged to an allowance, which recovers slowly. A registry assigns IDs in
+// ascending order, so most arbitrary ones are implausible. They have their own allowance, and do not use up that of the
+// plausible ones.
+type lag struct {
+	limit   time.Duration // the longest wait for one ID
+	highest int           // the highest ID that has been found
+	hasGUID bool          // a GUID has been found
+	unknown map[schemaKey]*miss
+
+	plausible, implausible allowance
+}
+
+// miss is an ID that the registry has not known so far.
+type miss struct {
+	began, deadline time.Time // of the wait; zero until a record waits
+	asked           time.Time // the time of the last answer
+	abandoned       bool      // the wait has ended, and has been charged
+}
+
+// allowance is an amount of waiting time.
+type allowance struct {
+	capacity time.Duration
+	spent    time.Duration // as of at
+	at       time.Time
+}
+
+func (a *allowance) left(now time.Time) time.Duration {
+	return a.capacity - max(a.spent-now.Sub(a.at)/recoveryFactor, 0)
+}
+
+func (a *allowance) charge(now time.Time, waited time.Duration) {
+	a.spent = a.capacity - max(a.left(now)-waited, 0)
+	a.at = now
+}
+
+func newLag(limit time.Duration) lag {
+	return lag{
+		limit: limit, unknown: map[schemaKey]*miss{},
+		plausible: allowance{capacity: 2 * limit}, implausible: allowance{capacity: limit},
+	}
+}
+
+func (l *lag) allowanceOf(id schemaid.ID) *allowance {
+	if id.ByGUID && l.hasGUID || id.Number > 0 && id.Number-idsAhead <= l.highest {
+		return &l.plausible
+	}
+	return &l.implausible
+}
+
+// isDue reports whether the registry should be asked for an ID. waits says that a record would wait for it.
+func (l *lag) isDue(key schemaKey, waits bool, now time.Time) bool {
+	m := l.unknown[key]
+	return m == nil || waits && !m.abandoned || now.Sub(m.asked) >= askAgainAfter
+}
+
+// found notes that the registry knows an ID.
+func (l *lag) found(key schemaKey) {
+	delete(l.unknown, key)
+	l.highest = max(l.highest, key.id.Number)
+	l.hasGUID = l.hasGUID || key.id.ByGUID
+}
+
+// missed notes that the registry does not know an ID.
+func (l *lag) missed(key schemaKey, now time.Time) {
+	if l.unknown[key] == nil {
+		if len(l.unknown) >= maxUnknown {
+			l.forgetIdle()
+		}
+		l.unknown[key] = new(miss)
+	}
+	l.unknown[key].asked = now
+}
+
+// forgetIdle forgets the IDs for which no record waits.
+func (l *lag) forgetIdle() {
+	for key, m := range l.unknown { // order: each is judged alone
+		if m.abandoned || m.deadline.IsZero() {
+			delete(l.unknown, key)
+		}
+	}
+}
+
+// timeLeft returns how much longer a record should wait for an ID that was missed. All its records share one deadline.
+func (l *lag) timeLeft(key schemaKey, now time.Time) time.Duration {
+	m := l.unknown[key]
+	allowed := l.allowanceOf(key.id)
+	if m.deadline.IsZero() {
+		m.began = now
+		m.deadline = now.Add(min(l.limit, allowed.left(now)))
+	}
+	if now.Before(m.deadline) {
+		return m.deadline.Sub(now)
+	}
+	if !m.abandoned {
+		m.abandoned = true
+		allowed.charge(now, m.deadline.Sub(m.began))
+	}
+	return 0
+}

@@ -1,0 +1,136 @@
+package schemaid
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
+)
+
+// Lookups is what a registry's client knows about the records whose schemas it looks up. A task has one for each range
+// that it reads. It is for one goroutine.
+//
+// Whether a registry knows an ID can change, so that answer is an input of the batch. An ID that was unknown once stays
+// unknown for the rest of the range, and the ledger lists it, so that a replay rejects the same records.
+type Lookups struct {
+	// Context cancels the lookups. It may be nil.
+	Context context.Context
+	// Topic gives the subjects, by which a registry finds the context of an ID. If it is empty, none is sent.
+	Topic string
+	// Hurried says that no record depends on the result, so a lookup does not wait for a registry that lags.
+	Hurried bool
+	// Repeats says that the same pipeline has read the range before, and that SetUnknown has all IDs of values that were
+	// unknown then.
+	Repeats bool
+
+	unknown map[string]bool // by the result of Request.append
+}
+
+// SetUnknown restores the result of Unknown.
+func (l *Lookups) SetUnknown(encoded string) {
+	if encoded == "" {
+		return
+	}
+	l.unknown = map[string]bool{}
+	for _, id := range enc.ReadList(enc.NewReader([]byte(encoded)), (*enc.Reader).String) {
+		l.unknown[id] = true
+	}
+}
+
+// Unknown encodes the IDs that were unknown, for the ledger. It returns "" if there are none.
+func (l *Lookups) Unknown() string {
+	if len(l.unknown) == 0 {
+		return ""
+	}
+	return string(enc.AppendList(nil, slices.Sorted(maps.Keys(l.unknown)), enc.AppendString))
+}
+
+// Request describes the origin of an ID that is looked up. A context carries it to the registry's client.
+type Request struct {
+	*Lookups
+	OfKey bool // the ID is that of a record's key
+}
+
+type requestKey struct{}
+
+// NewContext returns a context for lookups on behalf of r.
+func (r Request) NewContext(parent context.Context) context.Context {
+	return context.WithValue(parent, requestKey{}, r)
+}
+
+// RequestOf returns the Request of a context. Without one, nothing is known about the records.
+func RequestOf(ctx context.Context) Request {
+	if r, ok := ctx.Value(requestKey{}).(Request); ok {
+		return r
+	}
+	return Request{Lookups: new(Lookups)}
+}
+
+// Subject returns the subject under which a serializer registers the schema by default, or "" without a topic.
+func (r Request) Subject() string {
+	switch {
+	case r.Topic == "":
+		return ""
+	case r.OfKey:
+		return r.Topic + "-key"
+	}
+	return r.Topic + "-value"
+}
+
+// IsUnknown reports whether an ID counts as unknown in the range, whatever the registry answers.
+func (r Request) IsUnknown(id ID) bool {
+	var buf [1 + guidSize]byte
+	return r.unknown[string(r.append(buf[:0], id))]
+}
+
+// NoteUnknown makes an ID count as unknown in the range.
+func (r Request) NoteUnknown(id ID) {
+	if r.unknown == nil {
+		r.unknown = map[string]bool{}
+	}
+	r.unknown[string(r.append(nil, id))] = true
+}
+
+// append appends the form of an ID in the ledger: whether it is that of a key, and then its GUID or its number.
+func (r Request) append(b []byte, id ID) []byte {
+	b = enc.AppendBool(b, r.OfKey)
+	if id.ByGUID {
+		return append(b, id.GUID[:]...)
+	}
+	return enc.AppendUvarint(b, uint64(id.Number))
+}
+
+// Decoder is a decoder that looks up schemas, or that wraps one which may.
+type Decoder interface {
+	// SetLookups announces the range of the records that follow.
+	SetLookups(*Lookups)
+}
+
+// Announce passes the Lookups of the next range to a decoder, if it is a Decoder.
+func Announce(decoder any, l *Lookups) {
+	if d, ok := decoder.(Decoder); ok {
+		d.SetLookups(l)
+	}
+}
+
+// Header returns a plan.Fields.Header that identifies the schema of a record. indexed is as for Split.
+func Header(indexed bool) func(*batch.Record) []string {
+	return func(r *batch.Record) []string {
+		tag, _, err := Split(r, indexed)
+		switch {
+		case err != nil || r.Value == nil:
+			return nil
+		case isKey(r):
+			return []string{string(tag), KeyHeader}
+		}
+		return []string{string(tag), ValueHeader}
+	}
+}
+
+// ParseHeader returns the tag in the header that plan.Fields.Missing gets, and the context in which to look it up.
+func ParseHeader(header []string) (ctx context.Context, tag []byte) {
+	r := Request{Lookups: &Lookups{Topic: header[2], Hurried: true}, OfKey: header[1] == KeyHeader}
+	return r.NewContext(context.Background()), []byte(header[0])
+}
