@@ -1,12 +1,16 @@
 package sqlfunc
 
 import (
+	"fmt"
+	"math"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/pgtext"
 )
 
 // A sink's rows hold what Output returns, which suits JSON. This file converts them for the other formats. That happens
@@ -34,6 +38,60 @@ func DocumentValue(output *scalar.Expr) *scalar.Expr {
 // FromOutput reverses Output for a date, a bytea or a real, or an array of them, for a format that has such a type.
 func FromOutput(output *scalar.Expr, t Type) *scalar.Expr {
 	return fromOutput.typed(t.Encode(), t, output)
+}
+
+// InUnits converts the Output of a time or an interval, or of an array of them, to a number of units. The unit is that
+// of Avro's times of day, a millisecond or a microsecond, or that of Protobuf's durations, a nanosecond.
+func InUnits(output *scalar.Expr, t Type, unit time.Duration) *scalar.Expr {
+	result := Int8
+	result.Array = t.Array
+	return inUnits[unit].typed("", result, output)
+}
+
+var inUnits = map[time.Duration]*function{
+	time.Millisecond: helper("time_millis(any) any!", eachOutput(timeOfDayIn(time.Millisecond, "time-millis"))),
+	time.Microsecond: helper("time_micros(any) any!", eachOutput(timeOfDayIn(time.Microsecond, "time-micros"))),
+	time.Nanosecond:  helper("duration_nanos(any) any!", eachOutput(nanosecondsOf)),
+}
+
+// fixedLength returns the length of a time or an interval in Output. A day counts as 24 hours.
+func fixedLength(v value.Value) (time.Duration, error) {
+	const longest = math.MaxInt64 / int64(time.Microsecond)
+	const day = int64(24 * time.Hour / time.Microsecond)
+	interval, err := pgtext.ParseInterval(v.Str(), "")
+	switch {
+	case err != nil:
+		return 0, err
+	case interval.Months != 0:
+		return 0, fmt.Errorf("%s has months, which have no fixed length", v.Str())
+	}
+	micros := interval.Days*day + interval.Micros
+	exceeds := func(n, limit int64) bool { return n > limit || n < -limit }
+	if exceeds(interval.Days, longest/day) || exceeds(interval.Micros, longest) || exceeds(micros, longest) {
+		return 0, fmt.Errorf("%s is longer than 292 years", v.Str())
+	}
+	return time.Duration(micros) * time.Microsecond, nil
+}
+
+func nanosecondsOf(v value.Value) (value.Value, error) {
+	length, err := fixedLength(v)
+	return value.IntOf(length.Nanoseconds()), err
+}
+
+// timeOfDayIn returns the conversion to a time of day of Avro, whose logical type has the given name.
+func timeOfDayIn(unit time.Duration, name string) func(value.Value) (value.Value, error) {
+	return func(v value.Value) (value.Value, error) {
+		switch length, err := fixedLength(v); {
+		case err != nil:
+			return v, err
+		case length < 0 || length >= 24*time.Hour:
+			return v, fmt.Errorf("%s is beyond the range of %s, which ends before 24:00:00", v.Str(), name)
+		case length%unit != 0:
+			return v, fmt.Errorf("%s has a part of a unit that %s doesn't hold", v.Str(), name)
+		default:
+			return value.IntOf(int64(length / unit)), nil
+		}
+	}
 }
 
 var (

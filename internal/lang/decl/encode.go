@@ -18,11 +18,7 @@ import (
 func encodeFormats(part string) []*setting.Field {
 	return []*setting.Field{
 		{Name: "avro", Kind: setting.Object, Operator: true, Doc: "Avro binary encoding.", Fields: []*setting.Field{
-			{
-				Name: "schema", Kind: setting.String, Required: true, Example: "schema: order.avsc",
-				Doc: "The writer schema file (JSON).",
-			},
-			encodeRegistry(), subjectField(part), registerField(),
+			avroSchemaField(part), encodeRegistry(), subjectField(part), registerField(),
 		}},
 		{
 			Name: "protobuf", Kind: setting.Object, Operator: true, Doc: "Protobuf binary encoding.",
@@ -36,6 +32,18 @@ func encodeFormats(part string) []*setting.Field {
 			},
 		},
 	}
+}
+
+func avroSchemaField(part string) *setting.Field {
+	f := &setting.Field{
+		Name: "schema", Kind: setting.String, Required: part == "key", Example: "schema: order.avsc",
+		Doc: "The writer schema file (JSON).",
+	}
+	if !f.Required {
+		f.Default = "[derived](formats.md#derived-schemas), which changes the defaults to `registry: shared` and " +
+			"`register: true`"
+	}
+	return f
 }
 
 func encodeRegistry() *setting.Field {
@@ -67,6 +75,7 @@ type Encode struct {
 	Schema   *Schema
 	Names    []string        // the fields that the sink writes, from all paths that lead to it
 	Subject  *schema.Subject // nil if records have no schema ID
+	derived  *derivation     // nil unless the schema is derived from the sink's columns
 }
 
 func encodeOf(n *setting.Node) Encode {
@@ -100,14 +109,37 @@ func (b *reader) encodeSchema(s *Sink, dir string) {
 		b.Advise(d.At, phrase.Encode("json"),
 			"sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
 	case d.Plain():
+	case d.Form == "avro" && !d.settings.Has("schema"):
+		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
+		d.derived = new(derivation)
 	case d.settings == nil:
-		file := map[string]string{"avro": "order.avsc", "protobuf": "order.proto"}[d.Form]
-		b.Advise(d.At, phrase.Option("encode."+d.Form+".schema", file).InSQL("schema"),
-			"sink %s: %s needs a schema", s.Name, d.Form)
+		b.Advise(d.At, schemaOption(d.Form), "sink %s: %s needs a schema", s.Name, d.Form)
 	case d.settings.Get("schema") != nil:
 		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
 		d.Subject = b.subject(s, d, "value")
 	}
+}
+
+// schemaOption is the hint for a sink that needs a schema file.
+func schemaOption(form string) phrase.Setting {
+	file := map[string]string{"avro": "order.avsc", "protobuf": "order.proto"}[form]
+	return phrase.Option("encode."+form+".schema", file).InSQL("schema")
+}
+
+// subjectName returns the subject for a part of the sink's records, "key" or "value".
+func (s *Sink) subjectName(encoding *Encode, part string) string {
+	if c := encoding.settings.Get("subject"); c != nil {
+		return c.Text
+	}
+	return s.Settings.Get("topic").Str() + "-" + part
+}
+
+// registers reports whether the sink registers its schema. A derived one has no file that the user could register.
+func (d *Encode) registers() bool {
+	if r := d.settings.Get("register"); r != nil {
+		return r.Bool
+	}
+	return d.derived != nil
 }
 
 // subject returns the registry subject of the schema for a part of a sink's records, "key" or "value". It returns nil
@@ -126,12 +158,8 @@ func (b *reader) subject(s *Sink, encoding *Encode, part string) *schema.Subject
 	if d.Registry == nil || d.avro == nil && d.proto == nil {
 		return nil // reported already
 	}
-	name := s.Settings.Get("topic").Str() + "-" + part
-	if c := n.Get("subject"); c != nil {
-		name = c.Text
-	}
-	r := n.Get("register")
-	register := r != nil && r.Bool
+	name := s.subjectName(encoding, part)
+	register := encoding.registers()
 	if d.avro != nil {
 		return d.Registry.AvroSubject(name, d.source, register)
 	}
@@ -175,6 +203,10 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 			s.Encode.Names = append(s.Encode.Names, f.Name)
 		}
 	}
+	at := s.Encode.At
+	if file := s.Encode.settings.Get("schema"); file != nil {
+		at = file.At
+	}
 	for _, err := range s.Encode.misfits(fields) {
 		hint := ""
 		if len(s.Fields) == 0 && errors.Is(err, schemacodec.ErrNoSuchField) {
@@ -183,7 +215,7 @@ func (s *Sink) fitsSchema(r *diag.Reporter, fields []schemacodec.Field) {
 				SQL:  "select only the columns that the schema has",
 			}.Spell(r.Speller)
 		}
-		r.Add(s.Encode.settings.Get("schema").At, hint, "sink %s: %v", s.Name, err)
+		r.Add(at, hint, "sink %s: %v", s.Name, err)
 	}
 }
 

@@ -128,6 +128,8 @@ func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 		s.EncodeKey.serializer == serde.Bytes && t == sqlfunc.Bytea,
 		s.EncodeKey.serializer == serde.Float && t == sqlfunc.Float4:
 		return sqlfunc.FromOutput(x, t)
+	case s.EncodeKey.unitOf(f.Name, t) != 0:
+		return sqlfunc.InUnits(x, t, s.EncodeKey.unitOf(f.Name, t))
 	case t.Elem().IsDocument() && s.EncodeKey.classOf(f.Name) == schemacodec.ObjectField:
 		return sqlfunc.DocumentValue(x)
 	}

@@ -1,6 +1,8 @@
 package decl
 
 import (
+	"time"
+
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -27,8 +29,22 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 		return sqlfunc.DocumentValue(output)
 	case s.WritesBytes(t), s.Encode.hasType(field.Name, t):
 		return sqlfunc.FromOutput(output, t)
+	case s.Encode.unitOf(field.Name, t) != 0:
+		return sqlfunc.InUnits(output, t, s.Encode.unitOf(field.Name, t))
 	}
 	return nil
+}
+
+// unitOf returns the unit in which the schema counts a column of times or intervals, or 0 if it has none.
+func (d *Encode) unitOf(column string, t sqlfunc.Type) time.Duration {
+	switch s := d.Schema; {
+	case s == nil, t.Kind != sqlfunc.Time.Kind && t.Kind != sqlfunc.Interval.Kind:
+	case s.avro != nil:
+		return s.avro.Meaning(column).Unit
+	case s.proto != nil:
+		return s.proto.Meaning(column).Unit
+	}
+	return 0
 }
 
 // WritesDocumentText reports whether the sink stores the text of each document in a column of type t. CSV and SQLite have
@@ -37,7 +53,7 @@ func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
 	switch {
 	case !t.Elem().IsDocument():
 		return false
-	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet):
+	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet), s.Encode.derived != nil:
 		return true
 	}
 	return !t.Array && (s.Connector == "sqlite" || s.hasFiles(filesink.FormCSV))

@@ -41,6 +41,7 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 		column, _ := e.Column(name)
 		w.Fields = append(w.Fields, column)
 	}
+	s.DeriveSchema(b.Reporter, w.Fields)
 	if s.EncodeKey != nil {
 		w.KeyFields = b.keyFields(s, e)
 	} else if s.Key != nil {

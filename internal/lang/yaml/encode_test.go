@@ -261,3 +261,33 @@ func TestEncodeIdentity(t *testing.T) {
 		t.Errorf("another scale: %s", got)
 	}
 }
+
+func TestDerivedSchema(t *testing.T) {
+	reg := schematest.New(t)
+	encode := fmt.Sprintf("{avro: {registry: {url: %q}}}", reg.URL)
+	p, err := Parse("p.yaml", []byte(soldYAML(encode, "")), pipeline.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const row = `{"id":"a","amount":"1.505","at":"2026-01-01T00:00:00.000000001Z","state":null,"shop.city":"Rome"}`
+	recs, _ := encoded(t, p, strings.Replace(row, `"shop.city":"Rome"`, `"shop":{"city":"Rome"}`, 1))
+	if got, err := p.SinkValue("out", recs[0].Value); err != nil || string(got) != row {
+		t.Errorf("it is read back as %s, %v", got, err)
+	}
+
+	// The plan has a digest of this text, so a change would make existing pipelines migrate.
+	id := reg.Add("sold-value", "AVRO", `{"type":"record","name":"Row","namespace":"tridentd","fields":[`+
+		`{"name":"id","type":["null","string"],"default":null},{"name":"amount","type":["null","string"],"default":null},`+
+		`{"name":"at","type":["null",{"type":"long","logicalType":"timestamp-nanos"}],"default":null},`+
+		`{"name":"state","type":["null","string"],"default":null},`+
+		`{"name":"shop","type":["null",{"type":"record","name":"Row","namespace":"tridentd.shop","fields":[`+
+		`{"name":"city","type":["null","string"],"default":null}]}],"default":null}]}`)
+	if f := p.Decl.Sinks[0].Encode.Subject.Check(t.Context(), doctor.Env{})[0]; !strings.HasSuffix(f.Text, fmt.Sprint(id)) {
+		t.Errorf("the schema differs: %s", f.Text)
+	}
+
+	_, err = Parse("p.yaml", []byte(soldYAML(encode, "    fields: [id, note]\n")), pipeline.Options{})
+	if err == nil || !strings.Contains(err.Error(), "the type of field note is unknown") {
+		t.Errorf("a field without a type: %v", err)
+	}
+}
