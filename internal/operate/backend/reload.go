@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 )
@@ -94,7 +95,11 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		return server.Reload{Changes: run.RetrySuspended(s)}, nil
 	}
 	settings := run.ChangedSettings(was.AsWritten(), p)
-	if err := datadir.CheckConnectors(ctx, b.targetOf(p), new(b.Status(ctx)), settings, checkTimeout); err != nil {
+	status, checked := b.Status(ctx), settings
+	if status.Committed == 0 { // no migration follows, which would check them
+		checked = slices.Concat(settings, redescribedSinks(was.AsWritten(), p))
+	}
+	if err := datadir.CheckConnectors(ctx, b.targetOf(p), &status, checked, checkTimeout); err != nil {
 		return server.Reload{}, err
 	}
 	done, err := run.Reload(ctx, s, p, f.setProgress)
@@ -114,6 +119,17 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		result.Stalled = server.ErrorStatusOf(p.Speller().Error(done.Stalled), time.Now())
 	}
 	return result, p.Speller().Error(err)
+}
+
+// redescribedSinks returns the paths of the sinks that write differently, as after an edit of a schema file.
+func redescribedSinks(was, is *plan.Plan) (paths []string) {
+	for _, s := range is.Sinks {
+		isSame := func(old *plan.Sink) bool { return old.Name == s.Name && old.Describe == s.Describe }
+		if !slices.ContainsFunc(was.Sinks, isSame) {
+			paths = append(paths, "sinks."+s.Name)
+		}
+	}
+	return paths
 }
 
 // describedSections are those of a pipeline file whose changes a migration describes, or that change nothing that runs.
