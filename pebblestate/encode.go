@@ -239,7 +239,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	r := enc.NewReader(b)
 	version := r.Byte()
 	if r.Err() == nil && (version < plainVersion || version > schemasVersion) {
-		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known", enc.ErrMalformed, version, plainVersion, schemasVersion)
+		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known",
+			enc.ErrMalformed, version, plainVersion, schemasVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -304,8 +305,8 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		if r.Err() == nil && e.Counts.Filtered == txstate.Uncounted {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
-	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion, clocksVersion,
-		schemasVersion:
+	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion,
+		clocksVersion, schemasVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()

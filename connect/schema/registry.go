@@ -136,7 +136,8 @@ func (r *Registry) connect() error {
 	if r.cfg.CertFile != "" {
 		cert, err := tls.LoadX509KeyPair(r.cfg.CertFile, r.cfg.KeyFile)
 		if err != nil {
-			return wrong(fmt.Errorf("tls.cert_file, tls.key_file: %w", err), "name a certificate and its key, in PEM form")
+			return wrong(fmt.Errorf("tls.cert_file, tls.key_file: %w", err),
+				"name a certificate and its key, in PEM form")
 		}
 		t.TLSClientConfig.Certificates = []tls.Certificate{cert}
 	}

@@ -77,7 +77,8 @@ func scripted(t *testing.T, answers map[string]string) *Registry {
 
 func TestASchemaIsFoundInTheContextOfItsSubject(t *testing.T) {
 	record := func(field string) string {
-		return fmt.Sprintf(`200 {"schema":%q}`, `{"type":"record","name":"R","fields":[{"name":"`+field+`","type":"int"}]}`)
+		text := `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"int"}]}`
+		return fmt.Sprintf(`200 {"schema":%q}`, text)
 	}
 	r := scripted(t, map[string]string{
 		"/schemas/ids/1":                      record("default"),

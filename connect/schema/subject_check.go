@@ -75,7 +75,8 @@ func (s *Subject) mode(ctx context.Context) string {
 		Mode string `json:"mode"`
 	}
 	err := s.registry.call(ctx, func(c *sr.Client) error {
-		return c.Do(sr.WithParams(ctx, sr.DefaultToGlobal), http.MethodGet, "/mode/"+url.PathEscape(s.name), nil, &answer)
+		path := "/mode/" + url.PathEscape(s.name)
+		return c.Do(sr.WithParams(ctx, sr.DefaultToGlobal), http.MethodGet, path, nil, &answer)
 	})
 	if err != nil {
 		return ""

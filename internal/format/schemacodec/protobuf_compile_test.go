@@ -110,7 +110,8 @@ message M { E e = 1; int32 wide = 2; string names = 3; In parts = 4; bytes blob 
 func TestADescriptorNeedsNoJSONNames(t *testing.T) {
 	file := protodesc.ToFileDescriptorProto(mustProto(t, `syntax = "proto3";
 message M { int32 order_id = 1; int32 n = 2; map<string, int32> by_shop = 3; }`, "M").desc.ParentFile())
-	for _, m := range []*descriptorpb.DescriptorProto{file.GetMessageType()[0], file.GetMessageType()[0].GetNestedType()[0]} {
+	outer := file.GetMessageType()[0]
+	for _, m := range []*descriptorpb.DescriptorProto{outer, outer.GetNestedType()[0]} {
 		for _, f := range m.GetField() {
 			f.JsonName = nil
 		}
@@ -121,7 +122,8 @@ message M { int32 order_id = 1; int32 n = 2; map<string, int32> by_shop = 3; }`,
 	}
 	m := mustProto(t, base64.StdEncoding.EncodeToString(b), "M")
 	ts := columns("order_id", "by_shop.a")
-	if got := rowText(t, protoReader(m)(ts), encodeProto(t, m, `{"orderId":1,"byShop":{"a":2}}`), ts); got != "order_id=1 by_shop.a=2" {
+	record := encodeProto(t, m, `{"orderId":1,"byShop":{"a":2}}`)
+	if got := rowText(t, protoReader(m)(ts), record, ts); got != "order_id=1 by_shop.a=2" {
 		t.Error(got)
 	}
 }

@@ -103,13 +103,18 @@ func (d *Encode) text() string {
 // encodeSchema checks that the sink supports its encoding, and loads its writer schema.
 func (b *reader) encodeSchema(s *Sink, dir string) {
 	d := &s.Encode
+	derives := d.Form == "avro" && !d.settings.Has("schema")
 	switch {
 	case d.Form != "avro" && d.Form != "protobuf" && !d.Plain():
 	case s.Connector != "kafka" && s.Connector != "":
 		b.Advise(d.At, phrase.Encode("json"),
 			"sink %s: %s is a binary format, which only Kafka sinks support", s.Name, d.Form)
 	case d.Plain():
-	case d.Form == "avro" && !d.settings.Has("schema"):
+	case derives && !d.settings.Has("registry") && !b.d.connections().Has("registry"):
+		registry := phrase.Global("connections.registry.url", "http://…")
+		b.Advise(d.At, phrase.Of("%s, or %s to derive a schema", schemaOption(d.Form), phrase.Set(registry)),
+			"sink %s: avro needs a schema or a registry", s.Name)
+	case derives:
 		d.Schema = b.schema(d.Form, d.settings, d.At, dir, "sink "+s.Name)
 		d.derived = new(derivation)
 	case d.settings == nil:

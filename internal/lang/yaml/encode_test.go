@@ -217,7 +217,7 @@ func TestEncodeRegistry(t *testing.T) {
 	for encode, want := range map[string]string{
 		"{avro: {schema: sold.avsc, subject: x}}":                           "subject needs a registry, and none is set",
 		"{avro: {schema: sold.avsc, register: true}}":                       "register needs a registry, and none is set",
-		"{avro: {registry: shared}}":                                        "schema",
+		"{protobuf: {registry: shared}}":                                    "schema",
 		"{avro: {schema: sold.avsc, registry: {url: h}}}":                   "is not a valid registry URL",
 		"{protobuf: {schema: uses.proto, message: Uses, registry: shared}}": "a schema that imports sold.proto cannot be used with a registry",
 	} {
@@ -264,8 +264,9 @@ func TestEncodeIdentity(t *testing.T) {
 
 func TestDerivedSchema(t *testing.T) {
 	reg := schematest.New(t)
+	const fields = "    fields: [id, amount, at, state, shop.city]\n"
 	encode := fmt.Sprintf("{avro: {registry: {url: %q}}}", reg.URL)
-	p, err := Parse("p.yaml", []byte(soldYAML(encode, "")), pipeline.Options{})
+	p, err := Parse("p.yaml", []byte(soldYAML(encode, fields)), pipeline.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -277,12 +278,14 @@ func TestDerivedSchema(t *testing.T) {
 
 	// The plan has a digest of this text, so a change would make existing pipelines migrate.
 	id := reg.Add("sold-value", "AVRO", `{"type":"record","name":"Row","namespace":"tridentd","fields":[`+
-		`{"name":"id","type":["null","string"],"default":null},{"name":"amount","type":["null","string"],"default":null},`+
+		`{"name":"id","type":["null","string"],"default":null},`+
+		`{"name":"amount","type":["null","string"],"default":null},`+
 		`{"name":"at","type":["null",{"type":"long","logicalType":"timestamp-nanos"}],"default":null},`+
 		`{"name":"state","type":["null","string"],"default":null},`+
 		`{"name":"shop","type":["null",{"type":"record","name":"Row","namespace":"tridentd.shop","fields":[`+
 		`{"name":"city","type":["null","string"],"default":null}]}],"default":null}]}`)
-	if f := p.Decl.Sinks[0].Encode.Subject.Check(t.Context(), doctor.Env{})[0]; !strings.HasSuffix(f.Text, fmt.Sprint(id)) {
+	f := p.Decl.Sinks[0].Encode.Subject.Check(t.Context(), doctor.Env{})[0]
+	if !strings.HasSuffix(f.Text, fmt.Sprint(id)) {
 		t.Errorf("the schema differs: %s", f.Text)
 	}
 

@@ -31,12 +31,15 @@ func TestRealApicurio(t *testing.T) {
 	}
 	protect := func(level string) func() {
 		return func() {
-			check(t, client.Do(t.Context(), http.MethodPut, "/config/"+subject, map[string]string{"compatibility": level}, nil))
+			config := map[string]string{"compatibility": level}
+			check(t, client.Do(t.Context(), http.MethodPut, "/config/"+subject, config, nil))
 		}
 	}
 	register := func(s sr.Schema) int { return must(client.RegisterSchema(t.Context(), subject, s, -1, -1)) }
 
-	run("an incompatible edit", func(t *testing.T, b broker) { refusesIncompatibleEdit(t, b, url, true, protect("BACKWARD")) })
+	run("an incompatible edit", func(t *testing.T, b broker) {
+		refusesIncompatibleEdit(t, b, url, true, protect("BACKWARD"))
+	})
 	run("a derived schema", func(t *testing.T, b broker) {
 		derivesSchema(t, b, url, protect("FULL_TRANSITIVE"))
 		if versions := must(client.SubjectVersions(t.Context(), subject)); len(versions) != 2 {
@@ -53,13 +56,15 @@ func TestRealApicurio(t *testing.T) {
 	run("unknown IDs", func(t *testing.T, b broker) {
 		id := register(sr.Schema{Schema: recordOfInts("amount")})
 		aGUID := append([]byte{1}, "sixteen bytes..."...)
-		for _, value := range [][]byte{ints(id, 1), ints(id+1, 2), ints(0, 2), []byte("\x00\xff\xff\xff\xff\x02"), aGUID} {
+		tooLarge := []byte("\x00\xff\xff\xff\xff\x02")
+		for _, value := range [][]byte{ints(id, 1), ints(id+1, 2), ints(0, 2), tooLarge, aGUID} {
 			b.produce("rows", nil, value)
 		}
 		p := newProject(t)
 		p.run(0, b.withRegistry(url)+totalOfRows)
 		p.expectCSV("total", "1,1")
-		if late := register(sr.Schema{Schema: strings.Replace(recordOfInts("amount"), `"R"`, `"Late"`, 1)}); late != id+1 {
+		late := register(sr.Schema{Schema: strings.Replace(recordOfInts("amount"), `"R"`, `"Late"`, 1)})
+		if late != id+1 {
 			t.Fatalf("the ID after %d is %d", id, late)
 		}
 		p.exits(0, "replay", "--verify")

@@ -43,7 +43,8 @@ func (b broker) produce(topic string, key, value []byte) {
 
 // withRegistry returns the settings of a pipeline that waits only briefly for unknown IDs.
 func (b broker) withRegistry(url string) string {
-	return b.connection() + fmt.Sprintf("SET connections.registry.url = '%s'; SET connections.registry.max_lag = '1ms';\n", url)
+	return b.connection() +
+		fmt.Sprintf("SET connections.registry.url = '%s'; SET connections.registry.max_lag = '1ms';\n", url)
 }
 
 // csv returns the rows of a view, without the header.
@@ -133,7 +134,8 @@ func TestEachTopicAndItsKeysHaveTheirOwnContext(t *testing.T) {
 		"format = 'debezium', debezium.format = 'avro', debezium.flattened = true",
 	} {
 		p := newProject(t)
-		p.run(0, b.withRegistry(registry)+fmt.Sprintf("SET pipeline = 'p%d';", i)+`CREATE TABLE t (id int PRIMARY KEY, amount int)
+		name := fmt.Sprintf("SET pipeline = 'p%d';", i)
+		p.run(0, name+b.withRegistry(registry)+`CREATE TABLE t (id int PRIMARY KEY, amount int)
 			WITH (connector = 'kafka', topics = 'rows,more', `+format+`);
 			CREATE MATERIALIZED VIEW total AS SELECT sum(id) AS ids, sum(amount) AS amount FROM t`)
 		p.expectCSV("total", "4,40")
@@ -195,13 +197,15 @@ func refusesIncompatibleEdit(t *testing.T, b broker, registry string, hasCommitt
 		want = []byte{1 << 1, 2 << 1}
 	}
 	p.write("s.avsc", recordOfInts("a"))
-	p.run(0, b.withRegistry(registry)+`CREATE TABLE t (a int) WITH (connector = 'file', paths = '*.jsonl', format = 'json');
-		CREATE TABLE copy WITH (connector = 'kafka', topic = 'rows', format = 'avro', schema = 's.avsc', registry = 'shared',
-			register = true) AS SELECT a FROM t`)
+	p.run(0, b.withRegistry(registry)+`CREATE TABLE t (a int)
+		WITH (connector = 'file', paths = '*.jsonl', format = 'json');
+		CREATE TABLE copy WITH (connector = 'kafka', topic = 'rows', format = 'avro', schema = 's.avsc',
+			registry = 'shared', register = true) AS SELECT a FROM t`)
 	p.start()
 	protect()
 
-	p.write("s.avsc", `{"type":"record","name":"R","fields":[{"type":"int","name":"a"},{"type":["null","int"],"name":"b"}]}`)
+	p.write("s.avsc", `{"type":"record","name":"R",
+		"fields":[{"type":"int","name":"a"},{"type":["null","int"],"name":"b"}]}`)
 	contains(t, p.exits(1, "doctor"), "is incompatible with the registered versions")
 	contains(t, p.exits(2, "reload"), "is incompatible with the registered versions")
 

@@ -23,14 +23,16 @@ func TestTimesAndIntervalsAreWrittenInTheSchemasUnit(t *testing.T) {
 		return `{"type":"record","name":"R","fields":[{"name":"v","type":` + typ + `}]}`
 	}
 	proto := func(label string) string {
-		return `syntax = "proto3"; import "google/protobuf/duration.proto"; message R { ` + label + ` google.protobuf.Duration v = 1; }`
+		return `syntax = "proto3"; import "google/protobuf/duration.proto";
+			message R { ` + label + ` google.protobuf.Duration v = 1; }`
 	}
 	const millis, micros = `{"type":"int","logicalType":"time-millis"}`, `{"type":"long","logicalType":"time-micros"}`
+	const array = `{"type":"array","items":["null",` + millis + `]}`
 	for _, c := range []struct{ typ, value, format, schema, bytes, refusal string }{
 		{"time", `"09:30:00.25"`, "avro", avro(millis), "f4eace20", ""},
 		{"time", `"17:00:00.000007"`, "avro", avro(`["null",` + micros + `]`), "028e90effcc703", ""},
 		{"interval", `"1 second"`, "avro", avro(millis), "d00f", ""},
-		{"time[]", `["00:00:01",null]`, "avro", avro(`{"type":"array","items":["null",` + millis + `]}`), "0402d00f0000", ""},
+		{"time[]", `["00:00:01",null]`, "avro", avro(array), "0402d00f0000", ""},
 		{"interval", `"1 day 00:00:00.5"`, "protobuf", proto(""), "0a0a0880a3051080cab5ee01", ""},
 		{"time[]", `["00:00:01"]`, "protobuf", proto("repeated"), "0a020801", ""},
 		{"time", `"00:00:00.0001"`, "avro", avro(millis), "", "a part of a unit that time-millis doesn't hold"},
@@ -43,7 +45,8 @@ func TestTimesAndIntervalsAreWrittenInTheSchemasUnit(t *testing.T) {
 			p, b := newProject(t), newBroker(t)
 			p.write("s", c.schema)
 			p.write("1.jsonl", `{"v":`+c.value+"}\n")
-			pipeline := b.connection() + fmt.Sprintf(`CREATE TABLE t (v %s) WITH (connector = 'file', paths = '*.jsonl', format = 'json');
+			pipeline := b.connection() + fmt.Sprintf(`CREATE TABLE t (v %s)
+					WITH (connector = 'file', paths = '*.jsonl', format = 'json');
 				CREATE TABLE copy WITH (connector = 'kafka', topic = 'rows', format = '%s', schema = 's', key = 'v',
 					"encode_key.%[2]s.schema" = 's') AS SELECT v FROM t`, c.typ, c.format)
 			if c.refusal != "" {
@@ -63,9 +66,12 @@ const (
 		s text, c char(3), bin bytea, u uuid, day date, at_day time, ts timestamp, tz timestamptz, iv interval, jb jsonb,
 		j json, a_int int[], a_num numeric(5,1)[], a_day date[], a_time time[], a_bin bytea[], a_jb jsonb[], "x.y" int`
 	rowsOfEveryType = `{"id":1,"b":true,"i2":-7,"i8":9007199254740993,"r":0.1,"d":0.1,"n":"-12.50","free":"1e-30",` +
-		`"s":"é","c":"a","bin":"\\x00ff","u":"123e4567-e89b-12d3-a456-426614174000","day":"2026-03-29","at_day":"23:59:59.999999",` +
-		`"ts":"2026-03-29 02:30:00.000001","tz":"2026-10-25T00:30:00Z","iv":"1 mon -2 days 00:00:03","jb":{"k":[1,"x"]},` +
-		`"j":{"b": 1,  "a": 2},"a_int":[1,null],"a_num":[1.5],"a_day":["1969-12-31"],"a_time":["01:02:03"],"a_bin":["\\x01"],` +
+		`"s":"é","c":"a","bin":"\\x00ff","u":"123e4567-e89b-12d3-a456-426614174000",` +
+		`"day":"2026-03-29","at_day":"23:59:59.999999",` +
+		`"ts":"2026-03-29 02:30:00.000001","tz":"2026-10-25T00:30:00Z",` +
+		`"iv":"1 mon -2 days 00:00:03","jb":{"k":[1,"x"]},` +
+		`"j":{"b": 1,  "a": 2},"a_int":[1,null],"a_num":[1.5],` +
+		`"a_day":["1969-12-31"],"a_time":["01:02:03"],"a_bin":["\\x01"],` +
 		`"a_jb":["text",{"a":1},[2],null],"x":{"y":5}}
 {"id":2}
 {"id":3,"jb":"12","j":"a","a_int":[],"free":"NaN","d":"-Infinity"}
@@ -84,11 +90,14 @@ func derivesSchema(t *testing.T, b broker, registry string, protect func()) {
 	settings := b.withRegistry(registry) + "SET timezone = 'Europe/Paris'; SET migration.auto = true;\n"
 	const shown = "CREATE MATERIALIZED VIEW shown AS SELECT *, j::text AS spelled FROM t;\n"
 	writing := func(added string) string {
-		return settings + `CREATE TABLE t (` + everyType + `, PRIMARY KEY (id)) WITH (connector = 'file', paths = '*.jsonl', format = 'json');
-			CREATE TABLE copy WITH (connector = 'kafka', topic = 'rows', format = 'avro') AS SELECT *` + added + ` FROM t;` + shown
+		return settings + `CREATE TABLE t (` + everyType + `, PRIMARY KEY (id))
+				WITH (connector = 'file', paths = '*.jsonl', format = 'json');
+			CREATE TABLE copy WITH (connector = 'kafka', topic = 'rows', format = 'avro')
+				AS SELECT *` + added + ` FROM t;` + shown
 	}
 	reading := func(added string) string {
-		return settings + `CREATE TABLE t (` + everyType + added + `, PRIMARY KEY (id)) WITH (connector = 'kafka', topics = 'rows', format = 'avro');`
+		return settings + `CREATE TABLE t (` + everyType + added + `, PRIMARY KEY (id))
+			WITH (connector = 'kafka', topics = 'rows', format = 'avro');`
 	}
 	writer, reader := newProject(t), newProject(t)
 	writer.write("1.jsonl", rowsOfEveryType)
@@ -104,7 +113,8 @@ func derivesSchema(t *testing.T, b broker, registry string, protect func()) {
 	writer.write("2.jsonl", `{"id":5}`+"\n")
 	writer.run(0, writing(", id * 10 AS added"))
 	reader = newProject(t)
-	reader.run(0, reading(", added int")+"CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n, max(added) AS added FROM t")
+	reader.run(0, reading(", added int")+
+		"CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n, max(added) AS added FROM t")
 	reader.expectCSV("total", "5,50")
 }
 
