@@ -30,7 +30,8 @@ message Refund { int64 amount = 2; } message Other {} message Sale { int64 amoun
 	record := func(id, index int) []byte {
 		return append(schema.AppendIndex(schema.AppendID(nil, id), []int{index}), protoSale("Rome", 1)...)
 	}
-	file := saleYAML(fmt.Sprintf("{protobuf: {schema: sale.proto, message: Sale, registry: {url: %q}}}", reg.URL), "")
+	file := saleYAML(fmt.Sprintf("{protobuf: {schema: sale.proto, message: Sale, registry: {url: %q, max_lag: 1ms}}}",
+		reg.URL), "")
 	b, err := runFormats(t, writeFormats(t), file, record(id, 2), record(id, 0), record(1, 1), record(1, 0))
 	if err != nil {
 		t.Fatal(err)

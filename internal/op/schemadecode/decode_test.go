@@ -3,6 +3,7 @@ package schemadecode
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
@@ -24,7 +25,8 @@ func TestAMessageIsCheckedOnceItsIDIsKnown(t *testing.T) {
 	id := current.Add("refunds", "PROTOBUF", `syntax = "proto3"; message Refund {}`)
 	d := Schemas{Protobuf: true, Proto: order}.NewDecoder(nil, new(vec.Arena)).(*decoder)
 	decode := func(server *schematest.Registry) error {
-		if d.schemas.Registry, err = schema.New(schema.Config{URLs: []string{server.URL}}); err != nil {
+		cfg := schema.Config{URLs: []string{server.URL}, MaxLag: time.Millisecond}
+		if d.schemas.Registry, err = schema.New(cfg); err != nil {
 			t.Fatal(err)
 		}
 		return d.Decode(&batch.Record{Value: schema.AppendIndex(schema.AppendID(nil, id), []int{0})}, 0)
