@@ -36,6 +36,8 @@ type Change struct {
 type Facts interface {
 	// Waiting reports whether anything waits, or may wait, in a stored operator. count is 0 if it is not known.
 	Waiting(h plan.Holder) (count int64, waits bool)
+	// HasRead reports whether the stored pipeline has read anything from a source.
+	HasRead(source string) bool
 	// HasInput reports whether all that a source of the stored pipeline has read can be read again.
 	HasInput(source string) bool
 	// IsDerived reports whether a stored state only repeats what another state or a destination holds.

@@ -15,6 +15,7 @@ import (
 type waitingRows int64
 
 func (n waitingRows) Waiting(plan.Holder) (int64, bool) { return int64(n), n > 0 }
+func (waitingRows) HasRead(string) bool                 { return true }
 func (waitingRows) HasInput(string) bool                { return false }
 func (waitingRows) IsDerived(string) bool               { return false }
 func (waitingRows) IsLookup(string) bool                { return false }

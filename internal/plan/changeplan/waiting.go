@@ -122,7 +122,7 @@ func (a *assessor) loseMatches(recipient Subject, h plan.Holder) {
 	streams := a.Is.SourcesOf(a.Is.State(h.State).Paths)
 	read := 0
 	for _, s := range a.Was.Sources {
-		if slices.Contains(streams, a.newSource(s.Name)) {
+		if slices.Contains(streams, a.newSource(s.Name)) && a.Facts.HasRead(s.Name) {
 			read++
 		}
 	}

@@ -131,6 +131,9 @@ func (a *answers) HasOtherTimers(name string) bool {
 	return slices.Contains(a.f.survey.otherTimers, name)
 }
 
+// HasRead implements changeplan.Facts.
+func (a *answers) HasRead(source string) bool { return a.d.Change.HasRead(source) }
+
 // HasInput implements changeplan.Facts.
 func (a *answers) HasInput(source string) bool {
 	c := a.d.Change

@@ -58,7 +58,7 @@ func (f *Facts) waitingIn(s state.Schema, h plan.Holder) (count int64, waits boo
 		return 0, false, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	if h.IsUntimed {   // any key may have a window that is not full
+	if h.IsUntimed {   // any key may wait for further rows
 		for _, err := range snap.Scan(f.ctx, s.Name, nil, nil) {
 			return 0, true, err
 		}

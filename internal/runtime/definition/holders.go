@@ -68,6 +68,8 @@ func holderOf(e *plan.Exchange) (_ plan.Holder, holds bool) {
 		}
 		// A row of an outer join has its result early if it finds a match.
 		return plan.Holder{Item: op.WaitsWith(), Timing: joinTiming(op), IsSensitive: op.Pairs, IsJoin: true, Unmatched: op.Alone}, true
+	case *join.Unbounded: // an updating one corrects its results instead
+		return plan.Holder{Item: "stored row", IsUntimed: true, IsJoin: true}, op.AppendOnly
 	case plan.Waiting:
 		if op.WaitsWith() == "" { // it is an inner join
 			return plan.Holder{Item: "waiting row", IsJoin: true}, true
@@ -122,6 +124,9 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 	}
 	return all
 }
+
+// HasRead reports whether the store has read anything from a source.
+func (c *Change) HasRead(source string) bool { return c.history.read[source] }
 
 // RemainingSinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
 func (c *Change) RemainingSinksAfter(state string) (sinks []string) {
