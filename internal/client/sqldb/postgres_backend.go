@@ -13,7 +13,9 @@ import (
 
 // One connection can go silent while its server is healthy: its backend process is stopped, or a proxy drops its
 // traffic. The server can tell that from work, because pg_stat_activity then shows a backend that waits for us while we
-// wait for it. A connection is closed if two inspections in a row find that, and nothing arrives between them.
+// wait for it. A balancer can also keep a connection open after its backend has ended, or after a failover, and
+// pg_stat_activity then lacks the backend. A connection is closed if two inspections in a row find one of these, and
+// nothing arrives between them.
 //
 // A backend that is stopped while it computes looks busy. Only the caller's own timeout ends that wait.
 
@@ -27,6 +29,7 @@ const (
 	mayBeWorking activity = iota
 	awaitsRequest
 	isStuck // it cannot send its result, or has not noticed that it was granted a lock
+	isGone  // the primary server does not have it
 )
 
 // backend is the server's process for one connection.
@@ -63,13 +66,16 @@ func (s *socket) supervise(ctx context.Context, reads uint64) {
 	pause := probeAfter - livenessTick
 	wasStalled := false
 	for s.staysSilent(ctx, reads, pause) {
-		stalled := s.isStalled(ctx, b)
+		stalled, found := s.isStalled(ctx, b)
 		if stalled && wasStalled && s.isSilentSince(reads) {
 			s.abort(fmt.Errorf("process %d of the server at %s has stopped answering", b.pid, s.endpoint.address))
 			return
 		}
 		wasStalled = stalled
-		pause = s.owner.timeout + time.Duration(s.unanswered.Load()/slowestUpload)*time.Second
+		pause = s.owner.timeout
+		if found != isGone { // the request may still be on its way
+			pause += time.Duration(s.unanswered.Load()/slowestUpload) * time.Second
+		}
 	}
 }
 
@@ -83,23 +89,26 @@ func (s *socket) staysSilent(ctx context.Context, reads uint64, d time.Duration)
 	return true
 }
 
-func (s *socket) isStalled(ctx context.Context, b *backend) bool {
+func (s *socket) isStalled(ctx context.Context, b *backend) (stalled bool, found activity) {
 	s.endpoint.inspecting.Lock()
 	defer s.endpoint.inspecting.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, s.owner.timeout)
 	defer cancel()
 	hasAsked := s.unanswered.Load() > 0 // the driver can leave a read pending on an idle connection
-	found := b.inspect(ctx)
-	return found == isStuck || found == awaitsRequest && hasAsked
+	found = b.inspect(ctx)
+	return found == isStuck || found == isGone || found == awaitsRequest && hasAsked, found
 }
 
 // activityQuery takes the pid of a backend, and the pid that the inspecting connection has been given. A pooler invents
 // those, and the query then returns no row. A WAL sender that streams answers our reports while it waits for more log.
+// A backend that is missing on a standby is not gone, because a balancer may have sent only the inspection there.
 const activityQuery = `SET LOCAL ROLE NONE; SELECT
 	wait_event IN ('ClientWrite', 'WalSenderWriteData')
 		OR wait_event_type = 'Lock' AND pg_catalog.pg_blocking_pids(pid) = '{}',
-	wait_event = 'ClientRead' OR wait_event_type IN ('Client', 'Activity') AND query LIKE 'START_REPLICATION %%'
-FROM pg_catalog.pg_stat_activity WHERE pid = %d AND usename = session_user AND pg_catalog.pg_backend_pid() = %d`
+	wait_event = 'ClientRead' OR wait_event_type IN ('Client', 'Activity') AND query LIKE 'START_REPLICATION %%',
+	pid IS NULL AND NOT pg_catalog.pg_is_in_recovery()
+FROM (SELECT) AS server LEFT JOIN pg_catalog.pg_stat_activity ON pid = %d AND usename = session_user
+WHERE pg_catalog.pg_backend_pid() = %d`
 
 // noteBackend is a pgconn.AfterConnectFunc that lets the liveness supervise a connection.
 func (m *monitor) noteBackend(_ context.Context, c *pgconn.PgConn) error {
@@ -137,6 +146,8 @@ func (m *monitor) activityOf(ctx context.Context, e *endpoint, pid uint32) activ
 		return isStuck
 	case string(row[1]) == "t":
 		return awaitsRequest
+	case string(row[2]) == "t":
+		return isGone
 	}
 	return mayBeWorking
 }

@@ -19,6 +19,8 @@ func TestOnlyAStalledBackendLosesItsConnection(t *testing.T) {
 	}{
 		"it ignores a request":        {1, []activity{awaitsRequest}, soon, true},
 		"it is stuck within a result": {0, []activity{isStuck}, soon, true},
+		"it has vanished":             {60 * slowestUpload, []activity{isGone}, soon, true},
+		"it is missed now and then":   {1, []activity{isGone, mayBeWorking}, time.Hour, false},
 		"it works":                    {1, []activity{mayBeWorking}, time.Hour, false},
 		"it waits now and then":       {1, []activity{isStuck, mayBeWorking}, time.Hour, false},
 		"nothing was requested":       {0, []activity{awaitsRequest}, time.Hour, false},
