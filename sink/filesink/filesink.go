@@ -24,6 +24,7 @@ import (
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -41,6 +42,7 @@ type Config struct {
 
 // Sink writes files. See the package's documentation for what it guarantees.
 type Sink struct {
+	port
 	cfg Config
 	log hclog.Logger
 	run string // a random ID that distinguishes this process from others
@@ -82,7 +84,9 @@ func New(cfg Config) (*Sink, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	return &Sink{cfg: cfg, log: cfg.Logger, run: rand.Text()}, nil
+	s := &Sink{cfg: cfg, log: cfg.Logger, run: rand.Text()}
+	s.port = sinkport.New(s, abilities{})
+	return s, nil
 }
 
 // hiddenDir holds the journal and the staged files. Readers skip it, because its name begins with a dot.
