@@ -23,7 +23,7 @@ type Target interface {
 	Records(ctx context.Context) ([]sink.Record, error)
 }
 
-// Option declares a limitation of a kind of target.
+// Option declares a limitation of a kind of target, or adds a check.
 type Option func(*suite)
 
 // ValuesOnly is for targets that store only a record's value, as one line of text.
@@ -57,6 +57,9 @@ func Run(t *testing.T, newTarget func(t *testing.T) Target, opts ...Option) {
 			c.f(s)
 		})
 	}
+	for _, b := range backlogsOf(opts) {
+		t.Run(b.name(), func(t *testing.T) { b.checkSink(t, newTarget(t)) })
+	}
 }
 
 type suite struct {
@@ -64,8 +67,9 @@ type suite struct {
 	ctx    context.Context
 	target Target
 
-	valuesOnly bool
-	store      sink.Progress // the sink's progress as a pipeline's store would record it
+	valuesOnly          bool
+	backlog, largeBatch backlog       // zero unless the option is given
+	store               sink.Progress // the sink's progress as a pipeline's store would record it
 }
 
 func (s *suite) open() sink.Sink {

@@ -46,7 +46,10 @@ func TableSchema() state.Schema {
 }
 
 // RunTables tests the tables of the destinations that newPlace returns.
-func RunTables(t *testing.T, newPlace func(t *testing.T) Tables) {
+func RunTables(t *testing.T, newPlace func(t *testing.T) Tables) { RunTablesWith(t, newPlace) }
+
+// RunTablesWith is [RunTables] with the further checks of [Backlog] and [LargeBatch]. It ignores other options.
+func RunTablesWith(t *testing.T, newPlace func(t *testing.T) Tables, opts ...Option) {
 	for _, c := range []struct {
 		name string
 		f    func(*tables)
@@ -63,6 +66,9 @@ func RunTables(t *testing.T, newPlace func(t *testing.T) Tables) {
 			defer cancel()
 			c.f(&tables{T: t, ctx: ctx, place: newPlace(t), want: map[rowKey]int64{}})
 		})
+	}
+	for _, b := range backlogsOf(opts) {
+		t.Run(b.name(), func(t *testing.T) { b.checkTable(t, newPlace(t)) })
 	}
 }
 
