@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
@@ -59,3 +60,6 @@ func (s *Sink) prefix(ctx context.Context, fetch func(context.Context) ([]byte, 
 	defer cancel()
 	return fetch(ctx)
 }
+
+// BatchDeadline implements capacity.Declarer. Config.TransactionTimeout also applies without transactions.
+func (producer) BatchDeadline() capacity.Deadline { return capacity.OfTransaction }

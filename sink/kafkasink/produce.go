@@ -131,7 +131,7 @@ parts:
 	if errors.Is(failed, context.DeadlineExceeded) || errors.Is(ferr, context.DeadlineExceeded) {
 		return batch.NewError(batch.Transient, batch.CodeTimeout, "sending the batch",
 			fmt.Errorf("%d records weren't sent within the transaction_timeout of %s", out.Count, s.cfg.TransactionTimeout),
-			"check the brokers; if they are healthy, raise the sink's transaction_timeout or lower batch.max_records")
+			"check the brokers and their quotas; if they are healthy, raise the sink's transaction_timeout")
 	}
 	return cmp.Or(failed, ferr, out.Err())
 }

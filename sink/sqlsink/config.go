@@ -57,7 +57,7 @@ type Config struct {
 	// Divided declares that the slots of a cluster write to the table concurrently. A claim then fails if the table has a
 	// constraint across rows other than Key, a trigger or a rule.
 	Divided bool
-	// Timeout limits each step that waits for the database. Zero means DefaultTimeout.
+	// Timeout limits each step that waits for the database. A large batch takes many steps. Zero means DefaultTimeout.
 	Timeout time.Duration
 	Logger  hclog.Logger
 

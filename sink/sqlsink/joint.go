@@ -165,7 +165,10 @@ func (j *joint) write(ctx context.Context, limit int) ([]sink.Refusal, error) {
 		case len(refused) > 0, !j.tx.postponesChecks:
 			return refused, nil
 		default:
-			err := j.tx.exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
+			err := j.tx.runDeferred(ctx, func(ctx context.Context) error {
+				_, err := j.tx.ExecContext(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
+				return err
+			})
 			if !j.current.refuses(err) {
 				return nil, err
 			}
@@ -309,6 +312,7 @@ func (j *joint) Commit(ctx context.Context) error {
 	j.setTransaction(nil)
 	for _, m := range j.members {
 		m.progress = progressAfter(m.output)
+		m.pieces.committed()
 	}
 	return nil
 }

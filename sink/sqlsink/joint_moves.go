@@ -189,7 +189,7 @@ func (m *member) keyChunks(selects func(*sink.Record) bool, send func(keys strin
 			continue
 		}
 		key := m.foundKey()
-		if !keys.hasRoom(key) {
+		if keys.rows >= m.pieces.rows() || !keys.hasRoom(key) {
 			if err := send(keys.text()); err != nil {
 				return err
 			}

@@ -1,6 +1,9 @@
 package sqlsink
 
-import "github.com/tridentd/tridentd/internal/client/sinkport"
+import (
+	"github.com/tridentd/tridentd/internal/client/capacity"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+)
 
 type port = sinkport.Port
 
@@ -17,3 +20,6 @@ var (
 	_ sinkport.LockLimiter = abilities{}
 	_ sinkport.Joiner      = abilities{}
 )
+
+// BatchDeadline implements capacity.Declarer.
+func (abilities) BatchDeadline() capacity.Deadline { return capacity.OfEachStep }

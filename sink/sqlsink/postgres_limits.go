@@ -83,7 +83,11 @@ func (s *Sink) allowLongStatements(ctx context.Context, tx *transaction) error {
 		return nil
 	}
 	tx.statementLimit = longestTransaction
-	return tx.exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d", asTimeout(longestTransaction)))
+	return tx.setStatementTimeout(ctx, longestTransaction)
+}
+
+func (t *transaction) setStatementTimeout(ctx context.Context, limit time.Duration) error {
+	return t.exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d", asTimeout(limit)))
 }
 
 // withOwnLimits runs f under the sink's timeouts instead of the role's. On PostgreSQL it opens a transaction for that

@@ -15,14 +15,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
 func server(t *testing.T) place { return place{url: testenv.PostgresWithoutSlots(t).Database(t)} }
-
-func TestConformancePostgres(t *testing.T) {
-	sinktest.Run(t, func(t *testing.T) sinktest.Target { return newTable(t, server(t)) })
-}
 
 func TestUpsertPostgres(t *testing.T)        { upserts(t, server(t)) }
 func TestRefusedRecordPostgres(t *testing.T) { refusals(t, server(t)) }

@@ -71,6 +71,7 @@ func (s *Sink) refillWith(ctx context.Context, r sink.Refill, hooks refillHooks)
 		return s.failure("refill", err)
 	}
 	s.progress = r.Progress
+	s.pieces.committed()
 	return nil
 }
 

@@ -285,7 +285,11 @@ func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(
 	size := len(rows)
 	suspect := 0 // a failure is known to be among this many of the next rows
 	for len(rows) > 0 && !s.full() {
-		n, refusal, err := s.try(ctx, rows[:min(size, len(rows))], write)
+		piece := rows[:min(size, len(rows))]
+		if write {
+			piece = s.pieces.first(piece)
+		}
+		n, refusal, err := s.try(ctx, piece, write)
 		if refusal != nil && n == 1 && write && s.shape.interdependent && err == nil {
 			n, refusal, err = s.tryWithNeighbors(ctx, rows, refusal)
 		}

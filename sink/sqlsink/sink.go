@@ -52,6 +52,7 @@ type Sink struct {
 	tx       *transaction  // holds the prepared rows; nil between calls unless Dialect.Holds
 	out      *sink.Output  // the prepared output, or nil
 	keys     keyLog        // valid if claimed
+	pieces   pieceSize
 
 	relabeling relabeling // of the output that is being written
 
@@ -384,14 +385,13 @@ func (s *Sink) Commit(ctx context.Context) error {
 	if !s.claimed || s.out == nil {
 		return s.failure("commit", errUnclaimed)
 	}
-	ctx, cancel := s.limit(ctx)
-	defer cancel()
 	next := progressAfter(s.out)
 	err := s.commit(ctx, next)
 	if err != nil {
 		return s.abandon("commit", err) // the next claim determines the outcome
 	}
 	s.progress = next
+	s.pieces.committed()
 	s.tx = nil
 	s.out = nil
 	return nil
@@ -415,6 +415,8 @@ func (s *Sink) commit(ctx context.Context, next sink.Progress) error {
 			return refusedLate(errors.New(refused[0].Cause))
 		}
 	}
+	ctx, cancel := s.limit(ctx)
+	defer cancel()
 	if err := s.advance(ctx, s.tx, next); err != nil {
 		return err
 	}

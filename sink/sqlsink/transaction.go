@@ -22,6 +22,8 @@ type transaction struct {
 	lockWait time.Duration
 	// unchecked is set if a deferred constraint can still fail the commit.
 	unchecked bool
+	// deferred counts the rows written to tables with deferred triggers.
+	deferred int
 	// reinserts is set while rows are deleted only to be written again.
 	reinserts bool
 
@@ -66,9 +68,14 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 	return t, nil
 }
 
-// commit commits within the sink's timeout. If it fails, the outcome is unknown.
+// commit commits within the sink's timeout, or the time for the deferred triggers that are left. If it fails, the outcome
+// is unknown.
 func (t *transaction) commit() error {
-	limit := time.AfterFunc(t.limit, t.stop)
+	timeout := t.limit
+	if t.unchecked {
+		timeout = t.deferredLimit()
+	}
+	limit := time.AfterFunc(timeout, t.stop)
 	defer t.stop()
 	defer limit.Stop()
 	return t.Commit()

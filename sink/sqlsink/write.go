@@ -104,9 +104,13 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 	if s.shape.arrays != (Statements{}) {
 		p = newArrays(s)
 	}
+	packed := 0
+	var lastOffset int64
 	flush := func() error {
 		statements, args, deletes := p.take()
-		return s.applyChunk(ctx, tx, statements, deletes, args...)
+		rows := packed
+		packed = 0
+		return s.writePiece(tx, rows, func() error { return s.applyChunk(ctx, tx, statements, deletes, args...) })
 	}
 	empty, compare := true, s.comparesAllSpellings()
 	for _, r := range s.inOrder(tx, out) {
@@ -114,7 +118,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		if err != nil || compare || !s.isRegular() { // only the search compares spellings
 			return errSearch
 		}
-		if !p.hasRoom(object) {
+		if s.pieces.isFull(packed, r.Offset == lastOffset) || !p.hasRoom(object) {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -122,6 +126,8 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		if err := p.pack(object, r.Value == nil); err != nil {
 			return err
 		}
+		packed++
+		lastOffset = r.Offset
 		empty = false
 	}
 	if empty || out.Err() != nil {
@@ -146,13 +152,15 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 
 // checkDeferred checks deferred constraints now, so that they cannot fail the commit after another sink has published
 // the batch. Later statements of the transaction check them at once.
-func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) (err error) {
-	if d, ok := s.dialect.(cataloged); ok && !tx.postponesChecks {
-		ctx, cancel := s.limit(ctx)
-		defer cancel()
-		tx.unchecked, err = d.checkDeferred(ctx, tx, s)
+func (s *Sink) checkDeferred(ctx context.Context, tx *transaction) error {
+	d, ok := s.dialect.(cataloged)
+	if !ok || tx.postponesChecks {
+		return nil
 	}
-	return err
+	return tx.runDeferred(ctx, func(ctx context.Context) (err error) {
+		tx.unchecked, err = d.checkDeferred(ctx, tx, s)
+		return err
+	})
 }
 
 // packer collects the records of one statement of the fast path.
@@ -206,7 +214,7 @@ func (c *chunk) text() string { return "[" + string(c.array) + "]" }
 
 // send has the database parse all records of a chunk and apply the first n.
 func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error {
-	return s.applyChunk(ctx, tx, s.shape.statements, c.deletes, c.text(), n)
+	return s.writePiece(tx, n, func() error { return s.applyChunk(ctx, tx, s.shape.statements, c.deletes, c.text(), n) })
 }
 
 // applyChunk is transaction.apply for the sink's own table.

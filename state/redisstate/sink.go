@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
@@ -123,6 +124,9 @@ type abilities struct {
 	exclusive
 	hash Hash
 }
+
+// BatchDeadline implements capacity.Declarer.
+func (abilities) BatchDeadline() capacity.Deadline { return capacity.OfEachStep }
 
 // Replace implements sinkport.Replacer.
 func (r abilities) Replace(ctx context.Context, refill sink.Refill) error {

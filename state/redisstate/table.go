@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
@@ -97,6 +98,8 @@ const (
 	chunk = 1000
 	// sendBytes is roughly how many bytes of commands are sent before their replies are read.
 	sendBytes = 4 << 20
+	// sendCommands limits their number too, because they share one timeout and small rows can be slow as well.
+	sendCommands = 8
 )
 
 // table is a state's rows in Redis.
@@ -140,6 +143,9 @@ func newTable(db *redisdb.DB, key string, s state.Schema, form Form, timeout tim
 
 // tableAbilities has the methods of a table that only the runtime calls.
 type tableAbilities struct{ exclusive }
+
+// BatchDeadline implements capacity.Declarer.
+func (tableAbilities) BatchDeadline() capacity.Deadline { return capacity.OfEachStep }
 
 // OverwritesLastBatch implements sinkport.Overwriter.
 func (tableAbilities) OverwritesLastBatch() {}
@@ -346,7 +352,7 @@ func (p *pipe) add(ctx context.Context, c redisdb.Command) error {
 	for _, arg := range c {
 		p.bytes += len(arg)
 	}
-	if p.bytes < sendBytes {
+	if p.bytes < sendBytes && len(p.commands) < sendCommands {
 		return nil
 	}
 	return p.flush(ctx)

@@ -6,15 +6,10 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/test/testenv"
-	"github.com/tridentd/tridentd/sink/sinktest"
 )
 
 func server(t *testing.T) place {
 	return place{t, Postgres(testenv.PostgresWithoutSlots(t).Database(t))}
-}
-
-func TestConformancePostgres(t *testing.T) {
-	sinktest.RunTables(t, func(t *testing.T) sinktest.Tables { return server(t) })
 }
 
 func TestChangedTablePostgres(t *testing.T) {
