@@ -56,6 +56,9 @@ type Config struct {
 	Logger  hclog.Logger
 	// RejectOn lists the statuses, besides 413 and 422, with which the service refuses a request for its records.
 	RejectOn []int
+	// MaxRows limits the records of one request, so that a batch can take several. Zero means no limit. If it changes
+	// while a batch is unfinished, the records of that batch are sent again under other idempotency keys.
+	MaxRows int
 }
 
 // notAboutRecords lists the client errors that Config.RejectOn must not have: an expired token must not reject rows.
@@ -94,6 +97,12 @@ func (c *Config) Validate() error {
 		}
 	default:
 		return configError("write array or lines", "body: %q is unknown", c.Body)
+	}
+	if c.MaxRows < 0 {
+		return configError("give a positive value, or leave it out", "max_rows: %d is negative", c.MaxRows)
+	}
+	if c.MaxRows > 0 && c.PerRecord {
+		return configError("leave it out", "max_rows: a request for each record has one row")
 	}
 	for _, status := range c.RejectOn {
 		if status < 400 || status > 499 || slices.Contains(notAboutRecords, status) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -22,6 +23,17 @@ type delivery struct {
 
 // piece is a half-open range of positions in an output.
 type piece struct{ from, to int }
+
+// cut divides p into pieces of at most size records, and returns the first one last. With size 0, p stays whole.
+func (p piece) cut(size int) (all []piece) {
+	for size > 0 && p.to-p.from > size {
+		all = append(all, piece{p.from, p.from + size})
+		p.from += size
+	}
+	all = append(all, p)
+	slices.Reverse(all)
+	return all
+}
 
 // row is a record and its origin.
 type row struct {
@@ -60,8 +72,9 @@ func (s *sender) sendEach(ctx context.Context, header http.Header, out *sink.Out
 	return out.Err()
 }
 
-// sendPieces sends the output in one request, and halves each request that the service refuses. It learns no limit from
-// earlier batches: a process that resends the batch after a crash must cut the same pieces.
+// sendPieces sends the output in requests of Config.MaxRows, and halves each request that the service refuses. It learns
+// no limit from earlier batches: a process that resends the batch after a crash must cut the same pieces. It never halves
+// a request that has timed out, because the service may have applied it, and would not recognize the keys of the halves.
 func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.Output) error {
 	rows := make([]row, 0, out.Count)
 	for p, r := range out.All() {
@@ -70,7 +83,7 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 	d := &s.delivery
 	whole := piece{0, len(rows)}
 	if d.pending == nil {
-		d.pending = []piece{whole}
+		d.pending = whole.cut(s.cfg.MaxRows)
 	}
 	for len(d.pending) > 0 {
 		last := len(d.pending) - 1
@@ -92,11 +105,34 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 			d.pending = d.pending[:last]
 		case size == 1:
 			return err.At(rows[p.from].partition, rows[p.from].Offset)
+		case timedOut(status, err):
+			return adviseFewerRows(err, status, size)
 		default:
 			return err
 		}
 	}
 	return nil
+}
+
+// timedOut reports whether this sink, the service or a gateway between them has given up waiting for a request.
+func timedOut(status int, err *batch.Error) bool {
+	const cloudflareTimeout = 524
+	return err.Code == batch.CodeTimeout ||
+		slices.Contains([]int{http.StatusRequestTimeout, http.StatusGatewayTimeout, cloudflareTimeout}, status)
+}
+
+// adviseFewerRows gives the error of a request that has timed out a remedy that also works for a recorded batch.
+func adviseFewerRows(err *batch.Error, status, rows int) *batch.Error {
+	longer := phrase.Of("raise the timeout of the service or its gateway")
+	if status == 0 {
+		longer = phrase.Of("raise the sink's %s", phrase.Option("timeout").InGo("httpsink.Target.Timeout"))
+	}
+	const usualRows = 100
+	fewer := strconv.Itoa(max(min(rows/10, usualRows), 1))
+	maxRows := phrase.Option("max_rows", fewer).InGo("httpsink.Target.MaxRows(" + fewer + ")")
+	return phrase.Advise(err, phrase.Of("check the service; if it needs more time for these %d rows, %s, or %s on the sink "+
+		"and start again; the latter resends the batch under new idempotency keys, which repeats any of its rows that the "+
+		"service has already applied", rows, longer, phrase.Set(maxRows)))
 }
 
 // skips reports whether sending continues after a single record was answered with a status.

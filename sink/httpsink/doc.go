@@ -6,5 +6,6 @@
 // remember only the last batch's keys.
 //
 // A request that the service refuses for its size or its records is halved. The key of each half names its first and
-// last record. A record that is refused alone follows the pipeline's policy for bad records.
+// last record. A record that is refused alone follows the pipeline's policy for bad records. A request that times
+// out is repeated unchanged.
 package httpsink

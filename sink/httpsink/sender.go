@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/secret"
+	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -58,6 +59,14 @@ func New(cfg Config) (*sink.Repeating, error) {
 
 // SkipRefused implements sinkport.Skipper.
 func (s *sender) SkipRefused() { s.skipsRefused = true }
+
+// BatchDeadline implements capacity.Declarer.
+func (s *sender) BatchDeadline() capacity.Deadline {
+	if s.cfg.PerRecord || s.cfg.MaxRows > 0 {
+		return capacity.OfEachStep
+	}
+	return capacity.OfRequest
+}
 
 // Send implements sink.Sender.
 func (s *sender) Send(ctx context.Context, out *sink.Output) error {

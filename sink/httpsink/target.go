@@ -93,6 +93,11 @@ func (t Target[T]) TokenFile(path string) Target[T] { t.cfg.TokenFile = path; re
 // Timeout bounds each request; the default is 30 s.
 func (t Target[T]) Timeout(d time.Duration) Target[T] { t.cfg.Timeout = d; return t }
 
+// MaxRows limits the values of one request, so that a batch can take several. By default a batch is one request, and the
+// engine sizes batches by the speed of the service. Set it if output that no smaller batch can divide, such as the rows
+// of one window, takes the service too long. It has the same caveat as [Config.MaxRows].
+func (t Target[T]) MaxRows(n int) Target[T] { t.cfg.MaxRows = n; return t }
+
 // RejectOn names the statuses, besides 413 and 422, with which the service refuses a request for its values. Such a
 // request is halved, and a value that is refused alone is a bad record. The service must take nothing of such a request.
 func (t Target[T]) RejectOn(statuses ...int) Target[T] {

@@ -29,6 +29,10 @@ func init() {
 				Doc: "With `per: batch`: sends JSON Lines instead of an array.",
 			},
 			{
+				Name: "max_rows", Kind: connector.Int, Min: 1,
+				Doc: "With `per: batch`: the most rows in one request. Without it, a batch is one request.",
+			},
+			{
 				Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST",
 				Doc: "The HTTP method.",
 			},
@@ -73,6 +77,7 @@ func newHTTPSink(c connector.Config) (connector.Sink, error) {
 		Pipeline: c.Pipeline, Sink: c.Name, URL: c.Get("url").Text, Method: c.Get("method").Text,
 		PerRecord: c.Get("per").Text == "record", Headers: texts("headers"), HeaderFiles: texts("header_files"),
 		TokenFile: c.Get("token_file").Text, CAFile: c.Get("ca_file").Text, Timeout: c.Get("timeout").Duration,
+		MaxRows: int(c.Get("max_rows").Int),
 	}
 	for _, status := range c.Get("reject_on").Items {
 		cfg.RejectOn = append(cfg.RejectOn, int(status.Int))

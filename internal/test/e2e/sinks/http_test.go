@@ -20,6 +20,7 @@ import (
 type service struct {
 	url    string
 	downAt atomic.Int64 // it is unavailable for a request that begins with this row
+	slow   atomic.Bool  // it answers a larger request with 504 instead of 413
 
 	mu     sync.Mutex
 	bodies map[string]string
@@ -48,6 +49,8 @@ func newService(t *testing.T, refuses int64, status int) *service {
 		switch {
 		case repeated && earlier != string(body):
 			t.Errorf("the key %s has two bodies", key)
+		case len(rows) > 8 && s.slow.Load():
+			w.WriteHeader(http.StatusGatewayTimeout)
 		case len(rows) > 8:
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 		case slices.ContainsFunc(rows, func(r row) bool { return r.ID%refuses == 0 }):
@@ -99,6 +102,17 @@ func TestABacklogReachesAServiceWithASizeLimit(t *testing.T) {
 	t.Parallel()
 	s := newService(t, orders+1, 0)
 	backlog(t, s.sink("hook", "")).Run(0)
+	s.hasAllExceptMultiplesOf(t, orders+1)
+}
+
+func TestMaxRowsFinishesARecordedBatchThatTimesOut(t *testing.T) {
+	t.Parallel()
+	s := newService(t, orders+1, 0)
+	s.slow.Store(true)
+	j := backlog(t, s.sink("hook", ""))
+	j.HaltsWith(batch.CodeUnavailable).Says("these 40 rows", "max_rows = '4'", "new idempotency keys")
+	j.Replace("connector = 'http'", "connector = 'http', max_rows = '4'")
+	j.Run(0)
 	s.hasAllExceptMultiplesOf(t, orders+1)
 }
 
