@@ -309,7 +309,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 		return err
 	}
 	for i, tx := range transactions {
-		if err := tx.commit(ctx); err != nil {
+		if err := c.commit(ctx, tx); err != nil {
 			c.failed = tx.deliveries[0].name
 			c.abort(ctx, transactions[i+1:])
 			if skipped, ok := errors.AsType[*sinkport.SkippedError](err); ok {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -57,6 +58,8 @@ type Config struct {
 	// HoldsBroken says that the run holds a sink whose destination needs repair or is locked, and so
 	// can start without it.
 	HoldsBroken bool
+	// Now is the clock by which deliveries are timed.
+	Now func() time.Time
 }
 
 // Targets are the sinks and the tables of external states of one run. Its methods must not be called concurrently,
@@ -67,6 +70,7 @@ type Targets struct {
 	sinks   []*target // indexed like Plan.Sinks
 	outside []*table  // indexed like Plan.ExternalStates, unless Options.Without leaves one out
 	omitted []*target // see locateOmitted; they are closed
+	sizer   Sizer
 	rekeys  bool
 	first   []string // see PutFirst
 	failed  string   // see Failed
@@ -80,8 +84,11 @@ type Targets struct {
 
 // New returns targets that are not open yet.
 func New(cfg Config) *Targets {
-	return &Targets{cfg: cfg}
+	return &Targets{cfg: cfg, sizer: Sizer{program: cfg.Program}}
 }
+
+// Sizer returns what the deliveries have shown about the size that batches should have.
+func (c *Targets) Sizer() *Sizer { return &c.sizer }
 
 // store returns the store that targets are compared with and refilled from.
 func (c *Targets) store() Store {
@@ -116,6 +123,7 @@ func (c *Targets) Open(ctx context.Context) (batch.Epoch, error) {
 		return 0, err
 	}
 	c.announceOrder()
+	c.measureAll()
 	return max(ofSinks, ofTables), c.checkExclusive(ctx)
 }
 

@@ -3,7 +3,9 @@ package deliver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -18,6 +20,7 @@ type transaction struct {
 	joiner     sinkport.Joiner // nil for a target that has its own transaction
 	delivered  []sinkport.Member
 	prepared   sinkport.Prepared
+	took       time.Duration // the time that its targets have spent on it
 }
 
 // connection identifies the database connection on which the target can share a transaction, or returns "" if it
@@ -83,13 +86,16 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 		limit = max(firstSearch, len(j.Refusals()))
 	}
 	tx.setClaimed(false) // they count as claimed again only if the call succeeds
+	began := c.cfg.Now()
 	screened, err := tx.screen(ctx, limit)
+	tx.took = c.cfg.Now().Sub(began)
 	for _, d := range tx.deliveries {
 		err = cmp.Or(d.out.Err(), err)
 	}
 	d := tx.deliveries[screened.Member]
 	if err != nil {
 		c.failed = d.name
+		c.sizer.note(tx, err)
 		return d.blame(err)
 	}
 	tx.setClaimed(true)
@@ -114,6 +120,19 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 	default:
 		return sinkport.Screened{Prepared: first.Sink}, first.Prepare(ctx, first.out)
 	}
+}
+
+// commit commits a prepared transaction, and passes the outcome to the sizer.
+func (c *Targets) commit(ctx context.Context, tx *transaction) error {
+	began := c.cfg.Now()
+	err := tx.commit(ctx)
+	tx.took += c.cfg.Now().Sub(began)
+	if _, skipped := errors.AsType[*sinkport.SkippedError](err); skipped { // the target has seen all rows
+		c.sizer.note(tx, nil)
+	} else {
+		c.sizer.note(tx, err)
+	}
+	return err
 }
 
 func (tx *transaction) commit(ctx context.Context) error {

@@ -57,6 +57,7 @@ type env struct {
 	remote  *remote.Dispatcher // nil unless the executor is the master of a cluster
 	memory  *spill.Pool        // nil without a limit
 	clients calls.Clients      // nil without calls, and in a replay
+	sizer   *deliver.Sizer
 	current atomic.Pointer[pebblestate.DB]
 }
 
@@ -100,7 +101,9 @@ func New(cfg Config) *Executor {
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
 		DB:          e.db,
 		HoldsBroken: trialsOf(&cfg) == lifecycle.EveryBatch,
+		Now:         cfg.Now,
 	})
+	e.sizer = all.Sizer()
 	planner := newPlanner(e, line, sources)
 	closed, markClosed := context.WithCancel(context.Background())
 	return &Executor{
@@ -234,6 +237,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkOutputFits(f, res); err != nil {
 		return err
 	}
+	if err := x.checkCapacity(f, res); err != nil {
+		return err
+	}
 	if previous != nil && previous.trial.OnTrial() && x.committer.targets.Any() { // it may still be withdrawn
 		if err := wait(ctx, previous.committed); err != nil {
 			return err
@@ -251,7 +257,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	f.job.Answers.Seal()
 	x.planner.observe(res, produced)
 	f.finish(res)
-	if err := x.remote.Prepare(ctx, res); err != nil || !compute.IsChecked(f.job.Batch, x.cfg.Check) {
+	if err := x.prepareSlots(ctx, res); err != nil || !compute.IsChecked(f.job.Batch, x.cfg.Check) {
 		return err
 	}
 	again := *f.job

@@ -39,7 +39,7 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 				Adopter: p.cfg.Adopter,
 			},
 			Server: c.Server, Sources: c.Sources,
-			DB: p.db, Wake: p.sources.signal, MaxRecords: max(p.plan.Batch.MaxRecords, 0),
+			DB: p.db, Wake: p.sources.signal, MaxRecords: p.recordsPerSegment,
 			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),
 			Buffer: p.cfg.Limits.Fetched * int64(len(c.Sources)) / int64(max(len(p.plan.Sources), 1)),
 		}, saved)
@@ -77,6 +77,11 @@ func (all inboxes) progress(source string) uint64 {
 
 // loading reports whether all batches wait for the copy of a table.
 func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Blocked) }
+
+// loadIn reports whether some ranges have the copy of a table, which no smaller batch could hold.
+func (all inboxes) loadIn(ranges []batch.Range) bool {
+	return slices.ContainsFunc(all, func(in *inbox.Inbox) bool { return in.HasLoad(ranges) })
+}
 
 // chooseReceived returns the next ranges of the inboxes. ok is false if no batch may run yet.
 func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok bool) {

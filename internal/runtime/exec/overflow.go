@@ -13,7 +13,8 @@ import (
 )
 
 // A batch overflows if what it cannot spill does not fit in memory. A cluster then plans it again with fewer records,
-// which is possible until its ranges are recorded. Any pipeline does so if a batch has too many keys for a call.
+// which is possible until its ranges are recorded. Any pipeline does so if a batch has too many keys for a call, or
+// too much output for a target.
 
 const (
 	// shrinkFactor divides the ranges of a batch that has overflowed.
@@ -101,7 +102,7 @@ func (x *Executor) checkOutputFits(f *flight, res *compute.Result) error {
 
 // retryOverflow returns the transient error for a batch that has overflowed and may fit next time, or else nil.
 func (x *Executor) retryOverflow(f *flight, failure error) error {
-	if errors.Is(failure, calls.ErrTooManyKeys) {
+	if errors.Is(failure, calls.ErrTooManyKeys) || errors.Is(failure, errTooMuchOutput) {
 		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
 	}
 	e, ok := errors.AsType[*batch.Error](failure)

@@ -51,16 +51,17 @@ type planner struct {
 	draining, drained atomic.Bool
 
 	// Only open and planBatch use these, and the runner never calls them concurrently.
-	appeared [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
-	loading  map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
-	added    map[string]map[batch.Partition]int64 // by source that an edit has added: the offsets that sinks wait for
-	awake    []int                                // the sources that this planning visits: see restAfter
-	active   []int                                // by source: how many partitions had data in the last batch
-	fills    emitter.Filling                      // the source that the next batch waits for, if any
-	perRange int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
-	shrunkTo int64                                // overflows.limit for the batch that is being planned
-	forCalls int64                                // calls.Batch.Limit for the batch that is being planned
-	rekeyAt  batch.Txid                           // the batch that changes the keys of a sink, or 0
+	appeared   [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
+	loading    map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
+	added      map[string]map[batch.Partition]int64 // by source that an edit has added: the offsets that sinks wait for
+	awake      []int                                // the sources that this planning visits: see restAfter
+	active     []int                                // by source: how many partitions had data in the last batch
+	fills      emitter.Filling                      // the source that the next batch waits for, if any
+	perRange   int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
+	shrunkTo   int64                                // overflows.limit for the batch that is being planned
+	forCalls   int64                                // calls.Batch.Limit for the batch that is being planned
+	forTargets int64                                // deliver.Sizer.Limit for the batch that is being planned
+	rekeyAt    batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// The same holds for these, except that their lengths are fixed once open has returned.
 	clocks       []*sourceClock // of the sources that timers in batch time wait for
@@ -156,6 +157,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.mu.Unlock()
 	p.perRange = 0
 	p.forCalls = 0
+	p.forTargets = p.sizer.Limit(b.Txid)
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	running := p.runningBeforeWindows()
@@ -203,6 +205,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
 	f.shrunkTo = p.shrunkTo
+	f.forTargets = p.forTargets
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
@@ -426,7 +429,7 @@ func (p *planner) backpressure(pressed, large bool) bool {
 	if wait && !p.waiting && p.cfg.Hooks.OnPutOff != nil {
 		p.cfg.Hooks.OnPutOff()
 	}
-	p.waiting = wait || p.backlog.probe.Load() > 0 && n > 0
+	p.waiting = wait || p.backlog.probe.Load() > 0 && n > 0 || p.waitsForTargets(n)
 	return p.waiting
 }
 
@@ -454,7 +457,7 @@ func (p *planner) limit(pressed, large bool) (_ emitter.Limit, records int64) {
 	records = cmp.Or(p.cfg.Limits.MaxRecords, math.MaxInt64) / batches
 	workers := max(min(p.remote.Spread(), active), 1)
 	bytes, records = bytes*workers, min(records, math.MaxInt64/workers)*workers
-	records = min(records, p.forCalls)
+	records = min(records, p.forCalls, p.forTargets)
 	share := func(all int64) int64 { return max(all/max(active, 1), 1) }
 	return emitter.Limit{
 		Records: min(cmp.Or(max(p.plan.Batch.MaxRecords, 0), plan.DefaultMaxRecords), share(records), cmp.Or(p.shrunkTo, math.MaxInt64)),

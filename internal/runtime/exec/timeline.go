@@ -61,7 +61,8 @@ type flight struct {
 	trial    lifecycle.Batch // fixed by Plan
 	fixed    bool            // the batch had its ranges before it was planned, and must keep them
 
-	shrunkTo int64 // overflows.limit when the batch was planned
+	shrunkTo   int64 // overflows.limit when the batch was planned
+	forTargets int64 // deliver.Sizer.Limit when the batch was planned
 }
 
 // finish publishes the batch's result to its successors.

@@ -27,8 +27,9 @@ type Config struct {
 	DB func() *pebblestate.DB
 	// Buffer limits the bytes of the transactions that wait in memory for a batch. Zero means 32 MiB.
 	Buffer int64
-	// MaxRecords is the number of records at which a batch should be able to end. Zero means any number.
-	MaxRecords int64
+	// MaxRecords returns the number of records at which a batch should be able to end. It must not block. If it is nil,
+	// any number will do.
+	MaxRecords func() int64
 	// Spill is the memory budget of batches, of which a comparison takes a small part. Zero means no limit.
 	Spill int64
 	// Essential names the sources without which no batch may run. Their suspension blocks the batches.

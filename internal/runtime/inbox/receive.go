@@ -211,7 +211,7 @@ func (in *Inbox) addTransaction(at receiver.Checkpoint) {
 	in.tail.take(&in.open)
 	endsSegments := in.inconsistent && at.Consistent || in.segments > in.whole // the tail may be empty, and must still be closed
 	in.inconsistent = !at.Consistent
-	full := in.tail.bytes >= segmentBytes || in.cfg.MaxRecords > 0 && in.tail.records >= in.cfg.MaxRecords
+	full := in.tail.bytes >= segmentBytes || in.cfg.MaxRecords != nil && in.tail.records >= in.cfg.MaxRecords()
 	if endsSegments || full {
 		in.closeDraft(&in.tail, in.tailEnding())
 	}

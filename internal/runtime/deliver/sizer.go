@@ -1,0 +1,198 @@
+package deliver
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/capacity"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// A recorded batch cannot change, so one that is too large for a target would time out forever. The output of a batch is
+// therefore compared with what each target has managed, before the batch is recorded. Only the choice of ranges depends
+// on this, and the ledger records those.
+
+// Unlimited is the result of Sizer.Limit while no target restricts the batches.
+const Unlimited = math.MaxInt64
+
+// inputGrowth limits a batch to a multiple of the previous one while its records yield few rows or none.
+const inputGrowth = 8
+
+// Sizer limits the records of batches to what the targets can take. It is safe for concurrent use.
+type Sizer struct {
+	program *compute.Program
+
+	mu    sync.Mutex // guards the fields below; a leaf
+	loads []*load
+	// offeredAt is when the slots of a cluster last finished preparing a batch.
+	offeredAt time.Time
+}
+
+// load is what a Sizer knows about one target.
+type load struct {
+	name   string
+	output func(*compute.Result) *sink.Output // it returns nil for no output
+	meter  *capacity.Meter
+	// latest is the last batch, if the target may restrict the next one. Otherwise it is zero.
+	latest size
+	// excess is the last batch that was too large, until one with output has been accepted.
+	excess size
+	// suspect counts the records of excess that no accepted batch has read yet. They yield all its rows.
+	suspect int64
+}
+
+// size is the input of a batch, and its output for one target.
+type size struct{ records, rows int64 }
+
+// measureAll adds the open targets to the sizer.
+func (c *Targets) measureAll() {
+	for i, t := range c.sinks {
+		c.sizer.add(t, func(res *compute.Result) *sink.Output { return res.Outputs[i] })
+	}
+	for i, t := range c.outside {
+		c.sizer.add(&t.target, func(res *compute.Result) *sink.Output { return res.Changes[i] })
+	}
+}
+
+func (s *Sizer) add(t *target, output func(*compute.Result) *sink.Output) {
+	deadline := capacity.DeadlineOf(t.Sink)
+	if deadline == capacity.None {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loads = append(s.loads, &load{name: t.name, output: output, meter: capacity.NewMeter(deadline)})
+}
+
+// Limit returns the most records that the batch with a txid should have, or Unlimited.
+func (s *Sizer) Limit(txid batch.Txid) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	limit := int64(Unlimited)
+	for _, l := range s.loads {
+		if l.latest.records == 0 {
+			continue
+		}
+		rows := float64(l.meter.RowsFor(txid))
+		records := float64(l.latest.records)
+		fitting := rows * records / float64(max(l.latest.rows, 1))
+		limit = min(limit, int64(max(min(fitting, inputGrowth*max(records, rows)), 1)))
+		if l.suspect > 0 {
+			limit = min(limit, max(l.suspect/2, 1))
+		}
+	}
+	return limit
+}
+
+// Rows returns the number of rows that suits the slowest target, or Unlimited.
+func (s *Sizer) Rows() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rows := int64(Unlimited)
+	for _, l := range s.loads {
+		rows = min(rows, l.meter.Rows())
+	}
+	return rows
+}
+
+// Admit learns from a processed batch, and reports whether it may be delivered. Otherwise the caller must plan it again,
+// under a Limit that is at most half as high. planned is the Limit of this attempt. A batch that is fixed is always
+// admitted.
+func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
+	if res.Counts.Read == 0 {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	admitted := true
+	for _, l := range s.loads {
+		found := size{records: res.Counts.Read}
+		if out := l.output(res); out != nil && out.Count > 0 {
+			found.rows = out.Count
+			l.meter.Combining = found.rows < found.records && !s.comesFromSource(out)
+		}
+		if !l.admit(found, planned, fixed) {
+			admitted = false
+		}
+	}
+	return admitted
+}
+
+// comesFromSource reports whether an output has passed no stateful operator, which alone could combine records.
+func (s *Sizer) comesFromSource(out *sink.Output) bool {
+	if len(out.Parts) == 0 {
+		return false
+	}
+	_, isSource := s.program.SourceAt[out.Parts[len(out.Parts)-1].Partition.Source]
+	return isSource
+}
+
+func (l *load) admit(found size, planned int64, fixed bool) bool {
+	excessive := l.meter.IsExcessive(found.rows)
+	// Ranges can exceed their limit, as to complete a source transaction. The limit must fall nevertheless, so that a
+	// batch that cannot shrink is admitted in the end.
+	limited := size{records: min(found.records, planned), rows: found.rows}
+	if excessive && !fixed && l.canShrink(limited) {
+		l.latest = limited
+		l.excess = limited
+		l.suspect = limited.records
+		return false
+	}
+	l.suspect -= found.records
+	if found.rows > 0 || l.suspect <= 0 {
+		l.excess = size{}
+		l.suspect = 0
+	}
+	l.latest = size{}
+	nearLimit := found.records >= planned/2 || found.rows >= l.meter.Rows()/2
+	if nearLimit && !excessive {
+		l.latest = found
+	}
+	return true
+}
+
+// canShrink reports whether fewer records may yield fewer rows. They do not if the rows are those of a closing window.
+func (l *load) canShrink(found size) bool {
+	hasTried := 2*found.records <= l.excess.records
+	inVain := found.rows > found.records && found.rows >= l.excess.rows-l.excess.rows/10
+	return found.records > 1 && !(hasTried && inVain)
+}
+
+// note records the outcome of a transaction.
+func (s *Sizer) note(tx *transaction, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.loads {
+		for _, d := range tx.deliveries {
+			if d.name == l.name {
+				l.note(d.out.Count, tx.took, err)
+			}
+		}
+	}
+}
+
+// NoteOffer records the outcome of the step in which the slots of a cluster prepare their output of a batch. They take
+// the batches in order, so the wait for the previous one does not count.
+func (s *Sizer) NoteOffer(res *compute.Result, began, ended time.Time, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	took := min(ended.Sub(began), ended.Sub(s.offeredAt))
+	s.offeredAt = ended
+	for _, l := range s.loads {
+		if out := l.output(res); out != nil && bySlots(out) {
+			l.note(out.Count, took, err)
+		}
+	}
+}
+
+func (l *load) note(rows int64, took time.Duration, err error) {
+	switch code := batch.CodeOf(err); {
+	case err == nil:
+		l.meter.Delivered(rows, took)
+	case code == batch.CodeTimeout, code == batch.CodeUnavailable:
+		l.meter.Failed()
+	}
+}

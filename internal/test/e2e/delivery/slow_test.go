@@ -1,0 +1,314 @@
+//go:build realsql
+
+package delivery_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/blob/s3test"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/client/redisdb"
+	"github.com/tridentd/tridentd/internal/client/sqldb"
+	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/sink/httpsink"
+)
+
+// slowDestination is a destination that takes the rows of the stream "in" at the speed of slowLoad.
+type slowDestination struct {
+	yaml    string          // the part of the pipeline that writes to it
+	arrived func() int64    // how many rows it has begun to take
+	keys    func() []string // of the rows that its readers see
+}
+
+// counted declares the state "counts", which has a row for each key.
+const counted = "streams: {counts: {from: in, steps: [{group_by: [k]}, {aggregate: {n: count()}}]}}\n"
+
+func slowKeys() []string {
+	rows, _ := slowLoad()
+	keys := make([]string, rows)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("%s%05d", rowMark, i)
+	}
+	return keys
+}
+
+func slowRecords() []string {
+	records := slowKeys()
+	for i, key := range records {
+		records[i] = `{"k":"` + key + `"}`
+	}
+	return records
+}
+
+func toService(t *testing.T, settings string) slowDestination {
+	s := newSlowService(t)
+	yaml := fmt.Sprintf("sinks: {out: {from: in, http: {url: %q%s}}}", s.url, settings)
+	return slowDestination{yaml, s.passed.Load, s.taken}
+}
+
+// toTable returns the destination for a table counts with a slow trigger. yaml has a verb for the table's settings.
+func toTable(t *testing.T, kind, yaml string) slowDestination {
+	w := tablesOf[kind](t)
+	t.Cleanup(func() { w.db.Close() })
+	_, perRow := slowLoad()
+	const rowsPerSleep = 50
+	trigger := "CREATE TRIGGER slow BEFORE INSERT ON counts BEGIN SELECT take_time(); END"
+	arrived := "SELECT count(*) FROM counts"
+	if kind == "postgres" {
+		trigger = fmt.Sprintf(`CREATE SEQUENCE arrived; CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS
+			$$BEGIN IF nextval('arrived') %% %d = 0 THEN PERFORM pg_sleep(%f); END IF; RETURN NEW; END$$;
+			CREATE TRIGGER slow BEFORE INSERT ON counts FOR EACH ROW EXECUTE FUNCTION slow()`,
+			rowsPerSleep, (rowsPerSleep * perRow).Seconds())
+		arrived = "SELECT last_value FROM arrived"
+	}
+	if _, err := w.db.ExecContext(t.Context(), "CREATE TABLE counts (k text NOT NULL PRIMARY KEY, n bigint);"+trigger); err != nil {
+		t.Fatal(err)
+	}
+	d := slowDestination{yaml: fmt.Sprintf(yaml, w.settings+"table: counts")}
+	d.arrived = func() (rows int64) {
+		w.row(t, arrived, &rows)
+		return rows
+	}
+	d.keys = func() []string {
+		keys, err := sqldb.Texts(w.db.QueryContext(t.Context(), "SELECT k FROM counts"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return keys
+	}
+	return d
+}
+
+// toHash returns the destination for a hash in Redis. yaml has verbs for its URL and its name.
+func toHash(t *testing.T, yaml string) slowDestination {
+	address := testenv.Redis(t).Addr
+	hash := testenv.Unique("slow")
+	rows := new(bottleneck)
+	keys := func() (all []string) {
+		db, err := redisdb.Open("redis://"+address, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		replies, err := db.Do(t.Context(), redisdb.Command{"HKEYS", hash})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, field := range replies[0].([]redisdb.Reply) {
+			all = append(all, fmt.Sprintf("%s", field))
+		}
+		return all
+	}
+	return slowDestination{fmt.Sprintf(yaml, "redis://"+rows.proxy(t, address), hash), rows.passed.Load, keys}
+}
+
+var keyPattern = regexp.MustCompile(rowMark + `\d+`)
+
+func toTopic(t *testing.T) slowDestination {
+	rows := new(bottleneck)
+	b := e2e.FakeBrokers(t, kfake.ListenFn(func(string, string) (net.Listener, error) { return rows.listen(t), nil }))
+	b.Topic("out", 1)
+	yaml := fmt.Sprintf("connections: {kafka: {brokers: [%q]}}\nsinks: {out: {from: in, kafka: {topic: out}}}", b.Addrs[0])
+	keys := func() []string { return keyPattern.FindAllString(strings.Join(b.CommittedValues("out"), " "), -1) }
+	return slowDestination{yaml, rows.passed.Load, keys}
+}
+
+func toBucket(t *testing.T, s3 *s3test.Server) slowDestination {
+	rows := new(bottleneck)
+	slow := &httptest.Server{Listener: rows.listen(t), Config: &http.Server{Handler: s3}}
+	slow.Start()
+	t.Cleanup(slow.Close)
+	place := strings.Replace(s3.Place(s3test.Bucket, "slow"), s3.URL, slow.URL, 1)
+	keys := func() (all []string) {
+		for name, content := range s3.Objects() {
+			if !strings.Contains(name, ".tridentd") {
+				all = append(all, keyPattern.FindAllString(string(content), -1)...)
+			}
+		}
+		return all
+	}
+	return slowDestination{fmt.Sprintf("sinks: {out: {from: in, file: {dir: %q}}}", place), rows.passed.Load, keys}
+}
+
+// untilCaughtUp returns a function that starts a bounded run of a job.
+func untilCaughtUp(j *e2e.Job) func() *e2e.Process {
+	return func() *e2e.Process { return j.Spawn(j.RunArgs("--until", "caught-up")...) }
+}
+
+// drainWithAKill starts a bounded run, kills it on the way, and finishes it. Each key must then be there once.
+func drainWithAKill(t *testing.T, start func() *e2e.Process, d slowDestination) {
+	rows, perRow := slowLoad()
+	p := start()
+	deadline := time.After(2 * e2e.Patience)
+	for ended := false; d.arrived() < int64(rows/5); {
+		if ended {
+			t.Fatalf("only %d rows have arrived\n%s", d.arrived(), p.Log.String())
+		}
+		select {
+		case <-p.Done:
+			ended = true
+		case <-deadline:
+			ended = true
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	_ = p.Cmd.Process.Kill() // in the short form of the test, it may have finished
+	<-p.Done
+	p = start()
+	if code := p.Exit(2*e2e.Patience + 10*time.Duration(rows)*perRow); code != 0 {
+		t.Fatalf("exit %d\n%s", code, p.Log.String())
+	}
+	if got := slices.Sorted(slices.Values(d.keys())); !slices.Equal(got, slowKeys()) {
+		t.Errorf("the destination has %d rows with %d keys, want %d", len(got), len(slices.Compact(got)), rows)
+	}
+	if log := p.Log.String(); strings.Contains(log, "code=timeout") || strings.Contains(log, "504 Gateway") {
+		t.Errorf("a batch has timed out\n%s", log)
+	}
+}
+
+const (
+	tableSink  = "sinks: {out: {from: in, %s, columns: [k]}}}"
+	tableState = counted + "states: {counts: {%s}}}"
+	hashSink   = "sinks: {out: {from: in, redis: {url: %q, hash: %q, columns: [k], key: k}}}"
+	hashState  = counted + "states: {counts: {redis: {url: %q, key: %q}}}"
+)
+
+func TestABacklogReachesASlowDestination(t *testing.T) {
+	s3 := s3test.New(t)
+	for name, destination := range map[string]func(*testing.T) slowDestination{
+		"http":            func(t *testing.T) slowDestination { return toService(t, "") },
+		"http per record": func(t *testing.T) slowDestination { return toService(t, ", per: record") },
+		"postgres sink":   func(t *testing.T) slowDestination { return toTable(t, "postgres", tableSink) },
+		"postgres state":  func(t *testing.T) slowDestination { return toTable(t, "postgres", tableState) },
+		"sqlite sink":     func(t *testing.T) slowDestination { return toTable(t, "sqlite", tableSink) },
+		"sqlite state":    func(t *testing.T) slowDestination { return toTable(t, "sqlite", tableState) },
+		"redis sink":      func(t *testing.T) slowDestination { return toHash(t, hashSink) },
+		"redis state":     func(t *testing.T) slowDestination { return toHash(t, hashState) },
+		"kafka":           toTopic,
+		"bucket":          func(t *testing.T) slowDestination { return toBucket(t, s3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := destination(t)
+			j := e2e.NewJob(t, nil, `pipeline: slow
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}
+`+d.yaml)
+			j.Put("in.jsonl", e2e.Lines(slowRecords()...))
+			drainWithAKill(t, untilCaughtUp(j), d)
+		})
+	}
+}
+
+func TestABacklogOfAClusterReachesASlowDestination(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("it waits for the lease of a killed worker, and is part of scripts/test --full")
+	}
+	t.Parallel()
+	bySlots := strings.Replace(hashSink, "from: in,", "from: in, delivered_by: slots,", 1)
+	for name, destination := range map[string]func(*testing.T) slowDestination{
+		"master": func(t *testing.T) slowDestination { return toService(t, "") },
+		"slots":  func(t *testing.T) slowDestination { return toHash(t, bySlots) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := destination(t)
+			b := e2e.FakeBrokers(t)
+			b.Topic("t", 1)
+			b.Produce("t", slowRecords()...)
+			j := e2e.NewJob(t, b, `pipeline: slow
+connections: {kafka: {brokers: BROKERS}}
+cluster: {slots: 2}
+sources: {in: {kafka: {topics: [t]}, decode: json, types: {k: string}}}
+`+d.yaml)
+			drainWithAKill(t, untilCaughtUp(j), d)
+		})
+	}
+}
+
+// The changes of a table arrive in segments, which a batch cannot divide.
+func TestABacklogOfTransactionsReachesASlowService(t *testing.T) {
+	t.Parallel()
+	s := newSlowService(t)
+	r := e2e.NewReplicated(t, "CREATE TABLE items (k text PRIMARY KEY)")
+	r.Declare(fmt.Sprintf("CREATE TABLE hook WITH (connector = 'http', url = '%s', changes.op = 'op') AS TABLE items;", s.url),
+		[]string{"items (k text PRIMARY KEY)"})
+	r.Run(0)
+	for keys := range slices.Chunk(slowKeys(), 50) {
+		r.SQL("INSERT INTO items VALUES ('" + strings.Join(keys, "'), ('") + "')")
+	}
+	drainWithAKill(t, untilCaughtUp(r.Job), slowDestination{arrived: s.passed.Load, keys: s.taken})
+}
+
+// callerVar makes TestABacklogPassesASlowCall run the pipeline. It holds the directory, and the URLs of the service that
+// is called and of the sink, one to a line.
+const callerVar = "TRIDENTD_TEST_CALLER"
+
+func TestABacklogPassesASlowCall(t *testing.T) {
+	if settings := strings.Split(os.Getenv(callerVar), "\n"); len(settings) == 3 {
+		runCaller(t, settings[0], settings[1], settings[2])
+		return
+	}
+	t.Parallel()
+	j := e2e.SQLJob(t, "")
+	j.Put("keys.txt", e2e.Lines(slowKeys()...))
+	called := new(bottleneck)
+	service := &httptest.Server{Listener: called.listen(t), Config: &http.Server{Handler: http.HandlerFunc(echo)}}
+	service.Start()
+	t.Cleanup(service.Close)
+	out := newSlowService(t)
+	start := func() *e2e.Process {
+		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), callerVar+"="+j.Dir+"\n"+service.URL+"\n"+out.url)
+		return j.StartProcess(cmd)
+	}
+	drainWithAKill(t, start, slowDestination{arrived: called.passed.Load, keys: out.taken})
+}
+
+func echo(w http.ResponseWriter, r *http.Request) {
+	if body, err := io.ReadAll(r.Body); err == nil {
+		w.Write(body)
+	}
+}
+
+// runCaller asks a service about each key of a file, and sends the answers to a sink.
+func runCaller(t *testing.T, dir, serviceURL, sinkURL string) {
+	ask := func(_ context.Context, keys []string) (map[string]string, error) {
+		resp, err := http.Post(serviceURL, "text/plain", strings.NewReader(strings.Join(keys, " ")))
+		if err != nil {
+			return nil, err
+		}
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		answers := map[string]string{}
+		for _, key := range strings.Fields(string(body)) {
+			answers[key] = key
+		}
+		return answers, err
+	}
+	type row struct{ K string }
+	p := engine.New("caller")
+	keys := engine.From(p, "in", file.Paths(filepath.Join(dir, "keys.txt")), codec.String())
+	rows := engine.Call(keys, "echo", e2e.Unchanged[string], ask, func(_ string, answer *string) row { return row{*answer} })
+	engine.To(rows, "out", httpsink.StdJSON[row](sinkURL))
+	if err := engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}); err != nil {
+		t.Fatal(err)
+	}
+}
