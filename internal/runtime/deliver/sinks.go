@@ -298,11 +298,8 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 	all = append(all, tables...)
 	sorting.Stable(all, func(a, b delivery) int { return c.rank(a) - c.rank(b) })
 	transactions := c.transactionsOf(all, res)
-	for i, tx := range transactions {
-		if err := c.prepare(ctx, tx, res); err != nil {
-			c.abort(ctx, transactions[:i])
-			return err
-		}
+	if err := c.prepareAll(ctx, transactions, res); err != nil {
+		return err
 	}
 	if err := c.saveNotes(ctx); err != nil {
 		c.abort(ctx, transactions)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -64,6 +65,28 @@ func (c *Targets) transactionsOf(deliveries []delivery, res *compute.Result) []*
 		}
 	}
 	return all
+}
+
+// prepareAll prepares all transactions or none. It begins with those that may take any time, because a transaction in
+// Kafka would expire while it waits for them.
+func (c *Targets) prepareAll(ctx context.Context, transactions []*transaction, res *compute.Result) error {
+	var patient, others []*transaction
+	for _, tx := range transactions {
+		first := tx.deliveries[0]
+		if first.name != plan.DeadLettersSink && capacity.DeadlineOf(first.Sink) == capacity.OfEachStep {
+			patient = append(patient, tx)
+		} else {
+			others = append(others, tx)
+		}
+	}
+	ordered := slices.Concat(patient, others)
+	for i, tx := range ordered {
+		if err := c.prepare(ctx, tx, res); err != nil {
+			c.abort(ctx, ordered[:i])
+			return err
+		}
+	}
+	return nil
 }
 
 // prepare prepares a transaction, or returns a *RefusedError.

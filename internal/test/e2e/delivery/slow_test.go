@@ -185,6 +185,7 @@ func drainWithAKill(t *testing.T, start func() *e2e.Process, d slowDestination) 
 }
 
 const (
+	fromFile   = "pipeline: slow\nsources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}\n"
 	tableSink  = "sinks: {out: {from: in, %s, columns: [k]}}}"
 	tableState = counted + "states: {counts: {%s}}}"
 	hashSink   = "sinks: {out: {from: in, redis: {url: %q, hash: %q, columns: [k], key: k}}}"
@@ -208,9 +209,7 @@ func TestABacklogReachesASlowDestination(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := destination(t)
-			j := e2e.NewJob(t, nil, `pipeline: slow
-sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string}}}
-`+d.yaml)
+			j := e2e.NewJob(t, nil, fromFile+d.yaml)
 			j.Put("in.jsonl", e2e.Lines(slowRecords()...))
 			drainWithAKill(t, untilCaughtUp(j), d)
 		})
@@ -240,6 +239,20 @@ sources: {in: {kafka: {topics: [t]}, decode: json, types: {k: string}}}
 `+d.yaml)
 			drainWithAKill(t, untilCaughtUp(j), d)
 		})
+	}
+}
+
+func TestKafkasTransactionDoesNotWaitForASlowTable(t *testing.T) {
+	t.Parallel()
+	const rows = 2000 // one batch
+	topic := toTopic(t)
+	table := toTable(t, "postgres", "second: {from: in, %s, columns: [k]}}}")
+	j := e2e.NewJob(t, nil, fromFile+strings.TrimSuffix(topic.yaml, "}")+", "+table.yaml)
+	j.Put("in.jsonl", e2e.Lines(slowRecords()[:rows]...))
+	j.Start()
+	j.Eventually(func() bool { return topic.arrived() > 0 })
+	if arrived := table.arrived(); arrived != rows {
+		t.Errorf("the topic gets records while the table has taken only %d rows", arrived)
 	}
 }
 
