@@ -72,9 +72,10 @@ func (s *sender) sendEach(ctx context.Context, header http.Header, out *sink.Out
 	return out.Err()
 }
 
-// sendPieces sends the output in requests of Config.MaxRows, and halves each request that the service refuses. It learns
-// no limit from earlier batches: a process that resends the batch after a crash must cut the same pieces. It never halves
-// a request that has timed out, because the service may have applied it, and would not recognize the keys of the halves.
+// sendPieces sends the output in requests of Config.MaxRows, and halves each request that the service refuses. It
+// learns no limit from earlier batches: a process that resends the batch after a crash must cut the same pieces. It
+// never halves a request that has timed out, because the service may have applied it, and would not recognize the keys
+// of the halves.
 func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.Output) error {
 	rows := make([]row, 0, out.Count)
 	for p, r := range out.All() {
@@ -130,9 +131,9 @@ func adviseFewerRows(err *batch.Error, status, rows int) *batch.Error {
 	const usualRows = 100
 	fewer := strconv.Itoa(max(min(rows/10, usualRows), 1))
 	maxRows := phrase.Option("max_rows", fewer).InGo("httpsink.Target.MaxRows(" + fewer + ")")
-	return phrase.Advise(err, phrase.Of("check the service; if it needs more time for these %d rows, %s, or %s on the sink "+
-		"and start again; the latter resends the batch under new idempotency keys, which repeats any of its rows that the "+
-		"service has already applied", rows, longer, phrase.Set(maxRows)))
+	return phrase.Advise(err, phrase.Of("check the service; if it needs more time for these %d rows, %s, or %s on the "+
+		"sink and start again; the latter resends the batch under new idempotency keys, which repeats any of its rows "+
+		"that the service has already applied", rows, longer, phrase.Set(maxRows)))
 }
 
 // skips reports whether sending continues after a single record was answered with a status.

@@ -68,8 +68,8 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 	return t, nil
 }
 
-// commit commits within the sink's timeout, or the time for the deferred triggers that are left. If it fails, the outcome
-// is unknown.
+// commit commits within the sink's timeout, or the time for the deferred triggers that are left. If it fails, the
+// outcome is unknown.
 func (t *transaction) commit() error {
 	timeout := t.limit
 	if t.unchecked {

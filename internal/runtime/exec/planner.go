@@ -57,7 +57,7 @@ type planner struct {
 	awake      []int                                // the sources that this planning visits: see restAfter
 	active     []int                                // by source: how many partitions had data in the last batch
 	fills      emitter.Filling                      // the source that the next batch waits for, if any
-	perRange   int64                                // the limit on bytes in the batch that is being planned; 0 if its ranges are fixed
+	perRange   int64                                // the limit on bytes in the batch being planned; 0 for fixed ranges
 	shrunkTo   int64                                // overflows.limit for the batch that is being planned
 	forCalls   int64                                // calls.Batch.Limit for the batch that is being planned
 	forTargets int64                                // deliver.Sizer.Limit for the batch that is being planned

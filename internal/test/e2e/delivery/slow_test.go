@@ -79,7 +79,8 @@ func toTable(t *testing.T, kind, yaml string) slowDestination {
 			rowsPerSleep, (rowsPerSleep * perRow).Seconds())
 		arrived = "SELECT last_value FROM arrived"
 	}
-	if _, err := w.db.ExecContext(t.Context(), "CREATE TABLE counts (k text NOT NULL PRIMARY KEY, n bigint);"+trigger); err != nil {
+	const create = "CREATE TABLE counts (k text NOT NULL PRIMARY KEY, n bigint);"
+	if _, err := w.db.ExecContext(t.Context(), create+trigger); err != nil {
 		t.Fatal(err)
 	}
 	d := slowDestination{yaml: fmt.Sprintf(yaml, w.settings+"table: counts")}
@@ -261,8 +262,8 @@ func TestABacklogOfTransactionsReachesASlowService(t *testing.T) {
 	t.Parallel()
 	s := newSlowService(t)
 	r := e2e.NewReplicated(t, "CREATE TABLE items (k text PRIMARY KEY)")
-	r.Declare(fmt.Sprintf("CREATE TABLE hook WITH (connector = 'http', url = '%s', changes.op = 'op') AS TABLE items;", s.url),
-		[]string{"items (k text PRIMARY KEY)"})
+	const hook = "CREATE TABLE hook WITH (connector = 'http', url = '%s', changes.op = 'op') AS TABLE items;"
+	r.Declare(fmt.Sprintf(hook, s.url), []string{"items (k text PRIMARY KEY)"})
 	r.Run(0)
 	for keys := range slices.Chunk(slowKeys(), 50) {
 		r.SQL("INSERT INTO items VALUES ('" + strings.Join(keys, "'), ('") + "')")
@@ -319,9 +320,11 @@ func runCaller(t *testing.T, dir, serviceURL, sinkURL string) {
 	type row struct{ K string }
 	p := engine.New("caller")
 	keys := engine.From(p, "in", file.Paths(filepath.Join(dir, "keys.txt")), codec.String())
-	rows := engine.Call(keys, "echo", e2e.Unchanged[string], ask, func(_ string, answer *string) row { return row{*answer} })
+	toRow := func(_ string, answer *string) row { return row{*answer} }
+	rows := engine.Call(keys, "echo", e2e.Unchanged[string], ask, toRow)
 	engine.To(rows, "out", httpsink.StdJSON[row](sinkURL))
-	if err := engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}); err != nil {
+	options := engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}
+	if err := engine.Run(t.Context(), p, options); err != nil {
 		t.Fatal(err)
 	}
 }
