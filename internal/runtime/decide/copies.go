@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/fillplan"
@@ -38,7 +39,7 @@ type copyPlanner struct {
 }
 
 // edits returns the edits, and adds a step to the resolution for each copy that is written.
-func (p copyPlanner) edits() (e CopyEdits, err error) {
+func (p copyPlanner) edits() (e CopyEdits, refusal *batch.Error) {
 	var names []string
 	for _, c := range p.copies() {
 		name, old := c.Schema.Name, p.OldName(c.Schema.Name)
@@ -54,12 +55,12 @@ func (p copyPlanner) edits() (e CopyEdits, err error) {
 			}
 		case p.keepsRows(c.Owner) && p.isWidened(c) && (p.keepsRows(name) || p.disturbs(c)):
 			owner := p.Roles.Owner(name)
-			return e, needsRebuild(p.Change.Plan.Definition, owner, phrase.Of("%s cannot keep its rows: it needs a copy of the rows that it "+
+			return e, p.needsRebuild(owner, phrase.Of("%s cannot keep its rows: it needs a copy of the rows that it "+
 				"has received, whose integers cannot be converted", phrase.State(owner)))
 		case !p.keepsRows(c.Owner) || p.keepsRows(name) || !p.disturbs(c):
 		case p.Change.Was.Producers[old] == nil || p.Change.Plan.FillPlanner == nil:
 			owner := p.Roles.Owner(name)
-			return e, needsRebuild(p.Change.Plan.Definition, owner, phrase.Of("%s cannot keep its rows: it has no copy of the rows that it "+
+			return e, p.needsRebuild(owner, phrase.Of("%s cannot keep its rows: it has no copy of the rows that it "+
 				"has received, and the steps that it received them through are not known any more", phrase.State(owner)))
 		default:
 			names = append(names, old)
@@ -72,9 +73,10 @@ func (p copyPlanner) edits() (e CopyEdits, err error) {
 	if len(names) == 0 {
 		return e, nil
 	}
+	var err error
 	if e.Write, err = p.Change.Plan.FillPlanner.Copies(p.Change.Was.Logical, names); err != nil {
 		owner := p.Roles.Owner(names[0])
-		return e, needsRebuild(p.Change.Plan.Definition, owner, phrase.Of("the previous pipeline cannot compute the rows that %s has "+
+		return e, p.needsRebuild(owner, phrase.Of("the previous pipeline cannot compute the rows that %s has "+
 			"received (%v), so it cannot keep them unless you register the functions that it called", phrase.State(owner), err))
 	}
 	for _, s := range p.Change.Was.States {

@@ -57,10 +57,8 @@ type Decision struct {
 	decisions plandiff.Decisions // those of Request
 	// fetched names the tables that earlier fills have copied. It is set only if the recorded batches are rerun.
 	fetched []string
-	// needsAccept says that the decision accept would end the refusal, although no difference or loss shows that.
-	needsAccept bool
-	// needsRebuild names the states of which the same holds for a rebuild.
-	needsRebuild []string
+	// missing has the decisions that would end a refusal which no difference or loss explains.
+	missing plan.Migration
 	// requested is set in the decision about an offer, and has its decisions.
 	requested plan.Migration
 }
@@ -125,9 +123,6 @@ func (d *Decision) settle(f *Facts) (err error) {
 	if err := d.followSinks(f); err != nil {
 		return err
 	}
-	if err := d.checkKeptStates(f); err != nil {
-		return err
-	}
 	d.describeFills()
 	if err := d.assess(f); err != nil {
 		return err
@@ -136,7 +131,11 @@ func (d *Decision) settle(f *Facts) (err error) {
 	if len(d.Open) > 0 {
 		return nil
 	}
-	d.Refusal = cmp.Or(d.checkLookups(), d.Refusal, d.resendRecopied())
+	unfit, err := d.checkKeptStates(f)
+	if err != nil {
+		return err
+	}
+	d.Refusal = cmp.Or(unfit, d.checkLookups(), d.Refusal, d.resendRecopied())
 	if d.Refusal == nil && !d.Request.describing {
 		err = d.checkArrivals(f)
 	}
@@ -146,7 +145,7 @@ func (d *Decision) settle(f *Facts) (err error) {
 	return d.complete(f)
 }
 
-// complete adds what the migration needs besides its plan. The change must not be refused.
+// complete adds what the migration needs besides its plan. Nothing must have refused the change so far.
 func (d *Decision) complete(f *Facts) (err error) {
 	c := d.Change
 	d.warnOfDiscards()
@@ -168,8 +167,8 @@ func (d *Decision) complete(f *Facts) (err error) {
 	if err != nil {
 		return err
 	}
-	d.Copies, err = copyPlanner{d, definition.Holds(c.Stored), imported}.edits()
-	return err
+	d.Copies, d.Refusal = copyPlanner{d, definition.Holds(c.Stored), imported}.edits()
+	return nil
 }
 
 // HasNewFailures reports whether rows have begun to fail since the decision, and the change would forget them.

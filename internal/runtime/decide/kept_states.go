@@ -2,30 +2,32 @@ package decide
 
 import (
 	"bytes"
+	"cmp"
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
 
 // checkKeptStates refuses to keep rows that the new pipeline cannot continue, although the definitions do not show it.
-func (d *Decision) checkKeptStates(f *Facts) error {
-	if err := d.checkRetimed(); err != nil {
-		return err
-	}
-	if !d.Request.describing && len(d.Open) == 0 { // open differences are reported first
-		if err := d.checkCells(f); err != nil {
-			return err
-		}
-	}
-	return d.checkWaitingRecords(f)
+func (d *Decision) checkKeptStates(f *Facts) (*batch.Error, error) {
+	waiting, err := d.checkWaitingRecords(f)
+	return cmp.Or(d.checkRetimed(), d.checkCells(f), waiting), err
+}
+
+// needsRebuild returns the refusal to keep the rows of a state.
+func (d *Decision) needsRebuild(name string, reason phrase.Phrase) *batch.Error {
+	d.missing.Rebuild = union(d.missing.Rebuild, plandiff.UserNames(&d.Change.Is, []string{name}))
+	return d.Change.Refusal(phrase.Errorf("%s", reason))
 }
 
 // checkRetimed refuses to keep a state that depends on an event time which the fill computes again.
-func (d *Decision) checkRetimed() error {
+func (d *Decision) checkRetimed() *batch.Error {
 	p := d.Change.Plan
 	for _, e := range p.Exchanges {
 		own := e.OwnState()
@@ -34,7 +36,7 @@ func (d *Decision) checkRetimed() error {
 		}
 		for _, i := range own.TimeSources {
 			if id := p.Sources[i].ID; slices.Contains(d.Retimed, id) {
-				return needsRebuild(&d.Change.Is, own.Schema.Name, phrase.Of(
+				return d.needsRebuild(own.Schema.Name, phrase.Of(
 					"the event time of %s is recomputed, but %s is kept and depends on the previous event time",
 					phrase.Source(id), phrase.State(d.Roles.Owner(own.Schema.Name))))
 			}
@@ -43,16 +45,18 @@ func (d *Decision) checkRetimed() error {
 	return nil
 }
 
-// checkCells returns an error if a state would keep aggregate cells that the new pipeline cannot combine with its own.
+// checkCells refuses to keep aggregate cells that the new pipeline cannot combine with its own.
 // Comparing definitions misses this if the stored definition does not record the kinds of cells, or if a removed state
 // returns to the pipeline.
-func (d *Decision) checkCells(f *Facts) error {
-	is := &d.Change.Is
-	for _, s := range is.States {
+func (d *Decision) checkCells(f *Facts) *batch.Error {
+	if d.Request.describing {
+		return nil
+	}
+	for _, s := range d.Change.Is.States {
 		name := s.Schema.Name
 		old := d.OldName(name)
 		if s.Cells != nil && old != "" && !d.Fills(name) && !d.IsRewritten(name) && !f.mayHaveCells(old, s.Cells) {
-			return needsRebuild(is, name, phrase.Of("the argument of an aggregate of %s has another type than its "+
+			return d.needsRebuild(name, phrase.Of("the argument of an aggregate of %s has another type than its "+
 				"stored values, which cannot be combined with new ones", phrase.State(name)))
 		}
 	}
@@ -61,7 +65,7 @@ func (d *Decision) checkCells(f *Facts) error {
 
 // checkWaitingRecords refuses to keep the table of an updater that is no longer in time order while records wait for
 // it. Their offsets have been committed, so they would be lost.
-func (d *Decision) checkWaitingRecords(f *Facts) error {
+func (d *Decision) checkWaitingRecords(f *Facts) (*batch.Error, error) {
 	inTimeOrder := func(def *plan.Definition, table string) bool {
 		return def.Types.States[table].Named(updater.RecordType) != nil
 	}
@@ -77,16 +81,15 @@ func (d *Decision) checkWaitingRecords(f *Facts) error {
 		}
 		count, err := f.countWaiting(stored, updater.WaitingRecords{})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if count > 0 {
-			d.needsRebuild = append(d.needsRebuild, table)
-			d.Refusal = d.Change.Refusal(phrase.Errorf("%s is no longer updated in time order, but %s for the watermark; "+
-				"if the input has ended, drain the previous program first",
-				phrase.State(table), humanize.Count(count, "record still waits", "records still wait")))
+			return d.needsRebuild(table, phrase.Of("%s is no longer updated in time order, but %s for the watermark; "+
+				"to keep them, keep engine.UpdateInTimeOrder or, if the input has ended, drain the previous program first",
+				phrase.State(table), humanize.Count(count, "record still waits", "records still wait"))), nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // CanRestoreWindows reports whether the stored rows of single windows can replace those of a replay. They must have the

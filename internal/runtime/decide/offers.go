@@ -2,14 +2,11 @@ package decide
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
@@ -93,10 +90,6 @@ func (a *adviser) complete(given plandiff.Decisions) (d *Decision) {
 	for range maxAmendments {
 		var err error
 		d, err = a.resolve(&m)
-		if missing, ok := errors.AsType[*missingRebuild](err); ok {
-			m.Rebuild = slices.Concat(m.Rebuild, missing.names)
-			continue
-		}
 		if err != nil || d.Refusal == nil {
 			a.obstacle = cmp.Or(a.obstacle, err)
 			return d
@@ -149,10 +142,8 @@ func (d *Decision) amended() plan.Migration {
 	if len(d.Open) > 0 {
 		given = d.Change.Suggest(given)
 	}
-	given.Accept = given.Accept || d.needsAccept
-	for _, name := range d.needsRebuild {
-		given = d.requesting(given, name)
-	}
+	given.Accept = given.Accept || d.missing.Accept
+	given.Rebuild = union(given.Rebuild, d.missing.Rebuild)
 	for _, l := range d.Plan.Undecided() {
 		switch l.Needs.Setting {
 		case changeplan.Accept:
@@ -208,18 +199,4 @@ func (d *Decision) startingEmpty() plandiff.Decisions {
 	}
 	given.StartEmpty = union(given.StartEmpty, names)
 	return given
-}
-
-// missingRebuild is the error for decisions that keep the rows of some states which cannot be kept.
-type missingRebuild struct {
-	error
-	names []string
-}
-
-func (e *missingRebuild) Unwrap() error { return e.error }
-
-// needsRebuild returns the error for a state that must be rebuilt too, for the given reason.
-func needsRebuild(is *plan.Definition, name string, reason phrase.Phrase) error {
-	names := plandiff.UserNames(is, []string{name})
-	return &missingRebuild{usage.Errorf("%s: add %s", reason, cmdline.Rebuild.Each(names)), names}
 }

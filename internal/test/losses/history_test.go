@@ -148,3 +148,26 @@ func TestThePlanSaysSinceWhenAFillHasItsInput(t *testing.T) {
 	}
 	p.says(p.exits(0, "migrate", flags...), "only the input that was read after "+since.Format(time.RFC3339))
 }
+
+func TestAStateThatMustBeRebuiltTooGetsOffersThatWork(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "shop.yaml", `pipeline: shop
+sources:
+  orders: {file: {paths: [orders-*.jsonl]}, decode: json, time: {field: at, lateness: 0s}, types: {at: timestamp, paid: timestamp}}
+streams:
+  hourly: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {n: count()}}]}
+  daily: {from: orders, steps: [{window: {tumbling: 24h}}, {aggregate: {n: count()}}]}
+`)
+	p.send("orders", `{"at":"2024-01-01T01:00:00Z","paid":"2024-01-01T02:00:00Z"}`)
+	p.run()
+	p.expire("orders")
+	p.edit("field: at", "field: paid")
+	refused := p.migrate(exitRefused, "--dry-run", "--accept", "--start-empty", "hourly")
+	p.says(refused.Refusal, "daily is kept and depends on the previous event time")
+	if len(refused.Offers) == 0 {
+		t.Fatal("nothing is offered")
+	}
+	for _, o := range refused.Offers {
+		p.restoring(func() { p.says(summarize(p.migrate(0, o.Args...).Losses), "history daily") })
+	}
+}
