@@ -23,6 +23,9 @@ type Join struct {
 	Pairs     bool `json:",omitempty"` // emit the matches; false for a semi or anti join
 	Semi      bool `json:",omitempty"` // emit the rows of side 0 that have a match; only if Unbounded
 
+	// On names the fields of the key, as a file in YAML does. In SQL, the name of the state depends on them.
+	On string `json:"-"`
+
 	// DropsLate has the sides of an interval join whose late rows it discards, because another join rejects them.
 	DropsLate [2]bool `json:",omitzero"`
 

@@ -17,7 +17,7 @@ var fixedSettings = []*regexp.Regexp{
 	// A join of updating streams in Go.
 	regexp.MustCompile(`(?m)^(inner|left|right|full|semi|anti) join on .*\z`),
 	// A join in YAML.
-	regexp.MustCompile(`(?m)^join (\w+) with \S+ on .*? (?:within|between|(unbounded)|in (window \w+ \S+(?: offset \S+)?(?: zone \S+)?)).*\z`),
+	regexp.MustCompile(`(?m)^join (\w+) with \S+ on (.*?) (?:within|between|(unbounded)|in (window \w+ \S+(?: offset \S+)?(?: zone \S+)?)).*\z`),
 	// A deduplication in Go, and one in YAML.
 	regexp.MustCompile(`(?m)^(first|last) by .*\z`),
 	regexp.MustCompile(`(?m)^dedup by .*( keep last).*\z`),

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -28,7 +29,7 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		var d rel.Deriver
 		isRecordTime := func(column rel.ColumnID) bool { return d.IsRecordTime(j, column) }
 		interval.ConditionCanFail = j.Condition != nil && !cannotFail(j.Condition, isRecordTime)
-		join.InstallInterval(e, rows, interval).TimeSources = x.TimeSources
+		completeJoin(join.InstallInterval(e, rows, interval), x, plan.FitUnusable)
 		return
 	}
 	op := join.Unbounded{
@@ -49,7 +50,15 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 	if t := j.State.TTL; t != nil {
 		op.TTL, op.Clock = int64(t.After), t.Clock
 	}
-	join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }).TimeSources = x.TimeSources
+	completeJoin(join.InstallUnbounded(e, rows, op, func() bool { return len(x.Followers) > 0 }), x, plan.FitVoid)
+}
+
+// completeJoin adds to the state of a join what its operator does not know. rekeyed is the fit of its rows under another key.
+func completeJoin(own *plan.State, x *stages.Operator, rekeyed plan.Fit) {
+	own.TimeSources = x.TimeSources
+	if on := x.Node.(*rel.Join).On; on != "" {
+		own.Settings = append(own.Settings, plan.OperatorSetting{Name: "On", Value: strconv.Quote(on), Edit: rekeyed})
+	}
 }
 
 // cannotFail reports whether an expression in the condition of an interval join has a result for every pair. The rows

@@ -220,12 +220,16 @@ func (s *joinStep) keepsRows() bool { return s.interval != nil || s.unbounded }
 
 func (s *joinStep) text() string { return s.baseText() + s.matchText() }
 
-func (s *joinStep) baseText() string {
+func (s *joinStep) onText() string {
 	var on []string
 	for _, pair := range s.on {
 		on = append(on, pair[0].name+" = "+pair[1].name)
 	}
-	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.Text, strings.Join(on, ", "))
+	return strings.Join(on, ", ")
+}
+
+func (s *joinStep) baseText() string {
+	text := fmt.Sprintf("join %s with %s on %s", s.kind, s.with.Text, s.onText())
 	switch {
 	case s.between != nil:
 		text += fmt.Sprintf(" between %s and %s", s.between[0], s.between[1])
@@ -286,7 +290,7 @@ func (s *joinStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	j := &rel.Join{
 		Shuffle: rel.Shuffle{Exchange: x, Outer: outerSides[s.kind]},
 		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded, Between: s.between, Window: s.window,
-		NullsDistinct: s.unbounded && s.nulls == "distinct",
+		NullsDistinct: s.unbounded && s.nulls == "distinct", On: s.onText(),
 	}
 	if n := s.n.Get("within"); n != nil {
 		j.Within = n.Duration
