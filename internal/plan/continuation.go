@@ -31,6 +31,8 @@ type Continuation struct {
 
 // Layout says where the columns of a rewritten state get their values.
 type Layout struct {
+	// KeepsBytes says that the stored rows stay as they are, although their schema lists other columns.
+	KeepsBytes bool
 	// Origins has an element for each cell of an aggregate, or for each column of a view including its key. It is nil
 	// for any other operator, whose rows keep their columns.
 	Origins []ColumnOrigin

@@ -90,8 +90,9 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 		k, ok = c.aggregate(was.(*rel.Aggregate), is)
 		ok = ok && c.sameKeys(was, is)
 	default:
-		if c.sameKeys(was, is) && slices.EqualFunc(c.was.resultsOf(was), c.is.resultsOf(is), storedAlike) {
+		if c.sameKeys(was, is) && slices.EqualFunc(c.was.storedBy(was), c.is.storedBy(is), storedAlike) {
 			k.Widened, ok = c.widened(was, is)
+			k.KeepsBytes = ok && c.was.onlyWaits(was) && c.is.onlyWaits(is)
 		}
 	}
 	if c.was.rows[was].digest != c.is.rows[is].digest {

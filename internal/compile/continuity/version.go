@@ -254,6 +254,24 @@ func (v *version) resultsOf(op rel.Operator) (all []term) {
 	return all
 }
 
+// onlyWaits reports whether an operator is a lookup whose stored rows have none of the table's columns.
+func (v *version) onlyWaits(op rel.Operator) bool {
+	_, isLookup := op.(*rel.StateLookup)
+	return isLookup && !v.deriver.Retracted(op)
+}
+
+// storedBy returns the terms on which the stored rows of an operator depend.
+func (v *version) storedBy(op rel.Operator) (all []term) {
+	if !v.onlyWaits(op) {
+		return v.resultsOf(op)
+	}
+	l := op.(*rel.StateLookup)
+	for _, i := range l.Carried(0) {
+		all = append(all, v.columns[l.Fields[i].ID])
+	}
+	return all
+}
+
 func (v *version) describeResults(op rel.Operator) {
 	x := op.Base()
 	if s, ok := op.(rel.Shuffler); ok {

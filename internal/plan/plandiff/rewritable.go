@@ -14,7 +14,7 @@ import (
 // changesNothing reports whether the stored bytes are already those of the new layout.
 func (w *Rewrite) changesNothing() bool {
 	sameBytes := func(a, b *state.Schema) bool { return formOf(a) == formOf(b) }
-	return w.KeepsPositions() && sameBytes(&w.Was.Rows, &w.Is.Rows) &&
+	return w.KeepsBytes || w.KeepsPositions() && sameBytes(&w.Was.Rows, &w.Is.Rows) &&
 		maps.EqualFunc(w.Was.Companions, w.Is.Companions, sameBytes)
 }
 
