@@ -10,6 +10,8 @@ type Holder struct {
 	// Timing is the same for two operators that release the results of the same input at the same times. It is empty if
 	// each result is emitted as soon as its last row arrives.
 	Timing string `json:"timing,omitempty"`
+	// Clocks names the sources whose watermarks release its results, sorted.
+	Clocks []string `json:"clocks,omitempty"`
 	// IsSensitive says that the release of a row also depends on other rows or on the user's functions, as the end of a
 	// session does. Any edit upstream can then change what waits.
 	IsSensitive bool `json:"sensitive,omitempty"`

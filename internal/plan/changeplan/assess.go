@@ -69,6 +69,8 @@ func Assess(c Change) *Plan {
 	if c.MayLose {
 		a.assessFills()
 		a.assessWaiting()
+		a.assessReturning()
+		a.assessRejoined()
 		a.assessFollowers()
 		a.assessDiscarded()
 		a.assessColumns()

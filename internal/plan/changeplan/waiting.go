@@ -97,7 +97,7 @@ func (a *assessor) hasEarlierInput(name string) bool {
 // canReplace reports whether an operator holds back the same results as a stored one, apart from edits upstream.
 func (a *assessor) canReplace(h, old plan.Holder) bool {
 	was := a.Was.State(old.State)
-	if was == nil || h.Item != old.Item || h.Timing != old.Timing {
+	if was == nil || h.Item != old.Item || h.Timing != old.Timing || h.Timing != "" && !a.hasSameClocks(h, old) {
 		return false
 	}
 	isSame := a.Resolution.OldName(h.State) == old.State && !a.isEdited(h.State) && !a.lacksInput(h.State)
@@ -108,29 +108,22 @@ func (a *assessor) canReplace(h, old plan.Holder) bool {
 	return !slices.ContainsFunc(a.streamsOf(was), func(source string) bool { return !slices.Contains(sources, a.newSource(source)) })
 }
 
+// hasSameClocks reports whether an operator follows the same watermarks as a stored one.
+func (a *assessor) hasSameClocks(h, old plan.Holder) bool {
+	var clocks []string
+	for _, source := range old.Clocks {
+		clocks = append(clocks, a.newSource(source))
+	}
+	slices.Sort(clocks)
+	return slices.Equal(clocks, h.Clocks)
+}
+
 // isEdited reports whether a state or a step before it has changed in a way that needs a decision.
 func (a *assessor) isEdited(owner string) bool {
 	isPart := func(name string) bool { return a.Resolution.Roles.Owner(name) == owner }
 	return slices.ContainsFunc(a.Resolution.Differences, func(d plandiff.Difference) bool {
 		return d.Need != plandiff.Nothing && slices.ContainsFunc(d.States, isPart)
 	})
-}
-
-// loseMatches adds the loss for a join that lacks earlier rows, unless the recipient is known to miss results anyway. If
-// one of two streams is new, the earlier rows of the other have had their results without the join.
-func (a *assessor) loseMatches(recipient Subject, h plan.Holder) {
-	streams := a.Is.SourcesOf(a.Is.State(h.State).Paths)
-	read := 0
-	for _, s := range a.Was.Sources {
-		if slices.Contains(streams, a.newSource(s.Name)) && a.Facts.HasRead(s.Name) {
-			read++
-		}
-	}
-	isStated := slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == recipient && l.What == Missed })
-	if read >= min(len(streams), 2) && !isStated {
-		text := fmt.Sprintf("may miss matches with earlier rows, because %s lacks those", a.describe(a.Is, h))
-		a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, h.State)
-	}
 }
 
 // newSource returns the name that a stored source has after the change.

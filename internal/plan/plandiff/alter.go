@@ -77,6 +77,27 @@ func (r *resolver) alterTables() {
 	}
 }
 
+// alterHistories lets the tables in YAML that have a history keep their rows and versions with other fields.
+func (r *resolver) alterHistories() {
+	for _, is := range r.is.States {
+		name := is.Schema.Name
+		hasHistory := r.was.Companion(name, plan.RoleHistory) != nil && r.is.Companion(name, plan.RoleHistory) != nil
+		isInYAML := !is.NeedsAllInput && r.is.Types.States[name] == nil
+		if !r.d.Accept || !hasHistory || !isInYAML || r.remade(name) {
+			continue
+		}
+		a := Alteration{Was: r.was.State(name).Schema, Is: is.Schema}
+		changes, possible := a.changes(new(plan.Part))
+		if len(changes) == 0 || !possible {
+			continue
+		}
+		r.was.State(name).Schema = is.Schema
+		r.was.Companion(name, plan.RoleHistory).Schema = r.is.Companion(name, plan.RoleHistory).Schema
+		r.out.Alterations = append(r.out.Alterations, a)
+		r.step(Step{Action: ActionAlter, Kind: State, Subject: name, Name: name, Means: strings.Join(changes, "; ")})
+	}
+}
+
 // isKeyedByRow reports whether a table has no primary key. Its rows are then stored under a digest of all their columns.
 func isKeyedByRow(table *state.Schema) bool {
 	return slices.Equal(table.Key, []state.Column{{Name: "_row", Type: "bytes"}, {Name: "_copy", Type: "int"}})

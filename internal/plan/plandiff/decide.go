@@ -78,6 +78,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 		return nil, err
 	}
 	r.alterTables()
+	r.alterHistories()
 	r.renameColumns()
 	r.followSuccessors()
 	ofAggregates := r.editAggregates()

@@ -39,6 +39,9 @@ const (
 	Sink   = "sink"
 )
 
+// BackAgain is the Aspect of a state that returns to the pipeline while the store still has its rows.
+const BackAgain = "back again"
+
 // Difference is one thing in which two definitions differ.
 type Difference struct {
 	Kind, Name string

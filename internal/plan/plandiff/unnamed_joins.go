@@ -60,12 +60,14 @@ func (r *resolver) followUnnamedJoins() (ambiguous []Difference) {
 			r.d.Rename[old.state] = name
 		}
 	}
+	continued := slices.Sorted(maps.Values(successors))
 	for _, j := range is {
-		if successors[j.state] != j.state {
+		// A new join that finds rows under its name may be the one that has left them, so the user decides.
+		mayReturn := r.was.State(j.state) == nil && !slices.Contains(continued, j.state)
+		if successors[j.state] != j.state && !mayReturn {
 			r.vacate(j.state)
 		}
 	}
-	continued := slices.Sorted(maps.Values(successors))
 	for _, j := range is {
 		mayContinue := func(old *unnamedJoin) bool { return successors[old.state] == "" && sameSources(old, j) }
 		if i := slices.IndexFunc(was, mayContinue); i >= 0 && !slices.Contains(continued, j.state) {
@@ -139,7 +141,7 @@ var resemblances = []func(a, b *unnamedJoin) bool{
 	func(a, b *unnamedJoin) bool { return sameSources(a, b) && sameReaders(a, b) && a.Kind == b.Kind },
 	func(a, b *unnamedJoin) bool { return sameSources(a, b) && sameReaders(a, b) },
 	func(a, b *unnamedJoin) bool { return sameSources(a, b) && overlap(a.readers, b.readers) },
-	sameSteps,
+	func(a, b *unnamedJoin) bool { return a.state == b.state && sameSteps(a, b) }, // its readers have new names
 	func(a, b *unnamedJoin) bool { return overlap(a.sources, b.sources) && sameReaders(a, b) },
 }
 

@@ -26,6 +26,10 @@ func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
 			continue
 		}
 		h.State = d.Roles.Owner(e.OwnState().Schema.Name)
+		for _, i := range e.OwnState().TimeSources {
+			h.Clocks = append(h.Clocks, p.Sources[i].ID)
+		}
+		slices.Sort(h.Clocks)
 		dependents := index()(h.State)
 		for _, name := range slices.Sorted(maps.Keys(dependents)) {
 			if name != h.State && d.Roles.Is(name, plan.RoleNamed) {
@@ -116,6 +120,13 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 			if !hasSameLastStep(was, c.Is.State(name)) {
 				h.Timing = "unknown"
 				h.IsUntimed = c.Was.Companion(h.State, plan.RoleOpen) != nil // it may have had count windows
+			}
+			h.Clocks = slices.Clone(h.Clocks)
+			for i, source := range h.Clocks {
+				h.Clocks[i] = r.OldSource(source)
+			}
+			if len(c.Was.SourcesOf(was.Paths)) != len(c.Is.SourcesOf(c.Is.State(name).Paths)) {
+				h.Clocks = c.Was.SourcesOf(was.Paths)
 			}
 			all = append(all, h)
 		case c.Was.Roles.Is(was.Schema.Name, plan.RoleJoin) && c.Is.State(name) == nil:

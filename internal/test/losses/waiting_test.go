@@ -120,3 +120,15 @@ func TestARemovedJoinIsNoLossWithoutItsSink(t *testing.T) {
 		"streams:\n", "streams:\n  paid: {from: payments, steps: [{aggregate: {n: count()}}]}\n")
 	p.run()
 }
+
+func TestRefillingWindowsThatFollowAnotherWatermarkIsALoss(t *testing.T) {
+	t.Parallel()
+	const refunds = "CREATE MATERIALIZED VIEW refunded AS SELECT count(*) FROM refunds;"
+	p := newProject(t, "shop.sql", stream("orders")+stream("refunds")+refunds+sink(strings.Replace(daily, "1 day", "1 hour", 1)))
+	p.send("orders", event(1, 500, "01:00"), event(2, 20, "05:00"))
+	p.send("refunds", event(3, 0, "00:30"))
+	p.run()
+	p.expect("the totals", p.delivered("total"), "500")
+	p.edit("FROM orders,", "FROM (TABLE orders UNION ALL TABLE refunds) AS both_streams,")
+	p.says(summarize(p.migrate(exitRefused, "--dry-run", "--accept", "--rebuild", "out").Losses), "repeated out")
+}

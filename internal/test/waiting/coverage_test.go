@@ -24,9 +24,11 @@ var undrawn = map[string]string{
 	// These languages cannot spell them.
 	"dedup: Last":                 "sql",
 	"interval join: NewCondition": "go",
+	"interval join: On":           "go sql",
 	"interval join: Window":       "sql",
 	"interval join: Within":       "sql",
 	"join: Clock":                 "sql",
+	"join: On":                    "go sql",
 	"join: Range":                 "go yaml",
 	"join: TTL":                   "sql",
 	"keyed windows: ByBatch":      "sql",

@@ -30,7 +30,9 @@ func TestAnAggregateKeepsItsRowsAfterANewLookup(t *testing.T) {
 func TestAnAggregateKeepsItsRowsAfterANewJoin(t *testing.T) {
 	s := openSQL(t, sqlTotals)
 	s.read(input{"invoices": {event{500, "a", minute(1)}, event{200, "b", minute(2)}}})
-	s.check(s.migrate(s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid"), "--accept"))
+	text := s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid")
+	s.refuses(s.migrate(text, "--accept"), "view totals may miss matches with earlier rows")
+	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
 	s.bill([]event{{7, "a", minute(10)}, {3, "b", minute(10)}}, []event{{9, "a", minute(15)}}, 100)
 	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2,9", "b,200,1,")
 }
@@ -79,4 +81,39 @@ func TestANewJoinMissesTheEarlierRowsOfAStream(t *testing.T) {
 	text := s.edited("/* join */", intervalJoin)
 	s.refuses(s.migrate(text, "--accept"), "view totals may miss matches with earlier rows")
 	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
+}
+
+func TestAJoinInYAMLKeepsNoRowsUnderAnotherKey(t *testing.T) {
+	for name, on := range map[string]string{"both fields": "{id: id}", "the other side's": "{k: ref}"} {
+		onBothStores(t, name, func(s *site, age func()) {
+			s.name = "billing.yaml"
+			s.text = yamlSources + `streams:
+  paid: {from: payments, steps: [{set: {ref: k}}]}
+  unpaid: {from: invoices, steps: [{join: {with: paid, kind: anti, on: {k: k}, within: 1h}}, {aggregate: {n: count()}}]}
+`
+			s.bill([]event{{1, "a", minute(1)}}, nil, 5)
+			age()
+			s.refuses(s.migrate(s.edited("{k: k}", on), "--accept"), "its own settings have changed")
+		})
+	}
+}
+
+func TestAJoinThatReturnsHasMissedItsMatches(t *testing.T) {
+	const unpaid = `CREATE MATERIALIZED VIEW unpaid AS SELECT count(*) FROM invoices i WHERE i.k <> 'tick' AND NOT EXISTS (
+		SELECT FROM payments p WHERE p.k = i.k AND p.at BETWEEN i.at AND i.at + interval '1 hour');`
+	s := openSQL(t, unpaid+`CREATE MATERIALIZED VIEW paid AS SELECT count(*) FROM payments;
+		CREATE MATERIALIZED VIEW billed AS SELECT count(*) FROM invoices;`)
+	s.bill([]event{{1, "a", minute(1)}}, nil, 5)
+	whole := s.text
+	s.check(s.migrate(s.edited(unpaid, "")))
+	s.bill(nil, []event{{1, "a", minute(10)}}, 15)
+	s.refuses(s.migrate(whole, "--accept"), "view unpaid may get wrong results")
+	s.check(s.migrate(whole, "--accept", "--accept-loss", "unpaid"))
+}
+
+func TestAnotherJoinWithoutAnIntervalIsALoss(t *testing.T) {
+	s := openSQL(t, `CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) FROM invoices i
+		WHERE EXISTS (SELECT FROM payments p WHERE p.k = i.k AND i.id < p.id) GROUP BY 1`)
+	s.bill([]event{{2, "a", minute(1)}}, nil, 5)
+	s.refuses(s.migrate(s.edited("i.id < p.id", "(i.id + p.id) % 2 = 0"), "--accept"), "view totals may miss the matches")
 }

@@ -49,6 +49,9 @@ func passInGo(settings) declaration {
 }
 
 func intervalInGo(s settings) declaration {
+	if s.OnCopy {
+		return declaration{}
+	}
 	if s.Condition != "" || s.Kind == "anti" && s.Shape != "within" {
 		return declaration{}
 	}
@@ -85,7 +88,7 @@ func (s settings) expiries() []engine.Expiry {
 }
 
 func unboundedInGo(s settings) declaration {
-	if s.Condition == "later" { // it would be the same step as the other condition
+	if s.OnCopy || s.Condition == "later" { // either would give the same step as its alternative
 		return declaration{}
 	}
 	join := func(invoices, payments events) engine.Updating[pair] {

@@ -43,6 +43,9 @@ func (s settings) joinInSQL(left, right, on string) sqlText {
 }
 
 func intervalInSQL(s settings) sqlText {
+	if s.OnCopy {
+		return sqlText{}
+	}
 	q := s.boundedJoinInSQL()
 	q.isFinal = s.Kind == "full" || s.Condition != "" // otherwise some of those would be unbounded joins
 	return q
@@ -61,7 +64,7 @@ func (s settings) boundedJoinInSQL() sqlText {
 
 func unboundedInSQL(s settings) sqlText {
 	switch {
-	case s.TTL > 0:
+	case s.TTL > 0, s.OnCopy:
 		return sqlText{}
 	case s.NullsDistinct:
 		return s.joinInSQL("invoices", "payments", "p.k = i.k")

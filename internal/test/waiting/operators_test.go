@@ -19,6 +19,7 @@ type settings struct {
 	TTL, Retention int
 	ByBatch        bool
 	NullsDistinct  bool
+	OnCopy         bool // a join in YAML matches on another field, which follows from the key
 	Last           bool // a dedup keeps the last row
 	IsTable        bool // the rows that expire are those of a table, not of an aggregate
 	InOrder        bool // an updater gets its records in the order of their times
@@ -54,8 +55,8 @@ type declaration struct {
 	updates func(invoices, payments engine.Stream[event]) engine.Updating[pair]
 }
 
-// yamlText has the steps of the stream op, which reads invoices unless from is set.
-type yamlText struct{ steps, from, states string }
+// yamlText has the steps of the stream op, which reads invoices unless from is set. It may read one more stream.
+type yamlText struct{ steps, from, stream, states string }
 
 // sqlText has a query with the columns a and b.
 type sqlText struct {
@@ -94,6 +95,7 @@ var (
 				Shape:     oneOf(r, "within", "between", "window"),
 				Size:      oneOf(r, 30, 60, 180),
 				Condition: oneOf(r, "", "", "even"),
+				OnCopy:    rarely(r),
 			}
 			if s.Shape != "within" {
 				s.Offset = oneOf(r, 0, 10, 25)
@@ -111,6 +113,7 @@ var (
 				Condition:     oneOf(r, "", "", "even", "later"),
 				TTL:           oneOf(r, 0, 0, 60, 180),
 				NullsDistinct: toss(r),
+				OnCopy:        rarely(r),
 			}
 			s.ByBatch = s.TTL > 0 && rarely(r)
 			return s

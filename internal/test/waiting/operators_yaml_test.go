@@ -10,10 +10,11 @@ func (v variant) yaml() string {
 	y := v.inYAML(v.settings)
 	text := yamlSources + y.states + fmt.Sprintf(`streams:
   %s
+  %s
   op: {from: %s, steps: [%s]}
   pairs: {from: op, steps: [{keep: [a, b]}]}
   totals: {from: pairs, steps: [{group_by: [a, b]}, {aggregate: {n: count()}}]}
-`, yamlPaid, cmp.Or(y.from, "invoices"), y.steps)
+`, yamlPaid, y.stream, cmp.Or(y.from, "invoices"), y.steps)
 	if v.isUpdating() {
 		return text
 	}
@@ -21,6 +22,7 @@ func (v variant) yaml() string {
 }
 
 const (
+	setCopy   = `{set: {copy: 'k + "!"'}}`
 	setSingle = "{set: {a: id, b: 0}}"
 	setPair   = `{set: {a: "id ?? 0", b: "p.id ?? 0"}}`
 	// yamlSums ends a stream. No id is negative, so b is 0.
@@ -47,14 +49,15 @@ func passInYAML(settings) yamlText { return yamlText{steps: setSingle} }
 
 // joinInYAML returns a join with further options.
 func (s settings) joinInYAML(options string) yamlText {
+	const marked = "marked: {from: payments, steps: [" + setCopy + "]}"
 	where := map[string]string{"even": `, where: "(id + p.id) % 2 == 0"`, "later": `, where: "id < p.id"`}[s.Condition]
 	hasPairs := s.Kind != "anti" && s.Kind != "semi"
-	join := fmt.Sprintf("{join: {with: payments, on: {k: k}, kind: %s, %s%s%s}}, ",
-		s.Kind, options, where, when(hasPairs || where != "", ", as: p"))
+	join := fmt.Sprintf(setCopy+", {join: {with: marked, on: {%s: %[1]s}, kind: %s, %s%s%s}}, ",
+		cmp.Or(when(s.OnCopy, "copy"), "k"), s.Kind, options, where, when(hasPairs || where != "", ", as: p"))
 	if hasPairs {
-		return yamlText{steps: join + setPair}
+		return yamlText{steps: join + setPair, stream: marked}
 	}
-	return yamlText{steps: join + setSingle}
+	return yamlText{steps: join + setSingle, stream: marked}
 }
 
 func intervalInYAML(s settings) yamlText {

@@ -259,7 +259,7 @@ func TestARemovedOperatorReturnsOnlyWithUsableSettings(t *testing.T) {
 	s.bill(nil, nil, 20)
 	s.bill(nil, nil, 21)
 	s.refuses(s.migrate(version("kind: right, within: 1h"), "--accept"), "back again")
-	s.check(s.migrate(version("kind: left, within: 3h"), "--accept"))
+	s.check(s.migrate(version("kind: left, within: 3h"), "--accept", "--accept-loss", "results"))
 	s.bill(nil, []event{{5, "b", minute(150)}}, 1000)
 	s.expect("the invoices", slices.DeleteFunc(s.written("results", "id"), func(id string) bool { return id[0] == '-' }), "1", "2", "3")
 }

@@ -107,3 +107,36 @@ func TestRenamedColumnsKeepAllRows(t *testing.T) {
 		})
 	}
 }
+
+func TestRowsThatWaitForALookupFindItsNewColumn(t *testing.T) {
+	s := openSQL(t, sqlCustomers+`CREATE MATERIALIZED VIEW totals AS SELECT i.k, sum(i.id) AS amount, max(region) AS region
+		FROM invoices i JOIN customers FOR SYSTEM_TIME AS OF i.at c ON c.k = i.k GROUP BY 1`)
+	s.read(input{
+		"customers": {customer{"a", "north", 1, minute(0)}, customer{"c", "west", 1, minute(20)}},
+		"invoices":  {event{500, "a", minute(1)}, event{7, "a", minute(30)}}, // the second waits for the table
+	})
+	s.check(s.migrate(s.edited("region text", "tier int, region text", "AS region", "AS region, max(tier)"), "--accept"))
+	s.read(input{"customers": {customer{"a", "north", 2, minute(25)}, customer{"c", "west", 1, minute(40)}}})
+	s.read(input{"invoices": {event{0, tick, minute(41)}}})
+	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,north,2")
+}
+
+func TestATableInYAMLKeepsItsVersionsWithANewField(t *testing.T) {
+	s := newSite(t)
+	s.name = "billing.yaml"
+	s.text = yamlSources + `streams:
+  found:
+    from: invoices
+    steps:
+      - lookup: {state: last, key: k, as: r, as_of: at}
+      - filter: r.id > 0
+      - aggregate: {total: sum(r.id)}
+states:
+  last: {latest: {from: payments, key: k, fields: [id], history: 1d}}
+`
+	s.bill([]event{{1, "a", minute(2)}}, []event{{500, "a", minute(1)}, {7, "a", minute(8)}, {20, "a", minute(12)}}, 5)
+	s.check(s.migrate(s.edited("fields: [id]", "fields: [at, id]"), "--accept"))
+	s.expect("the table", s.query("SELECT id, at FROM last WHERE k = 'a'"), "20,")
+	s.bill([]event{{2, "a", minute(10)}}, nil, 100)
+	s.expect("the total", s.query("SELECT total FROM found"), "507")
+}

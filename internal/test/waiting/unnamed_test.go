@@ -118,3 +118,21 @@ func TestUnnamedJoinsThatCannotBeToldApartAreRefused(t *testing.T) {
 	s.check(s.deploy(edited, accepted))
 	s.expectReminders()
 }
+
+func TestANewUnnamedJoinDoesNotGetTheRowsOfARemovedOne(t *testing.T) {
+	s := newSite(t)
+	s.remind(s.reminders(0, ofA, ofB))
+	edited := s.reminders(0, ofB, reminder{sink: "third", takes: "c", wait: 60})
+	s.refuses(s.deploy(edited), "it may be the stored join")
+}
+
+func TestAnUnnamedJoinThatReturnsNeedsADecision(t *testing.T) {
+	s := newSite(t)
+	s.remind(s.reminders(0, ofA, ofB))
+	s.check(s.deploy(s.reminders(0, ofA)))
+	s.bill(nil, nil, 20)
+	s.refuses(s.deploy(s.reminders(0, ofA, ofB)), "back again")
+	s.refuses(s.deploy(s.reminders(0, ofA, ofB), accepted), "sink second may get wrong results")
+	s.check(s.deploy(s.reminders(0, ofA, ofB), engine.Migration{Accept: true, AcceptLoss: []string{"second"}}))
+	s.expectReminders()
+}
