@@ -30,9 +30,7 @@ func TestAnAggregateKeepsItsRowsAfterANewLookup(t *testing.T) {
 func TestAnAggregateKeepsItsRowsAfterANewJoin(t *testing.T) {
 	s := openSQL(t, sqlTotals)
 	s.read(input{"invoices": {event{500, "a", minute(1)}, event{200, "b", minute(2)}}})
-	text := s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid")
-	s.refuses(s.migrate(text, "--accept"), "view totals may miss matches with earlier rows")
-	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
+	s.check(s.migrate(s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid"), "--accept"))
 	s.bill([]event{{7, "a", minute(10)}, {3, "b", minute(10)}}, []event{{9, "a", minute(15)}}, 100)
 	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2,9", "b,200,1,")
 }
@@ -116,4 +114,10 @@ func TestAnotherJoinWithoutAnIntervalIsALoss(t *testing.T) {
 		WHERE EXISTS (SELECT FROM payments p WHERE p.k = i.k AND i.id < p.id) GROUP BY 1`)
 	s.bill([]event{{2, "a", minute(1)}}, nil, 5)
 	s.refuses(s.migrate(s.edited("i.id < p.id", "(i.id + p.id) % 2 = 0"), "--accept"), "view totals may miss the matches")
+}
+
+func TestANewJoinLacksThePaymentsThatHaveBeenRead(t *testing.T) {
+	s := openSQL(t, sqlTotals+"; CREATE MATERIALIZED VIEW paid AS SELECT count(*) FROM payments")
+	s.bill([]event{{500, "a", minute(1)}}, []event{{9, "b", minute(2)}}, 5)
+	s.refuses(s.migrate(s.edited("/* join */", intervalJoin), "--accept"), "view totals may miss matches with earlier rows")
 }
