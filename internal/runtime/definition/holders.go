@@ -26,6 +26,9 @@ func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
 			continue
 		}
 		h.State = d.Roles.Owner(e.OwnState().Schema.Name)
+		if h.IsJoin && h.IsUntimed && readsOnlyTables(d, h.State) { // it can always be filled from their rows
+			continue
+		}
 		for _, i := range e.OwnState().TimeSources {
 			h.Clocks = append(h.Clocks, p.Sources[i].ID)
 		}
@@ -45,6 +48,11 @@ func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
 		all = append(all, h)
 	}
 	return all
+}
+
+func readsOnlyTables(d *plan.Definition, state string) bool {
+	isStream := func(source string) bool { return !plandiff.IsTable(d, source) }
+	return !slices.ContainsFunc(d.SourcesOf(d.State(state).Paths), isStream)
 }
 
 // holderOf describes what waits in an exchange. Stores have these texts, and compare them with those of later releases.
@@ -72,8 +80,8 @@ func holderOf(e *plan.Exchange) (_ plan.Holder, holds bool) {
 		}
 		// A row of an outer join has its result early if it finds a match.
 		return plan.Holder{Item: op.WaitsWith(), Timing: joinTiming(op), IsSensitive: op.Pairs, IsJoin: true, Unmatched: op.Alone}, true
-	case *join.Unbounded: // an updating one corrects its results instead
-		return plan.Holder{Item: "stored row", IsUntimed: true, IsJoin: true}, op.AppendOnly
+	case *join.Unbounded: // the other kinds correct their results instead
+		return plan.Holder{Item: "stored row", IsUntimed: true, IsJoin: true}, op.AppendOnly || op.Semi && op.TTL == 0
 	case plan.Waiting:
 		if op.WaitsWith() == "" { // it is an inner join
 			return plan.Holder{Item: "waiting row", IsJoin: true}, true

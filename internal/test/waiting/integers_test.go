@@ -23,10 +23,13 @@ CREATE TABLE limits (k text PRIMARY KEY, amount int, at timestamptz)
 	WITH (connector = 'file', paths = 'limits-*.jsonl', format = 'json', event_time = 'at', lateness = '0s', history = '9h');
 `
 
-func TestABalanceSurvivesAWiderInteger(t *testing.T) {
-	s := openSQL(t, sqlBookings+`
-		CREATE MATERIALIZED VIEW balances AS SELECT id, sum(amount) OVER (PARTITION BY k ORDER BY at) AS balance FROM bookings`)
+func TestABalanceSurvivesAWiderInteger(t *testing.T) { onBothStores(t, "sql", widenBalances) }
+
+func widenBalances(s *site, age func()) {
+	s.name, s.text = "billing.sql", sqlBookings+`
+		CREATE MATERIALIZED VIEW balances AS SELECT id, sum(amount) OVER (PARTITION BY k ORDER BY at) AS balance FROM bookings`
 	s.read(input{"bookings": {booking{1, "a", new(int64(480)), minute(0)}, booking{2, "a", new(int64(20)), minute(2)}}})
+	age()
 	s.check(s.migrate(s.edited("amount int", "amount bigint")))
 	s.read(input{"bookings": {booking{3, "a", new(int64(7)), minute(1)}}})
 	s.expect("balances", s.query("SELECT * FROM balances"), "1,480", "2,507", "3,487")

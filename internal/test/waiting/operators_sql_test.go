@@ -9,8 +9,8 @@ import (
 func (v variant) sql() string {
 	q := v.inSQL(v.settings)
 	text := strings.Replace(sqlSources, "'0s'", "'0s'"+q.dedup, 1) + q.statements + `
-CREATE MATERIALIZED VIEW paid AS SELECT count(*) FROM payments;
-CREATE MATERIALIZED VIEW billed AS SELECT count(*) FROM invoices;
+CREATE MATERIALIZED VIEW paid AS SELECT count(*) n FROM payments;
+CREATE MATERIALIZED VIEW billed AS SELECT count(*) n FROM invoices;
 CREATE MATERIALIZED VIEW totals `
 	if q.isFinal {
 		text += "WITH (emit = 'final') AS SELECT a, b, 1::bigint n FROM (" + q.query + ") r;\n"

@@ -11,6 +11,7 @@ func (v variant) yaml() string {
 	text := yamlSources + y.states + fmt.Sprintf(`streams:
   %s
   %s
+  billed: {from: invoices, steps: [{aggregate: {n: count()}}]}
   op: {from: %s, steps: [%s]}
   pairs: {from: op, steps: [{keep: [a, b]}]}
   totals: {from: pairs, steps: [{group_by: [a, b]}, {aggregate: {n: count()}}]}

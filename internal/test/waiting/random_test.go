@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// fullSeeds is the number of seeds of a full run. TestRandomEditsDrawEverySetting checks that it suffices.
+// fullSeeds is the number of seeds of a full run. It must not be less than coverageSeeds.
 const fullSeeds = 1500
 
 // TestRandomSettings edits an operator while rows wait in it, and after some of its input has expired. It runs each
@@ -60,9 +60,14 @@ func drawTrial(seed uint64) *trial {
 	// The upgrade notes ask for one run of this release before an operator is removed.
 	tr.isReleased = tr.isReleased && tr.was.operator == tr.is.operator
 	tr.flags = strings.Fields(oneOf(r, "", "", "--accept", "--accept", "--rebuild all", "--accept --rebuild totals"))
+	tr.rounds = drawRounds(r, tr.language)
+	return tr
+}
+
+func drawRounds(r *rand.Rand, language string) (rounds []round) {
 	var lastID int64
 	for n := range roundsBefore + roundsAfter {
-		next := round{until: (n + 1) * roundMinutes, inSQL: tr.language == "sql"}
+		next := round{until: (n + 1) * roundMinutes, inSQL: language == "sql"}
 		if n == roundsBefore+roundsAfter-1 { // it releases all that waits
 			next.until += 10 * roundMinutes
 		}
@@ -75,9 +80,9 @@ func drawTrial(seed uint64) *trial {
 			lastID++
 			next.sides[side] = append(next.sides[side], event{lastID, tick, minute(next.until)})
 		}
-		tr.rounds = append(tr.rounds, next)
+		rounds = append(rounds, next)
 	}
-	return tr
+	return rounds
 }
 
 func (v variant) String() string {

@@ -137,6 +137,12 @@ func (s *site) read(in input) {
 // the watermark back.
 func (s *site) send(in input) {
 	s.t.Helper()
+	s.write(in)
+	s.check(s.run())
+}
+
+func (s *site) write(in input) {
+	s.t.Helper()
 	for source, records := range in {
 		file, err := os.OpenFile(s.path(fmt.Sprintf("%s-%03d.jsonl", source, s.expiries)), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 		s.check(err)
@@ -145,7 +151,6 @@ func (s *site) send(in input) {
 		}
 		s.check(file.Close())
 	}
-	s.check(s.run())
 }
 
 func (s *site) inputFiles() []string {

@@ -198,7 +198,11 @@ func named(name string) func(changeplan.Subject) bool {
 // originBefore returns the origin of the operator that feeds a recipient. In SQL the operator is a part of that.
 func (v verdict) originBefore(recipient string) changeplan.Origin {
 	origin := v.originOf(isOperator)
-	if v.language == "sql" && v.is.operator != expiringRows {
+	switch {
+	case v.language != "sql", v.is.operator == expiringRows:
+	case v.is.operator == dedups: // all views of the table share it
+		origin = v.originOf(named("billed"))
+	default:
 		origin = v.originOf(named(recipient))
 		if recipient == theSink && origin == kept { // it shares the operator of the view
 			origin = v.originOf(named(theView))
