@@ -124,6 +124,9 @@ func (a *adviser) offer(d *Decision) {
 	if d == nil || d.Refusal != nil || len(d.Steps)+len(d.Plan.Losses) == 0 { // the last would only cancel what was asked for
 		return
 	}
+	if slices.ContainsFunc(d.requested.Convert, func(c plan.Conversion) bool { return slices.Contains(d.Filled, c.State) }) {
+		return // a fill needs no function, and is offered without one
+	}
 	next := changeplan.NewOffer(d.requested, d.Plan, a.p.SpellMigration)
 	next.Warnings = d.Warnings
 	isSame := func(o changeplan.Offer) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -87,10 +88,19 @@ func holderOf(e *plan.Exchange) (_ plan.Holder, holds bool) {
 			return plan.Holder{Item: "waiting row", IsJoin: true}, true
 		}
 		timing := fmt.Sprintf("clock %d, as of %t", own.Clock, own.AsOf != nil)
-		hasHandler := own.UserTimers && (own.Clock == plan.ClockEvent || len(own.AwaitedSources) > 0)
-		return plan.Holder{Item: op.WaitsWith(), Timing: timing, IsSensitive: hasHandler}, true
+		return plan.Holder{Item: op.WaitsWith(), Timing: timing, IsSensitive: !waitsOnlyForItsTime(op, own)}, true
 	}
 	return plan.Holder{}, false
+}
+
+// waitsOnlyForItsTime reports whether an operator releases each row when the watermark passes that row's own time. An
+// operator that it does not know is taken to be sensitive.
+func waitsOnlyForItsTime(op plan.Waiting, own *plan.State) bool {
+	if own.UserTimers { // only without a handler
+		return own.Clock != plan.ClockEvent && len(own.AwaitedSources) == 0
+	}
+	_, isOver := op.(*over.Timed)
+	return isOver || own.AsOf != nil
 }
 
 func emitsOnlyClosed(rows *plan.State) bool {

@@ -35,14 +35,15 @@ var undrawn = map[string]string{
 	"keyed windows: Every":        "sql",
 	"keyed windows: N":            "sql",
 	"state.Window: ByBatch":       "sql",
+	"topn: IgnoresRanks":          "go sql",
 	"topn: Offset":                "sql",
 	"ttl: Merge":                  "sql",
 
-	// These belong to operators that the test does not have: those on updating input, and rankings in windows.
-	"topn: AppendOnly":   "go yaml sql",
-	"topn: Closes":       "go yaml sql",
-	"topn: Gap":          "go yaml sql",
-	"topn: IgnoresRanks": "go yaml sql",
+	// Closes is drawn, but the operator that it selects does not show it. The others need updating input, which no
+	// operator of the test has.
+	"topn: AppendOnly": "go yaml sql",
+	"topn: Closes":     "go yaml sql",
+	"topn: Gap":        "go yaml sql",
 }
 
 // coverageSeeds is the number of seeds whose edits must change every setting. A full run has more.

@@ -199,6 +199,7 @@ func (s settings) retracts() bool { return s.Kind != "inner" && (s.Kind != "semi
 func unboundedModel(rounds []round) (all []outcome) {
 	var stored [2][]event
 	var current []pair
+	var lastID int64
 	stamps, timers := map[int64]int{}, map[string]int{}
 	watermark := 0
 	for n, r := range rounds {
@@ -226,11 +227,13 @@ func unboundedModel(rounds []round) (all []outcome) {
 			}
 		}
 		for _, p := range r.join(stored) {
-			if !r.retracts() && !slices.Contains(current, p) {
+			isOld := r.Kind == "inner" && max(p.A, p.B) <= lastID // an earlier condition has dropped it
+			if !r.retracts() && !isOld && !slices.Contains(current, p) {
 				all = append(all, outcome{pair: p, round: n})
 				current = append(current, p)
 			}
 		}
+		lastID = slices.Max(append(idsOf(r.sides[1]), lastID))
 		watermark = r.until
 		expire()
 		if r.retracts() {
@@ -368,7 +371,7 @@ func expiringModel(rounds []round, resultOf func(expiring) int64) (all []outcome
 			}
 			rows[e.Key] = next
 		}
-		maps.DeleteFunc(rows, func(_ string, e expiring) bool { return e.expires <= r.clock(r.until) })
+		maps.DeleteFunc(rows, func(_ string, e expiring) bool { return r.TTL > 0 && e.expires <= r.clock(r.until) })
 		var next []pair
 		for _, e := range rows {
 			next = append(next, pair{A: resultOf(e)})
@@ -433,8 +436,12 @@ const scores = 5
 
 func scoreOf(e event) int64 { return e.ID % scores }
 
-// rankingModel ranks the invoices of each key by their scores, which descend under Last. Their ids break ties.
+// rankingModel ranks the invoices of each key by their scores, which descend under Last. Their ids break ties. It
+// keeps Size ranks, in each window of Slide minutes if that is set.
 func rankingModel(rounds []round) (all []outcome) {
+	if rounds[0].Slide > 0 {
+		return windowedRankingModel(rounds)
+	}
 	seen := map[string][]event{}
 	var current []pair
 	for n, r := range rounds {
@@ -449,6 +456,36 @@ func rankingModel(rounds []round) (all []outcome) {
 		current = next
 	}
 	return all
+}
+
+func windowedRankingModel(rounds []round) (all []outcome) {
+	s := rounds[0].settings
+	events := map[int64]event{}
+	windows := slices.Clone(rounds)
+	for n, r := range rounds {
+		windows[n].settings = settings{Size: s.Slide}
+		for _, e := range r.invoices() {
+			events[e.ID] = e
+		}
+	}
+	for _, closed := range windowModel(windows) {
+		var members []event
+		for _, id := range closed.covers {
+			members = append(members, events[id])
+		}
+		for _, p := range s.rank(members) {
+			all = append(all, outcome{pair: p, round: closed.round, covers: []int64{p.A}, isHeld: true, reach: closed.reach})
+		}
+	}
+	return all
+}
+
+// ranked returns the result for a ranked event.
+func (s settings) ranked(e event, rank int) pair {
+	if s.HidesRanks {
+		return pair{A: e.ID}
+	}
+	return pair{e.ID, int64(rank)}
 }
 
 func (s settings) rank(events []event) (results []pair) {
@@ -468,7 +505,7 @@ func (s settings) rank(events []event) (results []pair) {
 			rank = i + 1
 		}
 		if rank > s.Offset && rank <= s.Offset+s.Size {
-			results = append(results, pair{e.ID, int64(rank)})
+			results = append(results, s.ranked(e, rank))
 		}
 	}
 	return results

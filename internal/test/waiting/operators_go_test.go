@@ -207,6 +207,9 @@ func overInGo(s settings) declaration {
 }
 
 func rankingInGo(s settings) declaration {
+	if s.Slide > 0 || s.HidesRanks { // the second would be an edit of a function without a version
+		return declaration{}
+	}
 	ties := map[string]engine.Ties{"break": engine.BreakTies, "keep": engine.KeepTies, "dense": engine.DenseTies}
 	order := engine.Ascending(scoreOf)
 	if s.Last {

@@ -1,6 +1,7 @@
 package waiting
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -140,7 +141,8 @@ func overInSQL(s settings) sqlText {
 func rankingInSQL(s settings) sqlText {
 	function := map[string]string{"break": "row_number", "keep": "rank", "dense": "dense_rank"}[s.Kind]
 	order := fmt.Sprint("id % ", scores, when(s.Last, " DESC"), when(s.Kind == "break", ", id"))
-	return sqlText{query: fmt.Sprintf(
-		"SELECT * FROM (SELECT id a, %s() OVER (PARTITION BY k ORDER BY %s) b FROM invoices) t WHERE b > %d AND b <= %d",
-		function, order, s.Offset, s.Offset+s.Size)}
+	ranked := fmt.Sprintf("SELECT id, %s() OVER (PARTITION BY k%s ORDER BY %s) place FROM invoices%s",
+		function, when(s.Slide > 0, ", window_start"), order, when(s.Slide > 0, ", tumble(at, "+interval(s.Slide)+")"))
+	return sqlText{query: fmt.Sprintf("SELECT id a, %s b FROM (%s) t WHERE place > %d AND place <= %d",
+		cmp.Or(when(s.HidesRanks, "0::bigint"), "place"), ranked, s.Offset, s.Offset+s.Size)}
 }

@@ -13,7 +13,7 @@ type settings struct {
 	Kind           string
 	Shape          string // of an interval join: within, between or window
 	Condition      string // of a join: see conditions
-	Size, Slide    int    // of a window, a frame or an interval; for a count window and a ranking, numbers of rows
+	Size, Slide    int    // of a window or an interval; for other operators, see their models
 	Offset         int
 	Zone           string
 	TTL, Retention int
@@ -22,6 +22,7 @@ type settings struct {
 	OnCopy         bool // a join in YAML matches on another field, which follows from the key
 	Last           bool // a dedup keeps the last row
 	IsTable        bool // the rows that expire are those of a table, not of an aggregate
+	HidesRanks     bool // the results of a ranking lack their ranks
 	InOrder        bool // an updater gets its records in the order of their times
 }
 
@@ -192,9 +193,12 @@ var (
 	rankings = &operator{
 		name: "top-n",
 		draw: func(r *rand.Rand) settings {
-			return settings{Kind: oneOf(r, "break", "keep", "dense"), Size: oneOf(r, 1, 2, 4), Offset: oneOf(r, 0, 0, 1), Last: toss(r)}
+			return settings{
+				Kind: oneOf(r, "break", "keep", "dense"), Size: oneOf(r, 1, 2, 4), Offset: oneOf(r, 0, 0, 1), Last: toss(r),
+				Slide: oneOf(r, 0, 0, 60, 120), HidesRanks: rarely(r),
+			}
 		},
-		updates: always,
+		updates: func(s settings) bool { return s.Slide == 0 },
 		model:   rankingModel, inGo: rankingInGo, inYAML: rankingInYAML, inSQL: rankingInSQL,
 	}
 	updaters = &operator{
@@ -245,7 +249,8 @@ func (v variant) edited(other variant) (names []string) {
 
 // canContinue reports whether the model says what a variant does with the rows of an earlier one.
 func (v variant) canContinue(was variant) bool {
-	isUnusable := func(name string) bool { return !slices.Contains(v.usable, name) }
+	isFilter := func(name string) bool { return name == "Condition" && v.Kind == "inner" } // it may follow the join
+	isUnusable := func(name string) bool { return !slices.Contains(v.usable, name) && !isFilter(name) }
 	hasWindows := v.Shape == "window" || was.Shape == "window"
 	return v.operator == was.operator && !hasWindows && !slices.ContainsFunc(v.edited(was), isUnusable)
 }

@@ -124,7 +124,10 @@ func overInYAML(s settings) yamlText {
 }
 
 func rankingInYAML(s settings) yamlText {
+	if s.Slide > 0 {
+		return yamlText{}
+	}
 	return yamlText{steps: fmt.Sprintf(
-		`{set: {a: id, score: "id %% %d"}}, {top_n: {per: [k], by: [score%s], rows: %d, offset: %d, ties: %s, rank: b}}`,
-		scores, when(s.Last, " desc"), s.Size, s.Offset, s.Kind)}
+		`{set: {a: id, b: 0, score: "id %% %d"}}, {top_n: {per: [k], by: [score%s], rows: %d, offset: %d, ties: %s%s}}`,
+		scores, when(s.Last, " desc"), s.Size, s.Offset, s.Kind, when(!s.HidesRanks, ", rank: b"))}
 }
