@@ -49,7 +49,7 @@ func (a *assessor) loseMatches(recipient Subject, h plan.Holder) {
 	}
 }
 
-// assessRejoined finds the joins that begin or end before a kept aggregate and are no holders, such as a semi join without
+// assessRejoined finds the joins that begin or end before a kept aggregate and are no holders, such as an outer join without
 // an interval. Any of their rows may find a match later.
 func (a *assessor) assessRejoined() {
 	r := a.Resolution

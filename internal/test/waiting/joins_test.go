@@ -113,7 +113,7 @@ func TestAnotherJoinWithoutAnIntervalIsALoss(t *testing.T) {
 	s := openSQL(t, `CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) FROM invoices i
 		WHERE EXISTS (SELECT FROM payments p WHERE p.k = i.k AND i.id < p.id) GROUP BY 1`)
 	s.bill([]event{{2, "a", minute(1)}}, nil, 5)
-	s.refuses(s.migrate(s.edited("i.id < p.id", "(i.id + p.id) % 2 = 0"), "--accept"), "view totals may miss the matches")
+	s.refuses(s.migrate(s.edited("i.id < p.id", "(i.id + p.id) % 2 = 0"), "--accept"), "view totals may miss the results of any stored rows")
 }
 
 func TestANewJoinLacksThePaymentsThatHaveBeenRead(t *testing.T) {
