@@ -459,11 +459,10 @@ func rankingModel(rounds []round) (all []outcome) {
 }
 
 func windowedRankingModel(rounds []round) (all []outcome) {
-	s := rounds[0].settings
 	events := map[int64]event{}
 	windows := slices.Clone(rounds)
 	for n, r := range rounds {
-		windows[n].settings = settings{Size: s.Slide}
+		windows[n].settings = settings{Size: r.Slide}
 		for _, e := range r.invoices() {
 			events[e.ID] = e
 		}
@@ -473,7 +472,7 @@ func windowedRankingModel(rounds []round) (all []outcome) {
 		for _, id := range closed.covers {
 			members = append(members, events[id])
 		}
-		for _, p := range s.rank(members) {
+		for _, p := range rounds[closed.round].rank(members) {
 			all = append(all, outcome{pair: p, round: closed.round, covers: []int64{p.A}, isHeld: true, reach: closed.reach})
 		}
 	}

@@ -198,6 +198,7 @@ var (
 				Slide: oneOf(r, 0, 0, 60, 120), HidesRanks: rarely(r),
 			}
 		},
+		usable:  []string{"HidesRanks"},
 		updates: func(s settings) bool { return s.Slide == 0 },
 		model:   rankingModel, inGo: rankingInGo, inYAML: rankingInYAML, inSQL: rankingInSQL,
 	}

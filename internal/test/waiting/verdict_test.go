@@ -99,8 +99,8 @@ func tallyOf(lists ...[]outcome) tally {
 
 // current returns the outcomes that have not been retracted.
 func current(all []outcome) (rest []outcome) {
-	for p := range tallyOf(all) {
-		rest = append(rest, outcome{pair: p})
+	for p, n := range tallyOf(all) {
+		rest = append(rest, slices.Repeat([]outcome{{pair: p}}, n)...)
 	}
 	return rest
 }
@@ -248,11 +248,11 @@ func (v verdict) split(origin changeplan.Origin, from, to int) (required, option
 // withoutEarlier splits the current results of an updating operator for a view that has had other ones.
 func (v verdict) withoutEarlier(all []outcome) (required, optional []outcome) {
 	before := tallyOf(past(all))
-	for p := range tallyOf(all) {
-		if before[p] == 0 {
-			required = append(required, outcome{pair: p})
+	for _, o := range current(all) {
+		if before[o.pair] == 0 {
+			required = append(required, o)
 		} else {
-			optional = append(optional, outcome{pair: p})
+			optional = append(optional, o)
 		}
 	}
 	return required, optional
