@@ -63,8 +63,12 @@ func standIn(object, key string, inSink bool, cause error) (_ string, ok bool) {
 		return "", false
 	case key == "url" && (object == "postgres" || object == "redis"):
 		return object + "://" + host, true
-	case key == "url":
+	case key == "url", key == "token_url":
 		return "https://" + host, true
+	case object == "sasl" && (key == "client_id" || key == "scope"):
+		return "unset", true
+	case object == "sasl" && key == "extensions":
+		return "unset=unset", true
 	case key == "brokers", key == "servers":
 		return host + ":1", true
 	}

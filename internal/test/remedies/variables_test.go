@@ -38,3 +38,19 @@ CREATE TABLE copied WITH (connector = 'sqlite', path = '${TRIDENTD_TEST_NEVER_SE
 	}
 	p.run().says("TRIDENTD_TEST_NEVER_SET is not set")
 }
+
+func TestCommandsThatUseNoSinkNeedNoneOfItsOAuthVariables(t *testing.T) {
+	t.Parallel()
+	options := "brokers = '" + embeddedBroker(t) + "'"
+	p := counting(t, fromFile, "CREATE TABLE copied WITH "+
+		"(connector = 'kafka', topic = 'copied', "+options+") AS SELECT k FROM events;")
+	p.write("in.jsonl", events("a"))
+	p.run().succeeds()
+	withOAuth := options + ", sasl.mechanism = 'OAUTHBEARER'"
+	for _, name := range []string{"token_url", "client_id", "client_secret", "scope", "extensions"} {
+		withOAuth += ", sasl." + name + " = '${TRIDENTD_TEST_NEVER_SET}'"
+	}
+	p.edit(options, withOAuth)
+	p.subcommand("query").succeeds()
+	p.run().says("TRIDENTD_TEST_NEVER_SET is not set")
+}
