@@ -40,7 +40,7 @@ const (
 	// clocksVersion adds Advanced, HeldClocks, Skipped, Uncombined, Deleted, Active and ResetSinks before the checksum.
 	// Only entries that need one of them have it.
 	clocksVersion = 12
-	// schemasVersion adds the UnknownSchemas of each range before the checksum. Only entries that have some have it.
+	// schemasVersion adds the UnknownSchemas of each range before the checksum. Only entries that need it have it.
 	schemasVersion = 13
 
 	positionVersion = 1

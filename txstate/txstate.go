@@ -22,7 +22,7 @@ type RangeEntry struct {
 	// 1970; NoTime if none was.
 	EventTime int64
 	// UnknownSchemas encodes the schema IDs in the range that the registry did not know, so that a replay rejects the
-	// same records. It is opaque, and usually empty.
+	// same records. It is opaque, and empty unless records of the range have schema IDs.
 	UnknownSchemas string
 }
 

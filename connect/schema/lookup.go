@@ -120,7 +120,7 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 	}
 	e := r.await(ctx, key, !request.Hurried)
 	switch unknown := errors.Is(e.err, ErrUnknown); {
-	case unknown && request.Repeats && !request.OfKey: // some keys are decoded only once in a run
+	case unknown && request.WasKnown():
 		e.err = batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
 			fmt.Errorf("%w, although it did when the batch was first computed", e.err),
 			"check the registry's URL, or import the schema again under its ID")

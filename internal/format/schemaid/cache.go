@@ -33,6 +33,8 @@ func (c *Cache[T]) Get(r *batch.Record, tag []byte, load func(ctx context.Contex
 	request := Request{Lookups: c.lookups, OfKey: isKey(r)}
 	if c.lookups == nil {
 		request.Lookups = &noLookups
+	} else if !request.OfKey {
+		c.lookups.hasValues = true
 	}
 	if s := (subject{request.Topic, request.OfKey}); s != c.subject || c.byTag == nil {
 		c.turnTo(s)

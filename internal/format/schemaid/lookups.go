@@ -21,11 +21,12 @@ type Lookups struct {
 	Topic string
 	// Hurried says that no record depends on the result, so a lookup does not wait for a registry that lags.
 	Hurried bool
-	// Repeats says that the same pipeline has read the range before, and that SetUnknown has all IDs of values that were
-	// unknown then.
+	// Repeats says that the range has the same records as when SetUnknown's argument was recorded.
 	Repeats bool
 
-	unknown map[string]bool // by the result of Request.append
+	unknown   map[string]bool // by the result of Request.append
+	hasValues bool            // the schema of a value has been needed
+	hadValues bool            // the same for the recorded reading, which may have used a format without a registry
 }
 
 // SetUnknown restores the result of Unknown.
@@ -33,18 +34,22 @@ func (l *Lookups) SetUnknown(encoded string) {
 	if encoded == "" {
 		return
 	}
+	r := enc.NewReader([]byte(encoded))
+	l.hadValues = r.Bool()
 	l.unknown = map[string]bool{}
-	for _, id := range enc.ReadList(enc.NewReader([]byte(encoded)), (*enc.Reader).String) {
+	for _, id := range enc.ReadList(r, (*enc.Reader).String) {
 		l.unknown[id] = true
 	}
 }
 
-// Unknown encodes the IDs that were unknown, for the ledger. It returns "" if there are none.
+// Unknown encodes for the ledger whether the values had schema IDs, and which IDs were unknown. It returns "" if
+// there is nothing to record.
 func (l *Lookups) Unknown() string {
-	if len(l.unknown) == 0 {
+	if !l.hasValues && len(l.unknown) == 0 {
 		return ""
 	}
-	return string(enc.AppendList(nil, slices.Sorted(maps.Keys(l.unknown)), enc.AppendString))
+	b := enc.AppendBool(nil, l.hasValues)
+	return string(enc.AppendList(b, slices.Sorted(maps.Keys(l.unknown)), enc.AppendString))
 }
 
 // Request describes the origin of an ID that is looked up. A context carries it to the registry's client.
@@ -84,6 +89,10 @@ func (r Request) IsUnknown(id ID) bool {
 	var buf [1 + guidSize]byte
 	return r.unknown[string(r.append(buf[:0], id))]
 }
+
+// WasKnown reports whether the registry has known an ID that IsUnknown does not report when the range was first read.
+// That is uncertain for keys, because some are decoded only once in a run.
+func (r Request) WasKnown() bool { return r.Repeats && r.hadValues && !r.OfKey }
 
 // NoteUnknown makes an ID count as unknown in the range.
 func (r Request) NoteUnknown(id ID) {

@@ -11,13 +11,13 @@ import (
 // of a new batch. See schemaid.Lookups.
 type EarlierLookups struct {
 	Unknown map[batch.Partition]string // txstate.RangeEntry.UnknownSchemas, unless it is empty
-	// Complete says that the same plan has computed the batch, so the registry knew all other IDs of its values.
+	// Complete says that Unknown is from the ledger, and that the ranges still have the recorded input.
 	Complete bool
 }
 
 // LookupsIn returns the lookups of the batch with a ledger entry.
-func (p *Program) LookupsIn(e *txstate.Entry) EarlierLookups {
-	l := EarlierLookups{Complete: !plan.LegacyOf(e.Semantics).ForgetsUnknownSchemas && e.Plan == p.plan.Sum()}
+func LookupsIn(e *txstate.Entry) EarlierLookups {
+	l := EarlierLookups{Complete: true}
 	for i := range e.Ranges {
 		l.Add(e.Ranges[i].Partition, e.Ranges[i].UnknownSchemas)
 	}

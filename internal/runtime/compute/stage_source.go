@@ -298,7 +298,9 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	}
 	t = w.frame.finish(r.Partition)
 	t.Input = in.result()
-	t.UnknownSchemas = tc.Lookups.Unknown()
+	if !tc.Legacy.ForgetsUnknownSchemas {
+		t.UnknownSchemas = tc.Lookups.Unknown()
+	}
 	return t, nil
 }
 

@@ -155,7 +155,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f.work = d.work
 	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	f.job.Skipped = e.Skipped
-	f.job.Lookups = x.program.LookupsIn(e)
+	f.job.Lookups = compute.LookupsIn(e)
 	if d.o.AnyInput {
 		f.job.Lookups.Complete = false
 	}

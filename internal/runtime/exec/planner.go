@@ -178,7 +178,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 			return false, err
 		}
 		j.Skipped = rec.Skipped
-		j.Lookups = p.program.LookupsIn(&rec.Entry)
+		j.Lookups = compute.LookupsIn(&rec.Entry)
 		j.Uncombined = rec.Uncombined
 		j.Deleted = rec.Deleted
 		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)

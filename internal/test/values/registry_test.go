@@ -102,6 +102,33 @@ func TestAReplaySaysThatASchemaIsGone(t *testing.T) {
 	contains(t, p.exits(1, "replay", "--verify"), "although it did when the batch was first computed")
 }
 
+func TestAFillSaysThatASchemaIsGone(t *testing.T) {
+	t.Parallel()
+	p, b := newProject(t), newBroker(t)
+	b.produce("rows", nil, ints(b.registry.Add("rows-value", "AVRO", recordOfInts("amount")), 3))
+	p.run(0, b.withRegistry(b.registry.URL)+totalOfRows)
+	extended := totalOfRows + "CREATE MATERIALIZED VIEW squares AS SELECT sum(amount * amount) AS n FROM t;"
+	p.write("p.sql", b.withRegistry(schematest.New(t).URL)+extended)
+	contains(t, p.exits(1, "migrate"), "although it did when the batch was first computed")
+
+	p.write("p.sql", b.withRegistry(b.registry.URL)+extended)
+	p.exits(0, "migrate")
+	p.expectCSV("squares", "9")
+}
+
+func TestAFillInAnotherFormatCanFindUnknownIDs(t *testing.T) {
+	t.Parallel()
+	p, b := newProject(t), newBroker(t)
+	known := b.registry.Add("rows-value", "AVRO", recordOfInts("amount"))
+	b.produce("rows", nil, ints(known, 1))
+	b.produce("rows", nil, ints(known+1, 2))
+	pipeline := b.withRegistry(b.registry.URL) + totalOfRows
+	p.run(0, strings.Replace(pipeline, "'avro'", "'json'", 1))
+	p.write("p.sql", pipeline)
+	p.exits(0, "migrate", "--rebuild", "total")
+	p.expectCSV("total", "1,1")
+}
+
 // inContexts returns the URL of a registry in which each subject has a context of its own. Its schema has the ID 1.
 func inContexts(t *testing.T, schemas map[string]string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
