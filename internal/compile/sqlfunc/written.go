@@ -1,6 +1,7 @@
 package sqlfunc
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"strings"
@@ -92,6 +93,36 @@ func timeOfDayIn(unit time.Duration, name string) func(value.Value) (value.Value
 			return value.IntOf(int64(length / unit)), nil
 		}
 	}
+}
+
+// AsAvroDuration converts the Output of an interval, or of an array of them, to the bytes of Avro's duration.
+func AsAvroDuration(output *scalar.Expr, t Type) *scalar.Expr {
+	result := Bytea
+	result.Array = t.Array
+	return avroDuration.typed("", result, output)
+}
+
+var avroDuration = helper("avro_duration(any) any!", eachOutput(avroDurationOf))
+
+// avroDurationOf returns the months, days and milliseconds of an interval as unsigned integers of 32 bits.
+func avroDurationOf(v value.Value) (value.Value, error) {
+	const microsInMilli = 1000
+	interval, err := pgtext.ParseInterval(v.Str(), "")
+	if err != nil {
+		return v, err
+	}
+	if interval.Micros%microsInMilli != 0 {
+		return v, fmt.Errorf("%s has a part of a millisecond, which Avro's duration doesn't hold", v.Str())
+	}
+	var b []byte
+	for _, part := range []int64{interval.Months, interval.Days, interval.Micros / microsInMilli} {
+		if part < 0 || part > math.MaxUint32 {
+			return v, fmt.Errorf("%s is beyond the range of Avro's duration, which has no negative parts and at most "+
+				"1193 hours", v.Str())
+		}
+		b = binary.LittleEndian.AppendUint32(b, uint32(part))
+	}
+	return value.BytesOf(b), nil
 }
 
 var (

@@ -111,6 +111,8 @@ type avroType struct {
 	scale   int           // the scale of a decimal
 	digits  int           // the precision of a decimal
 
+	isDuration bool // a fixed holds months, days and milliseconds
+
 	size    int      // the length of a fixed in bytes
 	symbols []string // the symbols of an enum
 	hasDef  bool     // an enum has a default symbol
@@ -254,6 +256,8 @@ func (t *avroType) setLogical(n *avro.SchemaNode) {
 		t.unit = time.Millisecond
 	case name == "time-micros" && t.kind == avroLong:
 		t.unit = time.Microsecond
+	case name == "duration" && t.kind == avroFixed && n.Size == 12:
+		t.isDuration = true
 	}
 }
 

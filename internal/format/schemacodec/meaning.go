@@ -15,6 +15,8 @@ type Meaning struct {
 	Dynamic bool
 	// Date is set for a date of Avro, which is read as a timestamp.
 	Date bool
+	// Duration is set for a duration of Avro, which is read as bytes.
+	Duration bool
 	// Precision and Scale are those of a decimal of Avro.
 	Precision, Scale int
 }
@@ -38,7 +40,7 @@ func (s *AvroSchema) Meaning(path string) Meaning {
 	if t.logical != plainType {
 		return Meaning{Date: t.logical == logicalDate, Precision: t.digits, Scale: t.scale}
 	}
-	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion}
+	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion, Duration: t.isDuration}
 }
 
 // Meaning returns the Meaning of the field with the given path.

@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -123,17 +124,16 @@ func (k *EncodeKey) hideIn(c *Changes) {
 
 // ConvertKey is like Convert for a field of the key, whose value is x. It returns x if that needs no conversion.
 func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
-	switch t := s.SQLTypes[f.column]; {
+	t := s.SQLTypes[f.column]
+	switch {
 	case s.EncodeKey.hasType(f.Name, t),
 		s.EncodeKey.serializer == serde.Bytes && t == sqlfunc.Bytea,
 		s.EncodeKey.serializer == serde.Float && t == sqlfunc.Float4:
 		return sqlfunc.FromOutput(x, t)
-	case s.EncodeKey.unitOf(f.Name, t) != 0:
-		return sqlfunc.InUnits(x, t, s.EncodeKey.unitOf(f.Name, t))
 	case t.Elem().IsDocument() && s.EncodeKey.classOf(f.Name) == schemacodec.ObjectField:
 		return sqlfunc.DocumentValue(x)
 	}
-	return x
+	return cmp.Or(s.EncodeKey.convertLength(f.Name, t, x), x)
 }
 
 // CheckKey checks that keys with the given fields fit the schema of encode_key.

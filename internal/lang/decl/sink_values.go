@@ -1,8 +1,6 @@
 package decl
 
 import (
-	"time"
-
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -29,22 +27,34 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 		return sqlfunc.DocumentValue(output)
 	case s.WritesBytes(t), s.Encode.hasType(field.Name, t):
 		return sqlfunc.FromOutput(output, t)
-	case s.Encode.unitOf(field.Name, t) != 0:
-		return sqlfunc.InUnits(output, t, s.Encode.unitOf(field.Name, t))
+	}
+	return s.Encode.convertLength(field.Name, t, output)
+}
+
+// convertLength converts x, a column of times or intervals, to the schema's form of them. It returns nil for any other
+// column, and if the schema has no such form.
+func (d *Encode) convertLength(column string, t sqlfunc.Type, x *scalar.Expr) *scalar.Expr {
+	if t.Kind != sqlfunc.Time.Kind && t.Kind != sqlfunc.Interval.Kind {
+		return nil
+	}
+	switch m := d.meaningOf(column); {
+	case m.Unit != 0:
+		return sqlfunc.InUnits(x, t, m.Unit)
+	case m.Duration && t.Kind == sqlfunc.Interval.Kind:
+		return sqlfunc.AsAvroDuration(x, t)
 	}
 	return nil
 }
 
-// unitOf returns the unit in which the schema counts a column of times or intervals, or 0 if it has none.
-func (d *Encode) unitOf(column string, t sqlfunc.Type) time.Duration {
+// meaningOf returns the meaning of a column's field in the schema, if there is one.
+func (d *Encode) meaningOf(column string) schemacodec.Meaning {
 	switch s := d.Schema; {
-	case s == nil, t.Kind != sqlfunc.Time.Kind && t.Kind != sqlfunc.Interval.Kind:
-	case s.avro != nil:
-		return s.avro.Meaning(column).Unit
-	case s.proto != nil:
-		return s.proto.Meaning(column).Unit
+	case s != nil && s.avro != nil:
+		return s.avro.Meaning(column)
+	case s != nil && s.proto != nil:
+		return s.proto.Meaning(column)
 	}
-	return 0
+	return schemacodec.Meaning{}
 }
 
 // WritesDocumentText reports whether the sink stores the text of each document in a column of type t. CSV and SQLite have

@@ -28,6 +28,8 @@ func TestTimesAndIntervalsAreWrittenInTheSchemasUnit(t *testing.T) {
 	}
 	const millis, micros = `{"type":"int","logicalType":"time-millis"}`, `{"type":"long","logicalType":"time-micros"}`
 	const array = `{"type":"array","items":["null",` + millis + `]}`
+	const duration = `{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`
+	const durations = `{"type":"array","items":` + duration + `}`
 	for _, c := range []struct{ typ, value, format, schema, bytes, refusal string }{
 		{"time", `"09:30:00.25"`, "avro", avro(millis), "f4eace20", ""},
 		{"time", `"17:00:00.000007"`, "avro", avro(`["null",` + micros + `]`), "028e90effcc703", ""},
@@ -35,6 +37,11 @@ func TestTimesAndIntervalsAreWrittenInTheSchemasUnit(t *testing.T) {
 		{"time[]", `["00:00:01",null]`, "avro", avro(array), "0402d00f0000", ""},
 		{"interval", `"1 day 00:00:00.5"`, "protobuf", proto(""), "0a0a0880a3051080cab5ee01", ""},
 		{"time[]", `["00:00:01"]`, "protobuf", proto("repeated"), "0a020801", ""},
+		{"interval", `"1 mon 2 days 00:00:00.259"`, "avro", avro(duration), "010000000200000003010000", ""},
+		{"interval[]", `["1 day"]`, "avro", avro(durations), "0200000000010000000000000000", ""},
+		{"interval", `"-1 day"`, "avro", avro(duration), "", "beyond the range of Avro's duration"},
+		{"interval", `"1194 hours"`, "avro", avro(duration), "", "beyond the range of Avro's duration"},
+		{"interval", `"00:00:00.0001"`, "avro", avro(duration), "", "a part of a millisecond"},
 		{"time", `"00:00:00.0001"`, "avro", avro(millis), "", "a part of a unit that time-millis doesn't hold"},
 		{"time", `"24:00:00"`, "avro", avro(micros), "", "beyond the range of time-micros"},
 		{"interval", `"1 month"`, "protobuf", proto(""), "", "has months"},
