@@ -116,6 +116,7 @@ func TestARefusedReloadChangesNothing(t *testing.T) {
 			t.Errorf("%s: the status is %+v, with the file %+v", says, st, st.File)
 		}
 	}
+	j.Put("shop.sql", good)
 	j.Tells(j.ExitsWith(2, "migrate"), "stop it first", "`tridentd reload ")
 	j.Put("shop.sql", good+"SET savepoints.\"to\" = 'saved';")
 	j.Tells(j.ExitsWith(2, "reload"), "the previous version keeps running", "savepoints.to needs a restart")
