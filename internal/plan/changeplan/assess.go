@@ -70,7 +70,6 @@ func Assess(c Change) *Plan {
 		a.assessFills()
 		a.assessWaiting()
 		a.assessReturning()
-		a.assessRejoined()
 		a.assessFollowers()
 		a.assessDiscarded()
 		a.assessColumns()

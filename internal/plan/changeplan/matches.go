@@ -48,22 +48,3 @@ func (a *assessor) loseMatches(recipient Subject, h plan.Holder) {
 		a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, h.State)
 	}
 }
-
-// assessRejoined finds the joins that begin or end before a kept aggregate and are no holders, such as an outer join without
-// an interval. Any of their rows may find a match later.
-func (a *assessor) assessRejoined() {
-	r := a.Resolution
-	hasUnbounded := func(d *plan.Definition, states []string) bool {
-		return slices.ContainsFunc(states, func(name string) bool {
-			isHolder := slices.ContainsFunc(d.Holders, func(h plan.Holder) bool { return h.State == name })
-			isStream := func(source string) bool { return !plandiff.IsTable(d, source) }
-			s := d.State(name)
-			return s != nil && !isHolder && !d.Roles.IsCompanion(name) && slices.ContainsFunc(d.SourcesOf(s.Paths), isStream)
-		})
-	}
-	if hasUnbounded(a.Was, r.Ended) || hasUnbounded(a.Is, r.Begun) {
-		for _, recipient := range slices.Concat(a.subjectsOf(a.Is, r.Rejoined), a.subjectsOf(a.Is, r.Begun)) {
-			a.loseResults(Loss{Subject: recipient, What: Missed, Text: "may miss the matches of earlier rows, because its joins change"}, "")
-		}
-	}
-}
