@@ -147,8 +147,8 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 				h.Clocks = c.Was.SourcesOf(was.Paths)
 			}
 			all = append(all, h)
-		case c.Was.Roles.Is(was.Schema.Name, plan.RoleJoin) && c.Is.State(name) == nil:
-			all = append(all, c.removedJoin(was))
+		case c.mayHaveHeld(was) && !r.Keeps(name):
+			all = append(all, c.removedHolder(was))
 		}
 	}
 	return all
@@ -183,9 +183,19 @@ func hasSameLastStep(was, is *plan.StateDefinition) bool {
 	return slices.Equal(last(was), last(is))
 }
 
-// removedJoin describes a join in YAML or Go. It may have fed any sink that is not known to lack one of its sources.
-func (c *Change) removedJoin(was *plan.StateDefinition) plan.Holder {
+// mayHaveHeld reports whether results can wait in a stored state, as far as its schema and its companions show that.
+func (c *Change) mayHaveHeld(was *plan.StateDefinition) bool {
+	name := was.Schema.Name
+	has := func(role plan.Role) bool { return c.Was.Companion(name, role) != nil }
+	hasWindows := was.Schema.Window != nil && c.Was.Roles.Is(name, plan.RoleNamed) || has(plan.RoleOpen)
+	return hasWindows || has(plan.RoleTimers) || c.Was.Roles.Is(name, plan.RoleJoin)
+}
+
+// removedHolder describes an operator in YAML or Go that the change removes or replaces. It may have fed any sink that is
+// not known to lack one of its sources.
+func (c *Change) removedHolder(was *plan.StateDefinition) plan.Holder {
 	h := plan.Holder{State: was.Schema.Name, Item: "waiting row"}
+	h.IsUntimed = c.Was.Companion(h.State, plan.RoleOpen) != nil // it may have had count windows
 	for _, f := range c.Was.Flows {
 		kind, name := plan.SubjectOf(f)
 		if kind == plandiff.Sink && (len(f.Sources) == 0 || includes(f.Sources, plan.SourcesOf(was.Paths))) {
@@ -193,7 +203,7 @@ func (c *Change) removedJoin(was *plan.StateDefinition) plan.Holder {
 		}
 	}
 	for _, s := range c.Was.States {
-		if slices.Contains(s.Joins, h.State) {
+		if s.Schema.Name != h.State && c.Was.Lineage([]string{s.Schema.Name})[h.State] {
 			h.States = append(h.States, s.Schema.Name)
 		}
 	}

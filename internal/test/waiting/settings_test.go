@@ -263,3 +263,15 @@ func TestARemovedOperatorReturnsOnlyWithUsableSettings(t *testing.T) {
 	s.bill(nil, []event{{5, "b", minute(150)}}, 1000)
 	s.expect("the invoices", slices.DeleteFunc(s.written("results", "id"), func(id string) bool { return id[0] == '-' }), "1", "2", "3")
 }
+
+func TestRemovingOpenWindowsBeforeASinkIsALoss(t *testing.T) {
+	onBothStores(t, "YAML", func(s *site, age func()) {
+		const windows = "{window: {tumbling: 1h}}, {aggregate: {id: sum(id)}}, "
+		s.name = "billing.yaml"
+		s.text = yamlSources + "streams: {" + yamlPaid + ", op: {from: invoices, steps: [" + windows + "{keep: [id]}]}}\n" +
+			"sinks: {results: {from: op, file: {dir: results}}}\n"
+		s.bill(someInvoices, somePayments, 10)
+		age()
+		s.refuses(s.migrate(s.edited(windows, ""), "--accept"), "sink results may miss the results of 1 ")
+	})
+}
