@@ -266,12 +266,12 @@ func TestARemovedOperatorReturnsOnlyWithUsableSettings(t *testing.T) {
 
 func TestRemovingOpenWindowsBeforeASinkIsALoss(t *testing.T) {
 	onBothStores(t, "YAML", func(s *site, age func()) {
-		const windows = "{window: {tumbling: 1h}}, {aggregate: {id: sum(id)}}, "
+		const windows = "{window: {tumbling: 1h}}, {aggregate: {id: sum(id)}}"
 		s.name = "billing.yaml"
-		s.text = yamlSources + "streams: {" + yamlPaid + ", op: {from: invoices, steps: [" + windows + "{keep: [id]}]}}\n" +
+		s.text = yamlSources + "streams: {" + yamlPaid + ", op: {from: invoices, steps: [" + windows + "]}}\n" +
 			"sinks: {results: {from: op, file: {dir: results}}}\n"
 		s.bill(someInvoices, somePayments, 10)
 		age()
-		s.refuses(s.migrate(s.edited(windows, ""), "--accept"), "sink results may miss the results of 1 ")
+		s.refuses(s.migrate(s.edited(windows, "{keep: [id]}"), "--accept"), "sink results may miss the results of 1 ")
 	})
 }
