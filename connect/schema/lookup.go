@@ -122,7 +122,7 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 	switch unknown := errors.Is(e.err, ErrUnknown); {
 	case unknown && request.WasKnown():
 		e.err = batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
-			fmt.Errorf("%w, although it did when the batch was first computed", e.err),
+			fmt.Errorf("%w, although %w", e.err, schemaid.ErrWasKnown),
 			"check the registry's URL, or import the schema again under its ID")
 	case unknown:
 		request.NoteUnknown(id)

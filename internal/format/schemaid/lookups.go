@@ -2,6 +2,7 @@ package schemaid
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -89,6 +90,9 @@ func (r Request) IsUnknown(id ID) bool {
 	var buf [1 + guidSize]byte
 	return r.unknown[string(r.append(buf[:0], id))]
 }
+
+// ErrWasKnown is part of the error for an unknown ID of which Request.WasKnown is true.
+var ErrWasKnown = errors.New("it did when the batch was first computed")
 
 // WasKnown reports whether the registry has known an ID that IsUnknown does not report when the range was first read.
 // That is uncertain for keys, because some are decoded only once in a run.

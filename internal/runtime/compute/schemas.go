@@ -11,7 +11,7 @@ import (
 // of a new batch. See schemaid.Lookups.
 type EarlierLookups struct {
 	Unknown map[batch.Partition]string // txstate.RangeEntry.UnknownSchemas, unless it is empty
-	// Complete says that Unknown is from the ledger, and that the ranges still have the recorded input.
+	// Complete says that Unknown is from the ledger.
 	Complete bool
 }
 

@@ -156,9 +156,6 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	f.job.Skipped = e.Skipped
 	f.job.Lookups = compute.LookupsIn(e)
-	if d.o.AnyInput {
-		f.job.Lookups.Complete = false
-	}
 	f.job.Uncombined = e.Uncombined
 	f.job.Deleted = e.Deleted
 	ctx, cancel := context.WithCancel(ctx)

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -118,7 +119,8 @@ func (m *migration) explainReplay(err error) error {
 			"the sinks keep the results of the old answers", cmdline.FromInput))
 		return err
 	}
-	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && !m.o.FromInput {
+	mayLackInput := !m.o.FromInput && !errors.Is(err, schemaid.ErrWasKnown)
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodeUnreplayable && mayLackInput {
 		*e = *phrase.Advise(e, phrase.Of("the store is unchanged: keep the stored rows with %s where that applies, or restore "+
 			"the input; otherwise %s reads what the sources still hold, and %s counts only new records",
 			cmdline.Accept, cmdline.FromInput, cmdline.StartEmpty.Placeholder("STATE")))

@@ -110,6 +110,7 @@ func TestAFillSaysThatASchemaIsGone(t *testing.T) {
 	extended := totalOfRows + "CREATE MATERIALIZED VIEW squares AS SELECT sum(amount * amount) AS n FROM t;"
 	p.write("p.sql", b.withRegistry(schematest.New(t).URL)+extended)
 	contains(t, p.exits(1, "migrate"), "although it did when the batch was first computed")
+	contains(t, p.exits(1, "migrate", "--backfill", "squares", "--from-input"), "import the schema again")
 
 	p.write("p.sql", b.withRegistry(b.registry.URL)+extended)
 	p.exits(0, "migrate")
