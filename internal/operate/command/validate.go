@@ -1,9 +1,11 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,6 +73,8 @@ func validateFollowed(ctx context.Context, w io.Writer, pl *plan.Plan, format st
 	return verdict(findings)
 }
 
+const partBatchDependent = "batch_dependent"
+
 // section is one part of what validate prints.
 type section struct {
 	part, title string // in rows, and in text
@@ -90,7 +94,7 @@ func sections(pl *plan.Plan) []section {
 		{"kept", "what is kept", x.Kept},
 		{"unbounded", "state that can grow without bound", x.Unbounded},
 		{"cost", "steps that get slower as the tables grow", costRemarks(pl.Outline)},
-		{"batch_dependent", "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
+		{partBatchDependent, "results that depend on batch boundaries or timing", pl.Report.BatchDependent},
 		{"guarantee", "what is guaranteed outside", x.Guarantees},
 		{"skipped", "statements that are skipped", pl.Report.Skipped},
 	}
@@ -132,6 +136,10 @@ func writeSections(b *strings.Builder, all []section) {
 		if len(s.remarks) > 0 {
 			fmt.Fprintf(b, "\n%s\n", s.title)
 		}
+		if s.part == partBatchDependent {
+			writeByCause(b, s.remarks)
+			continue
+		}
 		width := 0
 		for _, r := range s.remarks {
 			width = max(width, len(r.What))
@@ -139,6 +147,25 @@ func writeSections(b *strings.Builder, all []section) {
 		for _, r := range s.remarks {
 			fmt.Fprintf(b, "  %-*s  %s\n", width, r.What, r.Says)
 		}
+	}
+}
+
+// writeByCause writes each cause once, above the states and steps that it affects. Causes that affect few come first,
+// because the common ones, such as late rows, apply to almost any pipeline.
+func writeByCause(b *strings.Builder, remarks []plan.Remark) {
+	var causes []string
+	affected := map[string][]string{}
+	for _, r := range remarks {
+		if affected[r.Says] == nil {
+			causes = append(causes, r.Says)
+		}
+		if !slices.Contains(affected[r.Says], r.What) {
+			affected[r.Says] = append(affected[r.Says], r.What)
+		}
+	}
+	slices.SortStableFunc(causes, func(x, y string) int { return cmp.Compare(len(affected[x]), len(affected[y])) })
+	for _, cause := range causes {
+		fmt.Fprintf(b, "  %s\n    affects %s\n", cause, strings.Join(affected[cause], ", "))
 	}
 }
 
