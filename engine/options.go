@@ -28,7 +28,10 @@ type Options struct {
 	UntilCaughtUp bool
 	// Drain makes a run with UntilCaughtUp close all windows in event time before it ends, so that their results reach
 	// the sinks. A recorded batch raises the watermarks to the end of the last open window. Records that later runs read
-	// for those windows are late. Without Drain, Status.Open lists what stays open. For timers, see [OnTimer].
+	// for those windows are late. Without Drain, Status.Open lists what stays open.
+	//
+	// It also fires all timers in event time, however far ahead they are, and the watermarks rise to the last of them.
+	// Use it only for input that has ended. See [OnTimer].
 	Drain bool
 	// Procs limits how many partitions and shards are processed at once. No result depends on it. Default: GOMAXPROCS.
 	Procs int

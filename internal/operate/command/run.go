@@ -90,7 +90,8 @@ func runCommand(a *app) *cobra.Command {
 		flags.StringVar(&r.until, "until", "", "caught-up: exit once every partition has reached its present end")
 		flags.BoolVar(&r.watch, "watch", false, "reload FILE whenever it is saved")
 		flags.BoolVar(&r.drain, "drain", false,
-			"with --until caught-up: close all event-time windows before exiting; later records for them are late")
+			"with --until caught-up, for input that has ended: move the watermark ahead until all event-time windows "+
+				"have closed and all such timers have fired; later records before it are late")
 		flags.BoolVar(&r.standby, "standby", false, "wait while another process holds the pipeline's lock and data "+
 			"directory, then take over; needs "+a.help.choose(
 			"zookeeper with role: lock, or a journal (ledger.kafka or ledger.postgres)",

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
@@ -24,11 +25,10 @@ const causesInLine = 3
 func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Outline) {
 	for _, o := range st.Open {
 		o.State = words.Label(o.State)
-		line := o.String()
-		if !o.ByBatch {
-			line += "; run with --until caught-up --drain to close what is open"
-		}
-		fmt.Fprintln(w, line)
+		fmt.Fprintln(w, o.String())
+	}
+	if advice := drainAdvice(st.Open); advice != "" {
+		fmt.Fprintln(w, advice)
 	}
 	for _, m := range st.Mirrors {
 		if m.Pending && !st.Failing {
@@ -53,6 +53,18 @@ func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Ou
 		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
 	}
 	fmt.Fprintln(w, figures)
+}
+
+// drainAdvice says what --drain would do with what is open. It returns "" if nothing waits for a watermark.
+func drainAdvice(open []engine.OpenWindows) string {
+	open = slices.DeleteFunc(slices.Clone(open), func(o engine.OpenWindows) bool { return o.ByBatch })
+	if len(open) == 0 {
+		return ""
+	}
+	last := slices.MaxFunc(open, func(a, b engine.OpenWindows) int { return a.Until.Compare(b.Until) })
+	return fmt.Sprintf("A later run continues these when more input arrives. Add --drain only if the input has ended:\n"+
+		"it moves the watermark ahead to %s, which closes windows and fires timers early,\n"+
+		"and records that arrive afterwards with an earlier time are late.", last.Until.Format(time.RFC3339Nano))
 }
 
 // maxResultNames is how many results the end of a bounded run names.
