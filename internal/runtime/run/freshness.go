@@ -82,6 +82,9 @@ func (f *freshness) catchUp(ctx context.Context) error {
 func (f *freshness) awaitSources(
 	ctx context.Context, findEnds func(context.Context) (map[batch.Partition]int64, error),
 ) error {
+	if f.s.onlyReads {
+		return nil
+	}
 	for f.hasMaster() {
 		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
 			return err

@@ -53,6 +53,8 @@ func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
 	switch st := c.term.get(); {
 	case c.ended:
 		return false, cmp.Or[error](c.result.err, errNoSources)
+	case s.onlyReads:
+		return true, nil
 	case st.exec != nil:
 		return s.starting.Load().hasLeftPrevious(st.plan)
 	case s.member != nil:

@@ -69,6 +69,7 @@ func (s *Supervisor) Status() Status {
 		st.fail(c.retrying)
 	case st.Draining || s.storeClosed():
 		st.Reasons = []string{"stopping"}
+	case s.onlyReads:
 	case c.migrating != "":
 		st.Reasons = []string{c.migrating}
 	case t.reloading: // like a pause, it leaves the process ready, so that it keeps getting reads

@@ -29,6 +29,7 @@ type Supervisor struct {
 	log       hclog.Logger
 	observers observers
 	metrics   *Metrics // nil without Config.Registerer
+	onlyReads bool     // see Inspect
 
 	store    *Store
 	progress *progress
@@ -59,9 +60,8 @@ type Supervisor struct {
 	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
 }
 
-// Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
-func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
-	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
+// newSupervisor returns a supervisor that has opened nothing yet.
+func newSupervisor(cfg Config) *Supervisor {
 	s := &Supervisor{
 		cfg: cfg, log: cfg.Logger.With("pipeline", cfg.Plan.Name),
 		progress: newProgress(), shutdown: newShutdown(), reloads: newReloads(),
@@ -80,6 +80,13 @@ func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
 	})
 	s.store = newStore(&s.cfg, s.log)
 	s.trimmer = &trimmer{plan: func() *plan.Plan { return PlanOf(s) }, store: s.store, log: s.log}
+	return s
+}
+
+// Start opens the store, unless OpensLate, and starts the run. Cancelling ctx has the effect of Drain.
+func Start(ctx context.Context, cfg Config) (_ *Supervisor, err error) {
+	cfg.Standby = cfg.Standby || cfg.Plan.Cluster != nil
+	s := newSupervisor(cfg)
 	if s.saver, err = newSaver(cfg.Plan, s.store, s.log); err != nil {
 		return nil, err
 	}
