@@ -37,7 +37,7 @@
 // To run a pipeline:
 //
 //   - Run it until its context ends: [Run]. Run it in the background of a service: [Start].
-//   - Read or follow its results: [NewReader], [ReadRows].
+//   - Read or follow its results: [NewReader], [ReadRanking], [ReadMap], [ReadRows].
 //   - Embed SQL or YAML: [FromSpec]. Read its views as structs: [ReadView], [FollowView].
 //   - Continue after bad records: [OnBadRecord], [DeadLetters].
 //   - Add backups, failover or machines: [WithSavepoints], [WithLedger], [WithCluster].

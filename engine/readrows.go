@@ -33,16 +33,21 @@ import (
 //
 // It also reads a [KeyedMap], by the name TABLE.MAP. T is then a [Result] with an entry's key and value, and key is that
 // of the updater. Its entries come in ascending order.
+//
+// [ReadRanking] and [ReadMap] read the same rows from a [Handle] in one call.
 func ReadRows[T any](ctx context.Context, p *Pipeline, snap *pebblestate.Snapshot, name string, key ...any) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		err := p.readRows(ctx, snap, name, reflect.TypeFor[T](), key, func(left any) error {
-			for _, row := range left.([]T) {
-				if !yield(row, nil) {
-					return errLoopEnded
+		t, err := p.resultTable(snap, name, reflect.TypeFor[T]())
+		if err == nil {
+			err = eachResult(ctx, t, key, func(rows []T) error {
+				for _, row := range rows {
+					if !yield(row, nil) {
+						return errLoopEnded
+					}
 				}
-			}
-			return nil
-		})
+				return nil
+			})
+		}
 		if err != nil && !errors.Is(err, errLoopEnded) {
 			yield(*new(T), err)
 		}
@@ -51,31 +56,46 @@ func ReadRows[T any](ctx context.Context, p *Pipeline, snap *pebblestate.Snapsho
 
 var errLoopEnded = errors.New("the loop has ended")
 
-func (p *Pipeline) readRows(
-	ctx context.Context, snap *pebblestate.Snapshot, name string, rows reflect.Type, key []any, take func(left any) error,
-) error {
+// resultTable returns the results of the named operator in a snapshot, as values of the type rows.
+func (p *Pipeline) resultTable(snap *pebblestate.Snapshot, name string, rows reflect.Type) (*query.Table, error) {
 	pl, err := p.runnable()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	t, err := query.NewReadGate(pl, query.ReadGateOptions{}).Table(snap, name)
-	switch {
-	case err != nil:
-		return err
-	case t.Stream != nil && t.Stream.GoType == nil && t.Stream.Unreadable != nil:
-		return t.Stream.Unreadable
-	case t.Stream == nil || t.Stream.GoType == nil:
-		return readError(name, errors.New("it is not a top-N, a join or an over window of the Go API; read a state with NewReader"))
-	case t.Stream.GoType != rows:
-		return readError(name, fmt.Errorf("its rows have the type %s, not %s", t.Stream.GoType, rows))
+	if err != nil {
+		return nil, err
 	}
-	t.Stream = new(*t.Stream)
-	t.Stream.Unreadable = nil // Go values need no columns
+	return asGoValues(t, rows)
+}
+
+// asGoValues returns a copy of t that computes values of the type rows, or an error if its operator has other results.
+func asGoValues(t *query.Table, rows reflect.Type) (*query.Table, error) {
+	name := t.Schema.Name
+	switch {
+	case t.Stream != nil && t.Stream.GoType == nil && t.Stream.Unreadable != nil:
+		return nil, t.Stream.Unreadable
+	case t.Stream == nil || t.Stream.GoType == nil:
+		const text = "it is not a top-N, a join or an over window of the Go API, or a map with the name TABLE.MAP; " +
+			"read a state with NewReader"
+		return nil, readError(name, errors.New(text))
+	case t.Stream.GoType != rows:
+		return nil, readError(name, fmt.Errorf("its rows have the type %s, not %s", t.Stream.GoType, rows))
+	}
+	typed := *t
+	typed.Stream = new(*t.Stream)
+	typed.Stream.Unreadable = nil // Go values need no columns
+	return &typed, nil
+}
+
+// eachResult passes the rows whose keys begin with the given columns to take, in pieces. t is from asGoValues.
+func eachResult[T any](ctx context.Context, t *query.Table, key []any, take func([]T) error) error {
 	prefix, err := encodePrefix(t.Schema.Key, key)
 	if err != nil {
-		return readError(name, err)
+		return readError(t.Schema.Name, err)
 	}
-	return t.Compute(ctx, query.Span{From: prefix, To: enc.PrefixEnd(prefix)}, nil, func(_ []byte, left any) error { return take(left) })
+	span := query.Span{From: prefix, To: enc.PrefixEnd(prefix)}
+	return t.Compute(ctx, span, nil, func(_ []byte, rows any) error { return take(rows.([]T)) })
 }
 
 // readableStageOf is stageOf for an operator whose results are updating. It also lets readers query the results by the

@@ -25,7 +25,7 @@ type Ranked[T any] struct {
 // on the order of arrival.
 //
 // The operator's state is called name. It holds all current rows, or only n for each group if the input is append-only.
-// [ReadRows] and the command query read the results by that name.
+// [ReadRanking], [ReadRows] and the command query read the results by that name.
 func TopN[K comparable, T any](g GroupedRows[K, T], name string, n int, order Order[T]) Updating[Ranked[T]] {
 	return TopRanks(g, name, Ranks{N: n}, order)
 }
