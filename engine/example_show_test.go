@@ -19,6 +19,7 @@ type exampleTB struct {
 func (t *exampleTB) Helper()                         {}
 func (t *exampleTB) Context() context.Context        { return context.Background() }
 func (t *exampleTB) Cleanup(f func())                { t.cleanup = append(t.cleanup, f) }
+func (t *exampleTB) Logf(string, ...any)             {}
 func (t *exampleTB) Error(args ...any)               { fmt.Println(args...) }
 func (t *exampleTB) Errorf(text string, args ...any) { fmt.Printf(text+"\n", args...) }
 func (t *exampleTB) Fatal(args ...any)               { panic(fmt.Sprint(args...)) }

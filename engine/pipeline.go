@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/plan/sinktap"
 )
 
 // Pipeline is a graph of streams from sources to states and sinks. Build it in one goroutine, and do not change it once
@@ -87,6 +88,9 @@ type Pipeline struct {
 
 	tags
 	report report
+
+	forTestKit
+	tap sinktap.Tap
 
 	compiled   *released.Plan
 	compileErr error // of FromSpec
@@ -212,7 +216,11 @@ func WithLedger(l Ledger) PipelineOption {
 // New returns an empty pipeline. Its name is also that of its data directory: a letter followed by letters, digits, "-"
 // and "_", at most 64 characters in all.
 func New(name string, opts ...PipelineOption) *Pipeline {
-	p := &Pipeline{name: name, states: plan.Roles{}, names: map[string]bool{}, timed: map[*plan.State][]*sourceDef{}, placed: map[*plan.Persist]int{}}
+	p := newPipeline(name)
+	p.states = plan.Roles{}
+	p.names = map[string]bool{}
+	p.timed = map[*plan.State][]*sourceDef{}
+	p.placed = map[*plan.Persist]int{}
 	p.versions = map[stepID]string{}
 	p.lineages = map[int]*trail{}
 	p.checkName("pipeline", name)
@@ -229,7 +237,11 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 //
 // Deprecated: its signature has a type that only this module can use. Build a pipeline with [New], or run a
 // pipeline file with [FromSpec].
-func Wrap(pl *released.Plan) *Pipeline { return &Pipeline{name: pl.Name, compiled: pl} }
+func Wrap(pl *released.Plan) *Pipeline {
+	p := newPipeline(pl.Name)
+	p.compiled = pl
+	return p
+}
 
 // Name returns the pipeline's name.
 func (p *Pipeline) Name() string { return p.name }

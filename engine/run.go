@@ -57,7 +57,6 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 	pl.Caller = cmdline.CallerOf(ctx)
 	pl.Revision.Name, pl.Revision.WantedAt = o.deployment()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), o.CacheBytes, pl.Batch.MaxBytes)
-	h := &Handle{memoryLimit: memory.Limit, schemas: compute.SchemasOf(pl)}
 	o.Logger = runLogger{o.Logger, pl.Speller()}
 	for _, w := range p.warnings {
 		o.Logger.Warn(w.Subject+": "+w.Text, "pipeline", pl.Name, "remedy", w.Remedy)
@@ -78,14 +77,20 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 			return err
 		}
 	}
-	if h.run, err = run.Start(ctx, cfg); err != nil {
+	s, err := run.Start(ctx, cfg)
+	if err != nil {
 		return nil, pl.Speller().Error(err)
 	}
+	return newHandle(s, pl, memory.Limit), nil
+}
+
+func newHandle(s *run.Supervisor, pl *plan.Plan, memoryLimit int64) *Handle {
+	h := &Handle{run: s, memoryLimit: memoryLimit, schemas: compute.SchemasOf(pl)}
 	h.sql = sync.OnceValue(func() query.SQL {
 		answers := run.ReadGateOf(h.run).Own()
-		return query.NewSQL(answers, query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memory.Limit)})
+		return query.NewSQL(answers, query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memoryLimit)})
 	})
-	return h, nil
+	return h
 }
 
 // runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/sinkorder"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/sinktap"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -64,6 +65,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	}
 	attach(s, func(b *builder) push[T] {
 		var buf *sink.Buffer
+		var tapped *sinktap.Task // nil except in a test
 		var encodeBatch func(T, *sink.Record) error
 		b.begin = append(b.begin, func(rc *rec) {
 			encodeBatch = encodeValue
@@ -72,6 +74,8 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			}
 			buf = &sink.Buffer{} // the previous batch's buffer may not have been delivered yet
 			rc.tc.Sinks[def.index] = buf
+			task := sinktap.TaskID{Stage: rc.tc.Stage, Shard: rc.tc.Shard, Partition: rc.tc.Partition}
+			tapped = p.tap.Begin(name, rc.tc.Batch.Txid, task)
 		})
 		keys := p.newOrderKeys(b, &def.order.Step)
 		sorter := sinkorder.Sender{Exchange: def.order.exchange}
@@ -85,6 +89,9 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			}
 			if !rc.try(b, step, encode) {
 				return
+			}
+			if tapped != nil {
+				tapped.Add(&r, in)
 			}
 			r.Offset = rc.offset
 			if rc.from != nil {

@@ -14,7 +14,7 @@ type specPipeline interface {
 //	file, err := spec.Load("shop.sql", spec.Options{})
 //	h, err := engine.Start(ctx, engine.FromSpec(file), engine.Options{})
 func FromSpec(file specPipeline) *Pipeline {
-	p := &Pipeline{name: file.Name()}
+	p := newPipeline(file.Name())
 	p.compiled, p.compileErr = file.Plan()
 	return p
 }

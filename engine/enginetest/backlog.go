@@ -1,6 +1,7 @@
 package enginetest
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
@@ -15,8 +16,8 @@ import (
 // to release what still waits. Backlog then compares the states, the pending timers, the rejected rows, the output of
 // the sinks and the watched streams. A failure names the first key that differs in each.
 //
-// The input must have no late records. Each run calls the functions of [engine.Call] again, so their answers must
-// depend only on the keys.
+// The input must have records, and none may be late or future. Each run calls the functions of [engine.Call] again, so
+// their answers must depend only on the keys.
 func Backlog(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	t.Helper()
 	w, err := newWorld(build(), in)
@@ -25,6 +26,9 @@ func Backlog(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	}
 	test := backlog.Test{Script: w.script, Build: w.planner(build), Watched: watchedStates(w.plan)}
 	difference, err := test.Check(t.Context())
+	if err == nil || errors.Is(err, backlog.ErrUntimely) {
+		w.checkInput(t, build)
+	}
 	if err != nil {
 		t.Fatalf("cannot compare with a backlog: %v", err)
 	}

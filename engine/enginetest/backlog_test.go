@@ -130,7 +130,7 @@ func TestBacklogAcceptsWindows(t *testing.T) {
 	enginetest.Backlog(t, views, first, enginetest.AdvanceTo(at(1, 0)), second, enginetest.AdvanceTo(at(9, 0)))
 	enginetest.Backlog(t, views, first, second.Idle("views/1"))
 	enginetest.Backlog(t, views, second, enginetest.Input{"views/1": nil}) // no window closes
-	enginetest.Backlog(t, views, enginetest.Input{})
+	expectFailure(t, "its input has no records", func(tb testing.TB) { enginetest.Backlog(tb, views, enginetest.Input{}) })
 }
 
 func TestBacklogAndLateRecords(t *testing.T) {

@@ -31,4 +31,5 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	w.checkInput(t, build)
 }

@@ -7,6 +7,10 @@
 // The pipeline runs on the real engine, with an in-memory store. Batch T is the T-th input. Batch timestamps start at
 // [Clock] and advance by a second per batch. [Input.At] and [AdvanceTo] let more time pass.
 //
+// A record whose event time is more than an hour after its batch's timestamp is rejected as future (see
+// [engine.FutureBound]). So for records with today's date, set the clock with [Input.At]. A test fails if that rejects
+// all records of a source. Other rejections are only logged.
+//
 // A result shows the states after the last batch, and [Result.At] shows them after any earlier one.
 package enginetest
 
@@ -19,6 +23,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +33,8 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/plan/sinktap"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -38,7 +45,7 @@ import (
 // has more than a value.
 type Input map[string][]string
 
-// Clock is the time of the first batch.
+// Clock is the time of the first batch, unless [Input.At] sets another. Assigning to it does not move the batches.
 var Clock = scripted.Clock
 
 // Keys of an Input that hold settings instead of records. No source can have such a name.
@@ -103,13 +110,21 @@ type Result struct {
 	// Entries are the ledger's entries, in txid order.
 	Entries []txstate.Entry
 	// snaps holds a snapshot after each batch, by txid. snaps[0] is the empty store.
-	snaps   []*pebblestate.Snapshot
-	outputs scripted.Outputs
-	plan    *plan.Plan
+	snaps    []*pebblestate.Snapshot
+	outputs  scripted.Outputs
+	sent     *sinktap.Log
+	plan     *plan.Plan
+	pipeline internals
+	script   *scripted.Script
+	// readRejected is set once the test has read rejected rows or dead letters, at any txid.
+	readRejected *atomic.Bool
 }
 
 // Run runs p on the batches. A failure fails the test. So does a stored or sent value that its own marshaler and
 // unmarshaler change. Parallel tests of pipelines with such methods take turns.
+//
+// Run logs a summary of the rejected rows. If all records of a source are rejected because the clock is too early, the
+// test fails when it ends, unless it has read the rejected rows, as with [Result.Rejected].
 func Run(t testing.TB, p *engine.Pipeline, in ...Input) *Result {
 	t.Helper()
 	r, err := Try(t, p, in...)
@@ -130,7 +145,10 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Result{t: t, db: db, outputs: scripted.Outputs{}, plan: w.plan}
+	r := &Result{
+		t: t, db: db, outputs: scripted.Outputs{}, plan: w.plan,
+		pipeline: internalsOf(p), script: w.script, readRejected: new(atomic.Bool),
+	}
 	t.Cleanup(func() {
 		for _, s := range r.snaps {
 			if err := s.Close(); err != nil {
@@ -157,14 +175,20 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 			panic(fmt.Sprintf("enginetest: txid %d committed as number %d", e.Txid, len(r.snaps)-1))
 		}
 	}}
-	runErr := checkingValues(w.plan, func() error {
-		return w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, circumstances)
+	runErr := checkingValues(w.plan, func() (err error) {
+		r.sent = r.pipeline.Tap().Record(func() {
+			err = w.script.Input().Run(t.Context(), w.script.Plan(w.plan), db, circumstances)
+		})
+		return err
 	})
 	if snapErr != nil {
 		t.Fatal(snapErr)
 	}
 	if r.Entries, err = scripted.Entries(t.Context(), db); err != nil {
 		t.Fatal(err)
+	}
+	if runErr == nil {
+		r.checkInput()
 	}
 	return r, runErr
 }
@@ -178,7 +202,10 @@ func (r *Result) At(txid batch.Txid) *Result {
 	if int64(txid) >= int64(len(r.snaps)) {
 		r.t.Fatalf("At(%d): txid %d was the last that committed", txid, r.Txid())
 	}
-	return &Result{t: r.t, db: r.db, Entries: r.Entries[:txid], snaps: r.snaps[:txid+1], outputs: r.outputs, plan: r.plan}
+	earlier := *r
+	earlier.Entries = r.Entries[:txid]
+	earlier.snaps = r.snaps[:txid+1]
+	return &earlier
 }
 
 func (r *Result) snap() *pebblestate.Snapshot { return r.snaps[len(r.snaps)-1] }
@@ -199,19 +226,30 @@ func (r *Result) has(name string) bool {
 }
 
 // Output returns the records that batch txid would send to a sink, in order. The target is not contacted and need not
-// exist.
+// exist. [Sent] returns them as Go values.
 func (r *Result) Output(name string, txid batch.Txid) []sink.Record {
 	r.t.Helper()
 	r.At(txid)
+	r.requireSink(name)
+	if name == plan.DeadLettersSink {
+		r.readRejected.Store(true)
+	}
+	return r.outputs[name][txid]
+}
+
+func (r *Result) requireSink(name string) {
+	r.t.Helper()
 	if !slices.ContainsFunc(r.plan.Sinks, func(s *plan.Sink) bool { return s.Name == name }) {
 		r.t.Fatalf("the pipeline has no sink %q", name)
 	}
-	return r.outputs[name][txid]
 }
 
 // State returns the rows of a state, as engine.ReadState does.
 func State[K comparable, V any](r *Result, name string) map[K]V {
 	r.t.Helper()
+	if name == compute.RejectedState {
+		r.readRejected.Store(true)
+	}
 	rows, err := engine.ReadSnapshot[K, V](context.Background(), r.snap(), name)
 	if err != nil {
 		r.t.Fatal(err)

@@ -45,6 +45,7 @@ type exampleT struct {
 func (*exampleT) Helper()                  {}
 func (*exampleT) Context() context.Context { return context.Background() }
 func (*exampleT) Fatal(args ...any)        { panic(fmt.Sprint(args...)) }
+func (*exampleT) Logf(string, ...any)      {}
 func (t *exampleT) Cleanup(f func())       { t.cleanups = append(t.cleanups, f) }
 
 func (t *exampleT) finish() {

@@ -27,6 +27,7 @@ type Rejected struct {
 // Rejected lists the rows rejected up to r.Txid(), ordered by source, partition and offset.
 func (r *Result) Rejected() []Rejected {
 	r.t.Helper()
+	r.readRejected.Store(true)
 	if r.Txid() == 0 {
 		return nil
 	}

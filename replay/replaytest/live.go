@@ -24,7 +24,8 @@ import (
 )
 
 // Live is the current content of the pipeline's sources, from their configured start positions. It is read into memory
-// once, in batches of the pipeline's size, and reread for one of the comparisons.
+// once, in batches of the pipeline's size, and reread for one of the comparisons. Batch timestamps are from the real
+// clock.
 type Live struct {
 	// Records is the approximate total to read; the last batch is read completely. Default: 100,000.
 	Records int64
@@ -73,7 +74,9 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	}
 }
 
-func (l Live) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
+func (l Live) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+	t.Helper()
+	ctx := t.Context()
 	pl, err := planOf(build())
 	if err != nil {
 		return nil, err
@@ -85,7 +88,11 @@ func (l Live) verify(ctx context.Context, build func() *engine.Pipeline) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	return verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.reopen})
+	differences, err := verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.reopen})
+	if err != nil || differences != nil {
+		return differences, err
+	}
+	return nil, checkInput(t, build, rec.in, remedyRealClock)
 }
 
 // recording holds the records and batches that were read from live sources.

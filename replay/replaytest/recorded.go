@@ -3,7 +3,6 @@ package replaytest
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 	"time"
 	"unicode/utf8"
 
@@ -35,7 +35,7 @@ import (
 // record, as {"fields":["a","b"]}.
 //
 // The optional batches.jsonl holds each batch's ranges, timestamp and seed. Without it, a batch reads 100 records per
-// partition, and batch timestamps begin in 2026 and advance by one second.
+// partition, and batch timestamps begin on 1 January 2026 and advance by one second. [Recorded.At] sets another start.
 type Recorded string
 
 const (
@@ -44,7 +44,23 @@ const (
 	cutRecords  = 100 // records per partition and batch, if there is no batchesFile
 )
 
-func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) ([]string, error) {
+// At returns the recording with batch timestamps that begin at clock, for records whose event times would otherwise be
+// rejected as future. A recording with a batches.jsonl has its own timestamps, and is refused.
+func (dir Recorded) At(clock time.Time) Input { return recordedAt{dir, clock} }
+
+// recordedAt is a recording with the timestamp of its first batch, which is zero for the default.
+type recordedAt struct {
+	dir   Recorded
+	clock time.Time
+}
+
+func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+	t.Helper()
+	return recordedAt{dir: dir}.verify(t, build)
+}
+
+func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+	t.Helper()
 	pl, err := planOf(build())
 	if err != nil {
 		return nil, err
@@ -53,11 +69,37 @@ func (dir Recorded) verify(ctx context.Context, build func() *engine.Pipeline) (
 	for _, s := range pl.Sources {
 		ids = append(ids, s.ID)
 	}
-	in, err := read(string(dir), ids)
+	in, err := read(string(r.dir), ids)
 	if err != nil {
 		return nil, err
 	}
-	return verify(ctx, build, in)
+	remedy, err := r.setClock(in)
+	if err != nil {
+		return nil, err
+	}
+	differences, err := verify(t.Context(), build, in)
+	if err != nil || differences != nil {
+		return differences, err
+	}
+	return nil, checkInput(t, build, in, remedy)
+}
+
+// setClock applies r.clock to the batches. It returns how the user can set a later clock.
+func (r recordedAt) setClock(in *scripted.Input) (remedy string, _ error) {
+	path := filepath.Join(string(r.dir), batchesFile)
+	if _, err := os.Stat(path); err == nil {
+		if !r.clock.IsZero() {
+			return "", fmt.Errorf("%s has the timestamps of the batches; remove that file, or the call of At", path)
+		}
+		return "record it again with replaytest.Record, or set each \"time\" in " + path, nil
+	}
+	if !r.clock.IsZero() {
+		for i := range in.Batches {
+			b := &in.Batches[i]
+			b.Time = r.clock.UTC().Truncate(time.Millisecond).Add(b.Time.Sub(scripted.Clock))
+		}
+	}
+	return "set the clock with Recorded.At, as in replaytest.Recorded(dir).At(time.Now())", nil
 }
 
 // payload is a key or a value. Its JSON is a string if it is valid UTF-8, and otherwise a base64Payload.

@@ -32,14 +32,17 @@ import (
 // Input is where the records come from: Live, Recorded or Ledger.
 type Input interface {
 	// verify runs the pipeline on the input, and returns a message for each difference.
-	verify(ctx context.Context, build func() *engine.Pipeline) (differences []string, err error)
+	// It reports the rejected rows to t.
+	verify(t testing.TB, build func() *engine.Pipeline) (differences []string, err error)
 }
 
 // Verify asserts that a pipeline's results depend only on its input. It calls build for each run, which also exposes
 // state that a function holds privately. It sets GOMAXPROCS, so do not use it in parallel tests.
+//
+// It logs a summary of the rejected rows, and fails if all records of a source are rejected as future.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
-	differences, err := in.verify(t.Context(), build)
+	differences, err := in.verify(t, build)
 	for _, d := range differences {
 		t.Errorf("%s", d)
 	}
@@ -59,7 +62,9 @@ func verify(ctx context.Context, build func() *engine.Pipeline, in *scripted.Inp
 // the states. The sources must still hold the records, and no process may be using the directory.
 type Ledger string
 
-func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (differences []string, err error) {
+func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline) (differences []string, err error) {
+	t.Helper()
+	ctx := t.Context()
 	name := build().Name()
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: filepath.Join(string(dir), name), Pipeline: name, ReadOnly: true})
 	if err != nil {
@@ -82,7 +87,7 @@ func (dir Ledger) verify(ctx context.Context, build func() *engine.Pipeline) (di
 			return nil, err
 		}
 	}
-	return nil, nil
+	return nil, checkLedger(t, build, db)
 }
 
 // errNoInput returns the error for an empty input, with which a test would pass without checking anything.
