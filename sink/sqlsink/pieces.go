@@ -11,10 +11,11 @@ import (
 // take well within that time. They all belong to one transaction.
 
 const (
-	// firstPieceRows is the size of a piece until the table has shown its speed.
+	// firstPieceRows is the size of a piece until the table has shown its speed. Only a timeout makes pieces smaller,
+	// because a statement can be slow whatever its size, as with a trigger that refreshes a materialized view.
 	firstPieceRows = 4096
 	// piecesPerTimeout is the sink's timeout divided by the time that a piece should take.
-	piecesPerTimeout = 10
+	piecesPerTimeout = 5
 	// pieceGrowth is the most by which a piece exceeds an earlier one. It also divides a piece that has timed out.
 	pieceGrowth = 16
 	// mostRelated is the most rows by which a piece is extended, to keep those of one source record together.
@@ -56,16 +57,19 @@ func (p *pieceSize) first(rows []*row) []*row {
 // note learns from a piece that has ended with err. timeout is the limit of a statement.
 func (p *pieceSize) note(rows int, took, timeout time.Duration, err error) {
 	target := timeout / piecesPerTimeout
-	fitting := int(min(float64(rows)*float64(target)/float64(max(took, 1)), float64(rows*pieceGrowth)))
+	fitting := func(d time.Duration) int {
+		return int(min(float64(rows)*float64(d)/float64(max(took, 1)), float64(rows*pieceGrowth)))
+	}
 	switch {
 	case err != nil && took >= timeout-target: // a wait for a lock ends sooner
 		p.ceiling = max(rows/pieceGrowth, 1)
 		p.estimate = p.ceiling
 	case err != nil:
-	case took <= target:
-		p.estimate = max(p.rows(), fitting)
-	case rows > 1: // a single row cannot be divided, and may only have waited
-		p.estimate = max(fitting, p.rows()/pieceGrowth, 1)
+	case took > target && rows > firstPieceRows:
+		p.estimate = max(fitting(target), firstPieceRows)
+	default:
+		regained := min(fitting(timeout/2), firstPieceRows)
+		p.estimate = max(p.rows(), fitting(target), regained)
 	}
 }
 

@@ -59,6 +59,30 @@ func TestPiecesFitTheTimeout(t *testing.T) {
 	}
 }
 
+func TestAStatementThatIsAlwaysSlowKeepsItsRows(t *testing.T) {
+	for _, took := range []time.Duration{4 * time.Second, 7 * time.Second, 25 * time.Second} {
+		var p pieceSize
+		for range 100 {
+			p.note(p.rows(), took, DefaultTimeout, nil)
+		}
+		if p.rows() < firstPieceRows {
+			t.Errorf("a piece has %d rows if each statement takes %s", p.rows(), took)
+		}
+	}
+}
+
+func TestSlowStatementsRegainTheirRowsAfterATimeout(t *testing.T) {
+	var p pieceSize
+	p.note(10, DefaultTimeout, DefaultTimeout, context.DeadlineExceeded)
+	p.committed()
+	for range 20 {
+		p.note(p.rows(), 7*time.Second, DefaultTimeout, nil)
+	}
+	if p.rows() != firstPieceRows {
+		t.Errorf("a piece has %d rows", p.rows())
+	}
+}
+
 func TestAPieceEndsBetweenSourceRecords(t *testing.T) {
 	p := pieceSize{estimate: 3}
 	var pairs, unnumbered []*row
