@@ -14,6 +14,9 @@ import (
 // A recorded batch cannot change, so one that is too large for a target would time out forever. The output of a batch is
 // therefore compared with what each target has managed, before the batch is recorded. Only the choice of ranges depends
 // on this, and the ledger records those.
+//
+// The windows and timers that a batch's watermark releases are emitted by the next batch, which cannot shrink them. So
+// they count as output of the batch that releases them.
 
 // Unlimited is the result of Sizer.Limit while no target restricts the batches.
 const Unlimited = math.MaxInt64
@@ -29,6 +32,9 @@ type Sizer struct {
 	loads []*load
 	// offeredAt is when the slots of a cluster last finished preparing a batch.
 	offeredAt time.Time
+	// released is compute.Program.Released for the last admitted batch, which is releasedBy.
+	released   int64
+	releasedBy batch.Txid
 }
 
 // load is what a Sizer knows about one target.
@@ -42,6 +48,8 @@ type load struct {
 	excess size
 	// suspect counts the records of excess that no accepted batch has read yet. They yield all its rows.
 	suspect int64
+	// share is the fraction of the released rows that last reached the target.
+	share float64
 }
 
 // size is the input of a batch, and its output for one target.
@@ -64,7 +72,7 @@ func (s *Sizer) add(t *target, output func(*compute.Result) *sink.Output) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loads = append(s.loads, &load{name: t.name, output: output, meter: capacity.NewMeter(deadline)})
+	s.loads = append(s.loads, &load{name: t.name, output: output, meter: capacity.NewMeter(deadline), share: 1})
 }
 
 // Limit returns the most records that the batch with a txid should have, or Unlimited.
@@ -102,21 +110,36 @@ func (s *Sizer) Rows() int64 {
 // under a Limit that is at most half as high. planned is the Limit of this attempt. A batch that is fixed is always
 // admitted.
 func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
-	if res.Counts.Read == 0 {
-		return true
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.loads) == 0 {
+		return true
+	}
+	released := s.program.Released(res)
 	admitted := true
 	for _, l := range s.loads {
 		found := size{records: res.Counts.Read}
-		if out := l.output(res); out != nil && out.Count > 0 {
+		out := l.output(res)
+		if out != nil {
 			found.rows = out.Count
+		}
+		if s.released > 0 && s.releasedBy+1 == res.Job.Txid {
+			l.share = min(float64(found.rows)/float64(s.released), 1)
+		}
+		if found.records == 0 {
+			continue
+		}
+		if found.rows > 0 {
 			l.meter.Combining = found.rows < found.records && !s.comesFromSource(out)
 		}
+		found.rows = max(found.rows, int64(l.share*float64(released)))
 		if !l.admit(found, planned, fixed) {
 			admitted = false
 		}
+	}
+	if admitted {
+		s.released = released
+		s.releasedBy = res.Job.Txid
 	}
 	return admitted
 }

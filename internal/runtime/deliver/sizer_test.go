@@ -31,7 +31,8 @@ func (b sizedBacklog) run(t *testing.T) (r sizedRun) {
 		limit := s.Limit(batch.Txid(r.batches + 1))
 		to := min(from+max(min(limit, mostRecords), b.least), b.records)
 		out := &sink.Output{Count: b.rows(from, to)}
-		res := &compute.Result{Outputs: []*sink.Output{out}}
+		job := &compute.Job{Batch: &batch.Batch{Txid: batch.Txid(r.batches + 1)}}
+		res := &compute.Result{Job: job, Outputs: []*sink.Output{out}}
 		res.Counts.Read = to - from
 		if !s.Admit(res, limit, false) {
 			r.discarded++

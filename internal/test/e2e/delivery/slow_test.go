@@ -243,6 +243,35 @@ sources: {in: {kafka: {topics: [t]}, decode: json, types: {k: string}}}
 	}
 }
 
+func timedRecord(key string, minute int) string {
+	at := time.Unix(0, 0).UTC().Add(time.Duration(minute) * time.Minute)
+	return fmt.Sprintf(`{"k":%q,"at":%q}`, key, at.Format(time.RFC3339))
+}
+
+// The rows that a watermark releases are output of the next batch, however few records that one has.
+func TestABacklogOfWindowsReachesASlowService(t *testing.T) {
+	const pipeline = `CREATE TABLE items (k text, at timestamptz) WITH (connector = 'file', paths = 'in.jsonl',
+	format = 'json', event_time = 'at', lateness = '0s');
+CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
+	for name, query := range map[string]string{
+		"windows": "SELECT k, count(*) AS n FROM items, tumble(at, interval '1 minute') GROUP BY window_start, k",
+		"timers":  "SELECT k, count(*) OVER (PARTITION BY k ORDER BY at) AS n FROM items",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSlowService(t)
+			j := e2e.SQLJob(t, fmt.Sprintf(pipeline, s.url, query))
+			const rowsPerMinute = 50
+			records := slowKeys()
+			for i, key := range records {
+				records[i] = timedRecord(key, i/rowsPerMinute)
+			}
+			j.Put("in.jsonl", e2e.Lines(append(records, timedRecord("last", len(records)))...))
+			drainWithAKill(t, untilCaughtUp(j), slowDestination{arrived: s.passed.Load, keys: s.taken})
+		})
+	}
+}
+
 func TestKafkasTransactionDoesNotWaitForASlowTable(t *testing.T) {
 	t.Parallel()
 	const rows = 2000 // one batch
