@@ -110,7 +110,7 @@ func (p *planner) chooseHeldClocks(b *batch.Batch) {
 
 // progressOf returns the progress of a source's partitions, including batch b.
 func (p *planner) progressOf(em emitter.Emitter, b *batch.Batch) (all []catchup.Partition) {
-	for _, st := range em.Status() {
+	for _, st := range p.withLeftOut(em.Status()) {
 		committed, _ := p.line.position(st.Partition)
 		_, moves := slices.BinarySearchFunc(b.Ranges, st.Partition, batch.Range.Compare)
 		reading := moves || p.cursorOf(st.Partition) > committed.Next

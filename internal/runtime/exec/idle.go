@@ -33,7 +33,7 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 		if rule == nil {
 			continue
 		}
-		all := withSequences(p.aligner().status(em))
+		all := p.withLeftOut(withSequences(p.aligner().status(em)))
 		unread += p.countUnread(em.ID(), all)
 		hasArchive = hasArchive || p.hasArchive[em.ID()]
 		active = append(active, batch.Partition{Source: em.ID()})

@@ -61,6 +61,7 @@ type planner struct {
 	shrunkTo   int64                                // overflows.limit for the batch that is being planned
 	forCalls   int64                                // calls.Batch.Limit for the batch that is being planned
 	forTargets int64                                // deliver.Sizer.Limit for the batch that is being planned
+	leftOut    map[string]map[batch.Partition]bool  // by source, until its next ranges are requested: see leaveOutRanges
 	rekeyAt    batch.Txid                           // the batch that changes the keys of a sink, or 0
 
 	// The same holds for these, except that their lengths are fixed once open has returned.
@@ -118,6 +119,7 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		active:   make([]int, len(e.plan.Sources)),
 		loading:  map[string]map[batch.Partition]int64{},
 		added:    map[string]map[batch.Partition]int64{},
+		leftOut:  map[string]map[batch.Partition]bool{},
 		cursors:  map[batch.Partition]*cursor{},
 		known:    map[string]int{},
 		shedding: map[string]archive.Source{},
@@ -382,6 +384,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		b.Ranges, limit = nil, lower
 		p.chooseRanges(b, limit, records)
 	}
+	p.leaveOutRanges(b)
 	p.perRange = limit.Bytes
 	if err := p.aligner().chooseAligned(ctx, b, limit); err != nil {
 		return false, err
@@ -500,6 +503,7 @@ func (p *planner) chooseRanges(b *batch.Batch, limit emitter.Limit, records int6
 		if p.isPaused(em.ID()) {
 			continue
 		}
+		delete(p.leftOut, em.ID())
 		n := 0
 		for _, part := range em.Partitions() {
 			from := p.cursorOf(part)

@@ -3,7 +3,11 @@ package exec
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
@@ -20,6 +24,61 @@ var errTooMuchOutput = errors.New("the batch has more output than a target is kn
 // waitsForTargets reports whether the next batch must wait for a commit, if n batches are in flight.
 func (p *planner) waitsForTargets(n int) bool {
 	return p.forTargets != deliver.Unlimited && n >= pacedBatches
+}
+
+// leaveOutRanges removes ranges from a batch that has more of them than it may have records, as with a backlog of many
+// small files. Each source keeps its share. It lists their partitions in p.leftOut, because the emitters count those
+// ranges as planned.
+func (p *planner) leaveOutRanges(b *batch.Batch) {
+	all := int64(len(b.Ranges))
+	if all <= p.forTargets {
+		return
+	}
+	bySource := map[string][]batch.Range{}
+	for _, r := range b.Ranges {
+		bySource[r.Source] = append(bySource[r.Source], r)
+	}
+	b.Ranges = nil
+	for _, i := range p.awake {
+		em := p.sources.emitters[i]
+		ranges := bySource[em.ID()]
+		if len(ranges) == 0 {
+			continue
+		}
+		p.sortByTurn(em, ranges)
+		kept := max(int64(len(ranges))*p.forTargets/all, 1)
+		b.Ranges = append(b.Ranges, ranges[:kept]...)
+		leftOut := map[batch.Partition]bool{}
+		for _, r := range ranges[kept:] {
+			leftOut[r.Partition] = true
+		}
+		p.leftOut[em.ID()] = leftOut
+	}
+}
+
+// sortByTurn puts the ranges of the partitions first that have waited longest. The files of a sequence keep their
+// order.
+func (p *planner) sortByTurn(em emitter.Emitter, ranges []batch.Range) {
+	if slices.ContainsFunc(em.Status(), func(st emitter.Status) bool { return st.Dormant }) {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	sorting.Stable(ranges, func(a, b batch.Range) int {
+		return p.cursors[a.Partition].quietSince.Compare(p.cursors[b.Partition].quietSince)
+	})
+}
+
+// withLeftOut corrects the status of the partitions whose ranges have been left out, so that they hold back watermarks
+// and clocks.
+func (p *planner) withLeftOut(all []emitter.Status) []emitter.Status {
+	for i := range all {
+		if st := &all[i]; p.leftOut[st.Partition.Source][st.Partition] {
+			st.AtEnd = false
+			st.Dormant = false
+		}
+	}
+	return all
 }
 
 // checkCapacity fails with errTooMuchOutput if a batch is too large for a target, and can still shrink.

@@ -248,6 +248,47 @@ func timedRecord(key string, minute int) string {
 	return fmt.Sprintf(`{"k":%q,"at":%q}`, key, at.Format(time.RFC3339))
 }
 
+// A batch has at least one record of each partition that it reads, so it must not read them all. Those that it leaves
+// out must still hold the watermark back, and keep their place in a sequence.
+func TestABacklogOfManyFilesReachesASlowService(t *testing.T) {
+	const files = 500
+	const pipeline = `CREATE TABLE items (k text, at timestamptz) WITH (connector = 'file', paths = 'in*.jsonl',
+	format = 'json', event_time = 'at', lateness = '0s', idle = '1ms'%s);
+CREATE TABLE hook WITH (connector = 'http', url = '%s') AS SELECT k FROM items;
+CREATE MATERIALIZED VIEW minutes AS SELECT count(*) FROM items, tumble(at, interval '1 minute') GROUP BY window_start;`
+	for name, settings := range map[string]string{"in any order": "", "in a sequence": ", order = 'name'"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSlowService(t)
+			j := e2e.SQLJob(t, fmt.Sprintf(pipeline, settings, s.url))
+			keys := slowKeys()[:files]
+			for i, key := range keys {
+				minute := i
+				if settings == "" {
+					minute = files - i
+				}
+				j.Put(fmt.Sprintf("in%03d.jsonl", i), e2e.Lines(timedRecord(key, minute)))
+			}
+			j.Run(0)
+			taken := s.taken()
+			if settings == "" {
+				slices.Sort(taken)
+			}
+			if !slices.Equal(taken, keys) {
+				t.Errorf("the service has %v", taken)
+			}
+			if s.first > 200 {
+				t.Errorf("the first request has %d rows", s.first)
+			}
+			for _, entry := range j.Ledger() {
+				if entry.Late > 0 {
+					t.Errorf("%d rows of batch %d were late", entry.Late, entry.Txid)
+				}
+			}
+		})
+	}
+}
+
 // The rows that a watermark releases are output of the next batch, however few records that one has.
 func TestABacklogOfWindowsReachesASlowService(t *testing.T) {
 	const pipeline = `CREATE TABLE items (k text, at timestamptz) WITH (connector = 'file', paths = 'in.jsonl',
