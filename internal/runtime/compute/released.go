@@ -12,10 +12,9 @@ func (p *Program) Released(res *Result) (rows int64) {
 		}
 	}
 	for st := range p.WithTimers(c.Wakes) {
-		set := res.SetOf(st.Schema.Name)
 		wake, _ := c.Wakes.Of(st.Schema.Name)
-		if set != nil && st.Clock == plan.ClockEvent && wake <= c.Times.Least(st.TimeSources) {
-			rows += set.Writes
+		if st.Clock == plan.ClockEvent && wake <= c.Times.Least(st.TimeSources) {
+			return max(rows, res.Counts.Read) // an operator can hold any number of rows in one write
 		}
 	}
 	return rows

@@ -48,7 +48,8 @@ type load struct {
 	excess size
 	// suspect counts the records of excess that no accepted batch has read yet. They yield all its rows.
 	suspect int64
-	// share is the fraction of the released rows that last reached the target.
+	// share is the fraction of the released rows that reaches the target. It falls only by halves, because the first
+	// timers of a backlog can be much fewer than those that follow.
 	share float64
 }
 
@@ -124,7 +125,8 @@ func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
 			found.rows = out.Count
 		}
 		if s.released > 0 && s.releasedBy+1 == res.Job.Txid {
-			l.share = min(float64(found.rows)/float64(s.released), 1)
+			seen := float64(found.rows) / float64(s.released)
+			l.share = min(max(seen, l.share/2), 1)
 		}
 		if found.records == 0 {
 			continue

@@ -296,7 +296,7 @@ func TestABacklogOfWindowsReachesASlowService(t *testing.T) {
 CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
 	for name, query := range map[string]string{
 		"windows": "SELECT k, count(*) AS n FROM items, tumble(at, interval '1 minute') GROUP BY window_start, k",
-		"timers":  "SELECT k, count(*) OVER (PARTITION BY k ORDER BY at) AS n FROM items",
+		"timers":  "SELECT k, count(*) OVER (ORDER BY at) AS n FROM items",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
