@@ -2,8 +2,8 @@ package compute
 
 import "github.com/tridentd/tridentd/internal/plan"
 
-// Released estimates how many of the rows that a batch has stored are released by the watermark that it leaves. The next
-// batch emits those, whatever its own input is.
+// Released estimates how many of the rows that a batch has stored are released by the watermark that it leaves. The
+// next batch emits those, whatever its own input is.
 func (p *Program) Released(res *Result) (rows int64) {
 	c := res.Carry
 	for _, st := range p.Windowed {
