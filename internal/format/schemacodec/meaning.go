@@ -15,11 +15,15 @@ type Meaning struct {
 	Dynamic bool
 	// Date is set for a date of Avro, which is read as a timestamp.
 	Date bool
-	// Duration is set for a duration of Avro, which is read as bytes.
-	Duration bool
 	// Precision and Scale are those of a decimal of Avro.
 	Precision, Scale int
+
+	isDuration bool
 }
+
+// IsDuration reports whether a field is a duration of Avro, which is read as bytes. It is a function because the public
+// API reaches the members of Meaning.
+func IsDuration(m Meaning) bool { return m.isDuration }
 
 // Meaning returns the Meaning of the field with the given path.
 func (s *AvroSchema) Meaning(path string) Meaning {
@@ -40,7 +44,7 @@ func (s *AvroSchema) Meaning(path string) Meaning {
 	if t.logical != plainType {
 		return Meaning{Date: t.logical == logicalDate, Precision: t.digits, Scale: t.scale}
 	}
-	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion, Duration: t.isDuration}
+	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion, isDuration: t.isDuration}
 }
 
 // Meaning returns the Meaning of the field with the given path.

@@ -40,7 +40,7 @@ func (d *Encode) convertLength(column string, t sqlfunc.Type, x *scalar.Expr) *s
 	switch m := d.meaningOf(column); {
 	case m.Unit != 0:
 		return sqlfunc.InUnits(x, t, m.Unit)
-	case m.Duration && t.Kind == sqlfunc.Interval.Kind:
+	case schemacodec.IsDuration(m) && t.Kind == sqlfunc.Interval.Kind:
 		return sqlfunc.AsAvroDuration(x, t)
 	}
 	return nil
