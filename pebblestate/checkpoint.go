@@ -21,7 +21,8 @@ import (
 //
 // The copy of a placed store is whole: it includes the rows of the slots, which takes time in proportion to their size.
 //
-// After an error, dir may hold a complete copy, or a partial one that is not recognized as a database.
+// A failure of the copy, including the removal of dir meanwhile, does not affect the database. After an error, the copy
+// is removed. After a crash, dir may hold a complete copy, or a partial one that is not recognized as a database.
 func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	o := &db.opts
 	if err := ctx.Err(); err != nil {
@@ -39,6 +40,25 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err := makeDir(o.FS, dir); err != nil {
 		return 0, err
 	}
+	txid, err := db.checkpointInto(ctx, dir)
+	if err != nil {
+		removeCopy(o.FS, dir)
+	}
+	return txid, err
+}
+
+// removeCopy removes a copy that has failed, if it can. A client that has left cannot do that, and the links would keep
+// obsolete files on the disk.
+func removeCopy(fsys vfs.FS, dir string) {
+	// Without FORMAT, what remains after a crash is not taken for a database.
+	if err := fsys.Remove(fsys.PathJoin(dir, formatName)); err == nil || errors.Is(err, fs.ErrNotExist) {
+		_ = fsys.RemoveAll(dir) // the caller reports the error of the copy
+	}
+}
+
+// checkpointInto makes a checkpoint in an empty directory.
+func (db *DB) checkpointInto(ctx context.Context, dir string) (batch.Txid, error) {
+	o := &db.opts
 	if err := writeFile(o.FS, dir, creatingName, nil); err != nil {
 		return 0, err
 	}
@@ -150,11 +170,17 @@ func copyPebble(p *pebble.DB, dir string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			failed, ok := r.(error)
-			if !ok || !platform.IsDiskFull(failed) && !errors.Is(failed, syscall.EIO) && !errors.Is(failed, fs.ErrPermission) {
+			if !ok || !isFileError(failed) {
 				panic(r)
 			}
 			err = failed
 		}
 	}()
 	return p.Checkpoint(dir)
+}
+
+// isFileError reports whether err comes from the file system.
+func isFileError(err error) bool {
+	_, isErrno := errors.AsType[syscall.Errno](err)
+	return isErrno || platform.IsDiskFull(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)
 }

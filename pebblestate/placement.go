@@ -255,18 +255,21 @@ func (r noRemote) Copy(context.Context, Point, PutRows) error             { retu
 
 // completeCopy turns dir, a Pebble checkpoint of the snapshot, into a standalone store. It adds the rows of the slots,
 // and removes the placement and the journal's mark.
-func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
+func (s *Snapshot) completeCopy(ctx context.Context, dir string) error {
+	return writeCopy(ctx, &s.db.opts, dir, s.addRemoteRows)
+}
+
+// addRemoteRows does the work of completeCopy in the open checkpoint p.
+func (s *Snapshot) addRemoteRows(ctx context.Context, p *pebble.DB) error {
 	o := &s.db.opts
-	p, err := openPebble(dir, pebbleOptions(o, newFence(o, dir, func(error) {}), logger{o.Logger, o.Fatal}, nil))
-	if err != nil {
-		return err
-	}
-	defer func() { err = also(err, p.Close()) }()
 	b := p.NewBatch()
 	if err := errors.Join(deleteRemote(s.v, b), b.Delete(keyPlacement, nil), b.Delete(keyMark, nil)); err != nil {
 		return err
 	}
 	put := func(name string, rows []Row) error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
 		t := s.v.states[name] // an earlier release may have run it without placing it
 		if t == nil {
 			return batch.NewError(batch.Permanent, batch.CodeInternal, "checkpoint",
@@ -298,5 +301,5 @@ func (s *Snapshot) completeCopy(ctx context.Context, dir string) (err error) {
 	if err := b.Commit(pebble.Sync); err != nil {
 		return err
 	}
-	return p.Flush()
+	return flushCopy(ctx, p)
 }
