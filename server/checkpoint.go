@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -30,7 +29,11 @@ func (s *Server) checkpoint(c Checkpointer, w http.ResponseWriter, r *http.Reque
 			errors.New("dir isn't an absolute path"), "pass the full path of the directory to create"))
 		return
 	}
-	txid, err := c.Checkpoint(r.Context(), dir)
+	var txid batch.Txid
+	err := s.within(s.costs.copy, w, r, func(ctx context.Context) (err error) {
+		txid, err = c.Checkpoint(ctx, dir)
+		return err
+	})
 	if err != nil {
 		s.fail(w, err)
 		return
@@ -40,15 +43,10 @@ func (s *Server) checkpoint(c Checkpointer, w http.ResponseWriter, r *http.Reque
 }
 
 // Checkpoint makes the daemon copy its store to dir, an absolute path that must not exist, and returns the copy's txid.
+// It waits until ctx ends, because the copy of a cluster's store takes time in proportion to its size.
 func (c *Client) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
-	resp, err := c.do(ctx, http.MethodPost, "/api/v1/checkpoint?"+url.Values{"dir": {dir}}.Encode(), jsonType)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	var a checkpointed
-	if err := json.NewDecoder(resp.Body).Decode(&a); err != nil {
-		return 0, cutOff(err)
-	}
-	return a.Txid, nil
+	var answer checkpointed
+	path := "/api/v1/checkpoint?" + url.Values{"dir": {dir}}.Encode()
+	err := c.withoutTimeout().callJSON(ctx, http.MethodPost, path, &answer)
+	return answer.Txid, err
 }

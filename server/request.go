@@ -23,6 +23,10 @@ const (
 	MaxLimit = 10_000
 )
 
+// unlimited is the time limit of a request that copies all states, and so may take any time. It ends when its client
+// leaves.
+const unlimited = 365 * 24 * time.Hour
+
 // cost bounds the requests of one kind, so that clients cannot starve the pipeline.
 type cost struct {
 	limit time.Duration // of one request
@@ -38,6 +42,7 @@ type costs struct {
 	download cost // streams from the store at the client's pace
 	sql      cost // most of these wait: the backend computes only a few at once
 	save     cost
+	copy     cost // copies the store for a command on the same machine
 	reload   cost // these take turns in the backend
 	compare  cost // copies tables, and needs a replication slot
 	streams  chan struct{}
@@ -51,7 +56,8 @@ func newCosts() costs {
 		replay:   cost{limit: MaxExplainTimeout + 30*time.Second, slots: make(chan struct{}, 2), store: true},
 		download: cost{limit: 30 * time.Minute, slots: make(chan struct{}, 16)},
 		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 256), store: true},
-		save:     cost{limit: time.Hour, slots: make(chan struct{}, 1), store: true},
+		save:     cost{limit: unlimited, slots: make(chan struct{}, 1), store: true},
+		copy:     cost{limit: unlimited},
 		reload:   cost{limit: 24 * time.Hour, slots: make(chan struct{}, 16)},
 		compare:  cost{limit: 24 * time.Hour, slots: make(chan struct{}, 1), store: true},
 		streams:  make(chan struct{}, 64),
