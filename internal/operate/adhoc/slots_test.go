@@ -87,6 +87,8 @@ func (w *slotWorld) moveToSlots() {
 	w.check(w.db.Place(w.Context(), p))
 	snap := must(w.db.Snapshot())
 	defer snap.Close()
+	seeder := share.NewSeeder(w.homes)
+	defer seeder.Close()
 	for slot := range w.shares {
 		store := pebblestate.Options{Dir: w.TempDir(), Pipeline: "p"}
 		s, _, err := share.Open(w.Context(), share.Config{Slot: slot, Slots: slotCount, Journal: emptyJournal{}, Store: store})
@@ -94,7 +96,7 @@ func (w *slotWorld) moveToSlots() {
 		w.Cleanup(func() { _ = s.Close() })
 		w.shares[slot] = s
 		w.check(s.Seed(w.Context(), p.Generation, snap.Txid(), func(ctx context.Context, request []byte) ([]byte, error) {
-			return share.ServeSeed(ctx, w.db, w.homes, request)
+			return seeder.Serve(ctx, w.db, request)
 		}))
 	}
 	p.Seeded = true

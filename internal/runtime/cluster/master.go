@@ -48,7 +48,8 @@ type Master struct {
 	worker *Worker
 	cfg    MasterConfig
 	homes  map[string]func(key []byte) int // the result of compute.Homes for cfg.Plan
-	stop   func()                          // set by Start
+	seeder *share.Seeder
+	stop   func() // set by Start
 	closed chan struct{}
 	pauses pauseRequests
 
@@ -69,10 +70,11 @@ var _ remote.Colocated = (*Master)(nil)
 
 // NewMaster returns a master that has not started.
 func (w *Worker) NewMaster(cfg MasterConfig) *Master {
+	homes := compute.Homes(cfg.Plan, plan.DefaultShards)
 	return &Master{
 		worker: w, cfg: cfg, stop: func() {}, attempts: map[batch.Txid]batch.Attempt{},
 		calls: map[protocol.Run]chan protocol.Completion{}, awaited: make([]time.Time, w.slots),
-		reported: make(chan struct{}, 1), closed: make(chan struct{}), homes: compute.Homes(cfg.Plan, plan.DefaultShards),
+		reported: make(chan struct{}, 1), closed: make(chan struct{}), homes: homes, seeder: share.NewSeeder(homes),
 	}
 }
 
@@ -129,6 +131,7 @@ func (m *Master) Close() {
 	close(m.closed)
 	m.pauses.close()
 	m.stop()
+	m.seeder.Close()
 	m.carry(func(courier *protocol.Courier) {
 		courier.Close()
 		m.courier = nil
@@ -240,7 +243,7 @@ func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]b
 		if err != nil {
 			return nil, errNotYet
 		}
-		return share.ServeSeed(ctx, db, m.homes, request)
+		return m.seeder.Serve(ctx, db, request)
 	case askTable:
 		return m.cfg.ServeTable(request)
 	case askPause:

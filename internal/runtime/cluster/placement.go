@@ -79,6 +79,7 @@ func (m *Master) Place(ctx context.Context, fresh bool) error {
 	if err := m.await(ctx, (*protocol.Master).AllPlaced); err != nil {
 		return err
 	}
+	defer m.seeder.Close()
 	p.Seeded = true
 	return m.announce(ctx, db, p)
 }

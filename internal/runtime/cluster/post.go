@@ -32,7 +32,7 @@ type subject uint8
 
 const (
 	askRows     subject = iota + 1 // a slot answers with share.Share.Serve
-	askSeed                        // the master answers with share.ServeSeed
+	askSeed                        // the master answers with share.Seeder.Serve
 	askTable                       // the master answers with exec.Executor.ServeTable
 	askStatus                      // the master answers with its masterView
 	askPause                       // the master calls pauseRequests.apply, and answers with its masterView

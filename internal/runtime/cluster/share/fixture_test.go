@@ -147,6 +147,7 @@ type cluster struct {
 	t        *testing.T
 	rand     *rand.Rand
 	master   *pebblestate.DB
+	seeder   *Seeder
 	journals [testSlots]*memoryJournal
 	disks    [testSlots]*vfs.MemFS
 	shares   [testSlots]*Share
@@ -164,6 +165,7 @@ func storeOn(fs vfs.FS, dir string) pebblestate.Options {
 // newCluster returns a whole store and empty slots.
 func newCluster(t *testing.T, seed uint64) *cluster {
 	c := &cluster{t: t, rand: rand.New(rand.NewPCG(seed, 1)), want: rows{"counts": {}, "nodes": {}, "local": {}}}
+	c.seeder = NewSeeder(testHomes)
 	o := storeOn(vfs.NewMem(), "/master")
 	home := func(name string, key []byte) int {
 		if testHomes[name] == nil {
@@ -185,6 +187,7 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 		for _, s := range c.shares {
 			c.must(s.Close())
 		}
+		c.seeder.Close()
 		c.must(c.master.Close())
 	})
 	return c
@@ -235,7 +238,7 @@ func (c *cluster) crashed(slot int) *vfs.MemFS {
 }
 
 func (c *cluster) ask(ctx context.Context, request []byte) ([]byte, error) {
-	return ServeSeed(ctx, c.master, testHomes, request)
+	return c.seeder.Serve(ctx, c.master, request)
 }
 
 func placement(generation uint64, seeded bool) pebblestate.Placement {

@@ -12,12 +12,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-const (
-	// pageBytes is the size of keys and values at which a page ends.
-	pageBytes = 512 << 10
-	// pageWork is the size of the rows after which a page ends even if it has skipped most of them.
-	pageWork = 16 << 20
-)
+// pageBytes is the size of keys and values at which a page ends.
+const pageBytes = 512 << 10
 
 // pageTime ends a page of a dump that another process waits for. If a request is not answered in time, its seed or copy
 // fails, and the next attempt meets the same page. It is a variable for tests.
@@ -145,8 +141,8 @@ func scanBackward(
 type dump struct {
 	snap   *pebblestate.Snapshot
 	shards int
-	// wanted selects states and their rows. If it is nil, all are read.
-	wanted map[string]func(key []byte) bool
+	// states selects the states. If it is nil, all are read.
+	states map[string]bool
 	// deadline, if not zero, ends the page once it has passed and a row or a shard has been read.
 	deadline time.Time
 }
@@ -161,12 +157,10 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 	}
 	p := page{shards: d.shards}
 	size := 0
-	work := 0
 	hasReadShard := false
 	first, _ := slices.BinarySearch(names, from.state)
 	for _, name := range names[first:] {
-		wanted := d.wanted[name]
-		if d.wanted != nil && wanted == nil {
+		if d.states != nil && !d.states[name] {
 			continue
 		}
 		if name != from.state {
@@ -186,51 +180,14 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 				if err != nil {
 					return page{}, err
 				}
-				if size >= pageBytes || work >= pageWork || work > 0 && d.isLate() {
+				if size >= pageBytes || len(p.rows) > 0 && d.isLate() {
 					p.more, p.next = true, cursor{name, from.shard, row.Key}
 					return p, nil
 				}
-				n := len(row.Key) + len(row.Value)
-				work += n
-				if wanted == nil || wanted(row.Key) {
-					p.rows = append(p.rows, row)
-					size += n
-				}
+				p.rows = append(p.rows, row)
+				size += len(row.Key) + len(row.Value)
 			}
 		}
 	}
 	return p, context.Cause(ctx)
-}
-
-// ServeSeed answers a request of Share.Seed from the master's store, which must be placed but not yet seeded.
-func ServeSeed(
-	ctx context.Context, db rowReader, homes map[string]func([]byte) int, request []byte,
-) ([]byte, error) {
-	q, err := decodeRequest(request)
-	if err != nil {
-		return nil, err
-	}
-	snap, err := db.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close() //nolint:errcheck // it only reads
-	placed := snap.Placement()
-	if q.op != opSeed || placed.Seeded || placed.Generation != q.at.Generation || snap.Txid() != q.at.Txid {
-		return nil, unavailable("the master is not seeding generation %d at txid %d", q.at.Generation, q.at.Txid)
-	}
-	d := dump{snap: snap, shards: db.Shards(), wanted: map[string]func([]byte) bool{}}
-	for _, name := range placed.States {
-		home := homes[name]
-		if home == nil {
-			return nil, internalError("state %s is placed, but its rows have no home", name)
-		}
-		d.wanted[name] = func(key []byte) bool { return home(key)%placed.Slots == q.slot }
-	}
-	d.deadline = time.Now().Add(pageTime)
-	p, err := d.page(ctx, q.cursor)
-	if err != nil {
-		return nil, err
-	}
-	return p.encode(), nil
 }

@@ -233,7 +233,7 @@ func (s *Share) Apply(ctx context.Context, ref protocol.Ref) error {
 }
 
 // Seed replaces the slot's rows with its share of the master's, which are at txid. ask passes a request to the master's
-// ServeSeed. The journal changes atomically, and last.
+// Seeder. The journal changes atomically, and last.
 func (s *Share) Seed(
 	ctx context.Context, generation uint64, txid batch.Txid, ask func(ctx context.Context, request []byte) ([]byte, error),
 ) error {

@@ -146,10 +146,10 @@ func TestSlowSeedsAndCopiesAreAnsweredInManyPages(t *testing.T) {
 	c := newCluster(t, 1)
 	c.commit(c.draw(5, 4))
 	var requests atomic.Int64
-	checkRequests := func(what string) {
+	checkRequests := func(what string, passes int64) {
 		t.Helper()
-		if n := requests.Swap(0); n < testSlots*testShards {
-			t.Errorf("%s took %d requests, want at least one for each shard of each slot", what, n)
+		if n := requests.Swap(0); n < passes*testShards {
+			t.Errorf("%s took %d requests, want at least one for each shard in %d passes", what, n, passes)
 		}
 	}
 
@@ -162,7 +162,7 @@ func TestSlowSeedsAndCopiesAreAnsweredInManyPages(t *testing.T) {
 		c.must(s.Seed(t.Context(), 1, c.last.Txid, askMaster))
 	}
 	c.must(c.master.Place(t.Context(), placement(1, true)))
-	checkRequests("the seed")
+	checkRequests("the seed", 1)
 	c.check(c.snapshot(c.master), c.want)
 
 	askSlot := func(ctx context.Context, slot int, request []byte) ([]byte, error) {
@@ -178,7 +178,7 @@ func TestSlowSeedsAndCopiesAreAnsweredInManyPages(t *testing.T) {
 	}
 	at := pebblestate.Point{Generation: 1, Txid: c.last.Txid}
 	c.must(NewRemote(testSlots, nil, askSlot).Copy(t.Context(), at, put))
-	checkRequests("the copy")
+	checkRequests("the copy", testSlots)
 	for name, got := range copied {
 		if len(got) == 0 || !maps.Equal(got, c.want[name]) {
 			t.Errorf("the copy of %s is %q, want %q", name, got, c.want[name])
