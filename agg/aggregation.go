@@ -59,14 +59,15 @@ func Fields[T, A any](add func(a *A, v T)) Aggregation[T] {
 	return f
 }
 
-// single is like Fields, but A is one accumulator instead of a struct of them.
-func single[T, A any](name string, add func(a *A, v T)) Aggregation[T] {
-	return singleWithParam(name, "", add)
+// single is like Fields, but A is one accumulator instead of a struct of them. declared has the user's functions that
+// add calls.
+func single[T, A any](name string, add func(a *A, v T), declared ...any) Aggregation[T] {
+	return singleWithParam(name, "", add, declared...)
 }
 
 // singleWithParam is like single, for an accumulator that takes a parameter.
-func singleWithParam[T, A any](name, param string, add func(a *A, v T)) Aggregation[T] {
-	f := &fields[T, A]{add: add}
+func singleWithParam[T, A any](name, param string, add func(a *A, v T), declared ...any) Aggregation[T] {
+	f := &fields[T, A]{add: add, declared: declared}
 	acc, ok := any(new(A)).(accumulator)
 	if !ok {
 		panic(fmt.Sprintf("agg: %s is not an accumulator", reflect.TypeFor[A]()))
@@ -91,92 +92,92 @@ func Count[T any](name string) Aggregation[T] {
 
 // CountIf counts the values for which f holds.
 func CountIf[T any](name string, f func(T) bool) Aggregation[T] {
-	return single(name, func(c *Counter, v T) { c.If(f(v)) })
+	return single(name, func(c *Counter, v T) { c.If(f(v)) }, f)
 }
 
 // SumOf sums the results of f.
 func SumOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(s *Sum[N], v T) { s.Add(f(v)) })
+	return single(name, func(s *Sum[N], v T) { s.Add(f(v)) }, f)
 }
 
 // MeanOf computes the mean of the results of f.
 func MeanOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(m *Mean[N], v T) { m.Add(f(v)) })
+	return single(name, func(m *Mean[N], v T) { m.Add(f(v)) }, f)
 }
 
 // MinOf keeps the smallest result of f.
 func MinOf[T any, N Ordered](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(m *Min[N], v T) { m.Add(f(v)) })
+	return single(name, func(m *Min[N], v T) { m.Add(f(v)) }, f)
 }
 
 // MaxOf keeps the largest result of f.
 func MaxOf[T any, N Ordered](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(m *Max[N], v T) { m.Add(f(v)) })
+	return single(name, func(m *Max[N], v T) { m.Add(f(v)) }, f)
 }
 
 // FirstOf keeps the first non-null result of f.
 func FirstOf[T, V any](name string, f func(T) V) Aggregation[T] {
-	return single(name, func(a *First[V], v T) { a.Add(f(v)) })
+	return single(name, func(a *First[V], v T) { a.Add(f(v)) }, f)
 }
 
 // LastOf keeps the last non-null result of f.
 func LastOf[T, V any](name string, f func(T) V) Aggregation[T] {
-	return single(name, func(a *Last[V], v T) { a.Add(f(v)) })
+	return single(name, func(a *Last[V], v T) { a.Add(f(v)) }, f)
 }
 
 // CollectOf keeps all non-null results of f. See Collect for the cost.
 func CollectOf[T, V any](name string, f func(T) V) Aggregation[T] {
-	return single(name, func(a *Collect[V], v T) { a.Add(f(v)) })
+	return single(name, func(a *Collect[V], v T) { a.Add(f(v)) }, f)
 }
 
 // FirstNOf keeps the first n non-null results of f.
 func FirstNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
-	return singleWithParam(name, strconv.Itoa(n), func(a *FirstN[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(n), func(a *FirstN[V], v T) { a.Add(f(v)) }, f)
 }
 
 // LastNOf keeps the last n non-null results of f.
 func LastNOf[T, V any](name string, n int, f func(T) V) Aggregation[T] {
-	return singleWithParam(name, strconv.Itoa(n), func(a *LastN[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(n), func(a *LastN[V], v T) { a.Add(f(v)) }, f)
 }
 
 // TopOf keeps the k largest distinct results of f.
 func TopOf[T any, V Ordered](name string, k int, f func(T) V) Aggregation[T] {
-	return singleWithParam(name, strconv.Itoa(k), func(a *Top[V], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.Itoa(k), func(a *Top[V], v T) { a.Add(f(v)) }, f)
 }
 
 // TopByOf keeps the k distinct results of f with the largest weights. Smaller values win ties.
 func TopByOf[T any, V, W Ordered](name string, k int, f func(T) V, weight func(T) W) Aggregation[T] {
-	return singleWithParam(name, strconv.Itoa(k), func(a *TopBy[V, W], v T) { a.Add(f(v), weight(v)) })
+	return singleWithParam(name, strconv.Itoa(k), func(a *TopBy[V, W], v T) { a.Add(f(v), weight(v)) }, f, weight)
 }
 
 // MinByOf keeps the result of f for the value with the smallest by. The first value wins ties.
 func MinByOf[T, V any, W Ordered](name string, f func(T) V, by func(T) W) Aggregation[T] {
-	return single(name, func(a *MinBy[V, W], v T) { a.Add(f(v), by(v)) })
+	return single(name, func(a *MinBy[V, W], v T) { a.Add(f(v), by(v)) }, f, by)
 }
 
 // MaxByOf keeps the result of f for the value with the largest by. The first value wins ties.
 func MaxByOf[T, V any, W Ordered](name string, f func(T) V, by func(T) W) Aggregation[T] {
-	return single(name, func(a *MaxBy[V, W], v T) { a.Add(f(v), by(v)) })
+	return single(name, func(a *MaxBy[V, W], v T) { a.Add(f(v), by(v)) }, f, by)
 }
 
 // DistinctOf estimates the number of distinct results of f. See Distinct for the accuracy.
 func DistinctOf[T, V any](name string, f func(T) V) Aggregation[T] {
-	return single(name, func(a *Distinct[V], v T) { a.Add(f(v)) })
+	return single(name, func(a *Distinct[V], v T) { a.Add(f(v)) }, f)
 }
 
 // QuantileOf estimates a quantile of the results of f; p = 0.5 is the median. See Quantile for the accuracy.
 func QuantileOf[T any, N Number](name string, p float64, f func(T) N) Aggregation[T] {
-	return singleWithParam(name, strconv.FormatFloat(p, 'g', -1, 64), func(a *Quantile[N], v T) { a.Add(f(v)) })
+	return singleWithParam(name, strconv.FormatFloat(p, 'g', -1, 64), func(a *Quantile[N], v T) { a.Add(f(v)) }, f)
 }
 
 // VarianceOf computes the variance of the results of f.
 func VarianceOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(a *Variance[N], v T) { a.Add(f(v)) })
+	return single(name, func(a *Variance[N], v T) { a.Add(f(v)) }, f)
 }
 
 // StdDevOf computes the standard deviation of the results of f.
 func StdDevOf[T any, N Number](name string, f func(T) N) Aggregation[T] {
-	return single(name, func(a *StdDev[N], v T) { a.Add(f(v)) })
+	return single(name, func(a *StdDev[N], v T) { a.Add(f(v)) }, f)
 }
 
 // configured is an accumulator with a parameter, such as the n of FirstN, that must be set before a value is added.
@@ -302,6 +303,8 @@ type fields[T, A any] struct {
 	exact  bool
 	err    error
 	empty  A // the initial value of a slot, with its parameters set
+
+	declared []any // see probe.Function
 }
 
 func (f *fields[T, A]) prepare() {

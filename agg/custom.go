@@ -209,7 +209,7 @@ func Reduce[T any](name string, f func(acc, v T) T) Aggregation[T] {
 			return
 		}
 		*acc = f(*acc, v)
-	})
+	}, f)
 }
 
 // Fold is like Reduce, with an accumulator of another type, which init creates for each new key.
@@ -219,11 +219,11 @@ func Fold[T, A any](name string, init func() A, f func(A, T) A) Aggregation[T] {
 			*acc = init()
 		}
 		*acc = f(*acc, v)
-	})
+	}, f, init)
 }
 
-func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T)) Aggregation[T] {
-	f := &folder[T, A]{name: name, fn: fn, step: step}
+func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T), declared ...any) Aggregation[T] {
+	f := &folder[T, A]{name: name, fn: fn, step: step, declared: declared}
 	var err error
 	f.row, f.err = value.RowOf[A](scalarName[A](name)...)
 	f.settler = newSettler(f.row, nil)
@@ -240,6 +240,7 @@ type folder[T, A any] struct {
 	settler  settler[A]
 	err      error
 	step     func(acc *A, has bool, v T) // has is false for the first value of a key
+	declared []any                       // see probe.Function
 }
 
 func (f *folder[T, A]) Columns() []state.Column { return columnsOf(f.row, f.fn) }

@@ -32,6 +32,7 @@ import (
 func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T], to ...Outside) *State[K] {
 	p := g.s.p
 	a = withReading(p, a)
+	p.watchAggregation(new("aggregate "+name), a)
 	for _, o := range to {
 		WriteThrough(p, name, o)
 	}
@@ -312,8 +313,8 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 	}
 	k := groupKey[K]{start: start}
 	if !c.careful {
-		k.key = c.g.key(v)
-	} else if !rc.guard("group by", func() { k.key = c.g.key(v) }) {
+		k.key = (*c.g.key)(v)
+	} else if !rc.guard("group by", func() { k.key = (*c.g.key)(v) }) {
 		return false
 	}
 	if c.timed {
@@ -491,6 +492,7 @@ type Total[K comparable, R any] struct {
 func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T]) Stream[Total[K, R]] {
 	p := g.s.p
 	a = withReading(p, a)
+	p.watchAggregation(new("batch aggregate "+name), a)
 	p.checkName("batch aggregate", name)
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)

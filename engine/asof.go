@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
@@ -87,7 +88,8 @@ func LookupAsOf[T any, K comparable, V, R any](
 	o.p.orderOf(o.e).Emits = roworder.Delayed
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
-	sendAsOf(s, o, table, keyEncoder(keys, key), wire)
+	o.p.watch(new("lookup "+name), probe.Func2(&f))
+	sendAsOf(s, o, table, keyEncoder(keys, watchedKey(o.p, new("lookup "+name), key)), wire)
 
 	out := outputOf[R](o)
 	out.timed = true

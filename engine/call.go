@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -31,6 +32,8 @@ func Call[T any, K comparable, V, R any](
 	after(out.flow, s.flow)
 	line := out.n.line - 1
 	out.Name(name)
+	p.watchKey(new("call "+name), probe.Func1(&key))
+	p.watch(new("call "+name), probe.Func2(&join))
 	if key == nil || ask == nil || join == nil {
 		p.errorf("Call %s: a function is nil", name)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -53,6 +54,7 @@ func Capture[K comparable, V any](
 		source.changeOp = func(e codec.ChangeEvent[V]) codec.ChangeOp { return e.Op }
 	}
 	x, step := plan.Table(name, schema), "capture "+name
+	p.watchKey(&step, probe.Func1(&key))
 	x.Deletable = &plan.Deletable{State: name}
 	c := &captured{first: len(p.exchanges), table: x.Kind}
 	t.moving = x.OwnState()

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -82,6 +83,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		o.p.errorf("dedup %s: %w", o.name, err)
 		return nil
 	}
+	o.p.watchKey(new("dedup "+o.name), probe.Func1(&key))
 	x, step := o.expiry(ttl), "first by "
 	if last {
 		step = "last by "

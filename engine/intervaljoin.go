@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -34,7 +35,9 @@ func Join[K comparable, A, B, R any](
 	a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K, f func(a A, b B) R,
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "join", op: join.Interval{Pairs: true}, f: func(a *A, b *B) R { return f(*a, *b) }}
-	return joinWithin(j, a, b, within, keyA, keyB)
+	out := joinWithin(j, a, b, within, keyA, keyB)
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // LeftJoin is like [Join], but also keeps each value of a that has no match in b. f then receives nil.
@@ -43,7 +46,9 @@ func LeftJoin[K comparable, A, B, R any](
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "left_join", op: join.Interval{Pairs: true, Alone: [2]bool{true, false}}}
 	j.f = func(a *A, b *B) R { return f(*a, b) }
-	return joinWithin(j, a, b, within, keyA, keyB)
+	out := joinWithin(j, a, b, within, keyA, keyB)
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // RightJoin is like [Join], but also keeps each value of b that has no match in a. f then receives nil.
@@ -52,7 +57,9 @@ func RightJoin[K comparable, A, B, R any](
 ) Stream[R] {
 	j := intervalJoin[A, B, R]{kind: "right_join", op: join.Interval{Pairs: true, Alone: [2]bool{false, true}}}
 	j.f = func(a *A, b *B) R { return f(a, *b) }
-	return joinWithin(j, a, b, within, keyA, keyB)
+	out := joinWithin(j, a, b, within, keyA, keyB)
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // FullJoin is like [Join], but also keeps the unmatched values of both streams. f receives nil for the missing side.
@@ -117,7 +124,7 @@ func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A]
 	if a.g.windows != nil || b.g.windows != nil {
 		a.g.s.p.errorf("%s: a side is grouped by window; use GroupBy", j.kind)
 	}
-	return joinInTime(j, a.g.s, b.g.s, a.g.key, b.g.key)
+	return joinInTime(j, a.g.s, b.g.s, a.g.keyOf, b.g.keyOf)
 }
 
 // intervalJoin holds the settings in which the kinds of interval join differ.
@@ -132,6 +139,9 @@ func joinWithin[K comparable, A, B, R any](
 	j intervalJoin[A, B, R], a Stream[A], b Stream[B], within time.Duration, keyA func(A) K, keyB func(B) K,
 ) Stream[R] {
 	j.match, j.op.Within = "within "+within.String(), int64(within)
+	step := j.kind + " " + j.match
+	keyA = watchedKey(a.p, &step, keyA)
+	keyB = watchedKey(a.p, &step, keyB)
 	return joinInTime(j, a, b, keyA, keyB)
 }
 
@@ -144,6 +154,7 @@ func joinInTime[K comparable, A, B, R any](
 	p.report.dependsOnBatches(&out.n.step, lateByBatches)
 	after(out.flow, a.flow)
 	after(out.flow, b.flow)
+	p.watch(&out.n.step, probe.Func2(&j.f))
 	keys, err := value.KeyOf[K]()
 	if err != nil {
 		p.errorf("%s: %w", j.kind, err)

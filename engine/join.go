@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -17,28 +18,36 @@ import (
 //     values, then by the earlier one, so swapping the sides changes neither the rows nor their order.
 func BatchJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
-	return joinBatch("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })
+	out := joinBatch("join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), *r.Row(j)) })
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // BatchLeftJoin is like [BatchJoin], but also keeps each value of a that has no match in the batch. f then receives
 // nil.
 func BatchLeftJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a A, b *B) R) Stream[R] {
 	l, r := Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	return joinBatch("left_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), r.Row(j)) })
+	out := joinBatch("left_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(*l.Row(j), r.Row(j)) })
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // BatchRightJoin is like [BatchJoin], but also keeps each value of b that has no match in the batch. f then receives
 // nil.
 func BatchRightJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Inner(GroupBy(b, keyB))
-	return joinBatch("right_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), *r.Row(j)) })
+	out := joinBatch("right_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), *r.Row(j)) })
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // BatchFullJoin is like [BatchJoin], but also keeps the unmatched values of both streams. f receives nil for the
 // missing side.
 func BatchFullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K, f func(a *A, b *B) R) Stream[R] {
 	l, r := Outer(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	return joinBatch("full_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), r.Row(j)) })
+	out := joinBatch("full_join", []AnySide[K]{l, r}, func(j *Joined[K]) R { return f(l.Row(j), r.Row(j)) })
+	out.p.watch(&out.n.step, probe.Func2(&f))
+	return out
 }
 
 // BatchAntiJoin keeps the values of a for which b has none with the same key in the batch.
@@ -65,7 +74,7 @@ func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], ot
 }
 
 func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *Joined[K]) R) Stream[R] {
-	return reduce(kind, sides, func(r *reduction, step string) taker[K, R] {
+	out := reduce(kind, sides, func(r *reduction, step string) taker[K, R] {
 		return func(t *rowsTask[R], key K, rows []row) {
 			j := &Joined[K]{Key: key, of: r, sides: t.sides, at: slices.Repeat([]int{-1}, len(t.sides))}
 			c := combiner{rows: rows, places: make([][]int, len(t.sides)), at: j.at}
@@ -87,6 +96,8 @@ func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *J
 			c.combine(len(rows), txstate.NoTime, true)
 		}
 	})
+	out.p.watch(&out.n.step, probe.Func1(&f))
+	return out
 }
 
 // combiner enumerates the combinations of a group's rows. A combination has one row from each side that has rows.

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/asof"
@@ -83,6 +84,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p := s.p
 	t := Table[K, V]{p: p, name: name}
 	p.addState(name)
+	p.watchKey(new("latest "+name), probe.Func1(&key))
 	keys, err := value.KeyOf[K](keyName...)
 	if err != nil {
 		p.errorf("state %s: key: %w", name, err)

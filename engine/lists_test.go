@@ -179,8 +179,8 @@ func TestLongListsChangeNoResult(t *testing.T) {
 			}
 			if testenv.Full() {
 				again := func() (*plan.Plan, error) { pl, _ := compile(); return pl, nil }
-				if diffs, err := in.Verify(t.Context(), again, scripted.Options{}); len(diffs) > 0 || err != nil {
-					t.Error(diffs, err)
+				if diff, err := in.Verify(t.Context(), again, scripted.Options{}); diff != "" || err != nil {
+					t.Error(diff, err)
 				}
 			}
 		})

@@ -1,9 +1,14 @@
 package engine
 
+import (
+	"github.com/tridentd/tridentd/internal/base/probe"
+)
+
 // Map replaces each value with the result of f.
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
+	s.p.watch(&out.n.step, probe.Func1(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
@@ -24,6 +29,7 @@ func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
+	s.p.watch(&out.n.step, probe.Try2(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
@@ -47,6 +53,7 @@ func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "flat_map", "")
+	s.p.watch(&out.n.step, probe.Func1(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
@@ -68,10 +75,12 @@ func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 
 // Each calls f for each value, and f may emit any number of values. It is Trident's each with a function.
 func Each[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U))) Stream[U] {
-	return process(s, "each", func(b *Batch, v T, emit func(U)) error {
+	out := process(s, "each", func(b *Batch, v T, emit func(U)) error {
 		f(b, v, emit)
 		return nil
 	})
+	s.p.watch(&out.n.step, probe.Void3(&f))
+	return out
 }
 
 // Process is like [Each] for a function that can fail. What a call emitted before it failed is dropped.
@@ -82,6 +91,7 @@ func Process[T, U any](s Stream[T], f func(b *Batch, v T, emit func(U)) error) S
 func process[T, U any](s Stream[T], kind string, f func(b *Batch, v T, emit func(U)) error) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, kind, "")
+	s.p.watch(&out.n.step, probe.Func3(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
@@ -108,6 +118,7 @@ func process[T, U any](s Stream[T], kind string, f func(b *Batch, v T, emit func
 func (s Stream[T]) Filter(f func(T) bool) Stream[T] {
 	out := derive[T](s)
 	out.n.named(s.p, "filter", "")
+	s.p.watch(&out.n.step, probe.Func1(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)
@@ -145,6 +156,7 @@ func (s Stream[T]) TryFilter(f func(b *Batch, v T) (bool, error)) Stream[T] {
 // tryFilter is TryFilter without a name for the step.
 func tryFilter[T any](s Stream[T], f func(b *Batch, v T) (bool, error)) Stream[T] {
 	out := derive[T](s)
+	s.p.watch(&out.n.step, probe.Try2(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
 		next := out.n.build(b)

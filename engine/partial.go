@@ -18,6 +18,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 	a = withReading(s.p, a)
 	out := derive[R](s)
 	out.timed = false
+	s.p.watchAggregation(&out.n.step, a)
 	out.n.named(s.p, "partition_aggregate", ": "+aggregateNames(a.Columns()))
 	s.p.report.dependsOnBatches(&out.n.step, perBatch)
 	if err := a.Err(); err != nil {
@@ -121,7 +122,7 @@ func all[T any](s Stream[T]) Grouped[bool, T] {
 	if err != nil {
 		panic(fmt.Sprintf("engine: a bool as a key: %v", err))
 	}
-	return Grouped[bool, T]{s: s, key: func(T) bool { return true }, codec: key, late: new(lateRecords)}
+	return Grouped[bool, T]{s: s, key: new(func(T) bool { return true }), codec: key, late: new(lateRecords)}
 }
 
 // BatchAggregateAll emits one aggregate for each batch that has values. It is Trident's aggregate on an ungrouped

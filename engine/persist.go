@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -22,6 +23,8 @@ type KV[K comparable, V any] struct {
 	row  *value.Row[V]
 	kbuf []byte
 	vbuf []byte
+
+	written writtenRows
 }
 
 // Get returns the value of key; ok is false if there is none.
@@ -46,6 +49,9 @@ func (s *KV[K, V]) Set(key K, v V) (err error) {
 		return err
 	}
 	s.st.Set(s.kbuf, s.vbuf)
+	if s.written != nil {
+		s.written.note("", s.kbuf, s.vbuf, s.decode)
+	}
 	return nil
 }
 
@@ -55,6 +61,9 @@ func (s *KV[K, V]) Delete(key K) (err error) {
 		return err
 	}
 	s.st.Delete(s.kbuf)
+	if s.written != nil {
+		s.written.note("", s.kbuf, nil, nil)
+	}
 	return nil
 }
 
@@ -67,6 +76,7 @@ func (s *KV[K, V]) Delete(key K) (err error) {
 //
 // The key columns are named as for [GroupBy].
 func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V]) error, keyName ...string) {
+	s.p.watch(new("persist "+name), probe.Func3(&update))
 	persist(s, name, func(b *Batch, values []T, st *KV[K, V], _ plan.ReadWriter) error { return update(b, values, st) }, keyName)
 }
 
@@ -82,6 +92,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 	if p.hasStage(name) {
 		p.errorf("state %s: a batch aggregate, or a state that feeds a stream, has the same name", name)
 	}
+	p.watch(&step, probe.Func4(&update))
 	def := persist(s, name, func(b *Batch, values []T, st *KV[K, V], rw plan.ReadWriter) error {
 		return update(b, values, st, func(v U) { rw.Emit(v) })
 	}, keyName)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/plantext"
@@ -87,7 +88,8 @@ type Pipeline struct {
 	results    map[*plan.Exchange]storedResults // what a fill can read
 
 	tags
-	report report
+	report    report
+	functions *probe.Set // nil in a query, whose functions no check observes
 
 	forTestKit
 	tap sinktap.Tap
@@ -223,6 +225,7 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 	p.placed = map[*plan.Persist]int{}
 	p.versions = map[stepID]string{}
 	p.lineages = map[int]*trail{}
+	p.functions = new(probe.Set)
 	p.checkName("pipeline", name)
 	if names.Reserved(name) {
 		p.errorf("pipeline name %q: it is reserved for the directory of savepoints", name)
@@ -342,7 +345,7 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	slices.SortFunc(sources, func(a, b *sourceDef) int { return strings.Compare(a.plan.ID, b.plan.ID) })
 	at := map[*sourceDef]int{}
 	pl := &plan.Plan{
-		Name: p.name, Lines: p.lines, InGo: true,
+		Name: p.name, Lines: p.lines, InGo: true, Probes: p.functions,
 		Computation: plan.Computation{Exchanges: p.exchanges, Persists: p.persists, Statics: p.statics},
 		RunSettings: plan.RunSettings{
 			Batch: p.limits, Ledger: p.ledger, Memory: p.memory, Savepoints: p.savepoints,

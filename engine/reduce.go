@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -158,7 +159,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 // If all streams have event times, a result has the latest event time of its key's values. All fields of the value
 // types must be exported.
 func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)) error, first AnySide[K], others ...AnySide[K]) Stream[R] {
-	return reduce("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K, R] {
+	out := reduce("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K, R] {
 		view := &Batch{step: step}
 		var held []R
 		emit := func(v R) { held = append(held, v) }
@@ -182,6 +183,8 @@ func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)
 			}
 		}
 	})
+	out.p.watch(&out.n.step, probe.Func3(&f))
+	return out
 }
 
 // latest returns the event time of a result that is derived from rows, which is the latest of their times. The result

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
@@ -53,6 +54,7 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 		s.p.errorf("PartitionBy: %w", err)
 		return derive[T](s)
 	}
+	s.p.watchKey(new("partition_by"), probe.Func1(&key))
 	return move(s, repartition{"partition_by", n, func(b *builder, at *stepName, keys [][]byte) placer[any] {
 		var buf []byte
 		return func(rc *rec, box any, put func([]byte) bool) {
@@ -76,6 +78,7 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 // Partition sends each value to the partition that f returns. A result outside 0 to n-1 is a bad record. It is
 // Trident's partition with a custom grouping. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Partition(n int, f func(T) int) Stream[T] {
+	s.p.watch(new("partition"), probe.Func1(&f))
 	choose := partitionFunc(func(box any) int { return f(*box.(*T)) })
 	return move(s, repartition{"partition", n, choose.place})
 }

@@ -443,8 +443,8 @@ func byKey[K comparable, T any](g Grouped[K, T]) func(b *builder) placer[T] {
 		return func(rc *rec, v T, put func([]byte) bool) {
 			var k K
 			if !b.careful {
-				k = g.key(v)
-			} else if !rc.guard("group by", func() { k = g.key(v) }) {
+				k = (*g.key)(v)
+			} else if !rc.guard("group by", func() { k = (*g.key)(v) }) {
 				return
 			}
 			var err error

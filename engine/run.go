@@ -54,6 +54,9 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
+	if o.CheckDeterminism > 0 { // before any reader can call a function
+		pl.Probes.Install()
+	}
 	pl.Caller = cmdline.CallerOf(ctx)
 	pl.Revision.Name, pl.Revision.WantedAt = o.deployment()
 	memory := exec.NewBudget(cmp.Or(pl.Memory, o.MemoryLimit, exec.DefaultMemoryLimit()), o.CacheBytes, pl.Batch.MaxBytes)

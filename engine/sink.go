@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/sinkorder"
@@ -60,6 +61,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
 	step := "sink " + name
 	encodeInitial := encodeValue
+	p.watchAs("encoder", &step, probe.Func2(&encodeValue))
 	if t, ok := target.(initialEncoder[T]); ok {
 		encodeInitial = t.InitialEncoder()
 	}

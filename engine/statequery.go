@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -27,6 +28,7 @@ func StateQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(T
 	}
 	s.p.report.warnings = append(s.p.report.warnings, fmt.Sprintf("a StateQuery reads %s, which keeps changing, and a value keeps "+
 		"the row that it found; to follow the changes, use engine.LeftJoinRows with engine.FromState", st.name))
+	s.p.watchKey(new("state query in "+st.name), probe.Func1(&key))
 	return queryAggregate(s, st, f, func(dst []byte, v T) ([]byte, error) { return st.key.Encode(dst, key(v)) })
 }
 
@@ -36,6 +38,7 @@ func WindowQuery[V, R, T any, K comparable](s Stream[T], st *State[K], key func(
 		s.p.errorf("WindowQuery: state %s has no windows; use StateQuery", st.name)
 		return derive[R](s)
 	}
+	s.p.watchKey(new("window query in "+st.name), probe.Func1(&key))
 	return queryAggregate(s, st, f, func(dst []byte, v T) ([]byte, error) {
 		k := key(v)
 		start, err := value.Nanos(k.Start)
@@ -134,6 +137,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	if err != nil {
 		return derive[R](s)
 	}
+	s.p.watchKey(new("lookup in "+t.name), probe.Func1(&key))
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }
 	return queryRows(s, "lookup", plantext.GoLookup, t.p, t.name, encodeKey, f,
 		func() func([]byte, *V) error { return rows.DecodeInto })
@@ -152,6 +156,7 @@ func queryRows[T, V, R any](
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
 	after(out.flow, s.flow)
+	p.watchLookup(&out.n.step, probe.Func2(&f))
 	step := plantext.Lookup{Verb: verb, State: name}.String()
 	out.trail.step, out.trail.state = &step, name
 	wire, err := value.WireOf[T]()

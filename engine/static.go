@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -107,6 +108,8 @@ func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(
 	s.p.tablesRead = append(s.p.tablesRead, t.name)
 	out.trail.table = t.name
 	out.n.named(s.p, "lookup", " in "+out.trail.table)
+	s.p.watchKey(&out.n.step, probe.Func1(&key))
+	s.p.watchLookup(&out.n.step, probe.Func2(&f))
 	s.p.report.dependsOnBatches(&out.n.step, "finds the version of the table that was loaded when the batch ran")
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step

@@ -45,7 +45,10 @@ func downstream(f *flow, n *stepName) *flow {
 }
 
 // attach adds a consumer of the values of s.
-func attach[T any](s Stream[T], f func(b *builder) push[T]) { s.n.outs = append(s.n.outs, f) }
+func attach[T any](s Stream[T], f func(b *builder) push[T]) {
+	s.n.outs = append(s.n.outs, f)
+	s.n.functions = s.p.functions
+}
 
 // SourceOption is a setting of one source.
 type SourceOption func(*sourceDef)

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/hive"
@@ -163,6 +164,8 @@ type push[T any] func(rc *rec, v T)
 type node[T any] struct {
 	stepName
 	outs []func(b *builder) push[T]
+	// functions is that of the pipeline. It may be nil.
+	functions *probe.Set
 }
 
 // builder builds the closures of one task. No other task shares them, so they can keep buffers without locking.
@@ -172,17 +175,13 @@ type builder struct {
 	begin   []func(rc *rec)
 	// end runs in reverse order. An operator adds to it after building its downstream operators, so it emits its
 	// end-of-batch values before those operators end.
-	end   []func(rc *rec)
-	trace *tracer // nil unless the chain records what each step emits
+	end []func(rc *rec)
 	scoped
 }
 
 // build returns the function that passes a value to all consumers of the node. It is built once for each builder, even
 // if several paths lead to the node.
 func (n *node[T]) build(b *builder) push[T] {
-	if b.trace != nil {
-		b.trace.enter(n, n.step)
-	}
 	if f, ok := b.memo[n]; ok {
 		b.reachNode(n)
 		return f.(push[T])
@@ -208,8 +207,8 @@ func (n *node[T]) build(b *builder) push[T] {
 			}
 		}
 	}
-	if b.trace != nil {
-		f = traced(b.trace, f)
+	if n.functions.IsInstalled() {
+		f = observable(n.functions, f, sinks)
 	}
 	b.memo[n] = f
 	return f
@@ -226,11 +225,8 @@ type chainStart[T any] interface {
 	build(b *builder) push[T]
 }
 
-func newChain[T any](n chainStart[T], careful bool, trace *plan.Trace, scope *fillScope) *chain[T] {
+func newChain[T any](n chainStart[T], careful bool, scope *fillScope) *chain[T] {
 	b := &builder{careful: careful, memo: map[any]any{}, scoped: scoped{scope: scope}}
-	if trace != nil {
-		b.trace = &tracer{out: trace, ids: map[any]int{}}
-	}
 	f := n.build(b)
 	return &chain[T]{push: f, begin: b.begin, end: b.end}
 }
@@ -252,15 +248,10 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 	if tc.Careful {
 		which = &c.careful
 	}
-	switch {
-	case tc.Trace != nil: // a traced chain is not kept for later batches
-		c.cur = newChain(c.n, tc.Careful, tc.Trace, c.scope)
-	case *which == nil:
-		*which = newChain(c.n, tc.Careful, nil, c.scope)
-		fallthrough
-	default:
-		c.cur = *which
+	if *which == nil {
+		*which = newChain(c.n, tc.Careful, c.scope)
 	}
+	c.cur = *which
 	for _, f := range c.cur.begin {
 		f(&c.rc)
 	}

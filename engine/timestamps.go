@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -42,6 +43,7 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 		return out
 	}
 	out.n.step = plan.EventTimeStep
+	s.p.watch(&out.n.step, probe.Func1(&f))
 	attach(s, func(b *builder) push[T] {
 		next := out.n.build(b)
 		stamps := newStamper(b, s.root)

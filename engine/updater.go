@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
@@ -63,6 +64,9 @@ func declareUpdater[K comparable, V, T, R any](
 		return table, results
 	}
 	handler := functions.keyed.handler
+	label := "updater " + name
+	p.watch(&label, probe.Func2(&functions.onRecord))
+	p.watchAs("timer handler", &label, probe.Func2(&functions.keyed.handler.f))
 	schema := state.Schema{Name: name, Kind: "rows", Key: g.codec.Columns(), Values: functions.keyed.values.Columns()}
 	copyFunctions := func() updater.Functions { return new(*functions) }
 	step := "update by key" + handler.text
@@ -228,7 +232,7 @@ func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *valu
 			delta = updater.AppendRecordHeader(plan.BeginAppended(delta), stamp, rc.order.carried, origin)
 			current = v
 			ok := rc.try(b, o.name, func() (err error) {
-				if key, err = g.codec.Encode(key[:0], g.key(current)); err == nil {
+				if key, err = g.codec.Encode(key[:0], (*g.key)(current)); err == nil {
 					delta, err = wire.Append(delta, &current)
 				}
 				return err

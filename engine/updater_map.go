@@ -50,6 +50,7 @@ type keyedMaps struct {
 	declared []anyKeyedMap
 	reading  *value.Reading
 	entries  []any // the *MapEntries of each; allocated on first use
+	written  writtenRows
 }
 
 // Of returns the entries of the current key. k is the *[Keyed] that the updater's function has received. If that updater
@@ -72,6 +73,7 @@ func (m *KeyedMap[K, V]) Of(k anyKeyed) *MapEntries[K, V] {
 	}
 	entries := maps.entries[i].(*MapEntries[K, V])
 	entries.call = call
+	entries.written = maps.written
 	entries.stored = call.Map(m.name)
 	return entries
 }
@@ -98,9 +100,10 @@ func (m *KeyedMap[K, V]) decodeValue(stored []byte, v *V) error {
 //
 // A loop over the entries may change them. Each step finds the next key that exists at that moment.
 type MapEntries[K comparable, V any] struct {
-	of     *KeyedMap[K, V]
-	call   *updater.Call
-	stored *updater.Map
+	of      *KeyedMap[K, V]
+	call    *updater.Call
+	stored  *updater.Map
+	written writtenRows
 
 	key, row []byte
 	value    V // see zeroed
@@ -123,6 +126,9 @@ func (e *MapEntries[K, V]) Get(key K) (v V, ok bool) {
 func (e *MapEntries[K, V]) Set(key K, v V) {
 	if e.encodeKey(key) && e.encodeValue(v) {
 		e.stored.Set(e.key, e.row)
+		if e.written != nil {
+			e.written.note(e.of.name, e.key, e.row, e.decode)
+		}
 	}
 }
 
@@ -130,6 +136,9 @@ func (e *MapEntries[K, V]) Set(key K, v V) {
 func (e *MapEntries[K, V]) Delete(key K) {
 	if e.encodeKey(key) {
 		e.stored.Set(e.key, nil)
+		if e.written != nil {
+			e.written.note(e.of.name, e.key, nil, nil)
+		}
 	}
 }
 

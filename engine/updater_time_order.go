@@ -59,7 +59,7 @@ func sendInTimeOrder[K comparable, T any](g Grouped[K, T], o *operator, wire *va
 			}
 			current = v
 			ok := rc.try(b, o.name, func() (err error) {
-				if key, err = g.codec.Encode(key[:0], g.key(current)); err == nil {
+				if key, err = g.codec.Encode(key[:0], (*g.key)(current)); err == nil {
 					encoded, err = wire.Append(encoded[:0], &current)
 				}
 				return err

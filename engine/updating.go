@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -212,8 +213,9 @@ func convert[T, U any](s Stream[T], f func(T) U) Stream[U] {
 
 // Filter keeps the rows for which f is true. A row that stops matching is retracted.
 func (u Updating[T]) Filter(f func(T) bool) Updating[T] {
-	return updatingOf(u.s.Filter(func(r identified[T]) bool { return f(r.Row) }), u.producers...).
-		withOld(mapOld(u.old, func(row T) (T, bool) { return row, f(row) }))
+	s := u.s.Filter(func(r identified[T]) bool { return f(r.Row) })
+	s.p.watch(&s.n.step, probe.Func1(&f))
+	return updatingOf(s, u.producers...).withOld(mapOld(u.old, func(row T) (T, bool) { return row, f(row) }))
 }
 
 // Name is [Stream.Name] for an updating stream.
@@ -235,6 +237,7 @@ func (u Updating[T]) Parallelism(n int) Updating[T] {
 // MapRows replaces each row.
 func MapRows[T, U any](u Updating[T], f func(T) U) Updating[U] {
 	s := Map(u.s, func(r identified[T]) identified[U] { return identified[U]{r.ID, f(r.Row)} })
+	s.p.watch(&s.n.step, probe.Func1(&f))
 	return updatingOf(s, u.producers...).withOld(mapOld(u.old, func(row T) (U, bool) { return f(row), true }))
 }
 
@@ -246,6 +249,7 @@ func FlatMapRows[T, U any](u Updating[T], f func(T) []U) Updating[U] {
 		}
 		return nil
 	})
+	s.p.watch(&s.n.step, probe.Func1(&f))
 	return updatingOf(s, u.producers...).withOld(flatMapOld(u.old, f))
 }
 
@@ -255,6 +259,7 @@ func ProcessRows[T, U any](u Updating[T], f func(b *Batch, row T, emit func(U)) 
 	s := Process(u.s, func(b *Batch, r identified[T], emit func(identified[U])) error {
 		return f(b, r.Row, func(row U) { emit(identified[U]{r.ID, row}) })
 	})
+	s.p.watch(&s.n.step, probe.Func3(&f))
 	return updatingOf(s, u.producers...)
 }
 
@@ -265,6 +270,8 @@ func LookupRows[T any, K comparable, V, R any](
 ) Updating[R] {
 	s := Lookup(u.s, t, func(r identified[T]) K { return key(r.Row) },
 		func(r identified[T], found *V) identified[R] { return identified[R]{r.ID, f(r.Row, found)} })
+	s.p.watchKey(&s.n.step, probe.Func1(&key))
+	s.p.watchLookup(&s.n.step, probe.Func2(&f))
 	return updatingOf(s, u.producers...)
 }
 
@@ -292,7 +299,7 @@ func GroupRows[K comparable, T any](u Updating[T], key func(T) K, name ...string
 	if err != nil {
 		u.s.p.errorf("GroupRows: %w", err)
 	}
-	return GroupedRows[K, T]{u, key, codec}
+	return GroupedRows[K, T]{u, watchedKey(u.s.p, new("group rows"), key), codec}
 }
 
 // AllRows puts all rows into one group, whose key is true.

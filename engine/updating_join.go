@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -69,19 +70,26 @@ type rowJoin[A, B, R any] struct {
 	pairs, semi bool
 	outer       [2]bool
 	f           func(a *A, b *B) R
+	declared    any // the function of the user, if f adapts it
 	matching[A, B]
 }
 
 func innerJoin[A, B, R any](f func(A, B) R) rowJoin[A, B, R] {
-	return rowJoin[A, B, R]{kind: "inner", pairs: true, f: func(a *A, b *B) R { return f(*a, *b) }}
+	j := rowJoin[A, B, R]{kind: "inner", pairs: true, declared: f}
+	j.f = func(a *A, b *B) R { return f(*a, *b) }
+	return j
 }
 
 func leftJoin[A, B, R any](f func(A, *B) R) rowJoin[A, B, R] {
-	return rowJoin[A, B, R]{kind: "left", pairs: true, outer: [2]bool{true, false}, f: func(a *A, b *B) R { return f(*a, b) }}
+	j := rowJoin[A, B, R]{kind: "left", pairs: true, outer: [2]bool{true, false}, declared: f}
+	j.f = func(a *A, b *B) R { return f(*a, b) }
+	return j
 }
 
 func rightJoin[A, B, R any](f func(*A, B) R) rowJoin[A, B, R] {
-	return rowJoin[A, B, R]{kind: "right", pairs: true, outer: [2]bool{false, true}, f: func(a *A, b *B) R { return f(a, *b) }}
+	j := rowJoin[A, B, R]{kind: "right", pairs: true, outer: [2]bool{false, true}, declared: f}
+	j.f = func(a *A, b *B) R { return f(a, *b) }
+	return j
 }
 
 func fullJoin[A, B, R any](f func(*A, *B) R) rowJoin[A, B, R] {
@@ -100,6 +108,14 @@ func joinRows[K comparable, A, B, R any](
 	j rowJoin[A, B, R], a Updating[A], b Updating[B], name string, keyA func(A) K, keyB func(B) K, ttl []Expiry,
 ) Updating[R] {
 	o := newOperator(name, inputOf(a.s), inputOf(b.s))
+	label := "join " + name
+	keyA = watchedKey(o.p, &label, keyA)
+	keyB = watchedKey(o.p, &label, keyB)
+	function := probe.Func2(&j.f)
+	if j.declared != nil {
+		function.Declared = []any{j.declared}
+	}
+	o.p.watch(&label, function)
 	keys, errKeys := value.KeyOf[K]()
 	wireA, errA := value.WireOf[A]()
 	var wireB *value.Wire[B] // nil if only the keys of b matter

@@ -49,8 +49,8 @@ func (s *valueSender[K, T]) reset(rc *rec) {
 func (s *valueSender[K, T]) send(rc *rec, v T) {
 	var k K
 	if !s.careful {
-		k = s.g.key(v)
-	} else if !rc.guard("group by", func() { k = s.g.key(v) }) {
+		k = (*s.g.key)(v)
+	} else if !rc.guard("group by", func() { k = (*s.g.key)(v) }) {
 		return
 	}
 	var err error

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -55,6 +56,8 @@ type Plan struct {
 	FillPlanner FillPlanner
 	// Reshaper lets a migration rewrite the values of Go types. It is nil unless the pipeline is in Go.
 	Reshaper Reshaper
+	// Probes lets a determinism check observe the user's functions. It is nil unless the pipeline is in Go.
+	Probes *probe.Set
 	// HashesTypes makes Sum cover the shapes of the stored types. It is set for a store that has had the same Text with
 	// other shapes.
 	HashesTypes bool

@@ -153,9 +153,6 @@ type TaskContext struct {
 	Peeked []Peeked
 	// Warnings holds what the task has passed to Warn.
 	Warnings []Warning
-	// Trace, if the executor has set it, makes the task record what each step emits. A task that cannot trace leaves it
-	// empty.
-	Trace *Trace
 }
 
 // Peek is a point in a stream at which rows are logged for debugging. No result depends on it.

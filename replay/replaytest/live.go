@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/isolated"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -65,7 +66,7 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec, err := l.record(t.Context(), pl, false)
+	rec, err := l.record(t.Context(), pl)
 	if err == nil {
 		err = write(dir, rec.in)
 	}
@@ -74,25 +75,22 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	}
 }
 
-func (l Live) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+func (l Live) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
 	t.Helper()
 	ctx := t.Context()
 	pl, err := planOf(build())
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	rec, err := l.record(ctx, pl, true)
-	if batch.CodeOf(err) == batch.CodeNotDeterministic {
-		return []string{err.Error()}, nil
-	}
+	rec, err := l.record(ctx, pl)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	differences, err := verify(ctx, build, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.reopen})
-	if err != nil || differences != nil {
-		return differences, err
+	difference, err := verify(check, rec.in, scripted.Circumstances{Procs: 2, Pending: 4, Open: rec.reopen})
+	if err != nil || difference != "" {
+		return difference, err
 	}
-	return nil, checkInput(t, build, rec.in, remedyRealClock)
+	return "", checkInput(t, build, rec.in, remedyRealClock)
 }
 
 // recording holds the records and batches that were read from live sources.
@@ -103,7 +101,7 @@ type recording struct {
 }
 
 // record runs the pipeline over its sources, one batch after the other.
-func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recording, err error) {
+func (l Live) record(ctx context.Context, pl *plan.Plan) (_ *recording, err error) {
 	l = l.withDefaults()
 	if pl.Batch.MaxRecords == 0 {
 		small := *pl
@@ -122,9 +120,6 @@ func (l Live) record(ctx context.Context, pl *plan.Plan, check bool) (_ *recordi
 	cfg := exec.Config{
 		Plan: pl, DB: db, Shards: db.Shards(), PlanSum: pl.Sum(), Build: "replaytest", Now: func() time.Time { return scripted.Clock },
 		Overrides: exec.Overrides{Sources: rec.tee, Memo: &rec.in.Answers},
-	}
-	if check {
-		cfg.Check = 1
 	}
 	x := exec.New(cfg)
 	defer func() {
@@ -302,7 +297,7 @@ func (e *tee) Read(ctx context.Context, r batch.Range, yield func(*batch.Chunk) 
 	})
 }
 
-// keep stores the records of a chunk. It skips those that it already has, because a retry or a check rereads a range.
+// keep stores the records of a chunk. It skips those that it already has, because a retry rereads a range.
 func (e *tee) keep(p batch.Partition, c *batch.Chunk) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -20,6 +20,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/isolated"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
@@ -54,16 +55,16 @@ type recordedAt struct {
 	clock time.Time
 }
 
-func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
 	t.Helper()
-	return recordedAt{dir: dir}.verify(t, build)
+	return recordedAt{dir: dir}.verify(t, build, check)
 }
 
-func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline) ([]string, error) {
+func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
 	t.Helper()
 	pl, err := planOf(build())
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	var ids []string
 	for _, s := range pl.Sources {
@@ -71,17 +72,17 @@ func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline) ([]strin
 	}
 	in, err := read(string(r.dir), ids)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	remedy, err := r.setClock(in)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	differences, err := verify(t.Context(), build, in)
-	if err != nil || differences != nil {
-		return differences, err
+	difference, err := verify(check, in)
+	if err != nil || difference != "" {
+		return difference, err
 	}
-	return nil, checkInput(t, build, in, remedy)
+	return "", checkInput(t, build, in, remedy)
 }
 
 // setClock applies r.clock to the batches. It returns how the user can set a later clock.

@@ -9,12 +9,11 @@
 // ledger of an existing store ([Ledger]). Nothing is written to any server: no offset is committed, no lock is taken,
 // and the states are built in memory.
 //
-// A difference fails the test. The failure names the txid, state, key and both values and, if known, the record and
-// step that caused it. Package enginetest does the same for records written in the test.
+// A difference fails the test. The failure names the function that has caused it, with its file and line, the record
+// and both values. Package enginetest does the same for records written in the test.
 package replaytest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/isolated"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -31,20 +31,27 @@ import (
 
 // Input is where the records come from: Live, Recorded or Ledger.
 type Input interface {
-	// verify runs the pipeline on the input, and returns a message for each difference.
+	// verify runs the pipeline on the input, and describes the first difference. It returns "" if there is none.
 	// It reports the rejected rows to t.
-	verify(t testing.TB, build func() *engine.Pipeline) (differences []string, err error)
+	verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (difference string, err error)
 }
 
 // Verify asserts that a pipeline's results depend only on its input. It calls build for each run, which also exposes
 // state that a function holds privately. It sets GOMAXPROCS, so do not use it in parallel tests.
 //
 // It logs a summary of the rejected rows, and fails if all records of a source are rejected as future.
+//
+// With [Live] and [Recorded], it makes the checks of enginetest.Deterministic. Like that, it runs the calling test
+// again in a child process, up to this call, unless the environment has TRIDENTD_TEST_IN_PROCESS=1.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
-	differences, err := in.verify(t, build)
-	for _, d := range differences {
-		t.Errorf("%s", d)
+	check := isolated.Begin(t, func() (*plan.Plan, error) { return planOf(build()) })
+	if check == nil {
+		return
+	}
+	difference, err := in.verify(t, build, check)
+	if difference != "" {
+		t.Errorf("%s", difference)
 	}
 	if err != nil {
 		t.Errorf("%v", err)
@@ -54,40 +61,40 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 // Crashes is the number of crash points to test, spread evenly over the run.
 const Crashes = 20
 
-func verify(ctx context.Context, build func() *engine.Pipeline, in *scripted.Input, more ...scripted.Circumstances) ([]string, error) {
-	return in.Verify(ctx, func() (*plan.Plan, error) { return planOf(build()) }, scripted.Options{Crashes: Crashes, More: more})
+func verify(check *isolated.Check, in *scripted.Input, more ...scripted.Circumstances) (string, error) {
+	return check.Verify(in, scripted.Options{Crashes: Crashes, More: more})
 }
 
 // Ledger is the parent of a pipeline's data directory. The recorded batches are rerun and compared with the ledger and
 // the states. The sources must still hold the records, and no process may be using the directory.
 type Ledger string
 
-func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline) (differences []string, err error) {
+func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline, _ *isolated.Check) (_ string, err error) {
 	t.Helper()
 	ctx := t.Context()
 	name := build().Name()
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: filepath.Join(string(dir), name), Pipeline: name, ReadOnly: true})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	snap, err := db.Store().Load(ctx)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if snap.Txid == 0 {
-		return nil, errNoInput(fmt.Sprintf("the ledger in %s has no batch", string(dir)))
+		return "", errNoInput(fmt.Sprintf("the ledger in %s has no batch", string(dir)))
 	}
 	for _, procs := range []int{1, 2, 16} {
 		_, err := replay.Verify(ctx, build(), replay.Options{Store: db, Procs: procs, Pending: procs})
 		if d, ok := errors.AsType[*replay.Different](err); ok {
-			return []string{fmt.Sprintf("with %d procs: %v", procs, d)}, nil
+			return fmt.Sprintf("with %d procs: %v", procs, d), nil
 		}
 		if err != nil {
-			return nil, err
+			return "", err
 		}
 	}
-	return nil, checkLedger(t, build, db)
+	return "", checkLedger(t, build, db)
 }
 
 // errNoInput returns the error for an empty input, with which a test would pass without checking anything.

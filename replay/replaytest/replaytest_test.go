@@ -132,13 +132,14 @@ func live(t *testing.T, brokers []string, topic string, n int) {
 	l := replaytest.Live{Records: int64(n), BatchRecords: int64(n)/24 + 1}
 	replaytest.Verify(t, events(c.Topics(topic), same), l)
 	fails(t, func(tb testing.TB) { replaytest.Verify(tb, events(c.Topics(topic), impure()), l) },
-		"computed twice", "key user=odd", "step map 1", topic+"-")
+		"computed twice", "key user=odd", "step map 1 (at replaytest_test.go:", "result.User is", topic+"-")
 
 	dir := t.TempDir()
 	replaytest.Record(t, events(c.Topics(topic), same), dir, l)
 	nowhere := kafka.New("127.0.0.1:1").Topics(topic) // a recording needs no broker
 	replaytest.Verify(t, events(nowhere, same), replaytest.Recorded(dir))
-	fails(t, func(tb testing.TB) { replaytest.Verify(tb, events(nowhere, impure()), replaytest.Recorded(dir)) }, "computed twice", "key user=odd", "step map 1")
+	fails(t, func(tb testing.TB) { replaytest.Verify(tb, events(nowhere, impure()), replaytest.Recorded(dir)) },
+		"computed twice", "key user=odd", "step map 1 (at replaytest_test.go:", "result.User is")
 }
 
 func TestLive(t *testing.T) {
@@ -201,7 +202,9 @@ func TestLedger(t *testing.T) {
 		t.Fatal(err)
 	}
 	replaytest.Verify(t, lines(path, same), replaytest.Ledger(data))
-	fails(t, func(tb testing.TB) { replaytest.Verify(tb, lines(path, impure()), replaytest.Ledger(data)) }, "txid 1", "state counts")
+	fails(t, func(tb testing.TB) { replaytest.Verify(tb, lines(path, impure()), replaytest.Ledger(data)) },
+		"txid 1", "state counts",
+		"step map 2 (at replaytest_test.go:", "impure", `result is "odd`, "in.txt-0, offset 1")
 	replaytest.Verify(t, lines(path, same), replaytest.Live{})
 }
 
@@ -213,20 +216,22 @@ func TestBetweenBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	build := func() *engine.Pipeline {
-		var txids atomic.Int64
-		var last atomic.Uint64
+		var sawFirst atomic.Bool
 		p := engine.New("words", engine.WithBatching(engine.Batching{MaxRecords: 50}))
 		in := engine.From(p, "lines", file.Paths(path), codec.String())
 		kept := engine.TryMap(in, func(b *engine.Batch, s string) (string, error) {
-			if last.Swap(uint64(b.Txid())) != uint64(b.Txid()) {
-				txids.Add(1)
+			if b.Txid() == 1 {
+				sawFirst.Store(true)
 			}
-			return fmt.Sprint(s, txids.Load()), nil
+			isAfterFirst := b.Txid() > 5 // it cannot be in flight with the first batch
+			return fmt.Sprint(s, isAfterFirst && sawFirst.Load()), nil
 		})
 		engine.Aggregate(engine.GroupBy(kept, same, "word"), "counts", agg.Count[string]("n"))
 		return p
 	}
-	fails(t, func(tb testing.TB) { replaytest.Verify(tb, build, replaytest.Live{}) }, "after a crash at sync", "state counts", "key word=a")
+	fails(t, func(tb testing.TB) { replaytest.Verify(tb, build, replaytest.Live{}) },
+		"after a crash at sync", "state counts", "key word=a",
+		"step map 1", "a restart after txid")
 }
 
 func TestRecordedByHand(t *testing.T) {

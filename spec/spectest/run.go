@@ -135,7 +135,11 @@ func (r *run) build() (*plan.Plan, error) {
 }
 
 func (r *run) verify(ctx context.Context) ([]string, error) {
-	return r.script.Input().Verify(ctx, r.build, scripted.Options{})
+	difference, err := r.script.Input().Verify(ctx, r.build, scripted.Options{})
+	if difference == "" {
+		return nil, err
+	}
+	return []string{difference}, err
 }
 
 // run runs the batches, and adds each unmet expectation to out.Failures.

@@ -4,12 +4,16 @@ package usercode
 import (
 	"fmt"
 	"path"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
 )
 
 const ownDir = "/internal/base/usercode"
+
+// engineDirs are the packages that call the user's functions, or that the user calls.
+var engineDirs = []string{"/engine", "/agg", ownDir, "/internal/base/probe", "/internal/runtime/verify/purity"}
 
 // moduleDir is the directory of this module as stack frames spell it, which depends on how the program was built.
 var moduleDir = func() string {
@@ -29,10 +33,10 @@ func callers() (all []runtime.Frame) {
 	return all
 }
 
-// inEngine reports whether a frame belongs to the code that calls the user's functions, or that the user calls.
+// inEngine reports whether a frame belongs to one of engineDirs.
 func inEngine(f runtime.Frame) bool {
-	dir := path.Dir(f.File)
-	ours := dir == moduleDir+"/engine" || dir == moduleDir+"/agg" || dir == moduleDir+ownDir
+	dir, inModule := strings.CutPrefix(path.Dir(f.File), moduleDir)
+	ours := inModule && slices.Contains(engineDirs, dir)
 	return ours && !strings.HasSuffix(f.File, "_test.go")
 }
 
@@ -62,6 +66,9 @@ func PanicSite() string {
 	if end < 0 {
 		end = len(frames)
 	}
+	for end > 0 && strings.HasPrefix(frames[end-1].Function, "reflect.Value.") { // a check is observing the function
+		end--
+	}
 	switch end {
 	case 0:
 		return ""
@@ -69,4 +76,27 @@ func PanicSite() string {
 		return " (at " + position(frames[0]) + ")"
 	}
 	return " (at " + position(frames[0]) + ", called from " + position(frames[end-1]) + ")"
+}
+
+// frameOf returns the frame at which a function begins.
+func frameOf(function any) runtime.Frame {
+	f := runtime.FuncForPC(reflect.ValueOf(function).Pointer())
+	if f == nil {
+		return runtime.Frame{}
+	}
+	file, line := f.FileLine(f.Entry())
+	return runtime.Frame{Function: f.Name(), File: file, Line: line}
+}
+
+// IsEngineFunction reports whether a function is the engine's own, such as an adapter for a function of the user.
+func IsEngineFunction(function any) bool { return inEngine(frameOf(function)) }
+
+// Describe returns the name of a function, followed by " (at FILE:LINE)" if it is known where that is declared.
+func Describe(function any) string {
+	f := frameOf(function)
+	name, isMethodValue := strings.CutSuffix(path.Base(f.Function), "-fm")
+	if isMethodValue { // the compiler has generated it
+		return name
+	}
+	return name + " (at " + position(f) + ")"
 }

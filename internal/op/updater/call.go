@@ -119,3 +119,16 @@ func (c *Call) measure() {
 		c.Abort(c.Context.Index.Pin(size))
 	}
 }
+
+// Effects returns what the call has done so far, for a determinism check: its encoded results, the timers that it has
+// set (true) or cancelled (false), and its failure.
+func (c *Call) Effects() (results [][]byte, timers map[int64]bool, failure error) {
+	for r := enc.NewReader(c.results); len(r.Rest()) > 0 && r.Err() == nil; {
+		results = append(results, r.Bytes())
+	}
+	timers = map[int64]bool{}
+	for _, e := range c.edits {
+		timers[e.at] = !e.cancels
+	}
+	return results, timers, c.failure
+}

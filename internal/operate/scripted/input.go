@@ -6,18 +6,17 @@
 package scripted
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"runtime"
-	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
@@ -71,8 +70,12 @@ type Circumstances struct {
 	// OnCall is called by OnSlots with each call after a batch's source stage: the number of slots that get it, and the bytes
 	// of their frames. May be nil.
 	OnCall func(txid batch.Txid, slots, frameBytes int)
+	// Observer, if not nil, gets the calls of the functions of a pipeline in Go.
+	Observer probe.Observer
 	// Open, if not nil, supplies the emitters instead of Input.Sources. They must serve the same records.
 	Open func(id string) (emitter.Emitter, error)
+
+	last int // the last txid to run; 0 for all
 }
 
 func (c Circumstances) String() string {
@@ -88,6 +91,9 @@ func (c Circumstances) String() string {
 
 // Run runs the batches that the store in db doesn't hold yet.
 func (in *Input) Run(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, c Circumstances) error {
+	if c.Observer != nil {
+		defer pl.Probes.Observe(c.Observer)()
+	}
 	return in.drive(ctx, exec.New(in.config(pl, db, c)), c)
 }
 
@@ -127,7 +133,7 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 		return errors.Join(err, x.Close(ctx))
 	}
 	var batches []txstate.Entry
-	for _, e := range in.Batches[snap.Txid:] {
+	for _, e := range in.Batches[snap.Txid:cmp.Or(c.last, len(in.Batches))] {
 		b := txstate.Entry{Txid: e.Txid, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
 		b.Semantics, b.Drain = e.Semantics, e.Drain
 		b.Active = e.Active
@@ -166,80 +172,6 @@ func OpenMemory(ctx context.Context, pl *plan.Plan) (*pebblestate.DB, error) {
 // Build creates a new pipeline, so that any state held by its functions is reset.
 type Build func() (*plan.Plan, error)
 
-// Options bound what Verify tries.
-type Options struct {
-	// Crashes limits the number of crash points to try, which are spread evenly over the run. 0 tries all of them.
-	Crashes int
-	// SkipCrash reports whether to leave out the crash point before the n-th sync. May be nil.
-	SkipCrash func(n int) bool
-	// More are further circumstances to try.
-	More []Circumstances
-}
-
-// A TestWithOptions is a test of this module that gives enginetest.Deterministic the options for Verify.
-type TestWithOptions interface {
-	VerifyOptions() Options
-}
-
-// verifySpill is a budget under which all but the smallest batches spill.
-const verifySpill = 16 << 10
-
-// Verify runs the batches under various circumstances. For each run whose results differ from those of the first, it
-// returns the first difference. It changes GOMAXPROCS while it runs.
-func (in *Input) Verify(ctx context.Context, build Build, o Options) (differences []string, err error) {
-	found := func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) }
-	want, err := in.once(ctx, build, vfs.NewMem(), sent{}, Circumstances{Procs: 1, Pending: 1, Check: true})
-	if batch.CodeOf(err) == batch.CodeNotDeterministic {
-		return []string{err.Error()}, nil // this error is more precise than a comparison of the stores
-	}
-	if err != nil {
-		return nil, err
-	}
-	for i, e := range in.Batches {
-		if e.Chain != 0 && e.Chain != want.entries[i].Chain {
-			found("txid %d is the first that differs from what was recorded: %s", e.Txid, entryDiff(&e, &want.entries[i]))
-			break
-		}
-	}
-	all := slices.Clone(o.More)
-	for _, procs := range []int{1, 2, 16} {
-		for _, pending := range []int{1, 4} {
-			all = append(all, Circumstances{Procs: procs, Pending: pending, Wire: procs == 2 && pending == 4})
-		}
-	}
-	all[len(all)-1].Spill = verifySpill
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for _, c := range all {
-		runtime.GOMAXPROCS(c.Procs)
-		got, err := in.once(ctx, build, vfs.NewMem(), sent{}, c)
-		if err != nil {
-			return differences, fmt.Errorf("%s: %w", c, err)
-		}
-		if diff := want.diff(ctx, got); diff != "" {
-			found("%s: %s", c, diff)
-		}
-	}
-	for _, lost := range []int{100, 50} {
-		points, syncs, err := in.crash(ctx, build, lost, o)
-		if err != nil {
-			return differences, err
-		}
-		if syncs < len(in.Batches) {
-			return differences, fmt.Errorf("%d batches made only %d syncs: a commit wasn't synced", len(in.Batches), syncs)
-		}
-		for _, p := range points {
-			got, err := in.once(ctx, build, p.fs, maps.Clone(p.sent), Circumstances{Procs: 2, Pending: 2})
-			if err != nil {
-				return differences, fmt.Errorf("after a crash at sync %d of %d: %w", p.sync, syncs, err)
-			}
-			if diff := want.diff(ctx, got); diff != "" {
-				found("after a crash at sync %d of %d: %s", p.sync, syncs, diff)
-			}
-		}
-	}
-	return differences, nil
-}
-
 // once runs the batches that the store in fs does not hold yet, and returns the resulting ledger and digest. It adds
 // their records for sinks to output.
 func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, output sent, c Circumstances) (_ *outcome, err error) {
@@ -263,9 +195,14 @@ func (in *Input) once(ctx context.Context, build Build, fs vfs.FS, output sent, 
 	if err := in.Run(ctx, pl, db, c); err != nil {
 		return nil, err
 	}
-	o := &outcome{pl: pl, fs: fs, sent: output}
+	o := &outcome{pl: pl, fs: fs, sent: output, resumedAfter: last}
 	if o.entries, err = Entries(ctx, db); err != nil {
 		return nil, err
+	}
+	if c.Procs == 1 && c.Pending == 1 {
+		if o.fingerprint, err = fingerprintOf(ctx, pl, db, o.entries); err != nil {
+			return nil, err
+		}
 	}
 	o.digest, err = db.Digest(ctx)
 	return o, err

@@ -2,20 +2,24 @@ package scripted
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -23,11 +27,14 @@ import (
 
 // outcome holds the store that a run has produced, with its ledger and its digest.
 type outcome struct {
-	pl      *plan.Plan
-	fs      vfs.FS
-	entries []txstate.Entry
-	digest  uint64
-	sent    sent
+	pl          *plan.Plan
+	fs          vfs.FS
+	entries     []txstate.Entry
+	digest      uint64
+	sent        sent
+	fingerprint uint64 // see fingerprintOf; 0 unless the run is serial
+	// resumedAfter is the last txid that the store held before the run.
+	resumedAfter batch.Txid
 }
 
 // diff describes the first difference between got and o, or returns "" if there is none.
@@ -46,6 +53,27 @@ func (o *outcome) diff(ctx context.Context, got *outcome) string {
 		return fmt.Sprintf("the final state differs: digest %016x, not %016x%s", got.digest, o.digest, o.rows(ctx, got))
 	}
 	return ""
+}
+
+// fingerprintOf returns a digest of the results in a store. Unlike the ledger's chain, it leaves out the paths of
+// static tables, which a test may create in a temporary directory.
+func fingerprintOf(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, entries []txstate.Entry) (uint64, error) {
+	var all []byte
+	add := func(b []byte) { all = binary.BigEndian.AppendUint64(all, xxhash.Sum64(b)) }
+	for i := range entries {
+		add(fmt.Append(nil, entries[i].States, entries[i].Sinks, entries[i].Counts))
+	}
+	for _, schema := range compute.SchemasOf(pl) {
+		rows, err := rowsOf(ctx, db, schema.Name)
+		if err != nil {
+			return 0, err
+		}
+		for _, row := range rows {
+			add(row.Key)
+			add(row.Value)
+		}
+	}
+	return xxhash.Sum64(all), nil
 }
 
 func entryDiff(w, g *txstate.Entry) string {
@@ -71,10 +99,18 @@ func entryDiff(w, g *txstate.Entry) string {
 // rows describes the first few rows that differ between the final states of o and got.
 func (o *outcome) rows(ctx context.Context, got *outcome) string {
 	const shown = 3
+	private := compute.PrivateStates(o.pl)
 	var b strings.Builder
 	err := o.compare(ctx, got, func(name string, c *replay.Change) bool {
 		cols, n := query.Columns(c.Schema), len(c.Schema.Key)
-		fmt.Fprintf(&b, "\n  state %s, key %s: %s, not %s", name, text(cols[:n], c.Key), text(cols[n:], c.Now), text(cols[n:], c.Was))
+		key := text(cols[:n], c.Key)
+		fmt.Fprintf(&b, "\n  state %s, key %s: ", name, purity.Excerpt(key, key))
+		if private[name] && c.Now != nil && c.Was != nil {
+			b.WriteString("the operator keeps different values")
+		} else {
+			now, was := text(cols[n:], c.Now), text(cols[n:], c.Was)
+			fmt.Fprintf(&b, "%s, not %s", purity.Excerpt(now, was), purity.Excerpt(was, now))
+		}
 		return strings.Count(b.String(), "\n") < shown
 	})
 	if err != nil {

@@ -157,7 +157,7 @@ type (
 		Rejected            []plan.Rejected
 		Peeked              []plan.Peeked
 		Warnings            []plan.Warning
-		Trace               *plan.Trace
+		Trace               *Trace
 	}
 	taskMethods interface {
 		FutureCause(int64) string

@@ -6,8 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pool"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
 // checkStep seeds the random numbers that select the batches to check and shuffle their schedule.
@@ -49,20 +47,6 @@ func (s *Stages) Shuffled(b *batch.Batch) *Stages {
 		return order
 	}
 	return other
-}
-
-// Traced runs range i of a job with tracing, and returns the trace and the deltas. The trace is nil if the task fails
-// or cannot trace.
-func (s *Stages) Traced(ctx context.Context, j *Job, i int, before *watermark.Times) (*plan.Trace, plan.Outgoing) {
-	r := j.Ranges[i]
-	w := &sourceWorker{task: s.plan.Sources[s.SourceAt[r.Source]].NewTask()}
-	tc := s.beginSourceTask(w, s.pools(), j, r, before)
-	tc.Careful, tc.Trace = true, &plan.Trace{}
-	t, err := s.readRange(ctx, w, r)
-	if err != nil || len(tc.Trace.Steps) == 0 {
-		return nil, nil
-	}
-	return tc.Trace, t.Deltas
 }
 
 // recut returns a reader that splits each chunk of read at a random point.

@@ -86,7 +86,7 @@ func TestCheckFinds(t *testing.T) {
 	}{
 		"map": {func(s engine.Stream[string]) {
 			count(engine.Map(engine.Map(s, strings.TrimSpace), impure), "words")
-		}, true, []string{"state words, key word=odd!", "step map 2", `which emitted "odd!`}},
+		}, true, []string{"state words, key word=odd!", "step map 2", `result is "odd!`, "check_test.go:"}},
 		"filter": {func(s engine.Stream[string]) {
 			count(s.Filter(func(s string) bool { return s != "odd" || calls.Add(1)%2 == 0 }), "words")
 		}, true, []string{"state words, key word=odd", "n=1", "nothing", "step filter 1"}},
@@ -96,16 +96,16 @@ func TestCheckFinds(t *testing.T) {
 		}, true, []string{"state words, key word=:", "step flat_map 1"}},
 		"key": {func(s engine.Stream[string]) {
 			engine.Aggregate(engine.GroupBy(s, impure, "word"), "words", agg.Count[string]("n"))
-		}, false, []string{"state words, key word=odd!", "step group by or aggregate words"}},
+		}, true, []string{"state words, key word=odd!", "step group by [word]", "its key function"}},
 		"aggregate": {func(s engine.Stream[string]) {
 			engine.Aggregate(engine.GroupBy(s, func(string) int64 { return 0 }, "k"), "sums",
 				agg.SumOf("sum", func(s string) int64 { return int64(len(impure(s))) }))
-		}, false, []string{"state sums, key k=0: sum=", "step group by or aggregate sums"}},
+		}, true, []string{"state sums, key k=0: sum=", "step aggregate sums"}},
 		"behind a batch aggregate": {func(s engine.Stream[string]) {
 			totals := engine.BatchAggregate[int64](engine.GroupBy(s, func(s string) string { return s }, "word"), "totals", agg.Count[string]("n"))
 			bent := engine.Map(totals, func(t engine.Total[string, int64]) string { return impure(t.Key) })
 			count(bent, "bent")
-		}, false, []string{"totals", "state bent, key word=odd!"}},
+		}, false, []string{"totals", "state bent, key word=odd!", "step map 1"}},
 		"persist": {func(s engine.Stream[string]) {
 			engine.PartitionPersist(s, "kept", func(_ *engine.Batch, rows []string, st *engine.KV[string, string]) error {
 				for _, r := range rows {

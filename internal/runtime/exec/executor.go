@@ -83,6 +83,9 @@ func (e *env) staticWith(ctx context.Context, name string, digest uint64) (pebbl
 
 // New returns an executor. Open must succeed before it runs batches.
 func New(cfg Config) *Executor {
+	if cfg.Check > 0 {
+		cfg.Plan.Probes.Install()
+	}
 	computing := cfg.prepare()
 	e := &env{plan: cfg.Plan, program: computing.Program, log: cfg.Logger, clients: cfg.newClients()}
 	e.current.Store(cfg.DB)

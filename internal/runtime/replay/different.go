@@ -29,6 +29,7 @@ type Different struct {
 
 	state   string // the state's name, if What refers to a state
 	speller phrase.Speller
+	culprit string // describes the function that is not deterministic; empty if none was found
 }
 
 // Key is one key that differs. Want and Got are its recorded and replayed values as text, and are empty if absent.
@@ -67,7 +68,9 @@ func (d *Different) Error() string {
 		}
 		fmt.Fprintf(&b, ": recorded %s, now %s", cmp.Or(k.Want, none), cmp.Or(k.Got, none))
 	}
-	if len(d.Causes) > 0 {
+	if d.culprit != "" {
+		fmt.Fprintf(&b, "\n%s", d.culprit)
+	} else if len(d.Causes) > 0 {
 		fmt.Fprintf(&b, "\n  likely: %s", strings.Join(d.Causes, "; "))
 	}
 	return b.String()
@@ -88,12 +91,14 @@ func (r *run) describe(ctx context.Context, d *verify.Difference) *Different {
 // explain returns the error for the first batch that differs, with the differing keys if it can find them.
 func (r *run) explain(ctx context.Context, db *pebblestate.DB, d *verify.Difference) error {
 	found := r.describe(ctx, d)
+	r.findFunction(ctx, db, found)
 	if r.o.To != r.last || found.Writes || d.Kept || r.o.SkipStates {
 		return found
 	}
 	// The store has kept only the final states, so run the remaining batches without comparing them, and then compare
 	// those states.
-	if _, err := r.drive(ctx, db, d.Txid, r.o.To, r.last+1); err != nil {
+	_, done := db.Ledger()
+	if _, err := r.drive(ctx, db, done+1, r.o.To, r.last+1); err != nil {
 		r.o.Logger.Warn("the batches after the first different one cannot be run", "error", err)
 		return found
 	}

@@ -278,7 +278,11 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 		return rep, r.explain(ctx, db, d)
 	}
 	if err != nil {
-		return rep, r.failed(ctx, err)
+		err = r.failed(ctx, err)
+		if d, ok := errors.AsType[*Different](err); ok {
+			r.findFunction(ctx, db, d)
+		}
+		return rep, err
 	}
 	if err := r.compareHead(ctx, db); err != nil {
 		return rep, err

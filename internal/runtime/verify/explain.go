@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,15 +9,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
 	"github.com/tridentd/tridentd/state"
 )
 
 // comparison locates the first difference between two results of a batch.
 type comparison struct {
 	plan          *plan.Plan
-	stages        *compute.Stages // the stages that computed the second result
-	before        *watermark.Times
 	first, second *compute.Result
 }
 
@@ -30,31 +27,41 @@ type finding struct {
 	part          batch.Partition
 	offset        int64
 	step          string
-	detail        string         // details about the step
-	rangeIndex    int            // the index of the batch's range in which it arose; -1 if none
-	exchange      *plan.Exchange // the exchange whose input differs; nil if something else differs
-	exchangeIndex int            // the index of exchange in the plan
+	isEncoded     bool // first and second are in an operator's own format, which means little to users
 }
 
-func (c *comparison) explain(ctx context.Context) error {
-	d := c.find()
-	if d.rangeIndex >= 0 && d.step == "" {
-		c.trace(ctx, d)
-	}
-	return d.asError()
-}
+// remedyInLines replaces NotDeterministicRemedy after a message of several lines.
+const remedyInLines = "fix the function: it may depend only on its arguments, Batch.Time and Batch.Rand\n" +
+	"nothing of this batch was applied"
 
-func (d *finding) asError() error {
+// asError describes the difference. culprit is the function that has caused it, or nil if that is unknown.
+func (d *finding) asError(culprit *purity.Finding) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "computed twice, the batch came to two results: %s", d.what)
+	b.WriteString("computed twice, the batch came to two results")
+	if d.what != "" {
+		fmt.Fprintf(&b, ": %s", d.what)
+	}
 	if d.key != "" {
-		fmt.Fprintf(&b, ", key %s", d.key)
+		fmt.Fprintf(&b, ", key %s", purity.Excerpt(d.key, d.key))
 	}
-	fmt.Fprintf(&b, ": %s, then %s", orNothing(d.first), orNothing(d.second))
-	if d.step != "" {
-		fmt.Fprintf(&b, "; the difference arises in step %s%s", d.step, d.detail)
+	if d.first != d.second && (culprit == nil || !d.isEncoded) {
+		first, second := purity.Excerpt(d.first, d.second), purity.Excerpt(d.second, d.first)
+		fmt.Fprintf(&b, ": %s, then %s", orNothing(first), orNothing(second))
 	}
-	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check", errors.New(b.String()), NotDeterministicRemedy).At(d.part, d.offset)
+	part, offset := d.part, d.offset
+	remedy := NotDeterministicRemedy
+	switch {
+	case culprit != nil:
+		fmt.Fprintf(&b, "\n%s", culprit)
+		remedy = remedyInLines
+		if r := culprit.Record; r != nil {
+			part, offset = r.Partition, r.Offset
+		}
+	case d.step != "":
+		fmt.Fprintf(&b, "; the difference arises in step %s", d.step)
+	}
+	cause := errors.New(b.String())
+	return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check", cause, remedy).At(part, offset)
 }
 
 func orNothing(s string) string {
@@ -69,13 +76,11 @@ func orNothing(s string) string {
 func (c *comparison) find() *finding {
 	for i, t := range c.first.SourceTasks() {
 		if d := rejectedDiffer(t.Rejected, c.second.Tasks[i].Rejected, t.Partition); d != nil {
-			d.rangeIndex = i
 			return d
 		}
 	}
 	for i, e := range c.plan.Exchanges {
 		if d := c.inputDiffers(i, e); d != nil {
-			d.exchange, d.exchangeIndex = e, i
 			return d
 		}
 		for _, st := range compute.StatesOf(e) {
@@ -98,7 +103,7 @@ func (c *comparison) find() *finding {
 		if a, b := t.EventTime, c.second.Tasks[i].EventTime; a != b {
 			return &finding{
 				what: "the largest event time", first: fmt.Sprint(a), second: fmt.Sprint(b),
-				part: t.Partition, offset: batch.NoOffset, rangeIndex: i,
+				part: t.Partition, offset: batch.NoOffset,
 			}
 		}
 	}
@@ -111,7 +116,8 @@ func (c *comparison) find() *finding {
 		}
 	}
 	return &finding{
-		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts), offset: batch.NoOffset, rangeIndex: -1,
+		what: "counts", first: fmt.Sprintf("%+v", c.first.Counts), second: fmt.Sprintf("%+v", c.second.Counts),
+		offset: batch.NoOffset,
 	}
 }
 
@@ -123,7 +129,6 @@ func (c *comparison) output() *finding {
 			return &finding{
 				what: fmt.Sprintf("sink %s, record %d", c.plan.Sinks[i].Name, d.Number), first: d.First, second: d.Second,
 				part: d.Partition, offset: d.Offset,
-				rangeIndex: slices.IndexFunc(c.first.Job.Ranges, func(r batch.Range) bool { return r.Partition == d.Partition }),
 			}
 		}
 	}
@@ -174,7 +179,7 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 		case first != nil && second != nil && second.Offset < first.Offset:
 			first = nil
 		}
-		d := &finding{what: "rejected rows", part: p, rangeIndex: -1}
+		d := &finding{what: "rejected rows", part: p}
 		for _, side := range []struct {
 			row  *plan.Rejected
 			text *string
@@ -187,29 +192,4 @@ func rejectedDiffer(a, b []plan.Rejected, p batch.Partition) *finding {
 		return d
 	}
 	return nil
-}
-
-// trace reruns the range in question a few times, and records what each step emits. A difference that does not recur is
-// not reported.
-func (c *comparison) trace(ctx context.Context, d *finding) {
-	first, firstSent := c.stages.Traced(ctx, c.second.Job, d.rangeIndex, c.before)
-	if first == nil {
-		return
-	}
-	const runs = 5
-	for range runs {
-		again, againSent := c.stages.Traced(ctx, c.second.Job, d.rangeIndex, c.before)
-		if again == nil {
-			return
-		}
-		if t, ok := first.Differ(again); ok {
-			d.step, d.offset = t.Step, t.Offset
-			d.detail = fmt.Sprintf(", which emitted %s, then %s", orNothing(t.First), orNothing(t.Second))
-			return
-		}
-		if e := d.exchange; e != nil && c.feedsDiffer(e, feed{}, merged(e, firstSent.For(d.exchangeIndex)), merged(e, againSent.For(d.exchangeIndex))) != nil {
-			d.step, d.detail = "group by or aggregate "+e.Name, ": its input was the same"
-			return
-		}
-	}
 }

@@ -21,21 +21,18 @@ import (
 
 // feed is the deltas that one task has for an exchange.
 type feed struct {
-	part       batch.Partition
-	rangeIndex int // the index of the task's range in the batch; -1 for a task of a later stage
-	deltas     *plan.Deltas
+	part   batch.Partition
+	deltas *plan.Deltas
 }
 
 // feeds lists the tasks that feed an exchange: those of the ranges, then those of earlier stages. It leaves out
 // the stages whose shards may share tasks: their tasks vary from run to run, and they call no function of the user.
 func (c *comparison) feeds(res *compute.Result, exchange int) (all []feed) {
 	for i, t := range res.Tasks {
-		if i >= len(res.Job.Ranges) {
-			i = -1
-		}
+		isSource := i < len(res.Job.Ranges)
 		shared := func(e *plan.Exchange) bool { return e.SharesTasks && e.Name == t.Partition.Source }
-		if d := t.Deltas.For(exchange); d != nil && (i >= 0 || !slices.ContainsFunc(c.plan.Exchanges, shared)) {
-			all = append(all, feed{t.Partition, i, d})
+		if d := t.Deltas.For(exchange); d != nil && (isSource || !slices.ContainsFunc(c.plan.Exchanges, shared)) {
+			all = append(all, feed{t.Partition, d})
 		}
 	}
 	return all
@@ -118,8 +115,10 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 			continue
 		}
 		k = string(rowKey(c.first, e, []byte(k)))
-		d := &finding{what: "batch aggregate " + e.Name, key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset, rangeIndex: fd.rangeIndex}
+		d := &finding{key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset}
+		d.isEncoded = e.Process() != nil || e.OwnState() == nil
 		if e.OwnState() == nil {
+			d.what = "the input of " + e.Name
 			d.first, d.second = cellsText(nil, first, inA), cellsText(nil, second, inB)
 			return d
 		}
@@ -171,7 +170,8 @@ func (c *comparison) state(s *state.Schema) *finding {
 		u, v := c.written(s.Name, k)
 		if u == nil || v == nil || !sameWrite(*u, *v) {
 			return &finding{
-				what: c.nameState(s.Name), key: keyText(s, k), first: writeText(s, u), second: writeText(s, v), offset: batch.NoOffset, rangeIndex: -1,
+				what: c.nameState(s.Name), key: keyText(s, k), first: writeText(s, u), second: writeText(s, v),
+				offset: batch.NoOffset, isEncoded: compute.PrivateStates(c.plan)[s.Name],
 			}
 		}
 	}
@@ -184,7 +184,8 @@ func (c *comparison) state(s *state.Schema) *finding {
 	}
 	if !slices.EqualFunc(dropA, dropB, bytes.Equal) {
 		return &finding{
-			what: "windows dropped of " + c.nameState(s.Name), first: fmt.Sprintf("%x", dropA), second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset, rangeIndex: -1,
+			what: "windows dropped of " + c.nameState(s.Name), first: fmt.Sprintf("%x", dropA),
+			second: fmt.Sprintf("%x", dropB), offset: batch.NoOffset,
 		}
 	}
 	return nil
@@ -196,9 +197,6 @@ func (c *comparison) persisted(i int, d *finding) {
 	for k, t := range c.first.Tasks {
 		if k >= len(c.second.Tasks) || !reflect.DeepEqual(t.RowsFor(i), c.second.Tasks[k].RowsFor(i)) {
 			d.part, d.step = t.Partition, ""
-			if k < len(c.first.Job.Ranges) {
-				d.rangeIndex = k
-			}
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 )
@@ -19,10 +20,10 @@ import (
 // Twice computes a batch again under a different schedule, and compares input, event times, rejected rows and every
 // write with the first result. Neither result has been written yet. j is a copy of the first result's job.
 func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job, prior compute.Past, first *compute.Result) error {
-	s = s.Shuffled(j.Batch)
-	second, err := s.Compute(ctx, j, prior)
+	culprit := func() *purity.Finding { return findFunction(ctx, p, s, j, prior) }
+	second, err := s.Shuffled(j.Batch).Compute(ctx, j, prior)
 	if err != nil {
-		return failedAgain(err)
+		return failedAgain(err, culprit)
 	}
 	for i, r := range j.Ranges {
 		if a, b := first.Tasks[i].Input, second.Tasks[i].Input; a != b {
@@ -38,14 +39,17 @@ func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job,
 	case equal:
 		return nil
 	}
-	c := &comparison{plan: p, stages: s, before: prior.Times, first: first, second: second}
+	c := &comparison{plan: p, first: first, second: second}
 	spilled := first.Spilled() || second.Spilled()
 	if !spilled && j.Runner == nil {
-		return c.explain(ctx)
+		return c.find().asError(culprit())
 	}
 	// The deltas that would explain the difference are on disk or in other processes.
 	if d := c.output(); d != nil {
-		return cmp.Or(first.Job.Space.Err(), j.Space.Err(), d.asError())
+		return cmp.Or(first.Job.Space.Err(), j.Space.Err(), d.asError(culprit()))
+	}
+	if f := culprit(); f != nil {
+		return (&finding{offset: batch.NoOffset}).asError(f)
 	}
 	if spilled {
 		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check",
@@ -55,14 +59,38 @@ func Twice(ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job,
 	return Disagreement("check")
 }
 
+// findFunction computes a batch again, until a function gives two results for one input. It returns nil if none does.
+func findFunction(
+	ctx context.Context, p *plan.Plan, s *compute.Stages, j *compute.Job, prior compute.Past,
+) *purity.Finding {
+	if !p.Probes.IsInstalled() || j.Runner != nil {
+		return nil
+	}
+	var calls purity.Comparer
+	defer p.Probes.Observe(&calls)()
+	for calls.NextRun() && ctx.Err() == nil {
+		s.Shuffled(j.Batch).Compute(ctx, new(*j), prior) //nolint:errcheck // only the calls matter
+	}
+	f := calls.Finding()
+	if f != nil {
+		f.Varied = "only the order in which tasks run"
+	}
+	return f
+}
+
 // failedAgain is the failure of a second run whose first one succeeded.
-func failedAgain(err error) error {
+func failedAgain(err error, culprit func() *purity.Finding) error {
 	e, ok := errors.AsType[*batch.Error](err)
 	if !ok || e.Kind != batch.Permanent {
 		return err
 	}
 	switch e.Code {
 	case batch.CodeBadRecord, batch.CodeUserError, batch.CodeOverflow:
+		if f := culprit(); f != nil {
+			what := fmt.Sprintf("it succeeded, then step %s failed: %v", e.Op, e.Err)
+			d := finding{what: what, part: e.Partition, offset: e.Offset}
+			return d.asError(f)
+		}
 		return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "check",
 			fmt.Errorf("computed twice, the batch came to two results: it succeeded, then step %s failed: %w", e.Op, e.Err), NotDeterministicRemedy).At(e.Partition, e.Offset)
 	}

@@ -98,9 +98,9 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int, resident *resid
 	for _, front := range []frontEnd{{"YAML", parsed.Plan}, {"Go", p.golang.Plan}} {
 		all := front.run(t, p, in, resident)
 		if seed%200 == 199 { // other schedules, and crashes at any sync, must leave the same bytes
-			differences := must(all.Verify(t.Context(), front.plan, scripted.Options{Crashes: 3}))
-			if len(differences) > 0 {
-				t.Error(front.name, differences)
+			difference := must(all.Verify(t.Context(), front.plan, scripted.Options{Crashes: 3}))
+			if difference != "" {
+				t.Error(front.name, difference)
 			}
 		}
 	}

@@ -258,8 +258,8 @@ func crash(t *testing.T, text string, h history) {
 	build := func() (*plan.Plan, error) { return script.Plan(pl), nil }
 	verifying.Lock()
 	defer verifying.Unlock()
-	if diffs, err := script.Input().Verify(t.Context(), build, scripted.Options{Crashes: 2}); diffs != nil || err != nil {
-		t.Fatalf("with crashes: %q %v\n%s", diffs, err, text)
+	if diff, err := script.Input().Verify(t.Context(), build, scripted.Options{Crashes: 2}); diff != "" || err != nil {
+		t.Fatalf("with crashes: %q %v\n%s", diff, err, text)
 	}
 }
 

@@ -104,7 +104,8 @@ func TestABatchThatIsComputedTwiceShowsTheRecord(t *testing.T) {
 		input[4000] = event{Key: "ann", N: poison}
 		o := prepare(t, stamping(func() int64 { return calls.Add(1) }), [][]event{input})
 		o.run(scripted.Circumstances{Check: true, Spill: spill})
-		mustMention(t, o.err, "offset 4000", "sink out, record 4001: value `ann1`, then value `ann2`")
+		mustMention(t, o.err, "offset 4000", "sink out, record 4001: value `ann1`, then value `ann2`",
+			"step sink out (at replay_test.go:", "its encoder gives different results")
 	}
 }
 
@@ -112,17 +113,14 @@ func TestRunsThatDifferShowTheRecords(t *testing.T) {
 	var builds int64
 	build := func() (*plan.Plan, error) {
 		builds++
-		stamp := min(builds, 2)
+		stamp := int64(1)
+		if builds > 3 { // after the first run without a guard
+			stamp = 2
+		}
 		return prepare(t, stamping(func() int64 { return stamp }), onePoison()).plan, nil
 	}
 	input := prepare(t, stamping(nil), onePoison()).input
-	differences := must(input.Verify(t.Context(), build, scripted.Options{Crashes: 4}))
-	mustMention(t, errors.New(strings.Join(differences, "\n")), "with 16 procs", "after a crash")
-	const want = "txid 2 is the first that differs: sink out\n" +
-		"  sink out, record 3, from in/in-1 at offset 2: value `ann2`, not value `ann1`"
-	for _, d := range differences {
-		if !strings.HasSuffix(d, want) {
-			t.Errorf("got %s\nwant %s", d, want)
-		}
-	}
+	difference := must(input.Verify(t.Context(), build, scripted.Options{Crashes: 4}))
+	mustMention(t, errors.New(difference), "with 1 procs", "txid 2 is the first that differs: sink out\n"+
+		"  sink out, record 3, from in/in-1 at offset 2: value `ann2`, not value `ann1`")
 }

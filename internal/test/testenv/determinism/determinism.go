@@ -20,10 +20,10 @@ type sampled struct{ *testing.T }
 
 var _ scripted.TestWithOptions = sampled{}
 
-// VerifyOptions skips the other shares.
+// VerifyOptions skips the other shares. Only a full run starts a child process.
 func (t sampled) VerifyOptions() scripted.Options {
 	chosen := testenv.Share(t, crashShares)
-	return scripted.Options{SkipCrash: func(n int) bool { return !chosen(n) }}
+	return scripted.Options{InProcess: !testenv.Full(), SkipCrash: func(n int) bool { return !chosen(n) }}
 }
 
 // Check calls enginetest.Deterministic. Only a full run recovers from all of the roughly one hundred crash points.

@@ -1,0 +1,92 @@
+package isolated
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
+)
+
+// ownJob returns the job of this process, or nil if it is not a child.
+var ownJob = sync.OnceValue(func() *job {
+	var j job
+	if json.Unmarshal([]byte(os.Getenv(jobVar)), &j) != nil {
+		return nil
+	}
+	return &j
+})
+
+// BeforeRun must be called before a test's own run of a pipeline. It does nothing unless the process is a child.
+func BeforeRun(in *scripted.Input, pl *plan.Plan) {
+	if j := ownJob(); j != nil && j.PrimesRuns {
+		prime(in, func() (*plan.Plan, error) { return pl, nil })
+	}
+}
+
+// prime lets the functions see the records in another order. In production, a restart has that effect.
+func prime(in *scripted.Input, build scripted.Build) {
+	reversed(in).Fingerprint(context.Background(), build, nil) //nolint:errcheck // the order may be invalid
+}
+
+// do does the job. It writes the report after each part, because a fake clock can end the process.
+func (j *job) do(build scripted.Build) error {
+	var sent sentInput
+	if err := readJSON(j.Dir, inputFile, &sent); err != nil {
+		return err
+	}
+	s := subject{sent.input(), build, map[*setting]uint64{}}
+	if j.Primes {
+		prime(s.in, build)
+	}
+	if !j.Varies {
+		r, err := j.observe(s)
+		return errors.Join(err, writeJSON(j.Dir, reportFile, r))
+	}
+	var r report
+	if !j.IsUnstable {
+		r.Fingerprint = s.first(unvaried)
+	}
+	for _, e := range experiments(j.IsUnstable) {
+		if err := writeJSON(j.Dir, reportFile, r); err != nil {
+			return err
+		}
+		if r.Difference = s.try(e); r.Difference != "" {
+			break
+		}
+	}
+	r.IsComplete = true
+	return writeJSON(j.Dir, reportFile, r)
+}
+
+// observe runs the batches once, and saves or compares their calls.
+func (j *job) observe(s subject) (r report, err error) {
+	var calls purity.Comparer
+	path := filepath.Join(j.Dir, callsFile)
+	if j.ComparesCalls {
+		saved, err := os.ReadFile(path)
+		if err != nil {
+			return r, err
+		}
+		if err := calls.Load(bytes.NewReader(saved)); err != nil {
+			return r, err
+		}
+	}
+	r = report{Fingerprint: s.run(unvaried, &calls), IsComplete: true}
+	if f := calls.Finding(); f != nil {
+		f.Varied = "a new process, which has first seen the records in another order"
+		f.Cause = "a global variable that calls fill, such as a cache of ids; keep it in a state"
+		r.Difference = "the results depend on what the process has computed before\n" + f.String()
+	}
+	if j.SavesCalls {
+		var saved bytes.Buffer
+		err = errors.Join(calls.Save(&saved), os.WriteFile(path, saved.Bytes(), 0o600))
+	}
+	return r, err
+}

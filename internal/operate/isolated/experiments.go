@@ -1,0 +1,138 @@
+package isolated
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
+)
+
+// setting is a clock or a time zone. Only a child process may apply one.
+type setting struct {
+	name   string
+	during func(run func())
+}
+
+var unvaried = &setting{"this machine's", func(run func()) { run() }}
+
+// inZone replaces the local time zone.
+func inZone(name string, offset time.Duration) *setting {
+	return &setting{name, func(run func()) {
+		_ = time.Local.String() // loads the zone, which would overwrite the replacement later
+		original := *time.Local
+		defer func() { *time.Local = original }()
+		*time.Local = *time.FixedZone(name, int(offset.Seconds()))
+		run()
+	}}
+}
+
+// atTime replaces the clock with one that stands still.
+func atTime(now time.Time) *setting {
+	return &setting{now.Format(time.RFC3339Nano), func(run func()) {
+		defer emptyPools() // a channel that was created with this clock must not be used without it
+		inBubble := func(t *testing.T) {
+			synctest.Test(t, func(*testing.T) {
+				time.Sleep(time.Until(now))
+				run()
+			})
+		}
+		// The test kits have only a testing.TB, and synctest needs a *testing.T.
+		anyName := func(_, _ string) (bool, error) { return true, nil }
+		testing.RunTests(anyName, []testing.InternalTest{{Name: "clock", F: inBubble}})
+	}}
+}
+
+// emptyPools empties each sync.Pool, which takes two collections.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
+
+// experiment compares the results in two settings.
+type experiment struct {
+	first, second *setting
+	what, cause   string
+}
+
+// experiments returns the variations. At any time, at least one of the zones has another date than UTC. The two times
+// differ in each field, and all plausible records are between them.
+func experiments(isUnstable bool) []experiment {
+	const (
+		zone       = "the local time zone"
+		zoneCause  = "time.Local, which time.Unix and Time.Local also use; convert the time with UTC or In"
+		clock      = "the clock"
+		clockCause = "time.Now, time.Since or time.Until; use the record's time, or Batch.Time"
+	)
+	past := atTime(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) // where the fake clock begins
+	future := atTime(time.Date(2199, 7, 17, 13, 37, 41, 123_457_789, time.UTC))
+	if isUnstable { // only a clock that stands still can give the same results twice
+		return []experiment{{past, future, clock, clockCause}}
+	}
+	return []experiment{
+		{unvaried, inZone("UTC+13:45", 13*time.Hour+45*time.Minute), zone, zoneCause},
+		{unvaried, inZone("UTC-11:30", -11*time.Hour-30*time.Minute), zone, zoneCause},
+		{past, future, clock, clockCause},
+		{unvaried, past, clock, clockCause},
+	}
+}
+
+// subject is a pipeline with its input.
+type subject struct {
+	in    *scripted.Input
+	build scripted.Build
+	known map[*setting]uint64 // the result of the first run in each setting
+}
+
+// run returns the fingerprint of a run, or 0 if it fails.
+func (s subject) run(in *setting, observer probe.Observer) (fingerprint uint64) {
+	in.during(func() { fingerprint, _ = s.in.Fingerprint(context.Background(), s.build, observer) })
+	return fingerprint
+}
+
+// first is like run, but runs only once in each setting.
+func (s subject) first(in *setting) uint64 {
+	if _, ok := s.known[in]; !ok {
+		s.known[in] = s.run(in, nil)
+	}
+	return s.known[in]
+}
+
+// try describes the difference between the settings of an experiment. It returns "" if there is none, or if the results
+// also differ within one setting, as those of random numbers do.
+func (s subject) try(e experiment) (difference string) {
+	first, second := s.first(e.first), s.first(e.second)
+	if first == second {
+		return ""
+	}
+	const repetitions = 3
+	for range repetitions {
+		if s.run(e.first, nil) != first || s.run(e.second, nil) != second {
+			return ""
+		}
+	}
+	var calls purity.Comparer
+	for _, in := range []*setting{e.first, e.second} {
+		calls.NextRun()
+		s.run(in, &calls)
+	}
+	difference = "the results depend on " + e.what
+	settings := fmt.Sprintf("%s: %s, then %s", e.what, e.first.name, e.second.name)
+	f := calls.Finding()
+	switch {
+	case f != nil:
+		f.Varied = settings
+		f.Cause = e.cause
+		return difference + "\n" + f.String()
+	case first == 0 || second == 0: // a setting itself may have made the run fail
+		return ""
+	}
+	return fmt.Sprintf("%s\n  varied:       %s\n  likely cause: %s\n"+
+		"  No step's function differs, so look at decoders, marshalers, measures and orders.",
+		difference, settings, e.cause)
+}

@@ -1,0 +1,154 @@
+package isolated
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+)
+
+// A child starts as this process did, whatever a test has changed since.
+var (
+	startEnv    = os.Environ()
+	startDir, _ = os.Getwd() // without it, the child starts in the current directory
+)
+
+// parent starts the children of one check.
+type parent struct {
+	*Check
+	timeout time.Duration // of each child
+	dir     string
+}
+
+// vary implements scripted.Options.Elsewhere. Its error says what it could not check, and why.
+func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string, unchecked error) {
+	const everything = "the clock, the time zone and global variables"
+	dir, remove, err := scratch.Make("", "tridentd-test-")
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", everything, err)
+	}
+	defer remove() //nolint:errcheck // the next check removes what is left
+	p.dir = dir
+	if err := writeJSON(dir, inputFile, sentOf(in)); err != nil {
+		return "", fmt.Errorf("%s: %w", everything, err)
+	}
+	primes := fingerprint != 0
+	first, err := p.start(job{Primes: primes, PrimesRuns: primes, Varies: true, IsUnstable: fingerprint == 0})
+	if err != nil && primes && !errors.Is(err, context.DeadlineExceeded) {
+		// The test may have noticed the additional runs.
+		unchecked = fmt.Errorf("global variables that the test's own runs fill: %w", err)
+		first, err = p.start(job{Varies: true})
+		primes = false
+	}
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", everything, err)
+	case first.Difference != "":
+		return first.Difference, nil
+	case !first.IsComplete:
+		unchecked = errors.Join(unchecked, fmt.Errorf("the clock: the child process has ended early: %s", p.output()))
+	}
+	if !primes || first.Fingerprint == fingerprint {
+		return "", unchecked
+	}
+	difference, err = p.blamePriming(first.Fingerprint)
+	if err != nil {
+		unchecked = errors.Join(unchecked, fmt.Errorf("global variables: %w", err))
+	}
+	return difference, unchecked
+}
+
+// blamePriming finds out whether a child's results differ from the parent's because it has primed global variables. A
+// test can also give each process another pipeline, for example with a random key. So the results must follow the
+// priming several times, and a function must be at fault.
+func (p *parent) blamePriming(primed uint64) (difference string, err error) {
+	const rounds = 2
+	errOwnResults := errors.New("each process has other results, so the test's pipeline or services differ between them")
+	var plain uint64
+	for round := range rounds {
+		r, err := p.start(job{SavesCalls: true})
+		switch {
+		case err != nil:
+			return "", err
+		case r.Fingerprint == primed || round > 0 && r.Fingerprint != plain:
+			return "", errOwnResults
+		}
+		plain = r.Fingerprint
+		r, err = p.start(job{Primes: true, PrimesRuns: true, ComparesCalls: true})
+		switch {
+		case err != nil:
+			return "", err
+		case r.Fingerprint != primed || r.Difference == "":
+			return "", errOwnResults
+		}
+		difference = r.Difference
+	}
+	return difference, nil
+}
+
+// start runs a child process, and returns its report.
+func (p *parent) start(j job) (r report, err error) {
+	j.Test = p.test
+	j.Check = p.number
+	j.Dir = p.dir
+	encoded, errJob := json.Marshal(j)
+	binary, errBinary := os.Executable()
+	if err := errors.Join(errJob, errBinary, os.RemoveAll(filepath.Join(p.dir, reportFile))); err != nil {
+		return r, err
+	}
+	output, err := os.Create(filepath.Join(p.dir, outputFile))
+	if err != nil {
+		return r, err
+	}
+	defer output.Close() //nolint:errcheck // only the child writes to it
+	ctx, cancel := context.WithTimeout(p.t.Context(), p.timeout)
+	defer cancel()
+	child := exec.CommandContext(ctx, binary, p.arguments()...)
+	child.Dir = startDir
+	child.Env = append(slices.Clip(startEnv), jobVar+"="+string(encoded))
+	child.Stdout = output
+	child.Stderr = output
+	failure := child.Run() // the test may fail there for reasons of its own, so only the report counts
+	if readJSON(p.dir, reportFile, &r) != nil {
+		cause := errors.Join(ctx.Err(), failure, errors.New(p.output()))
+		return r, fmt.Errorf("a child process has not reached this call: %w", cause)
+	}
+	return r, nil
+}
+
+// arguments select the test, and pass on the flags that the program has defined itself.
+func (p *parent) arguments() []string {
+	levels := strings.Split(p.test, "/")
+	for i, name := range levels {
+		levels[i] = "^" + regexp.QuoteMeta(name) + "$"
+	}
+	// The child's own timeout ends it if the parent is killed.
+	all := []string{"-test.run=" + strings.Join(levels, "/"), "-test.timeout=" + (2 * p.timeout).String()}
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" {
+			all = append(all, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	return all
+}
+
+// output returns the beginning of what the last child has printed.
+func (p *parent) output() string {
+	const shown = 500
+	b, err := os.ReadFile(filepath.Join(p.dir, outputFile))
+	if err != nil {
+		return err.Error()
+	}
+	return strings.TrimSpace(string(b[:min(len(b), shown)]))
+}

@@ -1,0 +1,220 @@
+package purity
+
+import (
+	"encoding/gob"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/base/usercode"
+)
+
+// Comparer is a probe.Observer that finds the first function whose output differs for the same input. It compares the
+// calls of all runs that it observes, also with those of other builds of the pipeline. The zero value is ready for use.
+type Comparer struct {
+	origins origins
+
+	mu       sync.Mutex
+	outcomes map[uint64]outcome // by the digest of the function and its input
+	bytes    int                // of the leaves in outcomes
+	repeats  map[uint64]uint64  // how often the current run has made a call that reads state
+	runs     int
+	calls    int
+	finding  *Finding
+}
+
+// outcome is the output of a call.
+type outcome struct {
+	Digest uint64
+	Leaves []leaf // nil if memory was short
+}
+
+const (
+	maxOutcomeBytes = 64 << 20
+
+	// A rare difference needs many runs to recur, which only small batches can afford.
+	minRuns, maxRuns = 3, 40
+	maxCalls         = 1_000_000
+)
+
+// NextRun begins a run of the same batches, and reports whether that is worth it.
+func (c *Comparer) NextRun() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.repeats)
+	isExhausted := c.runs >= maxRuns || c.runs >= minRuns && c.calls > maxCalls || c.runs > 0 && c.calls == 0
+	c.runs++
+	return c.finding == nil && !isExhausted
+}
+
+// Finding returns the first difference, or nil.
+func (c *Comparer) Finding() *Finding {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.finding
+}
+
+// Save writes the observed calls, for Load in another process of the same program.
+func (c *Comparer) Save(w io.Writer) error { return gob.NewEncoder(w).Encode(c.outcomes) }
+
+// Load reads the calls that Save has written.
+func (c *Comparer) Load(r io.Reader) error { return gob.NewDecoder(r).Decode(&c.outcomes) }
+
+// Emitted implements probe.Observer.
+func (c *Comparer) Emitted(value any, from probe.Record) {
+	c.origins.note(reflect.ValueOf(value).Elem(), from)
+}
+
+// Branch implements probe.Observer.
+func (*Comparer) Branch(any, bool) (done func()) { return func() {} }
+
+// Call implements probe.Observer.
+func (c *Comparer) Call(f *probe.Function, plain reflect.Value, arguments []reflect.Value) []reflect.Value {
+	if c.Finding() != nil {
+		return plain.Call(arguments)
+	}
+	current := &comparedCall{call: newCall(f, plain, arguments)}
+	current.readInput(&c.origins)
+	defer c.compare(current) // also if the function panics
+	current.run()
+	current.hasReturned = true
+	return current.results
+}
+
+// comparedCall is a call with its input.
+type comparedCall struct {
+	*call
+	views       []probe.View
+	before      *snapshot // of the ordinary arguments
+	input       snapshot  // of the views
+	text        string
+	record      *probe.Record
+	hasReturned bool
+}
+
+func (c *comparedCall) readInput(origins *origins) {
+	c.before = c.readValues(&snapshot{readsPrivate: true})
+	c.input.readsPrivate = true
+	c.record = origins.of(c.call)
+	var shown []any
+	for _, viewer := range c.viewers {
+		view := viewer()
+		c.views = append(c.views, view)
+		c.input.add("", reflect.ValueOf([]any{view.Input, view.Hidden}))
+		if view.Input != nil {
+			shown = append(shown, view.Input)
+		}
+		if view.Record != nil {
+			c.record = view.Record
+		}
+	}
+	c.text = c.inputText(shown...)
+}
+
+// readOutput returns the results, and what the function has written through its arguments.
+func (c *comparedCall) readOutput() *snapshot {
+	s := &snapshot{readsPrivate: true}
+	if !c.hasReturned {
+		s.add("panics", reflect.ValueOf(true))
+		return s
+	}
+	c.readResults(s)
+	for _, view := range c.views {
+		if view.Output != nil {
+			s.add("state", reflect.ValueOf(view.Output()))
+		}
+	}
+	after := c.readValues(&snapshot{readsPrivate: true})
+	for _, modified := range changes(c.before.leaves, after.leaves) {
+		s.leaves = append(s.leaves, leaf{Path: modified.path + " after the call", Text: modified.second})
+	}
+	return s
+}
+
+func (c *Comparer) compare(current *comparedCall) {
+	output := current.readOutput()
+	if current.record != nil {
+		c.origins.passOn(current.call, *current.record)
+	}
+	f := current.function
+	identity := *f.Step + f.Role + f.Site + usercode.Describe(f.Declared[0]) // the same in every build and process
+	key := xxhash.Sum64String(fmt.Sprint(identity, current.before.digest(), current.input.digest()))
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls++
+	if c.finding != nil || current.before.isCut || current.input.isCut {
+		return
+	}
+	if slices.ContainsFunc(current.views, func(v probe.View) bool { return v.ReadsState }) {
+		key += c.countRepeat(key) // an earlier call with the same input may have changed that state
+	}
+	now := outcome{output.digest(), output.leaves}
+	switch earlier, known := c.outcomes[key]; {
+	case !known:
+		c.keep(key, now)
+	case earlier.Digest == now.Digest:
+	case earlier.Leaves == nil: // a later run can be compared with this one
+		c.outcomes[key] = now
+	case len(changes(earlier.Leaves, now.Leaves)) > 0: // two keys of a map can have the same text
+		c.finding = differenceOf(current, earlier.Leaves, now.Leaves)
+	}
+}
+
+func (c *Comparer) countRepeat(key uint64) uint64 {
+	if c.repeats == nil {
+		c.repeats = map[uint64]uint64{}
+	}
+	c.repeats[key]++
+	return c.repeats[key]
+}
+
+func (c *Comparer) keep(key uint64, o outcome) {
+	const perLeaf = 48
+	if c.outcomes == nil {
+		c.outcomes = map[uint64]outcome{}
+	}
+	for _, l := range o.Leaves {
+		c.bytes += perLeaf + len(l.Path) + len(l.Text)
+	}
+	switch {
+	case c.bytes > maxOutcomeBytes:
+		o.Leaves = nil
+	case len(o.Leaves) == 0:
+		o.Leaves = []leaf{{Path: "output", Text: "none"}}
+	}
+	if len(c.outcomes) < maxEntries {
+		c.outcomes[key] = o
+	}
+}
+
+func differenceOf(c *comparedCall, first, second []leaf) *Finding {
+	changed := changes(first, second)[0]
+	f := newFinding(c.function, "gives different results for the same input", c.record, c.text, changed)
+	f.Cause = "a variable that calls share, such as a counter; random numbers; the clock; " +
+		"or the order of a map or of goroutines"
+	if sortedBytes(first) == sortedBytes(second) && len(sortedBytes(first)) > 0 {
+		f.Cause = "the order of a map or of goroutines, because the results differ only in order; sort them"
+	}
+	return f
+}
+
+// sortedBytes returns the same for two results whose elements, or whose parts of a text, are in different orders. It
+// returns "" if the result is a single number, whose digits could match by chance.
+func sortedBytes(leaves []leaf) string {
+	if len(leaves) == 1 && !strings.HasPrefix(leaves[0].Text, `"`) {
+		return ""
+	}
+	var all []byte
+	for _, l := range leaves {
+		all = append(all, l.Text...)
+	}
+	slices.Sort(all)
+	return string(all)
+}
