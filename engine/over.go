@@ -78,7 +78,8 @@ func Over[R any, K comparable, T any](
 	})
 	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Framed}
 	origins := overOrigins{step: o.p.orderOf(o.e), hasPairs: o.p.carriesPairs(g.s.trail)}
-	sendChanges(Inserts(onTime(g.s, o)), o, keyEncoder(g.codec, g.keyOf), func(rc *rec, dst []byte, v T) ([]byte, error) {
+	key := keyEncoder(g.codec, g.keyOf)
+	sendChanges(Inserts(onTime(g.s, o)), o, key, func(rc *rec, dst []byte, v T) ([]byte, error) {
 		dst = origins.appendTo(dst, rc)
 		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
 	})

@@ -45,7 +45,8 @@ func TestTheGuidesFailure(t *testing.T) {
 	}
 	positions := regexp.MustCompile(`\(at \w+\.go:\d+\)`)
 	withoutPositions := func(text string) string { return positions.ReplaceAllString(text, "(at)") }
-	want := strings.Replace(withoutPositions(got.text), "shop.discount", "main.discount", 1) // a test renames package main
+	// In a test, package main has the name of its directory.
+	want := strings.Replace(withoutPositions(got.text), "shop.discount", "main.discount", 1)
 	if want == "" || !strings.Contains(withoutPositions(string(page)), "```text\n"+want+"```") {
 		t.Errorf("the guide lacks this failure:\n%s", got.text)
 	}

@@ -195,26 +195,35 @@ func (c *Comparer) keep(key uint64, o outcome) {
 }
 
 func differenceOf(c *comparedCall, first, second []leaf) *Finding {
-	changed := changes(first, second)[0]
-	f := newFinding(c.function, "gives different results for the same input", c.record, c.text, changed)
+	all := changes(first, second)
+	f := newFinding(c.function, "gives different results for the same input", c.record, c.text, all[0])
 	f.Cause = "a variable that calls share, such as a counter; random numbers; the clock; " +
 		"or the order of a map or of goroutines"
-	if sortedBytes(first) == sortedBytes(second) && len(sortedBytes(first)) > 0 {
+	if isReordered(all) {
 		f.Cause = "the order of a map or of goroutines, because the results differ only in order; sort them"
 	}
 	return f
 }
 
-// sortedBytes returns the same for two results whose elements, or whose parts of a text, are in different orders. It
-// returns "" if the result is a single number, whose digits could match by chance.
-func sortedBytes(leaves []leaf) string {
-	if len(leaves) == 1 && !strings.HasPrefix(leaves[0].Text, `"`) {
-		return ""
+// isReordered reports whether the changes only move elements, or parts of a text.
+func isReordered(all []change) bool {
+	var first, second []string
+	for _, c := range all {
+		first = append(first, c.first)
+		second = append(second, c.second)
 	}
-	var all []byte
-	for _, l := range leaves {
-		all = append(all, l.Text...)
+	hasSameElements := func(a, b []string) bool {
+		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 	}
-	slices.Sort(all)
-	return string(all)
+	if hasSameElements(first, second) {
+		return true
+	}
+	a, b := nonDigits(first), nonDigits(second) // two numbers can have the same digits by chance
+	return !slices.Equal(a, b) && hasSameElements(a, b)
+}
+
+// nonDigits returns the characters of the texts, apart from digits.
+func nonDigits(texts []string) []string {
+	isDigit := func(character string) bool { return "0" <= character && character <= "9" }
+	return slices.DeleteFunc(strings.Split(strings.Join(texts, ""), ""), isDigit)
 }
