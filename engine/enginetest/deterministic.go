@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 )
 
@@ -30,7 +30,7 @@ func Deterministic(t testing.TB, build func() *engine.Pipeline, in ...Input) {
 	if own, ok := t.(scripted.TestWithOptions); ok {
 		options = own.VerifyOptions()
 	}
-	check := isolated.Begin(t, w.planner(build))
+	check := retest.Begin(t, w.planner(build))
 	if check == nil {
 		return
 	}

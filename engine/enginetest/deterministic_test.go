@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 )
 
 func inSource(t *testing.T, declare func(purchases)) func() *engine.Pipeline {
@@ -150,7 +150,7 @@ func TestAPipelineThatDiffersBetweenProcessesPasses(t *testing.T) {
 }
 
 func TestChildProcessesCanBeTurnedOff(t *testing.T) {
-	t.Setenv(isolated.InProcessVar, "1")
+	t.Setenv(retest.InProcessVar, "1")
 	year := func(purchase) int64 { return int64(time.Now().Year() / 100) }
 	verdictOf(t, inSource(t, func(s purchases) { inMap(s, "result", year) })).expectSuccess()
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -142,7 +142,7 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	isolated.BeforeRun(w.script.Input(), w.script.Plan(w.plan))
+	retest.BeforeRun(w.script.Input(), w.script.Plan(w.plan))
 	db, err := scripted.OpenMemory(t.Context(), w.plan)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -75,7 +75,7 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	}
 }
 
-func (l Live) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
+func (l Live) verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (string, error) {
 	t.Helper()
 	ctx := t.Context()
 	pl, err := planOf(build())

@@ -20,7 +20,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
@@ -55,12 +55,12 @@ type recordedAt struct {
 	clock time.Time
 }
 
-func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
+func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (string, error) {
 	t.Helper()
 	return recordedAt{dir: dir}.verify(t, build, check)
 }
 
-func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (string, error) {
+func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (string, error) {
 	t.Helper()
 	pl, err := planOf(build())
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/operate/isolated"
+	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -33,7 +33,7 @@ import (
 type Input interface {
 	// verify runs the pipeline on the input, and describes the first difference. It returns "" if there is none.
 	// It reports the rejected rows to t.
-	verify(t testing.TB, build func() *engine.Pipeline, check *isolated.Check) (difference string, err error)
+	verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (difference string, err error)
 }
 
 // Verify asserts that a pipeline's results depend only on its input. It calls build for each run, which also exposes
@@ -45,7 +45,7 @@ type Input interface {
 // again in a child process, up to this call, unless the environment has TRIDENTD_TEST_IN_PROCESS=1.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
-	check := isolated.Begin(t, func() (*plan.Plan, error) { return planOf(build()) })
+	check := retest.Begin(t, func() (*plan.Plan, error) { return planOf(build()) })
 	if check == nil {
 		return
 	}
@@ -61,7 +61,7 @@ func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 // Crashes is the number of crash points to test, spread evenly over the run.
 const Crashes = 20
 
-func verify(check *isolated.Check, in *scripted.Input, more ...scripted.Circumstances) (string, error) {
+func verify(check *retest.Check, in *scripted.Input, more ...scripted.Circumstances) (string, error) {
 	return check.Verify(in, scripted.Options{Crashes: Crashes, More: more})
 }
 
@@ -69,7 +69,7 @@ func verify(check *isolated.Check, in *scripted.Input, more ...scripted.Circumst
 // the states. The sources must still hold the records, and no process may be using the directory.
 type Ledger string
 
-func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline, _ *isolated.Check) (_ string, err error) {
+func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline, _ *retest.Check) (_ string, err error) {
 	t.Helper()
 	ctx := t.Context()
 	name := build().Name()

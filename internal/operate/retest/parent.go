@@ -1,4 +1,4 @@
-package isolated
+package retest
 
 import (
 	"context"

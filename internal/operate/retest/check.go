@@ -1,10 +1,10 @@
-// Package isolated extends the determinism check of the test kits by what a process cannot vary without disturbing
+// Package retest extends the determinism check of the test kits by what a process cannot vary without disturbing
 // other tests: the clock, the local time zone, and global variables that earlier runs have filled.
 //
 // A function cannot be sent to another process. So the parent starts the test binary again, for the calling test alone.
 // When the child reaches the same check, it takes the pipeline from its own test and the input from the parent, writes
 // a report, and ends the test. If it does not get there, the parent logs that and continues.
-package isolated
+package retest
 
 import (
 	"os"
