@@ -57,7 +57,8 @@ func (j *job) do(build scripted.Build) error {
 		if err := writeJSON(j.Dir, reportFile, r); err != nil {
 			return err
 		}
-		if r.Difference = s.try(e); r.Difference != "" {
+		r.Difference = s.try(e)
+		if r.Difference != "" {
 			break
 		}
 	}

@@ -62,7 +62,8 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 		located := v.locate(ctx, (*purity.Guard).Suspect, f)
 		return "the results differ if each branch gets its own copy of a value\n" + located, nil
 	}
-	if difference = elsewhere(v.want.fingerprint); difference != "" {
+	difference = elsewhere(v.want.fingerprint)
+	if difference != "" {
 		return difference, nil
 	}
 	return v.crashes(ctx)
@@ -204,7 +205,8 @@ func (v *verification) judge(
 		}
 		return "", failure
 	}
-	if difference = v.want.diff(ctx, got); difference == "" {
+	difference = v.want.diff(ctx, got)
+	if difference == "" {
 		return "", nil
 	}
 	return v.explain(ctx, how+": "+difference, varied, c, resumedAfter), nil

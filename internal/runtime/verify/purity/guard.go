@@ -171,7 +171,8 @@ func (g *Guard) begin(c *guardedCall) bool {
 		g.addRow(row)
 	}
 	c.before = g.read(c.readValues)
-	if c.previous = g.previous[c.function]; c.previous != nil {
+	c.previous = g.previous[c.function]
+	if c.previous != nil {
 		c.previousResults = g.read(c.previous.readResults)
 	}
 	if g.origins != nil {
