@@ -55,6 +55,11 @@ var (
 		phrase.Of("move the data directory away and %s", Run.With(Fresh).Run()))
 )
 
+// RestoreNamed returns the command that restores a particular savepoint.
+func RestoreNamed(savepoint string) Command {
+	return Command{name: RestoreSavepoint.name, function: RestoreSavepoint.function}.For(savepoint)
+}
+
 // ResetSink returns the command that makes a sink's destination continue from the store's last commit.
 func ResetSink(name string) Command {
 	return Command{name: "sinks reset", function: "admin.ResetSinks"}.For(name)

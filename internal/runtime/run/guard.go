@@ -23,7 +23,7 @@ import (
 const shownPositions = 8
 
 // guard compares the store with its mirrors before a term opens its sources. It does not trust an empty store while a
-// mirror shows that the pipeline has run: the data directory was then lost, or is the wrong one.
+// mirror or a savepoint shows that the pipeline has run: the data directory was then lost, or is the wrong one.
 type guard struct {
 	mirrors  mirrors
 	dir      string
@@ -31,6 +31,8 @@ type guard struct {
 	pipeline string
 	fresh    bool // the user has asked to start over
 	log      hclog.Logger
+
+	savepoints string // the location of scheduled savepoints; empty if they are not checked
 }
 
 // identified is the part of a pebblestate.DB that says which store it is and what it has committed.
@@ -84,8 +86,19 @@ func (g guard) chainAt(ctx context.Context, txid batch.Txid) (chain uint64, ok b
 	return 0, false, nil
 }
 
-// neverRan returns nil if no mirror holds a txid of the pipeline.
+// neverRan returns nil if no mirror holds a txid of the pipeline, and no savepoint does.
 func (g guard) neverRan(ctx context.Context) error {
+	// A savepoint's error comes first, because its remedy names the savepoint. Savepoints that cannot be listed must
+	// not hide a mirror's answer.
+	saved := g.neverSaved(ctx)
+	if batch.CodeOf(saved) == batch.CodeStoreMissing {
+		return saved
+	}
+	return cmp.Or(g.neverMirrored(ctx), saved)
+}
+
+// neverMirrored returns nil if no mirror holds a txid of the pipeline.
+func (g guard) neverMirrored(ctx context.Context) error {
 	for _, m := range g.mirrors {
 		carried, err := m.Carried(ctx)
 		if err != nil {
@@ -143,8 +156,9 @@ func (g guard) missing(mirror string, carried []txstate.Carried) error {
 	return e
 }
 
-// guardJournal refuses to begin an empty journal with a new store while a mirror shows that the pipeline has run. The
-// term's guard would refuse that store too, but by then the journal would hold it, and would reject the real store.
+// guardJournal refuses to begin an empty journal with a new store while a mirror or a savepoint shows that the pipeline
+// has run. The term's guard would refuse that store too, but by then the journal would hold it, and would reject the
+// real store.
 func (s *Supervisor) guardJournal(ctx context.Context) error {
 	journal := s.store.options.Journal
 	if journal == nil || s.cfg.Fresh || pebblestate.Present(s.cfg.Dir) {
@@ -168,10 +182,10 @@ func (s *Supervisor) guardJournal(ctx context.Context) error {
 		return err
 	}
 	defer ms.close(ctx, s.log)
-	g := guard{mirrors: ms, dir: s.cfg.Dir, pipeline: s.cfg.Plan.Name, log: s.log}
+	g := guard{mirrors: ms, dir: s.cfg.Dir, pipeline: s.cfg.Plan.Name, savepoints: s.cfg.Plan.Savepoints.To, log: s.log}
 	err = g.neverRan(ctx)
 	if code := batch.CodeOf(err); code == batch.CodeStoreMissing || code == batch.CodeUnauthorized {
 		return err
 	}
-	return nil // the term retries an unreachable mirror, within the pipeline's limits
+	return nil // the term retries an unreachable mirror or bucket, within the pipeline's limits
 }

@@ -233,7 +233,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		}
 		if !guarded {
 			g := guard{
-				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries,
+				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries, savepoints: s.cfg.Plan.Savepoints.To,
 				pipeline: s.cfg.Plan.Name, fresh: cfg.Delivery.Fresh, log: s.log,
 			}
 			if err := g.check(ctx, db); err != nil {
