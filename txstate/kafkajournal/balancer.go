@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/fabric"
 )
 
-// balancer is the cooperative sticky balancer of a cluster, restricted to the workers that fabric.Elect chooses. Each
+// balancer is the cooperative balancer of a cluster, restricted to the workers that fabric.Elect chooses. Each
 // member sends its process's fabric.Candidate when it joins, and gets the fabric.Verdict with its assignment. A
 // process has two members, for the slots and for the ledger, which share one balancer.
 type balancer struct {
@@ -23,6 +24,9 @@ type balancer struct {
 	// partitions holds the number of partitions of each topic. It is used instead of the group leader's metadata,
 	// because a lagging broker could omit a topic there, and all partitions of that topic would then be revoked.
 	partitions map[string]int32
+	slots      string // the name of the slots' topic
+
+	stored atomic.Pointer[fabric.Stored] // nil until it is set
 
 	mu     sync.Mutex // guards the fields below; a leaf
 	self   fabric.Candidate
@@ -33,6 +37,8 @@ type balancer struct {
 type application struct {
 	fabric.Candidate
 	Sticky []byte // the user data of the sticky balancer
+	// Stored is only a hint, so members that do not send it and leaders that ignore it can be in the same group.
+	Stored fabric.Stored `json:",omitzero"`
 }
 
 // ruling is the user data of a member's assignment.
@@ -70,7 +76,11 @@ func (b *balancer) rejoinWith(rejoin func()) {
 func (b *balancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {
 	var meta kmsg.ConsumerMemberMetadata
 	_ = meta.ReadFrom(b.GroupBalancer.JoinGroupMetadata(topics, owned, generation)) // kmsg has just encoded it
-	meta.UserData, _ = json.Marshal(application{b.candidate(), meta.UserData})      // it holds only strings and numbers
+	a := application{Candidate: b.candidate(), Sticky: meta.UserData}
+	if stored := b.stored.Load(); stored != nil {
+		a.Stored = *stored
+	}
+	meta.UserData, _ = json.Marshal(a) // it holds only strings and numbers
 	return meta.AppendTo(nil)
 }
 
@@ -87,13 +97,14 @@ func (b *balancer) ParseSyncAssignment(assignment []byte) (map[string][]int32, e
 	return b.GroupBalancer.ParseSyncAssignment(assignment)
 }
 
-// MemberBalancer holds the election. It removes the subscriptions of the members that were not chosen, so that the
-// sticky balancer assigns them nothing.
+// MemberBalancer holds the election. It removes the subscriptions of the members that were not chosen, so that they
+// are assigned nothing.
 func (b *balancer) MemberBalancer(
 	members []kmsg.JoinGroupResponseMember,
 ) (kgo.GroupMemberBalancer, map[string]struct{}, error) {
 	members = slices.Clone(members)
 	metas, candidates := make([]kmsg.ConsumerMemberMetadata, len(members)), make([]fabric.Candidate, len(members))
+	stored := map[string]fabric.Stored{}
 	for i := range members {
 		var a application
 		metas[i].Default()
@@ -105,6 +116,7 @@ func (b *balancer) MemberBalancer(
 			return nil, nil, fmt.Errorf("the metadata of member %s: %w", members[i].MemberID, err)
 		}
 		metas[i].UserData, candidates[i] = a.Sticky, a.Candidate
+		stored[members[i].MemberID] = a.Stored
 	}
 	verdict, chosen := fabric.Elect(candidates, uint64(time.Now().UnixMilli()))
 	partitions := map[string]int32{}
@@ -117,11 +129,12 @@ func (b *balancer) MemberBalancer(
 		}
 		members[i].ProtocolMetadata = metas[i].AppendTo(nil)
 	}
-	sticky, _, err := b.GroupBalancer.MemberBalancer(members)
+	sticky := b.GroupBalancer.(kgo.ConsumerBalancerBalance)
+	planner, err := kgo.NewConsumerBalancer(assignor{sticky: sticky, slots: b.slots, stored: stored}, members)
 	if err != nil {
 		return nil, nil, err
 	}
-	return round{sticky.(kgo.GroupMemberBalancerOrError), partitions, members, candidates, verdict}, nil, nil
+	return round{planner, partitions, members, candidates, verdict}, nil, nil
 }
 
 // round balances the members of one generation.

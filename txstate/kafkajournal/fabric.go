@@ -69,6 +69,7 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 			GroupBalancer: kgo.CooperativeStickyBalancer(),
 			protocol:      fmt.Sprintf("tridentd-%d-%s", o.Slots, o.Fingerprint),
 			partitions:    map[string]int32{f.ledger.name: 1, f.slots.name: f.slots.partitions},
+			slots:         f.slots.name,
 			self:          fabric.Candidate{Process: rand.Uint64(), Version: o.Version},
 		}
 	}
@@ -114,6 +115,9 @@ func (f *kafkaFabric) SetMemo(memo string) {
 
 // Memo implements fabric.Versioned.
 func (f *kafkaFabric) Memo() string { return f.group.balancer.candidate().Memo }
+
+// SetStored implements fabric.Versioned.
+func (f *kafkaFabric) SetStored(s fabric.Stored) { f.group.balancer.stored.Store(&s) }
 
 // Standing implements fabric.Versioned.
 func (f *kafkaFabric) Standing() fabric.Standing { return new(f.group.balancer.candidate()).Standing() }

@@ -51,6 +51,9 @@ type Versioned interface {
 	SetMemo(string)
 	// Memo returns the text of SetMemo, or "". It does no I/O.
 	Memo() string
+	// SetStored replaces the list of the stores on the process's disk, which later assignments prefer. It does not
+	// block, and may precede Join. The caller must not change the lists afterwards.
+	SetStored(Stored)
 	// Standing returns the status of the process's version, without I/O. Member.Changed reports a change.
 	Standing() Standing
 	// Yield lets the successor take over, if the standing is Leaving. It does not block.
