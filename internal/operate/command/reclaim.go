@@ -20,7 +20,8 @@ func reclaimCommand(a *app) *cobra.Command {
 		Short: "Free the disk space of " + removed + " and old base snapshots",
 		Long: "Base snapshots keep the files of " + removed + " until the ledger's retention has passed them. reclaim frees that\n" +
 			"space now, whether the pipeline is running or stopped. It replaces the base snapshots by one of the present txid,\n" +
-			"so earlier txids may then need a savepoint to be replayed or queried. Each replica has its own base snapshots.",
+			"so earlier txids may then need a savepoint to be replayed or queried. Each replica has its own base snapshots.\n\n" +
+			"On a worker of a cluster, reclaim also removes the local stores of slots that have moved to other workers.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			result, err := a.reclaim(cmd.Context(), args, data)
 			if err != nil {

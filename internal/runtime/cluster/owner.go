@@ -62,6 +62,8 @@ func (o *owner) run(previous *owner) {
 	if previous != nil {
 		<-previous.ended
 	}
+	release := o.worker.stores.use(o.slot)
+	defer release()
 	wait := newBackOff()
 	for o.assigned() {
 		began := time.Now()

@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/fabric"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -73,6 +74,7 @@ type Worker struct {
 	bulletin  bulletin
 	fitness   fitness
 	reads     readSwitch
+	stores    localStores
 	regrouped chan struct{}
 	fetching  pool.Permits // held by FetchBases
 
@@ -126,6 +128,7 @@ func New(cfg Config) (*Worker, error) {
 		bulletin: bulletin{doubted: make(chan struct{}, 1), urgent: make(chan struct{}, 1), news: make(chan struct{}, 1)},
 		fitness:  fitness{changed: make(chan struct{}, 1), streaks: map[string]streak{}},
 		room:     semaphore.NewWeighted(cfg.Limits.Spill.Ceiling),
+		stores:   localStores{dir: slotdir.Of(cfg.Dir), log: cfg.Logger, publish: f.SetStored, inUse: map[int]bool{}},
 	}
 	w.post = newPost(options, w.hear)
 	w.exec = exec.NewWorker(exec.WorkerConfig{
@@ -165,6 +168,7 @@ func (w *Worker) Yield() {
 // Join joins the group and starts to run the assigned slots. It may be repeated after a failure, but not concurrently
 // with Close.
 func (w *Worker) Join(ctx context.Context) error {
+	w.stores.load()
 	w.forgive()
 	w.sendOffer() // first, so that a worker with a broken disk never gets a slot
 	member, err := w.fabric.Join(ctx)
@@ -179,6 +183,7 @@ func (w *Worker) Join(ctx context.Context) error {
 	w.running.Go(func() { w.followAssignment(ctx, member) })
 	w.running.Go(func() { w.followMaster(ctx) })
 	w.running.Go(func() { w.keepOffering(ctx) })
+	w.running.Go(func() { w.expireStores(ctx) })
 	w.log.Info("joined the cluster", "worker", w.cfg.Name, "slots", w.slots, "version", w.version)
 	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,9 +21,6 @@ import (
 
 // leaveGrace bounds closing a worker's slots and leaving the group.
 const leaveGrace = 10 * time.Second
-
-// SlotsDir returns the directory that holds the local stores of a worker's slots, beside the pipeline's own.
-func SlotsDir(dir string) string { return filepath.Clean(dir) + ".slots" }
 
 // membership connects a run to its cluster. Every worker waits for the journal's lock, and the worker that holds it is
 // the master.
@@ -47,7 +43,7 @@ func newMembership(s *Supervisor) (_ *membership, err error) {
 	m.Worker, err = cluster.New(cluster.Config{
 		Plan: s.cfg.Plan, Name: name, Store: slotOptions(&s.cfg, s.store.options), Procs: s.cfg.Procs,
 		Build: s.cfg.Build, Revision: s.cfg.Revision, Dir: s.cfg.Dir, Pause: m.ownPause, Report: m.report,
-		CheckDisk: func() error { return checkWritable(SlotsDir(s.cfg.Dir)) },
+		CheckDisk: func() error { return checkWritable(string(slotdir.Of(s.cfg.Dir))) },
 		Limits:    s.cfg.Memory.OfWorker(),
 		Notices:   s.notices, Logger: s.log, Failed: m.slotFailed, Monitor: &s.monitor,
 		Stopping: func() bool { return isClosed(s.shutdown.draining.c) },
@@ -139,7 +135,7 @@ func slotOptions(cfg *Config, whole pebblestate.Options) func(int) pebblestate.O
 	cache, memTable := cfg.Memory.OfSlot(cfg.Plan.Cluster.Slots)
 	return func(slot int) pebblestate.Options {
 		o := whole
-		o.Dir, o.Logger = filepath.Join(SlotsDir(whole.Dir), strconv.Itoa(slot)), whole.Logger.With("slot", slot)
+		o.Dir, o.Logger = slotdir.Of(whole.Dir).Path(slot), whole.Logger.With("slot", slot)
 		o.CacheBytes = cache
 		o.MaxCacheBytes = cache
 		o.ResidentBytes = 0

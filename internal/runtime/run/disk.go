@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -18,9 +19,23 @@ var errLeftDirectory = batch.NewError(batch.Transient, batch.CodeUnavailable, "a
 // DiskUsage returns the disk space that a run's store and its base snapshots take.
 func DiskUsage(s *Supervisor) (stageport.Usage, error) { return inDirectory(s.store, stores.DiskUsage) }
 
-// Reclaim frees the disk space of removed states and of base snapshots. It changes no row, so a standby can do it too.
+// Reclaim frees the disk space of removed states, of base snapshots and of slots that have moved. It changes no row, so
+// a standby can do it too.
 func Reclaim(ctx context.Context, s *Supervisor) (stageport.Reclaimed, error) {
-	return inDirectory(s.store, func(db *pebblestate.DB) (stageport.Reclaimed, error) { return stores.Reclaim(ctx, db) })
+	return inDirectory(s.store, func(db *pebblestate.DB) (stageport.Reclaimed, error) {
+		ofSlots, slotsErr := s.reclaimSlots(ctx, db) // first, because it needs no free space
+		result, err := stores.Reclaim(ctx, db)
+		result.Bytes += ofSlots
+		return result, errors.Join(err, slotsErr)
+	})
+}
+
+// reclaimSlots removes the local stores of slots that the run does not need, and returns their size.
+func (s *Supervisor) reclaimSlots(ctx context.Context, db *pebblestate.DB) (int64, error) {
+	if s.member != nil {
+		return s.member.Reclaim(ctx)
+	}
+	return slotdir.Of(s.cfg.Dir).Reclaim(ctx, db.Placement().Generation == 0)
 }
 
 // inDirectory is like read, and fails while reads go to a copy of the store.
