@@ -221,7 +221,7 @@ func (r *restore) checkSinks(ctx context.Context, dir string, old *txstate.Snaps
 		case ok && s.Refused() && !r.o.AnySinks && s.State == "": // run --refill repairs an external state
 			e.Pipeline = r.Plan.Name
 			if !errors.Is(e, deliver.ErrUndelivered) {
-				*e = *phrase.Advise(e, restoreRemedy(e, s.Sink, s.Progress.Txid, r.Dir, old))
+				*e = *phrase.Advise(e, r.sinkRemedy(ctx, e, s.Sink, s.Progress.Txid, old))
 			}
 			refused = append(refused, e)
 		case s.Refused():
@@ -284,9 +284,11 @@ func (r *restore) raiseEpoch(ctx context.Context, dir string, old batch.Epoch) e
 	return errors.Join(err, db.Close())
 }
 
-// restoreRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
-// was is the head of the store in dir that is replaced, or zero.
-func restoreRemedy(e *batch.Error, sink string, holds batch.Txid, dir string, was *txstate.Snapshot) phrase.Phrase {
+// sinkRemedy returns the remedy for a sink that holds output up to a txid that disagrees with the restored store.
+// was is the head of the store that is replaced, or zero.
+func (r *restore) sinkRemedy(
+	ctx context.Context, e *batch.Error, sink string, holds batch.Txid, was *txstate.Snapshot,
+) phrase.Phrase {
 	reset := phrase.Of("restore with %s and then %s, which shows what the sink would repeat or miss",
 		cmdline.AnySinks, cmdline.ResetSink(sink).Run())
 	toHeld := cmdline.ToTxid.Set(holds)
@@ -297,14 +299,20 @@ func restoreRemedy(e *batch.Error, sink string, holds batch.Txid, dir string, wa
 		return phrase.Of("if the destination was emptied or its progress has expired, %s", reset)
 	case e.Code == batch.CodeSinkDiffers:
 		return phrase.Of("restore a savepoint of the store that wrote there last, or %s", reset)
-	case was.Txid >= holds:
-		return phrase.Of("%s reruns the batches that the sink already has; or %s", toHeld, reset)
-	case slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds }):
-		return phrase.Of("run the pipeline in %s once, which settles txid %d, and then restore with %s; or %s",
-			dir, holds, toHeld, reset)
 	}
-	return phrase.Of("restore with %s over the store that committed that txid; if that is lost, %s",
-		cmdline.Flags{cmdline.Replace, toHeld}, reset)
+	recorded := slices.ContainsFunc(was.Recorded, func(e txstate.Entry) bool { return e.Txid == holds })
+	if was.Txid < holds && !recorded {
+		return phrase.Of("restore with %s over the store that committed that txid; if that is lost, %s",
+			cmdline.Flags{cmdline.Replace, toHeld}, reset)
+	}
+	if obstacle := r.obstacleTo(ctx, holds); obstacle != "" {
+		return phrase.Of("txid %d cannot be rerun, because %s; to return to the savepoint, %s", holds, obstacle, reset)
+	}
+	if recorded {
+		return phrase.Of("run the pipeline in %s once, which settles txid %d, and then restore with %s; or %s",
+			r.Dir, holds, toHeld, reset)
+	}
+	return phrase.Of("%s reruns the batches that the sink already has; or %s", toHeld, reset)
 }
 
 // ensureBase creates a base snapshot of a restored or replayed store if later replays could not start at txid 1,
