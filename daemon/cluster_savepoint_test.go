@@ -82,5 +82,12 @@ func TestSavepointsMoveAPipelineBetweenClusters(t *testing.T) {
 		if stage >= 2 {
 			succeeds("replay", "--verify")
 		}
+		if stage > 0 {
+			succeeds("savepoint remove", name)
+		}
+	}
+	succeeds("reclaim")
+	if left := slotsOnDisk(j); len(left) > 0 {
+		t.Errorf("a single process keeps the stores of the slots %v", left)
 	}
 }
