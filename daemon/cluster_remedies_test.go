@@ -21,7 +21,7 @@ streams:
 `
 
 // The input outlives the loss here, so that the totals show which way the pipeline has gone.
-func TestRemedyForALossThatOnlyTheSavepointsShow(t *testing.T) {
+func TestRemedyForStoreMissingThatOnlySavepointsShow(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		setting string

@@ -40,7 +40,8 @@ func TestAssignAgreesWithAnExhaustiveSearch(t *testing.T) {
 		for slot := range slots {
 			for w := range workers {
 				h := &workers[w]
-				if lists := []*[]int{&h.Owned, &h.Recent, &h.Other}; r.IntN(2) == 0 {
+				lists := []*[]int{&h.Owned, &h.Recent, &h.Other}
+				if r.IntN(2) == 0 {
 					list := lists[r.IntN(len(lists))]
 					*list = append(*list, slot)
 				}
