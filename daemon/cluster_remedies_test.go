@@ -155,13 +155,18 @@ func slotsOnDisk(j *e2e.Job) (names []string) {
 	return names
 }
 
-// slotsOf returns the slots that a worker runs.
-func slotsOf(p *e2e.Pod, name string) (slots []string) {
-	for i, s := range p.Status().Cluster.Slots {
-		if s.Worker == name {
-			slots = append(slots, fmt.Sprint(i))
+// awaitEvenSlots waits until p sees all slots ready, and as many on each of the workers. It returns them by worker.
+func awaitEvenSlots(p *e2e.Pod, workers []string) (slots map[string][]string) {
+	p.T.Helper()
+	p.Job.Eventually(func() bool {
+		st := p.Status()
+		slots = map[string][]string{}
+		for i, s := range st.Cluster.Slots {
+			slots[s.Worker] = append(slots[s.Worker], fmt.Sprint(i))
 		}
-	}
+		uneven := func(name string) bool { return len(slots[name])*len(workers) != len(st.Cluster.Slots) }
+		return e2e.AllSlotsReady(&st) && !slices.ContainsFunc(workers, uneven)
+	})
 	return slots
 }
 
@@ -175,13 +180,12 @@ func TestWorkersKeepTheStoresOfTheirOwnSlots(t *testing.T) {
 	pods := map[string]*e2e.Pod{}
 	for i, name := range names {
 		pods[name] = startWorker(j, name)
-		awaitOwners(pods[name], names[:i+1]...)
+		awaitEvenSlots(pods[name], names[:i+1])
 	}
 	had := map[string][]string{}
 	for _, name := range names {
 		p := pods[name]
-		awaitOwners(p, names...)
-		had[name] = slotsOf(p, name)
+		had[name] = awaitEvenSlots(p, names)[name]
 		j.Eventually(func() bool { // a released store may not be closed yet
 			p.Job.Does("reclaim")
 			return slices.Equal(slotsOnDisk(p.Job), had[name])
@@ -202,11 +206,11 @@ func TestWorkersKeepTheStoresOfTheirOwnSlots(t *testing.T) {
 	}
 	for i := range slices.Backward(names) {
 		pods[names[i]] = pods[names[i]].Job.Holding("--worker", names[i])
-		awaitOwners(pods[names[i]], names[i:]...)
+		awaitEvenSlots(pods[names[i]], names[i:])
 	}
 	for _, name := range names {
-		awaitOwners(pods[name], names...)
-		if got := slotsOf(pods[name], name); !slices.Equal(got, had[name]) {
+		got := awaitEvenSlots(pods[name], names)[name]
+		if !slices.Equal(got, had[name]) {
 			t.Errorf("worker %s has the slots %v after the restart, and had %v", name, got, had[name])
 		}
 	}
