@@ -20,7 +20,7 @@ streams:
   counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}
 `
 
-// The input outlives the loss here, so that the totals show which way the pipeline has gone.
+// The saved input has expired, so the totals show whether the pipeline has continued or started over.
 func TestRemedyForStoreMissingThatOnlySavepointsShow(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
