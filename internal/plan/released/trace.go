@@ -2,13 +2,7 @@ package released
 
 // Trace and its parts are the types of a field of a task's context, which is always nil.
 type (
-	Trace struct {
-		traceMethods
-		Steps []TraceStep
-	}
-	traceMethods interface {
-		Differ(*Trace) (TraceDifference, bool)
-	}
+	Trace     struct{ Steps []TraceStep }
 	TraceStep struct {
 		Name   string
 		From   []int
@@ -25,3 +19,6 @@ type (
 		First, Second string
 	}
 )
+
+// Differ reports no difference, because nothing records a trace. It keeps programs of earlier releases compiling.
+func (*Trace) Differ(*Trace) (d TraceDifference, ok bool) { return d, false }
