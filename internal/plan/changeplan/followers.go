@@ -35,11 +35,13 @@ func (a *assessor) disagree(producer *plan.StateDefinition, follower string) boo
 	r, name := a.Resolution, producer.Schema.Name
 	isNew := a.Was.State(r.OldName(name)) == nil
 	if !r.Keeps(follower) { // a replay computes it from a scratch copy of a producer that begins empty
-		return isNew && slices.Contains(a.Fills.Scratch, name) && slices.Contains(a.Fills.Replayed, follower) && !r.Unread(name)
+		beginsEmpty := isNew && !r.Fills(name) && !r.Unread(name)
+		return beginsEmpty && slices.Contains(a.Fills.Scratch, name) && slices.Contains(a.Fills.Replayed, follower)
 	}
 	if !isNew {
 		isLossy := func(e fillplan.Effect) bool { return slices.Contains(e.States, name) }
-		return a.isEdited(name) || a.lacksInput(name) || slices.ContainsFunc(a.Fills.Losses, isLossy)
+		hasOtherRows := a.isEdited(name) && !a.Is.Roles.IsOperator(name) // an operator is named after what it computes
+		return hasOtherRows || a.lacksInput(name) || slices.ContainsFunc(a.Fills.Losses, isLossy)
 	}
 	// A new producer replaces another, unless it only adds a source.
 	was := a.Was.State(r.OldName(follower))

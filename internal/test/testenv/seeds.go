@@ -19,7 +19,7 @@ const (
 // failedSeeds has the seeds that have found a fault, by the name of their test. They run every time.
 var failedSeeds = map[string][]uint64{
 	"TestAdHoc":             {41704494},
-	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980},
+	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980, 41706468, 41706473},
 	"TestLayers":            {41704521},
 	"TestRandomDeployments": {41704494},
 	"TestRandomEdits":       {41704502, 41704571, 41704589},
