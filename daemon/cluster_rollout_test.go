@@ -109,6 +109,7 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 		t.Errorf("the plan has changed more or less than once: %v", plans)
 	}
 	new1.Job.Holds("later", fmt.Sprint(later))
+	j.Eventually(func() bool { return strings.Contains(new1.Log.String()+new2.Log.String(), "has a new base snapshot") })
 	for _, p := range []*e2e.Pod{new1, new2} { // only the master has made the base snapshot at the change
 		if code, out := p.Job.Verify(); code != 0 || !strings.Contains(out, "the pipeline changed at txid") {
 			t.Errorf("replay --verify: exit %d\n%s", code, out)

@@ -167,7 +167,14 @@ func (db *DB) readBase(txid batch.Txid) (info baseInfo, err error) {
 //
 // Commits wait while the hard links are created, but not while SSTables are written or anything is read.
 func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
-	return db.makeBase(ctx, now, keepExisting)
+	return db.makeBase(ctx, now, keepExisting, func() {})
+}
+
+// makeBaseInSteps is MakeBase, and returns the base's txid and size. It calls begun once that txid is fixed, before it
+// copies the rows of a cluster's slots. After an error, begun may not have been called.
+func makeBaseInSteps(ctx context.Context, db *DB, now time.Time, begun func()) (batch.Txid, int64, error) {
+	b, err := db.makeBase(ctx, now, keepExisting, begun)
+	return b.Txid, b.Bytes, err
 }
 
 // onExisting says what makeBase does if a base with the same txid already exists.
@@ -178,7 +185,7 @@ const (
 	replaceExisting onExisting = true
 )
 
-func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting) (Base, error) {
+func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting, begun func()) (Base, error) {
 	db.basing.Lock()
 	defer db.basing.Unlock()
 	if db.opts.ReadOnly {
@@ -188,7 +195,7 @@ func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting) 
 		return Base{}, err
 	}
 	making := db.baseDir(baseMaking)
-	txid, err := db.Checkpoint(ctx, making)
+	txid, err := db.checkpointTo(ctx, making, begun)
 	if err != nil {
 		return Base{}, err
 	}

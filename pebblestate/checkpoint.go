@@ -24,6 +24,11 @@ import (
 // A failure of the copy, including the removal of dir meanwhile, does not affect the database. After an error, the copy
 // is removed. After a crash, dir may hold a complete copy, or a partial one that is not recognized as a database.
 func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	return db.checkpointTo(ctx, dir, func() {})
+}
+
+// checkpointTo is Checkpoint. It calls begun once later commits cannot change the copy.
+func (db *DB) checkpointTo(ctx context.Context, dir string, begun func()) (batch.Txid, error) {
 	o := &db.opts
 	if err := ctx.Err(); err != nil {
 		return 0, context.Cause(ctx)
@@ -40,7 +45,7 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	if err := makeDir(o.FS, dir); err != nil {
 		return 0, err
 	}
-	txid, err := db.checkpointInto(ctx, dir)
+	txid, err := db.fillCheckpoint(ctx, dir, begun)
 	if err != nil {
 		removeCopy(o.FS, dir)
 	}
@@ -56,8 +61,8 @@ func removeCopy(fsys vfs.FS, dir string) {
 	}
 }
 
-// checkpointInto makes a checkpoint in an empty directory.
-func (db *DB) checkpointInto(ctx context.Context, dir string) (batch.Txid, error) {
+// fillCheckpoint makes a checkpoint in an empty directory.
+func (db *DB) fillCheckpoint(ctx context.Context, dir string, begun func()) (batch.Txid, error) {
 	o := &db.opts
 	if err := writeFile(o.FS, dir, creatingName, nil); err != nil {
 		return 0, err
@@ -66,7 +71,7 @@ func (db *DB) checkpointInto(ctx context.Context, dir string) (batch.Txid, error
 	if err := db.background(func() error { return pebbleOf(db).Flush() }); err != nil {
 		return 0, err
 	}
-	v, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName))
+	v, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName), begun)
 	if err != nil {
 		return 0, err
 	}
@@ -92,13 +97,14 @@ type pendingCopy struct {
 
 // checkpoint copies Pebble's files to dir. Commits wait only while SSTables are linked and the logs are copied. The
 // copies are synced afterwards, before the caller marks the directory as a database.
-func (db *DB) checkpoint(ctx context.Context, dir string) (*version, error) {
+func (db *DB) checkpoint(ctx context.Context, dir string, begun func()) (*version, error) {
 	c := &pendingCopy{dir: dir, linked: map[string]bool{}}
 	v, held, err := db.copyLocked(c)
 	if err != nil {
 		return nil, err
 	}
 	db.opts.Logger.Debug("checkpoint", "txid", uint64(v.txid), "commits_waited", held)
+	begun()
 	if v.placement.Generation != 0 {
 		if err := (&Snapshot{db: db, v: v}).completeCopy(ctx, dir); err != nil {
 			return nil, err

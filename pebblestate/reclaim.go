@@ -121,7 +121,7 @@ func (db *DB) keepNewestBase() (batch.Txid, error) {
 
 // renewBase replaces all bases by one that links to the present SSTables, and returns its txid.
 func (db *DB) renewBase(ctx context.Context) (batch.Txid, error) {
-	b, err := db.makeBase(ctx, time.Now(), replaceExisting)
+	b, err := db.makeBase(ctx, time.Now(), replaceExisting, func() {})
 	if err != nil {
 		return 0, err
 	}

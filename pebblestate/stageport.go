@@ -21,6 +21,8 @@ func init() {
 		SinkNote:      sinkNote,
 		SetSinkNote:   setSinkNote,
 		Reclaim:       reclaim,
+
+		MakeBaseInSteps: makeBaseInSteps,
 	})
 }
 

@@ -4,6 +4,7 @@ package stageport
 
 import (
 	"context"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/state"
@@ -63,6 +64,8 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	SinkNote      func(_ DB, sink string) ([]byte, error)
 	SetSinkNote   func(_ context.Context, _ DB, sink string, note []byte) error
 	Reclaim       func(context.Context, DB) (Reclaimed, error)
+
+	MakeBaseInSteps func(_ context.Context, _ DB, now time.Time, begun func()) (_ batch.Txid, bytes int64, _ error)
 }
 
 var registered any

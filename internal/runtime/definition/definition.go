@@ -150,6 +150,7 @@ type Store interface {
 	Reader
 	SetPlan(ctx context.Context, p pebblestate.Plan) error
 	MakeBase(ctx context.Context, now time.Time) (pebblestate.Base, error)
+	Placement() pebblestate.Placement
 }
 
 // Adopt compares a plan with the one that wrote the store's states. It logs and stores a compatible change and
@@ -216,6 +217,9 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	}
 	a.Logger.Info("batches use a different plan from now on", "from_txid", uint64(txid)+1,
 		"plan", fmt.Sprintf("%016x", now.Sum), "was", fmt.Sprintf("%016x", have.Sum))
+	if db.Placement().Seeded { // the base needs the rows of all slots, which the run copies while batches continue
+		return schemas, nil
+	}
 	// The new plan cannot run earlier batches, so its replays start from this base.
 	if _, err := db.MakeBase(ctx, a.Now()); err != nil {
 		a.Logger.Warn("cannot create a base snapshot at the plan change: the following batches cannot be replayed until the next base is created", "error", err)

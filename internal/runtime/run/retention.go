@@ -28,6 +28,9 @@ const baseEvery = time.Minute
 // replayed, and there are at most two bases (three for a moment). Each pins the SSTables of its time until the limits
 // pass it. Entries that a savepoint needs (see holdings) are kept beyond the limits, up to HeldAge and HeldBytes.
 //
+// A change of the pipeline needs a base too. In one process, the change makes it. In a cluster that takes a copy of all
+// slots, so a pass makes it while batches continue. If that copy is lost, a later pass makes a base at a later txid.
+//
 // Invariant: the ledger is never trimmed beyond the latest base, and that base is never removed. pass asserts both
 // (TestNothingIsTrimmedWithoutABase).
 type retention struct {
@@ -39,6 +42,8 @@ type retention struct {
 	// held lists, by txid, the savepoints that need entries before keep.
 	held func(v *ledgerView, keep batch.Txid) ([]holder, error)
 	seen LedgerStatus // as of the last pass
+	// baseBegun is called once a pass has fixed the txid of its base, or has found that none is due.
+	baseBegun func()
 }
 
 // ledgerBounds fills in the defaults.
@@ -83,6 +88,11 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 		}
 	}
 	lost := newest == 0 && (v.first > 1 || v.hasChangedPlan())
+	if !lost && db.Placement().Seeded {
+		if lost, err = v.hasChangeAfter(newest); err != nil {
+			return err
+		}
+	}
 	half, err := v.within(r.limits, 1, 2)
 	if err != nil {
 		return err
@@ -91,15 +101,17 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	baseDue := newest+1 < half && intervalPassed
 	if (lost || baseDue) && v.last > newest {
 		began := time.Now()
-		b, err := db.MakeBase(ctx, v.now)
+		txid, bytes, err := stores.MakeBaseInSteps(ctx, db, v.now, r.baseBegun)
 		if err != nil {
 			return fmt.Errorf("making a base: %w", err)
 		}
 		r.made = v.now
-		newest = b.Txid
-		begin = append(begin, b.Txid)
+		newest = txid
+		begin = append(begin, txid)
 		r.log.Info("the ledger has a new base snapshot for replays",
-			"txid", uint64(b.Txid), "bytes", b.Bytes, "took", time.Since(began).Round(time.Millisecond))
+			"txid", uint64(txid), "bytes", bytes, "took", time.Since(began).Round(time.Millisecond))
+	} else {
+		r.baseBegun()
 	}
 	bound, err := v.overdue(r.limits)
 	if err != nil {
@@ -270,6 +282,27 @@ func (v *ledgerView) hasChangedPlan() bool {
 	first, err := v.entry(v.first)
 	last, lerr := v.entry(v.last)
 	return err == nil && lerr == nil && plansDiffer(first, last)
+}
+
+// hasChangeAfter reports whether the pipeline is known to have changed after a base, which is 0 if there is none. The
+// change may be so recent that only the stored plan shows it.
+func (v *ledgerView) hasChangeAfter(base batch.Txid) (bool, error) {
+	if base >= v.last {
+		return false, nil
+	}
+	next, err := v.entry(base + 1)
+	if err != nil {
+		return false, err
+	}
+	last, err := v.entry(v.last)
+	if err != nil {
+		return false, err
+	}
+	if len(next.Migrated) > 0 || len(last.Migrated) > 0 || plansDiffer(next, last) {
+		return true, nil
+	}
+	stored, known, err := v.db.Plan(v.ctx)
+	return known && last.Plan != 0 && stored.Sum != last.Plan, err
 }
 
 // reach returns the first batch that the latest plan can replay, and the time at which that replay starts. starts has

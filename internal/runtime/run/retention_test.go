@@ -32,6 +32,7 @@ type ledgerWorld struct {
 
 	times   []time.Time // of the commits
 	changed batch.Txid  // the txid of a migration, or 0
+	plan    uint64      // the hash of the next batch's plan
 }
 
 func newLedgerWorld(t testing.TB, l plan.Ledger) *ledgerWorld {
@@ -40,6 +41,7 @@ func newLedgerWorld(t testing.TB, l plan.Ledger) *ledgerWorld {
 	w.r = &retention{limits: ledgerBounds(l), log: hclog.NewNullLogger(), now: func() time.Time { return w.now }, every: baseEvery}
 	w.held = holdings{pipeline: "words", dir: w.dir, log: w.r.log}
 	w.r.held = w.held.needing
+	w.r.baseBegun = func() {}
 	t.Cleanup(func() { w.db.Close() }) //nolint:errcheck // closed by the test, if that matters
 	return w
 }
@@ -72,6 +74,7 @@ func (w *ledgerWorld) commit(n int, each time.Duration) {
 				Txid: w.txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Attempts: 1, Time: w.now, Committed: w.now, Seed: uint64(w.txid) * 0x9E3779B97F4A7C15,
 				Chain: uint64(w.txid) * 0xC2B2AE3D27D4EB4F, Build: "test", States: []txstate.StateDigest{{State: "counts", Writes: set.Writes, Digest: uint64(w.txid) * 0x165667B19E3779F9}},
 			}
+			e.Plan = w.plan
 			w.times = append(w.times, w.now)
 			if w.txid == w.changed {
 				e.Migrated = []string{"rebuild counts"}

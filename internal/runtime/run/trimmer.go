@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,13 +26,20 @@ type trimmer struct {
 
 // start begins the passes and returns the function that stops them. However short the term, one pass is made. stop
 // waits up to CloseGrace for the pass in progress. If finish is set, that time limit begins only when hurry is closed.
+//
+// In a cluster, start returns once the first pass has fixed the txid of its base, if one is due. A base for a change of
+// the pipeline is thus at that change, although it is copied while batches continue.
 func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(finish bool)) {
 	ctx, cancel := context.WithCancel(ctx)
 	last, ended := make(chan struct{}), make(chan struct{})
+	begun := make(chan struct{})
 	go func() {
 		defer close(ended)
-		t.run(ctx, last)
+		t.run(ctx, last, sync.OnceFunc(func() { close(begun) }))
 	}()
+	if db, err := t.store.current(); err == nil && db.Placement().Seeded {
+		<-begun
+	}
 	return func(finish bool) {
 		close(last)
 		if finish {
@@ -46,11 +54,11 @@ func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(f
 	}
 }
 
-// run makes passes until last is closed or ctx ends.
-func (t *trimmer) run(ctx context.Context, last <-chan struct{}) {
+// run makes passes until last is closed or ctx ends. It calls begun at the latest when the first pass has ended.
+func (t *trimmer) run(ctx context.Context, last <-chan struct{}, begun func()) {
 	r := &retention{
 		limits: ledgerBounds(t.plan().Ledger), log: t.log, now: time.Now, every: baseEvery,
-		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing,
+		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing, baseBegun: begun,
 	}
 	tick := time.NewTicker(trimEvery)
 	defer tick.Stop()
@@ -65,6 +73,7 @@ func (t *trimmer) run(ctx context.Context, last <-chan struct{}) {
 			}
 			err = errors.Join(err, db.CompactJournal(ctx))
 		}
+		begun()
 		switch {
 		case ctx.Err() != nil:
 			return
