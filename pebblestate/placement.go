@@ -256,11 +256,13 @@ func (r noRemote) Copy(context.Context, Point, PutRows) error             { retu
 // completeCopy turns dir, a Pebble checkpoint of the snapshot, into a standalone store. It adds the rows of the slots,
 // and removes the placement and the journal's mark.
 func (s *Snapshot) completeCopy(ctx context.Context, dir string) error {
-	return writeCopy(ctx, &s.db.opts, dir, s.addRemoteRows)
+	return writeCopy(ctx, &s.db.opts, dir, func(ctx context.Context, p *pebble.DB) error {
+		return addRemoteRows(ctx, s, p)
+	})
 }
 
 // addRemoteRows does the work of completeCopy in the open checkpoint p.
-func (s *Snapshot) addRemoteRows(ctx context.Context, p *pebble.DB) error {
+func addRemoteRows(ctx context.Context, s *Snapshot, p *pebble.DB) error {
 	o := &s.db.opts
 	b := p.NewBatch()
 	if err := errors.Join(deleteRemote(s.v, b), b.Delete(keyPlacement, nil), b.Delete(keyMark, nil)); err != nil {
