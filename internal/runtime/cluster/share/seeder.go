@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"sort"
 	"sync"
 	"time"
 
-	"github.com/klauspost/compress/s2"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 const (
@@ -173,13 +171,13 @@ type slotRows struct {
 	encoded []byte // the key and the value of each
 }
 
-// chunk locates consecutive rows of one slot and one state in the file, where they are compressed.
+// chunk locates consecutive rows of one slot and one state in the file. It has the compression and the checksum
+// of a journal's record.
 type chunk struct {
 	state      string
 	first, end int // the numbers of its rows among those of the slot
 	offset     int64
 	size       int
-	checksum   uint32
 }
 
 func newSeedPass(at pebblestate.Point, slots int, file *pebblestate.SpillFile) *seedPass {
@@ -218,15 +216,15 @@ func (s *seedPass) writeChunk(slot *slotRows) error {
 	if slot.count == 0 {
 		return nil
 	}
-	compressed := s2.Encode(nil, slot.encoded)
-	if _, err := s.file.Write(compressed); err != nil {
+	record, _ := pebblestate.SealRecord(txstate.Mark{}, 0, slot.encoded)
+	if _, err := s.file.Write(record); err != nil {
 		return err
 	}
 	slot.chunks = append(slot.chunks, chunk{
 		state: slot.state, first: slot.written, end: slot.written + slot.count,
-		offset: s.fileBytes, size: len(compressed), checksum: crc32.ChecksumIEEE(compressed),
+		offset: s.fileBytes, size: len(record),
 	})
-	s.fileBytes += int64(len(compressed))
+	s.fileBytes += int64(len(record))
 	slot.written += slot.count
 	slot.count = 0
 	slot.encoded = nil
@@ -256,14 +254,11 @@ func (s *seedPass) page(slot, received int) (page, error) {
 }
 
 func (s *seedPass) readChunk(c chunk) ([]pebblestate.Row, error) {
-	compressed := make([]byte, c.size)
-	if _, err := s.file.ReadAt(compressed, c.offset); err != nil {
+	record := make([]byte, c.size)
+	if _, err := s.file.ReadAt(record, c.offset); err != nil {
 		return nil, err
 	}
-	if crc32.ChecksumIEEE(compressed) != c.checksum {
-		return nil, errors.New("its checksum is wrong")
-	}
-	encoded, err := s2.Decode(nil, compressed)
+	encoded, _, err := pebblestate.OpenRecord(txstate.Mark{}, record)
 	if err != nil {
 		return nil, err
 	}
