@@ -17,7 +17,8 @@ import (
 // ascend from one call to the next. It must be closed before its snapshot, and is not safe for concurrent use.
 type Cursor struct {
 	snap  *Snapshot
-	table *table    // nil if the state has no rows
+	table *table    // nil if the state has no rows in the store
+	err   error     // set if the slots of a cluster hold the rows
 	it    io.Closer // see iteratorOf; nil before the first seek
 	shard int
 	lead  int         // the length of the state and shard prefix of a Pebble key
@@ -35,6 +36,9 @@ type Cursor struct {
 
 // Cursor returns a cursor over the rows of a state whose keys begin with state.IndexMark.
 func (s *Snapshot) Cursor(name string) *Cursor {
+	if err := s.checkLocal(name); err != nil {
+		return &Cursor{err: err}
+	}
 	c := &Cursor{snap: s, table: s.v.states[name], shard: -1}
 	if c.table != nil {
 		c.resident = c.table.cache.Cursor(s.v.number)
@@ -92,7 +96,7 @@ func (c *Cursor) limitAt(key []byte) []byte {
 // Seek returns the first row of a shard whose key is not less than from. The key is nil if there is none.
 func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 	if c.table == nil {
-		return nil, nil, nil
+		return nil, nil, c.err
 	}
 	if key, value, ok := c.resident.Seek(shard, from); ok {
 		return key, value, nil
@@ -127,7 +131,7 @@ func (c *Cursor) Seek(shard int, from []byte) (key, value []byte, err error) {
 // the snapshot was taken, it may return a later committed value.
 func (c *Cursor) Lookup(shard int, key []byte) ([]byte, error) {
 	if c.table == nil {
-		return nil, nil
+		return nil, c.err
 	}
 	if value, ok := c.resident.Get(shard, key); ok {
 		return value, nil
@@ -191,7 +195,7 @@ func (c *Cursor) noteGap(from, to []byte) {
 // SeekBefore returns the last row of a shard whose key is less than to. The key is nil if there is none.
 func (c *Cursor) SeekBefore(shard int, to []byte) (key, value []byte, err error) {
 	if c.table == nil {
-		return nil, nil, nil
+		return nil, nil, c.err
 	}
 	if key, value, ok := c.resident.SeekBefore(shard, to); ok {
 		return key, value, nil

@@ -20,17 +20,18 @@ type keyReader struct {
 	it    *pebble.Iterator // may be nil
 	reads int              // with that iterator
 	key   []byte
+	err   error // set if the slots of a cluster hold the state
 }
 
 // newKeyReader returns a reader of a state that is not InSlots. It is fastest if the keys are ordered by their shard, and
 // ascend within it. It must be closed before the snapshot.
 func newKeyReader(s *Snapshot, name string) stageport.ShardReader {
-	return &keyReader{snap: s, table: s.v.states[name]}
+	return &keyReader{snap: s, table: s.v.states[name], err: s.checkLocal(name)}
 }
 
 func (r *keyReader) Get(_ context.Context, key []byte) (value []byte, ok bool, err error) {
-	if r.table == nil {
-		return nil, false, nil
+	if r.table == nil || r.err != nil {
+		return nil, false, r.err
 	}
 	db := r.snap.db
 	if r.it == nil || r.reads >= readsPerIterator {

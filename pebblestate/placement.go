@@ -137,10 +137,7 @@ func (w *writer) place(p Placement, states map[string]*table) (err error) {
 	if p.Generation == 0 {
 		p, err = Placement{}, w.delete(keyPlacement)
 	} else {
-		var b []byte
-		if b, err = json.Marshal(p); err == nil {
-			err = w.set(keyPlacement, b)
-		}
+		err = w.putPlacement(p)
 	}
 	if err != nil {
 		return err
@@ -158,6 +155,14 @@ func (w *writer) place(p Placement, states map[string]*table) (err error) {
 	}
 	db.rec.placement = p
 	return db.publish(w.txid, states)
+}
+
+func (w *writer) putPlacement(p Placement) error {
+	b, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return w.set(keyPlacement, b)
 }
 
 func decodePlacement(b []byte) (p Placement, err error) {
@@ -228,6 +233,15 @@ func (s *Snapshot) remote(name string) (Remote, Point) {
 		return nil, Point{}
 	}
 	return s.slots()
+}
+
+// checkLocal returns an error if the slots hold a state. It guards the readers that cannot ask them, to which the state
+// would otherwise look empty.
+func (s *Snapshot) checkLocal(name string) error {
+	if r, _ := s.remote(name); r == nil {
+		return nil
+	}
+	return s.v.placement.refuse("read", "those of "+name+" cannot be read from "+s.db.opts.Dir)
 }
 
 func (s *Snapshot) slots() (Remote, Point) {

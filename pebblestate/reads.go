@@ -53,6 +53,9 @@ func ScanDetached(ctx context.Context, s *Snapshot, name string, from, to []byte
 // Pass a nil position to start. When take returns false, ReadStored returns the position from which another call
 // continues. At the end of the state it returns nil. To read the last row again, remove the position's last byte.
 func ReadStored(s *Snapshot, name string, position []byte, take func(key, value []byte) bool) (next []byte, _ error) {
+	if err := s.checkLocal(name); err != nil {
+		return nil, err
+	}
 	t := s.v.states[name]
 	if t == nil {
 		return nil, nil
@@ -65,6 +68,9 @@ func ReadStored(s *Snapshot, name string, position []byte, take func(key, value 
 
 // readShard is like ReadStored for all rows of one shard. It ends early if take returns false.
 func readShard(s *Snapshot, name string, shard int, take func(key, value []byte) bool) error {
+	if err := s.checkLocal(name); err != nil {
+		return err
+	}
 	t := s.v.states[name]
 	if t == nil {
 		return nil
