@@ -209,6 +209,18 @@ func converting(convert func([]byte) ([]byte, error), take takeChange) takeChang
 // readAll passes each row of a state to take as an insert. It renews its iterator regularly, because an open iterator
 // keeps Pebble from freeing memory.
 func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take takeChange) error {
+	if pebblestate.InSlots(snap, name) {
+		s, err := newScan(ctx, snap, &Input{State: name})
+		if err != nil {
+			return err
+		}
+		for part := range s.parts {
+			if err := s.read(part, take); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	var position []byte
 	for {
 		var stopped error

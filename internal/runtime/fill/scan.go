@@ -9,9 +9,11 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/effort"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
 )
 
 // The records of a load are not rows, which would all spill before the first step has dropped any column. Each record
@@ -24,6 +26,9 @@ const (
 	partMark = 0xff
 	// chunkBytes is how much a stage reads before it passes the rows on.
 	chunkBytes = 24 << 10
+	// These limit an input in the slots of a cluster that is read at once.
+	smallRows  = 16 << 10
+	smallBytes = 4 << 20
 )
 
 // partitionOf returns the number of the partition whose only record names a part. Partition 0 has the pieces.
@@ -40,6 +45,7 @@ type scan struct {
 	snap  *pebblestate.Snapshot
 	in    *Input
 	parts []partProgress
+	small [][]pebblestate.Row // see readSmall; nil for any other input
 }
 
 type partProgress struct {
@@ -49,6 +55,7 @@ type partProgress struct {
 
 func newScan(ctx context.Context, snap *pebblestate.Snapshot, in *Input) (*scan, error) {
 	parts := 1
+	var small [][]pebblestate.Row
 	if !in.enumerates() {
 		rows, err := estimateRows(ctx, snap, in.State)
 		if err != nil {
@@ -56,8 +63,32 @@ func newScan(ctx context.Context, snap *pebblestate.Snapshot, in *Input) (*scan,
 		}
 		// The number must not depend on the machine, because the order of rows can affect a sum of floats.
 		parts = min(1+bits.Len64(uint64(rows)), maxParts)
+		if pebblestate.InSlots(snap, in.State) && rows <= smallRows {
+			if small, err = readSmall(ctx, snap, in.State); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return &scan{ctx: ctx, snap: snap, in: in, parts: make([]partProgress, parts)}, nil
+	return &scan{ctx: ctx, snap: snap, in: in, parts: make([]partProgress, parts), small: small}, nil
+}
+
+// readSmall returns the rows of a state by shard, or nil if they exceed smallBytes. It asks each slot of a cluster a few
+// times, and not once for each shard.
+func readSmall(ctx context.Context, snap *pebblestate.Snapshot, name string) ([][]pebblestate.Row, error) {
+	byShard := make([][]pebblestate.Row, snap.Shards())
+	size := 0
+	for row, err := range snap.Scan(ctx, name, nil, nil) {
+		size += len(row.Key) + len(row.Value)
+		if err != nil || size > smallBytes {
+			return nil, err
+		}
+		if row.Value == nil {
+			row.Value = []byte{}
+		}
+		shard := state.ShardOf(row.Key, len(byShard))
+		byShard[shard] = append(byShard[shard], row)
+	}
+	return byShard, nil
 }
 
 // read passes the rows of a part to take as inserts.
@@ -70,19 +101,44 @@ func (s *scan) read(part int, take takeChange) error {
 	}
 	shards, parts := s.snap.Shards(), len(s.parts)
 	for shard := part * shards / parts; shard < (part+1)*shards/parts; shard++ {
-		var stopped error
-		err := Stores.ReadShard(s.snap, s.in.State, shard, func(key, row []byte) bool {
-			if row == nil {
-				row = []byte{}
-			}
-			stopped = take(key, nil, row)
-			return stopped == nil
-		})
-		if err := cmp.Or(stopped, err); err != nil {
+		if err := s.readShard(shard, take); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *scan) readShard(shard int, take takeChange) error {
+	if s.small == nil {
+		return readShard(s.ctx, s.snap, s.in.State, shard, take)
+	}
+	for _, row := range s.small[shard] {
+		if err := take(row.Key, nil, row.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readShard passes each row of one shard of a state to take as an insert. It asks the slots of a cluster if they hold
+// the state.
+func readShard(ctx context.Context, snap *pebblestate.Snapshot, name string, shard int, take takeChange) error {
+	var stopped error
+	insert := func(key, row []byte) bool {
+		if row == nil {
+			row = []byte{}
+		}
+		stopped = take(key, nil, row)
+		return stopped == nil
+	}
+	var err error
+	if pebblestate.InSlots(snap, name) {
+		read := stageport.SlotRead{State: name, Shard: shard, Ranges: []stageport.Range{{}}}
+		err = Stores.ReadSlots(ctx, snap, read, insert)
+	} else {
+		err = Stores.ReadShard(snap, name, shard, insert)
+	}
+	return cmp.Or(stopped, err)
 }
 
 // progressOf returns how many rows some scans have read, and whether those are all. A scan may be nil.
