@@ -38,6 +38,9 @@ func (db *DB) Convert(ctx context.Context, states []state.Schema, drop []string,
 	if v == nil {
 		return ErrClosed
 	}
+	if v.placement.Seeded && len(states) > 0 {
+		return v.placement.refuse("convert", "they cannot be converted")
+	}
 	states = slices.Clone(states)
 	for i := range states {
 		if old := v.states[states[i].Name]; old != nil {

@@ -53,6 +53,21 @@ func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState
 	if p := db.Placement(); p.Seeded {
 		return p.refuse("migrate", "it cannot be migrated")
 	}
+	return applyMigration(ctx, db, m, staged, nil)
+}
+
+// migratePlaced is migrateStaged for the store of a cluster's master. The slots must have prepared their part of the
+// migration under the txid and attempt of m.Entry. inSlots lists the states whose new rows they hold. m must give those
+// no rows, and must rename no state.
+func migratePlaced(ctx context.Context, db *DB, m Migration, staged []takenState, inSlots []string) error {
+	p := db.Placement()
+	p.States = slices.DeleteFunc(p.States, func(name string) bool { return slices.Contains(m.Drop, name) })
+	p.States = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.States, inSlots))))
+	return applyMigration(ctx, db, m, staged, &p)
+}
+
+// applyMigration also replaces the placement, unless placed is nil.
+func applyMigration(ctx context.Context, db *DB, m Migration, staged []takenState, placed *Placement) error {
 	s := &staging{staged: map[string]*table{}}
 	if len(m.Filled) > 0 {
 		var err error
@@ -116,7 +131,15 @@ func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState
 	if err := w.putPlan(&m.Plan); err != nil {
 		return err
 	}
+	placedBefore := db.rec.placement
+	if placed != nil {
+		if err := w.putPlacement(*placed); err != nil {
+			return err
+		}
+		db.rec.placement = *placed // the write publishes it together with the states
+	}
 	if err := commitWrite(db, &write{b: w.b, committed: last, states: states}); err != nil {
+		db.rec.placement = placedBefore
 		return err
 	}
 	releaseCaches(current.states, states)

@@ -52,9 +52,6 @@ const (
 // It calls pause regularly during a large write, without any lock of the host. pause may wait for the host's commits,
 // and must be safe for concurrent use. Its error ends the write.
 func openStaged(ctx context.Context, host *DB, cacheBytes int64, pause func() error) (*DB, error) {
-	if p := host.Placement(); p.Seeded {
-		return nil, p.refuse("migrate", "it cannot be migrated")
-	}
 	db, err := Open(ctx, Options{
 		FS: vfs.NewMem(), Dir: "staged", Pipeline: host.Pipeline(), Shards: host.Shards(), CreateIfMissing: true,
 		CacheBytes: cacheBytes, MemTableBytes: stagedMemTableBytes, MinFreeBytes: -1,

@@ -8,6 +8,7 @@ func init() {
 	stageport.Register(stageport.Operations[*DB, *Snapshot, Migration, *SpillFile]{
 		OpenStaged:    openStaged,
 		MigrateStaged: migrateStaged,
+		MigratePlaced: migratePlaced,
 		NewWatch:      newWatch,
 		CollectKeys:   collectKeys,
 		NewFillFile:   newFillFile,

@@ -68,9 +68,6 @@ func (s *staging) writeLocked(complete func(*version) error) error {
 
 // reserve assigns new IDs to the states. It stores the highest one, so that no release reuses them after a crash.
 func (s *staging) reserve(v *version, states []state.Schema) error {
-	if v.placement.Seeded && len(states) > 0 {
-		return v.placement.refuse("convert", "they cannot be converted")
-	}
 	next, err := (&writer{db: s.db}).nextStateID(v.states)
 	if err != nil {
 		return err

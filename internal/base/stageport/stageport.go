@@ -51,6 +51,7 @@ type Reclaimed struct {
 type Operations[DB, Snapshot, Migration, File any] struct {
 	OpenStaged    func(ctx context.Context, host DB, cacheBytes int64, pause func() error) (DB, error)
 	MigrateStaged func(context.Context, DB, Migration, []State[DB]) error
+	MigratePlaced func(_ context.Context, _ DB, _ Migration, _ []State[DB], inSlots []string) error
 	NewWatch      func(DB) Watch[Snapshot]
 	CollectKeys   func(_ DB, states []string) (finish func() (batch.Txid, map[string]Written))
 	NewFillFile   func(DB) (File, error)

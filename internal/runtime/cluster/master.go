@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -34,7 +35,7 @@ type MasterConfig struct {
 	Plan *plan.Plan
 	// DB returns the master's store, whose journal's lock the caller holds.
 	DB func() (*pebblestate.DB, error)
-	// ServeTable is exec.Executor.ServeTable.
+	// ServeTable is exec.Executor.ServeTable. It is nil for a master that runs no batches.
 	ServeTable func(request []byte) ([]byte, error)
 	// Conflict is called regularly while a slot holds data that the ledger does not know. If the caller still has the
 	// lock, the error is permanent.
@@ -49,9 +50,11 @@ type Master struct {
 	cfg    MasterConfig
 	homes  map[string]func(key []byte) int // the result of compute.Homes for cfg.Plan
 	seeder *share.Seeder
-	stop   func() // set by Start
+	stop   func()      // set by Start
+	epoch  batch.Epoch // set by Start
 	closed chan struct{}
 	pauses pauseRequests
+	change atomic.Pointer[Change] // set by Change.Prepare
 
 	// carrying guards courier, and is taken before mu. It is held during writes to temporary files.
 	carrying sync.Mutex
@@ -88,6 +91,7 @@ func (m *Master) Start(ctx context.Context, epoch batch.Epoch) error {
 	if err != nil {
 		return err
 	}
+	m.epoch = epoch
 	m.attempts[committed.Txid], m.last = committed.Attempt, committed.Txid
 	var placement protocol.Placement
 	if p := db.Placement(); m.continues(p) {
@@ -244,8 +248,12 @@ func (m *Master) answer(ctx context.Context, about subject, request []byte) ([]b
 			return nil, errNotYet
 		}
 		return m.seeder.Serve(ctx, db, request)
+	case askChange:
+		return m.serveChange(request)
 	case askTable:
-		return m.cfg.ServeTable(request)
+		if m.cfg.ServeTable != nil {
+			return m.cfg.ServeTable(request)
+		}
 	case askPause:
 		if err := m.pauses.apply(request, m.cfg.SetPaused); err != nil {
 			return nil, err

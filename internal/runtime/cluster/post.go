@@ -39,6 +39,7 @@ const (
 	askReport                      // the master answers with Config.Report
 	askBase                        // the master answers with Worker.serveBase
 	askProgress                    // a slot answers with tenure.serveProgress
+	askChange                      // the master answers with Master.serveChange
 )
 
 const (

@@ -42,6 +42,7 @@ type tenure struct {
 	courier      *protocol.Courier
 	exec         *remote.Slot
 	cancels      map[protocol.Run]context.CancelFunc // these cancel the steps that are executing
+	changes      map[protocol.Run]*share.Change      // the runs that are changes of the pipeline, and not batches
 	tasks        sync.WaitGroup
 	closeTargets context.CancelFunc // see openTargets
 }
@@ -50,6 +51,7 @@ func newTenure(o *owner, epoch batch.Epoch, journal txstate.Journal) *tenure {
 	return &tenure{
 		owner: o, epoch: epoch, journal: journal,
 		posted: make(chan struct{}, 1), cancels: map[protocol.Run]context.CancelFunc{}, closeTargets: func() {},
+		changes: map[protocol.Run]*share.Change{},
 	}
 }
 
@@ -137,6 +139,9 @@ func (t *tenure) run(ctx context.Context) (err error) {
 		t.tasks.Wait()
 		t.courier.Close()
 		t.exec.Close()
+		for _, c := range t.changes { // order: each by itself
+			c.Close()
+		}
 		err = cmp.Or(t.damage(), err) // corruption comes first, because it may have caused err
 		if s := t.share.Swap(nil); s != nil {
 			if err := s.Close(); err != nil {
@@ -242,7 +247,7 @@ func (t *tenure) perform(ctx context.Context) error {
 			t.cancels[a.Run]()
 		case protocol.Release:
 			t.courier.Release(a.Run)
-			t.exec.Release(a.Run)
+			t.release(a.Run)
 		case protocol.Append:
 			t.append(ctx, a)
 		case protocol.Deliver:
@@ -255,7 +260,7 @@ func (t *tenure) perform(ctx context.Context) error {
 				return s.Apply(ctx, a.Ref)
 			}, func() {
 				t.worker.Attempted(t.task, nil)
-				t.exec.Applied(a.Run)
+				t.applied(a.Run)
 				t.machine.SetReceipts(string(s.Receipts()))
 				t.machine.Applied()
 			})
@@ -282,7 +287,7 @@ func (t *tenure) perform(ctx context.Context) error {
 }
 
 func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
-	run, step := x.Call.Run, t.exec.Step(x)
+	run, step := x.Call.Run, t.step(x)
 	ctx, cancel := context.WithCancel(ctx)
 	t.cancels[run] = cancel
 	var reply *spill.Blocks
@@ -306,7 +311,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	}, func() {
 		cancel()
 		delete(t.cancels, run)
-		if failure == nil && x.Call.Kind.Prepares() && t.exec.Spilled(run) {
+		if failure == nil && x.Call.Kind.Prepares() && t.spilled(run) {
 			t.machine.Spilled(run)
 		}
 		t.machine.Executed(run, reply, frames, failure != nil)
@@ -316,8 +321,7 @@ func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 // append performs protocol.Append.
 func (t *tenure) append(ctx context.Context, a protocol.Append) {
 	s := t.share.Load()
-	sets := t.exec.Sets(a.Run)
-	output := t.exec.Output(a.Run)
+	sets, output := t.prepared(a.Run)
 	t.start(func() error {
 		receipts, err := deliver.ReceiptsOf(t.worker.cfg.Plan, a.Ref.Txid, output)
 		if err != nil {

@@ -58,6 +58,10 @@ func (c *Change) checkFailures(f *Facts, r *plandiff.Resolution) error {
 			remedy.Migrate(), c.Plan.SpellMigration(new(c.MigrationOf(plandiff.Decisions{Accept: true})))))
 }
 
+// EndsFailures reports whether a migration is allowed only if certain operators have no failing rows. MigrateFailures
+// does not check that for rows in the slots of a cluster.
+func (c *Change) EndsFailures(r *plandiff.Resolution) bool { return len(c.endedFailures(r)) > 0 }
+
 // endedFailures names the failure states whose rows the new pipeline would neither report nor recompute.
 func (c *Change) endedFailures(r *plandiff.Resolution) (names []string) {
 	for _, was := range c.Was.States {

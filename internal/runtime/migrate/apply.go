@@ -67,8 +67,10 @@ type Edits struct {
 	Suspended runaway.Record
 	// Digests adds the digests of the filled states to the ledger entry, which requires scanning those states.
 	Digests bool
-	Build   string
-	Now     time.Time
+	// slots is nil unless the slots of a cluster hold the store's rows.
+	slots *slotEdits
+	Build string
+	Now   time.Time
 }
 
 // Reindexed is an index of a view.
@@ -115,7 +117,9 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		return e, err
 	}
 	sorting.Sort(e.Watermarks, func(a, b txstate.Watermark) int { return strings.Compare(a.Source, b.Source) })
-	if err := store.Claim(ctx, e.Attempt.Epoch); err != nil {
+	if m.slots != nil {
+		e.Attempt = m.slots.Attempt()
+	} else if err := store.Claim(ctx, e.Attempt.Epoch); err != nil {
 		return e, err
 	}
 	if err := describeImport(ctx, db); err != nil {
@@ -144,6 +148,9 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		_, resent := m.Resend[s.Schema.Name]
 		return resent
 	})
+	if m.slots != nil {
+		return e, f.switchWithSlots(db, migration, taken)
+	}
 	return e, fill.Stores.MigrateStaged(ctx, db, migration, taken)
 }
 

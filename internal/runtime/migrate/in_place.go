@@ -29,7 +29,16 @@ const keptBases = 3
 // FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is
 // so if all decisions are automatic, and the store is whole and needs no conversion.
 func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Options) (bool, error) {
-	if !p.InSQL || o.Decides() || p.Cluster != nil || db.Placement().Seeded {
+	if o.Decides() || p.Cluster != nil || db.Placement().Seeded {
+		return false, nil
+	}
+	return IsAutomatic(ctx, p, db)
+}
+
+// IsAutomatic reports whether a start of p changes a store only as SQL implies, without a declared migration or a
+// conversion. It reads no rows.
+func IsAutomatic(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
+	if !p.InSQL {
 		return false, nil
 	}
 	if declared, err := definition.Pending(ctx, db, p); declared || err != nil {
@@ -140,6 +149,9 @@ func (m *migration) applyInPlace(ctx context.Context, result Result, r *resoluti
 	}
 	_, result.Txid = m.db.Ledger()
 	result.Warnings = r.Warnings // the fill may have added some
+	if e.slots != nil {          // the master makes the base snapshot when it opens its executor
+		return result, nil
+	}
 	if err := makeBase(context.WithoutCancel(ctx), m.db); err != nil {
 		m.warnf("%v", err)
 	}

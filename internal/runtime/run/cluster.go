@@ -273,6 +273,13 @@ func (m *membership) addMasterPause(st *Status) {
 	}
 }
 
+// conflict is cluster.MasterConfig.Conflict.
+func (t *term) conflict(ctx context.Context, err error) {
+	if lease, ok := t.lease.(txstate.Confirming); !ok || lease.Confirm(ctx) == nil {
+		t.abandon(err)
+	}
+}
+
 // openAsMaster creates and opens an executor that runs its batches on the slots. The caller closes both results, also
 // after a failure.
 func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Executor, m *cluster.Master, snap txstate.Snapshot, err error) {
@@ -280,12 +287,8 @@ func (t *term) openAsMaster(ctx context.Context, cfg exec.Config) (x *exec.Execu
 		Plan:       cfg.Plan,
 		DB:         t.s.store.current,
 		ServeTable: func(request []byte) ([]byte, error) { return x.ServeTable(request) },
-		Conflict: func(ctx context.Context, err error) {
-			if lease, ok := t.lease.(txstate.Confirming); !ok || lease.Confirm(ctx) == nil {
-				t.abandon(err)
-			}
-		},
-		SetPaused: t.s.member.setOwnPause,
+		Conflict:   t.conflict,
+		SetPaused:  t.s.member.setOwnPause,
 	})
 	claim := cfg.Claim
 	cfg.Cluster, cfg.Claim = m, func(ctx context.Context, epoch batch.Epoch) error {

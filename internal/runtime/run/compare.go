@@ -34,23 +34,23 @@ func namingPipeline(p *plan.Plan, err error) error {
 }
 
 // examineTakeover returns the error with which a process that waits would refuse the store. It also checks the tables
-// and sinks that p adds or changes. It writes nothing.
-func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
-	p, err := migrate.Reimport(ctx, p, db)
-	if err != nil {
-		return err
+// and sinks that p adds or changes. It writes nothing. migrates says that a term would first migrate the store.
+func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bool, err error) {
+	if p, err = migrate.Reimport(ctx, p, db); err != nil {
+		return false, err
 	}
 	facts, err := decide.Read(ctx, db, nil)
 	if err != nil {
-		return err
+		return false, err
 	}
-	if _, err := decide.AtStart(facts, p, false); err != nil {
-		return namingPipeline(p, err)
+	start, err := decide.AtStart(facts, p, false)
+	if err != nil {
+		return false, namingPipeline(p, err)
 	}
 	if err := migrate.CheckDeclarations(ctx, p, db); err != nil {
-		return err
+		return false, err
 	}
-	return migrate.CheckTakeover(ctx, p, db)
+	return start.Migrates, migrate.CheckTakeover(ctx, p, db)
 }
 
 // Compare reports whether a term with the plan p would first migrate the store, or returns the error with which it
@@ -158,15 +158,18 @@ func (c *comparison) passed() {
 }
 
 // withCopy compares the pipeline with a follower's store, unless the stored plan is the one that was compared last.
+// A worker that waits for its master's migration compares after each write, because that alone makes it ready.
 func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	stored, _, err := db.Plan(ctx)
-	if err != nil || c.fits != nil && c.fits.Sum == stored.Sum && bytes.Equal(c.fits.Definition, stored.Definition) {
+	isCompared := c.fits != nil && c.fits.Sum == stored.Sum && bytes.Equal(c.fits.Definition, stored.Definition)
+	if err != nil || isCompared && !c.s.member.awaitsMigration(c.s.health.get()) {
 		return err
 	}
 	c.s.takeStoredTypes(ctx, db)
 	_, last := db.Ledger()
+	var migrates bool
 	if err = checkSuperseded(ctx, c.s, db); err == nil {
-		err = examineTakeover(ctx, db, c.s.cfg.Plan)
+		migrates, err = examineTakeover(ctx, db, c.s.cfg.Plan)
 	}
 	if err != nil {
 		c.s.health.update(func(now *condition) { now.compared = false })
@@ -178,6 +181,7 @@ func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	if last > 0 { // every pipeline fits a store without a commit
 		c.fits = &stored
 	}
+	c.s.health.update(func(now *condition) { now.unmigrated = migrates })
 	c.passed()
 	return nil
 }
@@ -232,5 +236,6 @@ func examineLeader(ctx context.Context, dir string, p *plan.Plan) (err error) {
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	return examineTakeover(ctx, db, p)
+	_, err = examineTakeover(ctx, db, p)
+	return err
 }

@@ -23,8 +23,9 @@ type condition struct {
 	term *term            // the current term, or the last one until the process steps down; nil otherwise
 	left []MirrorFailures // the counts of earlier terms and plans; replaced, never modified
 
-	compared  bool   // while the process waits for the lock, its pipeline was found to fit the stored one
-	migrating string // what the migration at the start is doing; empty if none is being applied
+	compared   bool   // while the process waits for the lock, its pipeline was found to fit the stored one
+	unmigrated bool   // that comparison has found that the store needs a migration
+	migrating  string // what the migration at the start is doing; empty if none is being applied
 	// tentative is set while the previous version runs until that migration is ready. A failure of the previous version
 	// does not end the term.
 	tentative bool

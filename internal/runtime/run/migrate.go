@@ -40,17 +40,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 			s.log.Info("this worker is the master")
 		}
 	})
-	ok, err = t.retrier.do(ctx, "preparing the store", outageRetryMax, func(ctx context.Context) error {
-		db, err := s.store.writable(ctx)
-		if err != nil {
-			return err
-		}
-		if err := checkSuperseded(ctx, s, db); err != nil {
-			return err
-		}
-		if err := s.member.gatherForMigration(ctx, db); err != nil {
-			return err
-		}
+	adapt := func(ctx context.Context, db *pebblestate.DB, slots migrate.Slots) error {
 		own, ownEdit, err := t.startingPlan(ctx, db)
 		if err != nil {
 			return err
@@ -85,7 +75,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 			previous = t.previousVersion(ctx, db, own)
 		}
 		if migrates && previous == nil {
-			return t.migrate(ctx, db, own)
+			return t.migrate(ctx, db, own, slots)
 		}
 		if previous != nil || !hasRecorded(ctx, db) {
 			return nil
@@ -97,6 +87,16 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		healing, err := facts.HealingOf(own)
 		t.onlyRecorded = healing == definition.HealAfterRecorded
 		return err
+	}
+	ok, err = t.retrier.do(ctx, "preparing the store", outageRetryMax, func(ctx context.Context) error {
+		db, err := s.store.writable(ctx)
+		if err != nil {
+			return err
+		}
+		if err := checkSuperseded(ctx, s, db); err != nil {
+			return err
+		}
+		return t.withRows(ctx, db, func(slots migrate.Slots) error { return adapt(ctx, db, slots) })
 	})
 	return previous, ok, err
 }
@@ -114,7 +114,9 @@ func (s *Supervisor) showMigration(name, step string) {
 // The store records the migration's name together with its result, and one step decides whether both exist: the last
 // write of a migration in place, the journal's switch to the new image or, without a journal, the exchange of the
 // directories. After a crash or an error, the next comparison therefore finds it either applied or not begun.
-func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+//
+// slots is nil if the store is whole.
+func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan, slots migrate.Slots) error {
 	s := t.s
 	if err := t.checkRecord(ctx, db); err != nil {
 		return err
@@ -141,8 +143,8 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 	inPlace, err := migrate.FitsInPlace(ctx, p, db, migrate.Options{})
 	switch {
 	case err != nil:
-	case inPlace:
-		err = t.migrateInPlace(ctx, run)
+	case inPlace || slots != nil:
+		err = t.migrateInPlace(ctx, run, slots)
 	default:
 		err = t.migrateCopy(ctx, run)
 	}
@@ -154,8 +156,13 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 	return nil
 }
 
-func (t *term) migrateInPlace(ctx context.Context, run migrate.Run) error {
-	result, err := run.InPlace(ctx)
+func (t *term) migrateInPlace(ctx context.Context, run migrate.Run, slots migrate.Slots) (err error) {
+	var result migrate.Result
+	if slots != nil {
+		result, err = run.OnSlots(ctx, slots)
+	} else {
+		result, err = run.InPlace(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -88,6 +88,9 @@ func (s *Supervisor) Status() Status {
 			st.fail(failure{f.Err, f.Since})
 		}
 		st.Reasons = append(st.Reasons, s.member.Unready()...)
+		if s.member.awaitsMigration(c) {
+			st.Reasons = append(st.Reasons, "waiting for the master to migrate the store to this version of the pipeline")
+		}
 		st.Warnings = slices.Concat(st.Warnings, s.member.Warnings())
 	}
 	if s.member != nil {

@@ -6,10 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/client/fabric"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/pebblestate"
 )
 
 const (
@@ -25,6 +22,12 @@ func (m *membership) leaving() bool { return m != nil && m.Standing() != fabric.
 
 // superseded reports whether a cluster runs another version of the pipeline.
 func (m *membership) superseded() bool { return m.leaving() && m.Standing() != fabric.Leaving }
+
+// awaitsMigration reports whether the worker's version has taken over, but its master has not migrated the store yet.
+// The worker is not ready meanwhile, so that a rollout keeps the old workers, which resume if the migration fails.
+func (m *membership) awaitsMigration(c condition) bool {
+	return m != nil && c.role == Standby && c.unmigrated && m.Standing() == fabric.Running
+}
 
 // handOver yields to the next version of the pipeline whenever there is one, until the term has finished. It does not
 // yield during a pause, which would end with the term.
@@ -105,23 +108,4 @@ func (t *term) allowSettling(ctx context.Context, x *exec.Executor) (stop func()
 		defer settling.Unlock()
 		t.update(func(st *termState) { st.settle = nil })
 	}
-}
-
-// gatherForMigration copies the rows of all slots into the master's store if the store has to be migrated. This must
-// happen before the migration is checked, because the check reads rows, and slots answer reads only once a master has
-// started.
-func (m *membership) gatherForMigration(ctx context.Context, db *pebblestate.DB) error {
-	if m == nil {
-		return nil
-	}
-	p := m.s.cfg.Plan
-	facts, err := definition.Read(ctx, db)
-	if err != nil {
-		return err
-	}
-	if !decide.MayMigrate(facts, p) || len(facts.Head.Recorded) > 0 {
-		return nil
-	}
-	m.s.log.Info("the rows of the slots are gathered for the migration")
-	return m.Gather(ctx, db)
 }

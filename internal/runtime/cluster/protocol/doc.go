@@ -14,6 +14,8 @@
 // If the batch has output that the slots deliver, the last step is an [Offer]. Each slot has its targets prepare its part,
 // and appends that with its write sets. After the decision it delivers the part, and only then applies the write sets.
 //
+// A change of the pipeline is a run too. In its only step, the slots prepare the rows that it writes.
+//
 // The machines see whole frames and replies. A [Courier] in front of each carries the large ones in pieces.
 //
 // Messages may be delayed, reordered and duplicated. A process that may have lost one starts over: a slot under a new

@@ -170,11 +170,8 @@ func (a *assembly) add(w *write) error {
 			a.beginSet(section)
 		}
 		for shard, writes := range section.Shards {
-			if a.writer == nil && len(writes) > 0 {
-				a.writer = a.space.NewIndexedWriter()
-			}
 			for i := range writes {
-				a.writer.Add(shard, spill.WriteEntry(writes[i]))
+				a.addWrite(shard, writes[i])
 			}
 		}
 	}
@@ -193,6 +190,14 @@ func (a *assembly) beginSet(first *state.WriteSet) {
 		set.DropWindows = append(set.DropWindows, slices.Clone(start)) // so that the part can be freed
 	}
 	a.sets = append(a.sets, set)
+}
+
+// addWrite adds to the last set. Writes must come in the order of shard and key.
+func (a *assembly) addWrite(shard int, w state.Write) {
+	if a.writer == nil {
+		a.writer = a.space.NewIndexedWriter()
+	}
+	a.writer.Add(shard, spill.WriteEntry(w))
 }
 
 func (a *assembly) endSet() {

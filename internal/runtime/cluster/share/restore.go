@@ -244,19 +244,24 @@ func (r *restore) assemble(w *write) (p prepared, _ error) {
 
 func (r *restore) newSpace() *spill.Space {
 	if r.files == nil {
-		create := func() (spill.File, error) {
-			file, err := r.db.NewSpillFile()
-			if err != nil {
-				return nil, err
-			}
-			if r.WrapFile != nil {
-				return r.WrapFile(file), nil
-			}
-			return file, nil
-		}
-		r.files = spill.NewPool(spill.Limits{Budget: assemblyBytes}, 1, create)
+		r.files = r.newFiles(r.db)
 	}
 	return r.files.NewSpace()
+}
+
+// newFiles returns a pool for assemblies, with temporary files in the directory of db.
+func (c *Config) newFiles(db *pebblestate.DB) *spill.Pool {
+	create := func() (spill.File, error) {
+		file, err := db.NewSpillFile()
+		if err != nil {
+			return nil, err
+		}
+		if c.WrapFile != nil {
+			return c.WrapFile(file), nil
+		}
+		return file, nil
+	}
+	return spill.NewPool(spill.Limits{Budget: assemblyBytes}, 1, create)
 }
 
 // dropPartial drops the parts of a batch whose writer was interrupted, if there are any.

@@ -1,0 +1,213 @@
+package daemon_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
+)
+
+const (
+	changingShopFile = `SET connections.kafka.brokers = 'BROKERS';
+SET ledger.kafka.lease = '3s';
+SET cluster.slots = 3;
+SET migration.auto = true;
+SET on_bad_record = 'stop';
+CREATE TABLE orders (id bigint PRIMARY KEY, customer text, amount bigint)
+  WITH (connector = 'kafka', topics = 't', format = 'json');
+CREATE MATERIALIZED VIEW counts AS SELECT customer AS value, count(*)::int AS n FROM orders GROUP BY 1;
+`
+	gathersAll = "gathered for the migration"
+)
+
+// changingShop is a cluster whose views are edited, and the orders that it has been sent.
+type changingShop struct {
+	*e2e.Job
+	brokers *e2e.Brokers
+	amounts map[int]int // by id
+	sent    int
+}
+
+func newChangingShop(t *testing.T) *changingShop {
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	s := &changingShop{Job: e2e.SQLJob(t, ""), brokers: b, amounts: map[int]int{}}
+	s.define()
+	s.order(20)
+	return s
+}
+
+// define replaces all statements after changingShopFile.
+func (s *changingShop) define(statements ...string) {
+	text := strings.Replace(changingShopFile, "BROKERS", strings.Join(s.brokers.Addrs, ","), 1) + e2e.Lines(statements...)
+	if err := os.WriteFile(s.File, []byte(text), 0o600); err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+// order inserts or updates n orders. Those with an even id are of the customer c0, and the others of c1.
+func (s *changingShop) order(n int) {
+	var records []string
+	for range n {
+		s.sent++
+		id := s.sent * 7 % 31
+		s.amounts[id] = s.sent
+		records = append(records, fmt.Sprintf(`{"id":%d,"customer":"c%d","amount":%d}`, id, id%2, s.sent))
+	}
+	s.brokers.Produce("t", records...)
+}
+
+// byCustomer returns the row "customer,value" for each customer, with a value that f computes from the sorted amounts.
+func (s *changingShop) byCustomer(f func(amounts []int) int) (rows []string) {
+	for customer := range 2 {
+		own := maps.Clone(s.amounts)
+		maps.DeleteFunc(own, func(id, _ int) bool { return id%2 != customer })
+		rows = append(rows, fmt.Sprintf("c%d,%d", customer, f(slices.Sorted(maps.Values(own)))))
+	}
+	return rows
+}
+
+func (s *changingShop) awaitCounts(p *e2e.Pod) {
+	s.T.Helper()
+	p.AwaitRows(s.byCustomer(func(amounts []int) int { return len(amounts) })...)
+}
+
+// awaitView waits until the view v has these rows, before and after further orders.
+func (s *changingShop) awaitView(p *e2e.Pod, f func(amounts []int) int) {
+	s.T.Helper()
+	for _, orders := range []int{0, 9} {
+		if orders > 0 {
+			s.order(orders)
+		}
+		s.Eventually(func() bool {
+			_, out, _ := p.Job.Command("query", "--sql", "SELECT * FROM v ORDER BY 1", "--format", "csv")
+			_, rows, _ := strings.Cut(out, "\n")
+			return rows == e2e.Lines(s.byCustomer(f)...)
+		})
+	}
+	s.awaitCounts(p)
+}
+
+const (
+	leastView  = "CREATE MATERIALIZED VIEW v AS SELECT customer, min(amount) AS x FROM orders GROUP BY 1;"
+	joinedView = "CREATE MATERIALIZED VIEW v AS SELECT customer, max(amount + n) AS x " +
+		"FROM orders JOIN counts ON value = customer GROUP BY 1;"
+)
+
+func leastAmount(amounts []int) int  { return amounts[0] }
+func joinedAmount(amounts []int) int { return slices.Max(amounts) + len(amounts) }
+
+func TestAClusterChangesItsViewsWhileTheRowsStayInTheSlots(t *testing.T) {
+	t.Parallel()
+	s := newChangingShop(t)
+	worker := startWorker(s.Job, "w0")
+	s.awaitCounts(worker)
+	for i, edit := range []struct {
+		view string
+		want func([]int) int
+	}{{leastView, leastAmount}, {joinedView, joinedAmount}, {"", nil}, {leastView, leastAmount}} {
+		s.define(edit.view)
+		old, name := worker, fmt.Sprint("w", i+1)
+		worker = startWorker(s.Job, name)
+		awaitOwners(worker, name)
+		old.AwaitStop(batch.CodePlanChanged)
+		if edit.want != nil {
+			s.awaitView(worker, edit.want)
+		} else {
+			s.order(9) // rows that the slots had kept of the view would be wrong when it returns
+			s.awaitCounts(worker)
+		}
+		s.Tells(worker.Log.String(), "the slots have prepared the change")
+		s.Lacks(worker.Log.String(), gathersAll, "savepoint", "distributed")
+	}
+	s.Eventually(func() bool {
+		code, _ := worker.Job.Verify()
+		return code == 0
+	})
+	worker.Terminate(0)
+	worker.Job.Holds("v", s.byCustomer(leastAmount)...) // from the slots' journals
+}
+
+func TestTheOldVersionOfAClusterResumesIfANewViewFails(t *testing.T) {
+	t.Parallel()
+	s := newChangingShop(t)
+	old1, old2 := startWorker(s.Job, "old1"), startWorker(s.Job, "old2")
+	awaitOwners(old2, "old1", "old2")
+	s.awaitCounts(old1)
+
+	s.define("CREATE MATERIALIZED VIEW v AS SELECT id, 1 / (amount - 5) AS x FROM orders;")
+	new1 := startWorker(s.Job, "new1")
+	new1.AwaitReady()
+	new2 := startWorker(s.Job, "new2")
+	hasStopped := func(p *e2e.Pod) bool { return strings.Contains(p.Log.String(), "staying up until shut down") }
+	s.Eventually(func() bool {
+		if new2.Ready() {
+			t.Fatal("the worker that completes the new version is ready, so a rollout would stop the last old one")
+		}
+		return hasStopped(new1) && hasStopped(new2)
+	})
+	s.Tells(new1.Log.String(), "division by zero")
+	awaitOwners(old2, "old1", "old2")
+	s.order(9)
+	s.awaitCounts(old1)
+	s.Lacks(new1.Log.String()+new2.Log.String(), gathersAll)
+
+	s.define(leastView)
+	fixed1, fixed2 := startWorker(s.Job, "fixed1"), startWorker(s.Job, "fixed2")
+	awaitOwners(fixed1, "fixed1", "fixed2")
+	awaitOwners(fixed2, "fixed1", "fixed2")
+	s.awaitView(fixed2, leastAmount)
+}
+
+func TestAKillDuringAChangeLeavesOneWholeVersionOfACluster(t *testing.T) {
+	t.Parallel()
+	moments := []string{"the slots have prepared the change"}
+	if testenv.Full() {
+		moments = append(moments, "applying the automatic migration", "migration is applied")
+	}
+	for _, moment := range moments {
+		t.Run(moment, func(t *testing.T) {
+			t.Parallel()
+			s := newChangingShop(t)
+			s.define(leastView)
+			old := startWorker(s.Job, "old")
+			s.awaitView(old, leastAmount)
+
+			s.define(joinedView)
+			killed := startWorker(s.Job, "killed")
+			for limit := time.Now().Add(e2e.Patience); !strings.Contains(killed.Log.String(), moment); {
+				if time.Now().After(limit) {
+					t.Fatal("the change has not got that far")
+				}
+				time.Sleep(200 * time.Microsecond) // the ledger's entry follows within milliseconds
+			}
+			killed.Signal(syscall.SIGKILL)
+			var resumed bool
+			s.Eventually(func() bool {
+				st := old.Status()
+				resumed = st.Ready && st.Cluster != nil && st.Cluster.Master == "old" && e2e.AllSlotsReady(&st)
+				return resumed || strings.Contains(old.Log.String(), "staying up until shut down")
+			})
+			t.Log("the old version has resumed:", resumed)
+			if resumed {
+				s.define(leastView)
+				s.awaitView(old, leastAmount)
+				s.define(joinedView)
+			}
+			next := startWorker(s.Job, "next")
+			awaitOwners(next, "next")
+			s.awaitView(next, joinedAmount)
+			if did := next.Job.Migrations(); len(did) != 1 {
+				t.Errorf("the migrations are %q", did)
+			}
+		})
+	}
+}
