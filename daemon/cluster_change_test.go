@@ -3,7 +3,6 @@ package daemon_test
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,7 +16,7 @@ import (
 
 const (
 	changingShopFile = `SET connections.kafka.brokers = 'BROKERS';
-SET ledger.kafka.lease = '3s';
+SET ledger.kafka.lease = 'LEASE';
 SET cluster.slots = 3;
 SET migration.auto = true;
 SET on_bad_record = 'stop';
@@ -34,12 +33,13 @@ type changingShop struct {
 	brokers *e2e.Brokers
 	amounts map[int]int // by id
 	sent    int
+	lease   string
 }
 
 func newChangingShop(t *testing.T) *changingShop {
 	b := e2e.FakeBrokers(t)
 	b.Topic("t", 1)
-	s := &changingShop{Job: e2e.SQLJob(t, ""), brokers: b, amounts: map[int]int{}}
+	s := &changingShop{Job: e2e.SQLJob(t, ""), brokers: b, amounts: map[int]int{}, lease: "60s"}
 	s.define()
 	s.order(20)
 	return s
@@ -47,10 +47,8 @@ func newChangingShop(t *testing.T) *changingShop {
 
 // define replaces all statements after changingShopFile.
 func (s *changingShop) define(statements ...string) {
-	text := strings.Replace(changingShopFile, "BROKERS", strings.Join(s.brokers.Addrs, ","), 1) + e2e.Lines(statements...)
-	if err := os.WriteFile(s.File, []byte(text), 0o600); err != nil {
-		s.T.Fatal(err)
-	}
+	head := strings.NewReplacer("BROKERS", strings.Join(s.brokers.Addrs, ","), "LEASE", s.lease).Replace(changingShopFile)
+	s.Put("shop.sql", head+e2e.Lines(statements...))
 }
 
 // order inserts or updates n orders. Those with an even id are of the customer c0, and the others of c1.
@@ -136,6 +134,38 @@ func TestAClusterChangesItsViewsWhileTheRowsStayInTheSlots(t *testing.T) {
 	worker.Job.Holds("v", s.byCustomer(leastAmount)...) // from the slots' journals
 }
 
+func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
+	t.Parallel()
+	const stream = `CREATE TABLE events (customer text, amount bigint)
+  WITH (connector = 'kafka', topics = 't', group = 'off', format = 'json');
+CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM events;`
+	s := newChangingShop(t)
+	s.define(stream)
+	s.awaitCounts(startWorker(s.Job, "old"))
+	s.define(stream, "CREATE MATERIALIZED VIEW v AS SELECT customer, max(amount) AS x FROM events GROUP BY 1;")
+	next := startWorker(s.Job, "next")
+	awaitOwners(next, "next")
+	s.awaitView(next, slices.Max[[]int])
+	s.Tells(next.Log.String(), gathersAll, "reads earlier input again")
+}
+
+func TestADryRunOnAClusterDoesNotAskTheSlots(t *testing.T) {
+	t.Parallel()
+	s := newChangingShop(t)
+	master := startWorker(s.Job, "master")
+	s.awaitCounts(master)
+	other := startWorker(s.Job, "other")
+	awaitOwners(other, "master", "other")
+	s.Add(leastView)
+	want := master.Job.Succeeds("migrate", "--dry-run")
+	s.Tells(want, "view v")
+
+	other.Signal(syscall.SIGSTOP)
+	if got := master.Job.Succeeds("migrate", "--dry-run"); got != want {
+		t.Errorf("without some slots, the plan is\n%s\nwant\n%s", got, want)
+	}
+}
+
 func TestTheOldVersionOfAClusterResumesIfANewViewFails(t *testing.T) {
 	t.Parallel()
 	s := newChangingShop(t)
@@ -177,6 +207,7 @@ func TestAKillDuringAChangeLeavesOneWholeVersionOfACluster(t *testing.T) {
 		t.Run(moment, func(t *testing.T) {
 			t.Parallel()
 			s := newChangingShop(t)
+			s.lease = "6s"
 			s.define(leastView)
 			old := startWorker(s.Job, "old")
 			s.awaitView(old, leastAmount)

@@ -195,7 +195,7 @@ func (db *DB) makeBase(ctx context.Context, now time.Time, existing onExisting, 
 		return Base{}, err
 	}
 	making := db.baseDir(baseMaking)
-	txid, err := db.checkpointTo(ctx, making, begun)
+	txid, err := db.checkpointTo(ctx, making, checkpointOptions{begun: begun})
 	if err != nil {
 		return Base{}, err
 	}

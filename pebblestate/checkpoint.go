@@ -24,11 +24,21 @@ import (
 // A failure of the copy, including the removal of dir meanwhile, does not affect the database. After an error, the copy
 // is removed. After a crash, dir may hold a complete copy, or a partial one that is not recognized as a database.
 func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
-	return db.checkpointTo(ctx, dir, func() {})
+	return db.checkpointTo(ctx, dir, checkpointOptions{})
 }
 
-// checkpointTo is Checkpoint. It calls begun once later commits cannot change the copy.
-func (db *DB) checkpointTo(ctx context.Context, dir string, begun func()) (batch.Txid, error) {
+// checkpointPlaced is Checkpoint, except that it leaves out the rows of a cluster's slots. The copy keeps its placement,
+// so reading those states from it fails.
+func checkpointPlaced(ctx context.Context, db *DB, dir string) (batch.Txid, error) {
+	return db.checkpointTo(ctx, dir, checkpointOptions{staysPlaced: true})
+}
+
+type checkpointOptions struct {
+	begun       func() // if not nil, it is called once later commits cannot change the copy
+	staysPlaced bool   // see checkpointPlaced
+}
+
+func (db *DB) checkpointTo(ctx context.Context, dir string, how checkpointOptions) (batch.Txid, error) {
 	o := &db.opts
 	if err := ctx.Err(); err != nil {
 		return 0, context.Cause(ctx)
@@ -45,7 +55,7 @@ func (db *DB) checkpointTo(ctx context.Context, dir string, begun func()) (batch
 	if err := makeDir(o.FS, dir); err != nil {
 		return 0, err
 	}
-	txid, err := db.fillCheckpoint(ctx, dir, begun)
+	txid, err := db.fillCheckpoint(ctx, dir, how)
 	if err != nil {
 		removeCopy(o.FS, dir)
 	}
@@ -62,7 +72,7 @@ func removeCopy(fsys vfs.FS, dir string) {
 }
 
 // fillCheckpoint makes a checkpoint in an empty directory.
-func (db *DB) fillCheckpoint(ctx context.Context, dir string, begun func()) (batch.Txid, error) {
+func (db *DB) fillCheckpoint(ctx context.Context, dir string, how checkpointOptions) (batch.Txid, error) {
 	o := &db.opts
 	if err := writeFile(o.FS, dir, creatingName, nil); err != nil {
 		return 0, err
@@ -71,7 +81,7 @@ func (db *DB) fillCheckpoint(ctx context.Context, dir string, begun func()) (bat
 	if err := db.background(func() error { return pebbleOf(db).Flush() }); err != nil {
 		return 0, err
 	}
-	v, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName), begun)
+	v, err := db.checkpoint(ctx, o.FS.PathJoin(dir, dbName), how)
 	if err != nil {
 		return 0, err
 	}
@@ -97,15 +107,18 @@ type pendingCopy struct {
 
 // checkpoint copies Pebble's files to dir. Commits wait only while SSTables are linked and the logs are copied. The
 // copies are synced afterwards, before the caller marks the directory as a database.
-func (db *DB) checkpoint(ctx context.Context, dir string, begun func()) (*version, error) {
+func (db *DB) checkpoint(ctx context.Context, dir string, how checkpointOptions) (*version, error) {
 	c := &pendingCopy{dir: dir, linked: map[string]bool{}}
 	v, held, err := db.copyLocked(c)
 	if err != nil {
 		return nil, err
 	}
 	db.opts.Logger.Debug("checkpoint", "txid", uint64(v.txid), "commits_waited", held)
-	begun()
-	if v.placement.Generation != 0 {
+	if how.begun != nil {
+		how.begun()
+	}
+	staysPlaced := how.staysPlaced && v.placement.Seeded
+	if v.placement.Generation != 0 && !staysPlaced {
 		if err := (&Snapshot{db: db, v: v}).completeCopy(ctx, dir); err != nil {
 			return nil, err
 		}

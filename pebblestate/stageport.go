@@ -23,7 +23,8 @@ func init() {
 		SetSinkNote:   setSinkNote,
 		Reclaim:       reclaim,
 
-		MakeBaseInSteps: makeBaseInSteps,
+		CheckpointPlaced: checkpointPlaced,
+		MakeBaseInSteps:  makeBaseInSteps,
 	})
 }
 

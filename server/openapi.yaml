@@ -633,7 +633,9 @@ paths:
     post:
       summary: Copy the store to a new directory
       x-role: socket
-      parameters: [{name: dir, in: query, required: true, description: An absolute path, schema: {type: string}}]
+      parameters:
+        - {name: dir, in: query, required: true, description: An absolute path, schema: {type: string}}
+        - {name: placed, in: query, description: Leave out the rows of a cluster's slots, schema: {type: boolean}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {type: object, required: [txid], properties: {txid: {type: integer}}}}}}
         default: {$ref: "#/components/responses/Error"}

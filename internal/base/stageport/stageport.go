@@ -66,7 +66,8 @@ type Operations[DB, Snapshot, Migration, File any] struct {
 	SetSinkNote   func(_ context.Context, _ DB, sink string, note []byte) error
 	Reclaim       func(context.Context, DB) (Reclaimed, error)
 
-	MakeBaseInSteps func(_ context.Context, _ DB, now time.Time, begun func()) (_ batch.Txid, bytes int64, _ error)
+	CheckpointPlaced func(_ context.Context, _ DB, dir string) (batch.Txid, error)
+	MakeBaseInSteps  func(_ context.Context, _ DB, now time.Time, begun func()) (_ batch.Txid, bytes int64, _ error)
 }
 
 var registered any

@@ -252,6 +252,11 @@ func (b *Backend) Positions(ctx context.Context) (txstate.Snapshot, error) {
 	return snap, err
 }
 
+// CheckpointPlaced answers server.Client.CheckpointPlaced.
+func (b *Backend) CheckpointPlaced(ctx context.Context, dir string) (batch.Txid, error) {
+	return run.CheckpointPlaced(ctx, b.h.Supervisor(), dir)
+}
+
 // Checkpoint implements server.Checkpointer.
 func (b *Backend) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	run.FetchBases(ctx, b.h.Supervisor())

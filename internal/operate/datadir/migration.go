@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
@@ -16,13 +17,20 @@ import (
 func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate.Result, err error) {
 	o.Automatic = true
 	o.Stopped = !t.isRunning(ctx)
-	err = t.withLedger(ctx, func(db *pebblestate.DB) (err error) {
+	var placed bool
+	preview := func(db *pebblestate.DB) (err error) {
 		if err := t.reimport(ctx, db); err != nil {
 			return err
 		}
+		placed = db.Placement().Seeded
 		m, err = migrate.Preview(ctx, t.toMigrate(), db, o)
 		return err
-	})
+	}
+	err = t.withPlaced(ctx, preview)
+	lacksRows := m.DependsOnRows || batch.CodeOf(err) == batch.CodeConfiguration // the code of a read that is refused
+	if placed && lacksRows && !o.Stopped {
+		err = t.withLedger(ctx, preview)
+	}
 	return m, err
 }
 

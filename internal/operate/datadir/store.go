@@ -104,10 +104,32 @@ func (t *Target) withStore(ctx context.Context, f func(db *pebblestate.DB) error
 
 // withLedger is withStore for an f that reads no rows of states.
 func (t *Target) withLedger(ctx context.Context, f func(db *pebblestate.DB) error) error {
-	return whileInUse(ctx, func() error { return t.withLedgerOnce(ctx, f) })
+	return whileInUse(ctx, func() error { return t.withLedgerOnce(ctx, checkpointWhole, f) })
 }
 
-func (t *Target) withLedgerOnce(ctx context.Context, f func(db *pebblestate.DB) error) (err error) {
+// withPlaced is withLedger, but a running cluster does not copy the rows of its slots. Reading them fails, as it does in
+// the directory of a stopped cluster.
+func (t *Target) withPlaced(ctx context.Context, f func(db *pebblestate.DB) error) error {
+	return whileInUse(ctx, func() error { return t.withLedgerOnce(ctx, checkpointPlaced, f) })
+}
+
+// checkpointFunc copies the store of a running pipeline.
+type checkpointFunc func(ctx context.Context, live Checkpointer, dir string) (batch.Txid, error)
+
+func checkpointWhole(ctx context.Context, live Checkpointer, dir string) (batch.Txid, error) {
+	return live.Checkpoint(ctx, dir)
+}
+
+func checkpointPlaced(ctx context.Context, live Checkpointer, dir string) (batch.Txid, error) {
+	if client, ok := live.(*server.Client); ok {
+		return client.CheckpointPlaced(ctx, dir)
+	}
+	return live.Checkpoint(ctx, dir)
+}
+
+func (t *Target) withLedgerOnce(
+	ctx context.Context, checkpoint checkpointFunc, f func(db *pebblestate.DB) error,
+) (err error) {
 	dir := t.Dir
 	var refusal error // of the running process
 	live, release, err := t.live()
@@ -128,7 +150,7 @@ func (t *Target) withLedgerOnce(ctx context.Context, f func(db *pebblestate.DB) 
 		}
 		defer func() { err = errors.Join(err, remove()) }()
 		copied := filepath.Join(tmp, "store")
-		switch _, cerr := live.Checkpoint(ctx, copied); {
+		switch _, cerr := checkpoint(ctx, live, copied); {
 		case cerr == nil:
 			if err := linkBases(ctx, whole, copied); err != nil {
 				return err

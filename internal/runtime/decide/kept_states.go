@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
+	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // checkKeptStates refuses to keep rows that the new pipeline cannot continue, although the definitions do not show it.
@@ -61,6 +62,19 @@ func (d *Decision) checkCells(f *Facts) *batch.Error {
 		}
 	}
 	return nil
+}
+
+// DependsOnRows reports whether the decision includes a check of stored rows that passes if they cannot be read, as in a
+// copy of a cluster's store without its slots: that of failing rows, or of cells whose kinds are not recorded.
+func (d *Decision) DependsOnRows() bool {
+	hasUnknownCells := func(s plan.StateDefinition) bool {
+		name := s.Schema.Name
+		old := d.OldName(name)
+		was := d.Change.Was.State(old)
+		isKept := definition.Holds(d.Change.Stored)(old) && !d.Fills(name)
+		return s.Cells != nil && isKept && (was == nil || was.Cells == nil)
+	}
+	return d.Change.EndsFailures(d.Resolution) || slices.ContainsFunc(d.Change.Is.States, hasUnknownCells)
 }
 
 // checkWaitingRecords refuses to keep the table of an updater that is no longer in time order while records wait for

@@ -24,6 +24,8 @@ type Result struct {
 	Changes []string
 	// Warnings lists effects that the user may not have intended, such as what is left outside the store.
 	Warnings []string
+	// DependsOnRows is decide.Decision.DependsOnRows.
+	DependsOnRows bool
 
 	refusal error
 }
@@ -32,6 +34,7 @@ type Result struct {
 func resultOf(d *decide.Decision) Result {
 	result := Result{
 		Plan: d.Plan, Offers: d.Offers, Steps: d.Steps, Open: d.Open, Changes: d.Plan.Changes(), Warnings: d.Warnings,
+		DependsOnRows: d.DependsOnRows(),
 	}
 	if d.Refusal != nil {
 		result.refusal = d.Refusal

@@ -271,6 +271,11 @@ func (s *Store) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) 
 	return read(s, func(db *pebblestate.DB) (batch.Txid, error) { return db.Checkpoint(ctx, dir) })
 }
 
+// CheckpointPlaced is Store.Checkpoint without the rows of a cluster's slots.
+func CheckpointPlaced(ctx context.Context, s *Supervisor, dir string) (batch.Txid, error) {
+	return read(s.store, func(db *pebblestate.DB) (batch.Txid, error) { return stores.CheckpointPlaced(ctx, db, dir) })
+}
+
 func (s *Store) identity(ctx context.Context) (string, error) {
 	return read(s, func(db *pebblestate.DB) (string, error) { return db.Identity(ctx) })
 }
