@@ -187,5 +187,6 @@ func (s Stream[T]) Peek(f func(b *Batch, v T)) Stream[T] {
 		return true, nil
 	})
 	out.n.step = "peek" // without a number: it must not rename the steps after it
+	s.p.watch(&out.n.step, probe.Void2(&f))
 	return out
 }

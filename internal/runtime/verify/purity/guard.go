@@ -22,10 +22,9 @@ type Guard struct {
 	budget int // the number of leaves that it may still read
 	// rows has the addresses in looked-up rows. It keeps each row, so that its memory is not reused.
 	rows map[uintptr]reflect.Value
-	// branched has the addresses in the values that are in a branch, with the number of those branches. uncopied has
-	// those that a later branch gets too, because they could not be copied.
-	branched, uncopied map[uintptr]int
-	previous           map[*probe.Function]*call
+	// branched has the addresses in the values that are in a branch, with the number of those branches.
+	branched map[uintptr]int
+	previous map[*probe.Function]*call
 
 	finding, suspect *Finding
 }
@@ -34,7 +33,7 @@ type Guard struct {
 // findings have their records, which takes longer.
 func NewGuard(fields int, locates bool) *Guard {
 	g := &Guard{
-		budget: fields, rows: map[uintptr]reflect.Value{}, branched: map[uintptr]int{}, uncopied: map[uintptr]int{},
+		budget: fields, rows: map[uintptr]reflect.Value{}, branched: map[uintptr]int{},
 		previous: map[*probe.Function]*call{},
 	}
 	if locates {
@@ -97,22 +96,14 @@ func (g *Guard) Branch(value any, isLast bool) (done func()) {
 		return func() {}
 	}
 	// Reading a copy leaves out the memory of the variable itself.
-	original := g.readValue(reflect.ValueOf(v.Interface()))
-	own := original
-	if !isLast && !original.isCut {
-		unshare(v, g.isInRow)
+	own := g.readValue(reflect.ValueOf(v.Interface()))
+	if !isLast && !own.isCut {
+		copier{keeps: g.isInRow}.unshare(v, false)
 		own = g.readValue(reflect.ValueOf(v.Interface()))
-	}
-	isOriginal := map[uintptr]bool{}
-	for _, l := range original.leaves {
-		isOriginal[l.address] = true
 	}
 	count := func(n int) {
 		for _, l := range own.leaves {
 			addCount(g.branched, l.address, n)
-			if !isLast && !original.isCut && isOriginal[l.address] {
-				addCount(g.uncopied, l.address, n)
-			}
 		}
 	}
 	count(1)
@@ -206,9 +197,6 @@ func (g *Guard) checkArguments(c *guardedCall) {
 		switch {
 		case g.isInRow(changed.address):
 			g.finding = c.modifiesRow(changed)
-			return
-		case g.uncopied[changed.address] > 0:
-			g.finding = c.modifiesBranches(changed)
 			return
 		case g.branched[changed.address] > 0 && g.suspect == nil:
 			g.suspect = c.modifiesBranches(changed)

@@ -26,6 +26,8 @@ type snapshot struct {
 	arrays []span
 	// isCut says that the values are too large or too deep, so leaves are missing.
 	isCut bool
+	// skipsLocked says that a struct with a lock or an atomic variable is missing.
+	skipsLocked bool
 
 	// readsPrivate includes the unexported fields of what pointers point to. A type may keep a cache in those.
 	readsPrivate bool
@@ -175,6 +177,7 @@ func (s *snapshot) fields(v reflect.Value, p place) {
 	traits := traitsOf(v.Type())
 	switch {
 	case traits.isSynchronized: // another goroutine may be changing it
+		s.skipsLocked = true
 		return
 	case v.Type() == reflect.TypeFor[time.Time]() && v.CanInterface():
 		t := v.Interface().(time.Time)
@@ -185,13 +188,15 @@ func (s *snapshot) fields(v reflect.Value, p place) {
 		s.put(p, fmt.Sprint(v.Interface()))
 		return
 	}
-	readsPrivate := (s.readsPrivate || !p.pointee) && !traits.isMessage
 	for i, f := range traits.fields {
-		if f.IsExported() || f.Anonymous || readsPrivate {
+		if traits.shows(f, s.readsPrivate || !p.pointee) {
 			s.walk(v.Field(i), p.at("."+f.Name))
 		}
 	}
 }
+
+// isComplete reports whether equal leaves mean equal values.
+func (s *snapshot) isComplete() bool { return !s.isCut && !s.skipsLocked }
 
 // digest covers the leaves.
 func (s *snapshot) digest() uint64 {

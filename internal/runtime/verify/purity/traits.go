@@ -12,7 +12,7 @@ type traits struct {
 	fields []reflect.StructField
 	// isSynchronized says that it has a lock or an atomic variable, so it is meant to be shared and modified.
 	isSynchronized bool
-	// isOpaque says that it has no exported field.
+	// isOpaque says that it has no exported field, not even a promoted one.
 	isOpaque bool
 	// isScalar says that it is opaque and can print itself, like a decimal.
 	isScalar bool
@@ -33,11 +33,16 @@ func traitsOf(t reflect.Type) *traits {
 		}
 		return f.Type.PkgPath() == "sync" || f.Type.PkgPath() == "sync/atomic"
 	})
-	s.isOpaque = !slices.ContainsFunc(s.fields, reflect.StructField.IsExported)
+	s.isOpaque = !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
 	s.isScalar = s.isOpaque && t.Implements(reflect.TypeFor[fmt.Stringer]())
 	s.isMessage = slices.ContainsFunc(s.fields, func(f reflect.StructField) bool { return f.Name == "unknownFields" })
 	knownTraits.Store(t, s)
 	return s
+}
+
+// shows reports whether a field of the type counts as content. private asks for unexported fields too.
+func (s *traits) shows(f reflect.StructField, private bool) bool {
+	return f.IsExported() || f.Anonymous || private && !s.isMessage
 }
 
 // hasReferences reports whether two copies of a value can share memory that a function can modify.

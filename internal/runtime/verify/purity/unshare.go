@@ -2,63 +2,77 @@ package purity
 
 import "reflect"
 
-// unshare replaces what a variable refers to with deep copies. It leaves alone the unexported fields, which reflection
-// cannot set, and the memory for which keeps returns true. The value must have no cycle.
-func unshare(v reflect.Value, keeps func(address uintptr) bool) {
-	if !v.CanSet() || !hasReferences(v.Type()) {
+// copier makes deep copies of the memory that a guard's snapshots read. The values must have no cycle.
+type copier struct {
+	// keeps reports whether to leave the memory at an address shared.
+	keeps func(address uintptr) bool
+}
+
+// unshare replaces what a variable refers to with copies. pointee is as in place.
+func (c copier) unshare(v reflect.Value, pointee bool) {
+	if !hasReferences(v.Type()) {
 		return
 	}
 	switch v.Kind() {
 	case reflect.Struct:
-		if !traitsOf(v.Type()).isSynchronized {
-			for _, field := range v.Fields() {
-				unshare(field, keeps)
-			}
-		}
+		c.unshareFields(v, pointee)
 	case reflect.Array:
-		unshareElements(v, keeps)
+		c.unshareElements(v, pointee)
 	case reflect.Interface:
 		if !v.IsNil() && v.Type() != reflect.TypeFor[error]() {
-			v.Set(copyOf(v.Elem(), keeps))
+			v.Set(c.copyOf(v.Elem(), false))
 		}
 	default:
-		if !v.IsNil() && !keeps(v.Pointer()) {
-			unshareReference(v, keeps)
+		if !v.IsNil() && !c.keeps(v.Pointer()) {
+			c.unshareReference(v)
 		}
 	}
 }
 
-func unshareReference(v reflect.Value, keeps func(uintptr) bool) {
+func (c copier) unshareFields(v reflect.Value, pointee bool) {
+	traits := traitsOf(v.Type())
+	if traits.isSynchronized {
+		return
+	}
+	for i, f := range traits.fields {
+		if traits.shows(f, !pointee) {
+			settable := reflect.NewAt(f.Type, v.Field(i).Addr().UnsafePointer()).Elem() // even if it is unexported
+			c.unshare(settable, pointee)
+		}
+	}
+}
+
+func (c copier) unshareReference(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Slice:
 		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(own, v)
-		unshareElements(own, keeps)
+		c.unshareElements(own, false)
 		v.Set(own)
 	case reflect.Map:
 		own := reflect.MakeMapWithSize(v.Type(), v.Len())
 		for it := v.MapRange(); it.Next(); { // order: the result is a map
-			own.SetMapIndex(it.Key(), copyOf(it.Value(), keeps))
+			own.SetMapIndex(it.Key(), c.copyOf(it.Value(), false))
 		}
 		v.Set(own)
 	default:
 		if t := v.Type().Elem(); t.Kind() != reflect.Struct || !traitsOf(t).isOpaque && !traitsOf(t).isSynchronized {
-			v.Set(copyOf(v.Elem(), keeps).Addr())
+			v.Set(c.copyOf(v.Elem(), true).Addr())
 		}
 	}
 }
 
-func unshareElements(list reflect.Value, keeps func(uintptr) bool) {
+func (c copier) unshareElements(list reflect.Value, pointee bool) {
 	if hasReferences(list.Type().Elem()) {
 		for i := range list.Len() {
-			unshare(list.Index(i), keeps)
+			c.unshare(list.Index(i), pointee)
 		}
 	}
 }
 
-func copyOf(v reflect.Value, keeps func(uintptr) bool) reflect.Value {
+func (c copier) copyOf(v reflect.Value, pointee bool) reflect.Value {
 	own := reflect.New(v.Type()).Elem()
 	own.Set(v)
-	unshare(own, keeps)
+	c.unshare(own, pointee)
 	return own
 }
