@@ -2,6 +2,7 @@ package retest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,7 @@ func (j *job) do(build scripted.Build) error {
 	if err := readJSON(j.Dir, inputFile, &sent); err != nil {
 		return err
 	}
-	s := subject{sent.input(), build, map[*setting]uint64{}}
+	s := subject{sent.input(), build, map[*setting]result{}}
 	if j.Primes {
 		prime(s.in, build)
 	}
@@ -61,6 +62,7 @@ func (j *job) do(build scripted.Build) error {
 		if r.Difference != "" {
 			break
 		}
+		r.Unchecked = cmp.Or(r.Unchecked, s.unchecked(e))
 	}
 	r.IsComplete = true
 	return writeJSON(j.Dir, reportFile, r)
@@ -71,6 +73,9 @@ func (j *job) observe(s subject) (r report, err error) {
 	var calls purity.Comparer
 	path := filepath.Join(j.Dir, callsFile)
 	if j.ComparesCalls {
+		if !s.isStable(unvaried, &calls) {
+			return report{IsComplete: true}, nil
+		}
 		saved, err := os.ReadFile(path)
 		if err != nil {
 			return r, err
@@ -79,7 +84,8 @@ func (j *job) observe(s subject) (r report, err error) {
 			return r, err
 		}
 	}
-	r = report{Fingerprint: s.run(unvaried, &calls), IsComplete: true}
+	calls.NextRun()
+	r = report{Fingerprint: s.run(unvaried, &calls).fingerprint, IsComplete: true}
 	if f := calls.Finding(); f != nil {
 		f.Varied = "a new process, which has first seen the records in another order"
 		f.Cause = "a global variable that calls fill, such as a cache of ids; keep it in a state"

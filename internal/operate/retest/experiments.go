@@ -86,21 +86,50 @@ func experiments(isUnstable bool) []experiment {
 type subject struct {
 	in    *scripted.Input
 	build scripted.Build
-	known map[*setting]uint64 // the result of the first run in each setting
+	known map[*setting]result // of the first run in each setting
 }
 
-// run returns the fingerprint of a run, or 0 if it fails.
-func (s subject) run(in *setting, observer probe.Observer) (fingerprint uint64) {
-	in.during(func() { fingerprint, _ = s.in.Fingerprint(context.Background(), s.build, observer) })
-	return fingerprint
+// result is the fingerprint of a run, or its failure.
+type result struct {
+	fingerprint uint64
+	err         error
 }
 
-// first is like run, but runs only once in each setting.
+func (s subject) run(in *setting, observer probe.Observer) (r result) {
+	in.during(func() { r.fingerprint, r.err = s.in.Fingerprint(context.Background(), s.build, observer) })
+	return r
+}
+
+// first returns the fingerprint of the first run in a setting, or 0 if that fails.
 func (s subject) first(in *setting) uint64 {
 	if _, ok := s.known[in]; !ok {
 		s.known[in] = s.run(in, nil)
 	}
-	return s.known[in]
+	return s.known[in].fingerprint
+}
+
+// isStable reports whether further runs in a setting have the results of the first. It calibrates calls with them.
+func (s subject) isStable(in *setting, calls *purity.Comparer) bool {
+	const repetitions = 3
+	want := s.first(in)
+	isStable := true
+	calls.Calibrate(func() {
+		for n := 0; n < repetitions && isStable; n++ {
+			calls.NextRun()
+			isStable = s.run(in, calls).fingerprint == want
+		}
+	})
+	return isStable
+}
+
+// unchecked says why an experiment that has been tried proves nothing. It returns "" unless the batches have failed.
+func (s subject) unchecked(e experiment) string {
+	for _, in := range []*setting{e.first, e.second} {
+		if err := s.known[in].err; err != nil {
+			return fmt.Sprintf("%s: the batches fail when it is %s: %v", e.what, in.name, err)
+		}
+	}
+	return ""
 }
 
 // try describes the difference between the settings of an experiment. It returns "" if there is none, or if the results
@@ -110,13 +139,10 @@ func (s subject) try(e experiment) (difference string) {
 	if first == second {
 		return ""
 	}
-	const repetitions = 3
-	for range repetitions {
-		if s.run(e.first, nil) != first || s.run(e.second, nil) != second {
-			return ""
-		}
-	}
 	var calls purity.Comparer
+	if !s.isStable(e.first, &calls) || !s.isStable(e.second, &calls) {
+		return ""
+	}
 	for _, in := range []*setting{e.first, e.second} {
 		calls.NextRun()
 		s.run(in, &calls)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -47,6 +48,8 @@ type report struct {
 	Fingerprint uint64
 	// Difference describes a difference that the child has found.
 	Difference string
+	// Unchecked names a variation with which the batches have failed, and the failure.
+	Unchecked string
 	// IsComplete is false if the child has ended before the last variation.
 	IsComplete bool
 }
@@ -55,6 +58,7 @@ type report struct {
 type sentInput struct {
 	Sources []sentSource
 	Batches []txstate.Entry
+	Answers []calls.MemoEntry
 }
 
 type sentSource struct {
@@ -64,7 +68,7 @@ type sentSource struct {
 }
 
 func sentOf(in *scripted.Input) *sentInput {
-	sent := &sentInput{Batches: in.Batches}
+	sent := &sentInput{Batches: in.Batches, Answers: in.Answers.Entries()}
 	for id, s := range in.Sources {
 		source := sentSource{ID: id, Fields: s.Fields}
 		for _, p := range s.Partitions() {
@@ -77,6 +81,7 @@ func sentOf(in *scripted.Input) *sentInput {
 
 func (s *sentInput) input() *scripted.Input {
 	in := &scripted.Input{Sources: map[string]*memsource.Source{}, Batches: s.Batches}
+	in.Answers.Add(s.Answers)
 	for _, sent := range s.Sources {
 		source := memsource.New(sent.ID)
 		source.Fields = sent.Fields

@@ -58,6 +58,8 @@ func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string
 		return first.Difference, nil
 	case !first.IsComplete:
 		unchecked = errors.Join(unchecked, fmt.Errorf("the clock: the child process has ended early: %s", p.output()))
+	case first.Unchecked != "":
+		unchecked = errors.Join(unchecked, errors.New(first.Unchecked))
 	}
 	if !primes || first.Fingerprint == fingerprint {
 		return "", unchecked

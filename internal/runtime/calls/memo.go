@@ -21,6 +21,29 @@ type question struct {
 	call, key string
 }
 
+// MemoEntry is an answer in a [Memo].
+type MemoEntry struct {
+	Txid        batch.Txid
+	Call        string
+	Key, Answer []byte
+}
+
+// Entries returns the answers in no particular order.
+func (m *Memo) Entries() (all []MemoEntry) {
+	for key, answer := range m.answers.Range {
+		q := key.(question)
+		all = append(all, MemoEntry{q.txid, q.call, []byte(q.key), answer.([]byte)})
+	}
+	return all
+}
+
+// Add adds the answers of another memo.
+func (m *Memo) Add(entries []MemoEntry) {
+	for _, e := range entries {
+		m.answers.Store(question{e.Txid, e.Call, string(e.Key)}, e.Answer)
+	}
+}
+
 // ask is plan.Call.Ask, but sends only the keys that the memo lacks.
 func (m *Memo) ask(ctx context.Context, call *plan.Call, txid batch.Txid, keys [][]byte) ([][]byte, error) {
 	if m == nil {

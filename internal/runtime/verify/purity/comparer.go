@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,18 @@ type Comparer struct {
 	runs     int
 	calls    int
 	finding  *Finding
+
+	isCalibrating bool
+	harmless      map[field]bool // what has differed during Calibrate
+}
+
+// field is a part of a function's output. The elements of a list or a map count as one field.
+type field struct{ function, path string }
+
+var subscript = regexp.MustCompile(`\[(\d+|"[^"]*")]`)
+
+func fieldOf(function string, c change) field {
+	return field{function, subscript.ReplaceAllString(c.path, "[]")}
 }
 
 // outcome is the output of a call.
@@ -51,6 +64,25 @@ func (c *Comparer) NextRun() bool {
 	isExhausted := c.runs >= maxRuns || c.runs >= minRuns && c.calls > maxCalls || c.runs > 0 && c.calls == 0
 	c.runs++
 	return c.finding == nil && !isExhausted
+}
+
+// Calibrate calls runs, whose runs have equal results, and forgets their calls. A field that differs among those runs
+// does not affect the results, so it will be no finding.
+func (c *Comparer) Calibrate(runs func()) {
+	c.setCalibrating(true)
+	defer c.setCalibrating(false)
+	runs()
+}
+
+func (c *Comparer) setCalibrating(isCalibrating bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isCalibrating = isCalibrating
+	c.outcomes = nil
+	c.bytes = 0
+	if c.harmless == nil {
+		c.harmless = map[field]bool{}
+	}
 }
 
 // Finding returns the first difference, or nil.
@@ -149,7 +181,7 @@ func (c *Comparer) compare(current *comparedCall) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls++
-	if c.finding != nil || current.before.isCut || current.input.isCut {
+	if c.finding != nil || !current.before.isComplete() || !current.input.isComplete() {
 		return
 	}
 	if slices.ContainsFunc(current.views, func(v probe.View) bool { return v.ReadsState }) {
@@ -162,8 +194,15 @@ func (c *Comparer) compare(current *comparedCall) {
 	case earlier.Digest == now.Digest:
 	case earlier.Leaves == nil: // a later run can be compared with this one
 		c.outcomes[key] = now
-	case len(changes(earlier.Leaves, now.Leaves)) > 0: // two keys of a map can have the same text
-		c.finding = differenceOf(current, earlier.Leaves, now.Leaves)
+	case c.isCalibrating:
+		for _, changed := range changes(earlier.Leaves, now.Leaves) {
+			c.harmless[fieldOf(identity, changed)] = true
+		}
+	default:
+		isHarmless := func(changed change) bool { return c.harmless[fieldOf(identity, changed)] }
+		if all := slices.DeleteFunc(changes(earlier.Leaves, now.Leaves), isHarmless); len(all) > 0 {
+			c.finding = differenceOf(current, all)
+		}
 	}
 }
 
@@ -194,8 +233,7 @@ func (c *Comparer) keep(key uint64, o outcome) {
 	}
 }
 
-func differenceOf(c *comparedCall, first, second []leaf) *Finding {
-	all := changes(first, second)
+func differenceOf(c *comparedCall, all []change) *Finding {
 	f := newFinding(c.function, "gives different results for the same input", c.record, c.text, all[0])
 	f.Cause = "a variable that calls share, such as a counter; random numbers; the clock; " +
 		"or the order of a map or of goroutines"
