@@ -1,6 +1,7 @@
 package enginetest_test
 
 import (
+	"context"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -93,8 +94,53 @@ func TestOtherFunctionsAreNamed(t *testing.T) {
 			engine.PartitionPersist(s, "kept", keep)
 			store(engine.Map(s, sortPrices))
 		}, []string{"another branch gets too", `enginetest_test\.sortPrices \(at deterministic_test\.go:`}},
+		"a branch sorts an unexported field": {func(s purchases) {
+			baskets := engine.Map(s, basketOf)
+			store(engine.Map(baskets, sortBasket))
+			engine.Latest(engine.Map(baskets, purchaseOf), "unsorted", idOf)
+		}, []string{"another branch gets too", `enginetest_test\.sortBasket `, `input\.prices\[0\] is 3, then 1`}},
+		"a branch sorts a promoted field": {func(s purchases) {
+			type box struct{ purchase }
+			boxed := engine.Map(s, func(p purchase) *box { return &box{withPrices(p, 3, 1, 2)} })
+			store(engine.Map(boxed, func(b *box) purchase { return sortPrices(b.purchase) }))
+			engine.Latest(engine.Map(boxed, func(b *box) purchase { return b.purchase }), "unsorted", idOf)
+		}, []string{"another branch gets too"}},
+		"the clock, beside a field that does not matter": {func(s purchases) {
+			stamped := engine.Map(s, func(p purchase) purchase {
+				return purchase{ID: rand.Int64(), Prices: []int64{int64(time.Now().Year() / 100)}}
+			})
+			store(engine.Map(stamped, func(p purchase) purchase { return purchase{Prices: p.Prices} }))
+		}, []string{"depend on the clock", `result\.Prices\[0\] is 20, then 21`}},
+		"a peek sorts": {func(s purchases) {
+			s.Peek(func(_ *engine.Batch, p purchase) { slices.Sort(p.Prices) })
+		}, []string{"step peek", "another branch gets too"}},
+		"random numbers, after values with a lock": {func(s purchases) {
+			type locked struct {
+				sync.Mutex
+				purchase
+			}
+			boxed := engine.Map(s, func(p purchase) *locked { return &locked{purchase: p} })
+			store(engine.Map(engine.Map(boxed, func(l *locked) purchase { return l.purchase }), atRandom))
+		}, []string{`function: +enginetest_test\.atRandom`}},
+		"the clock, after an order that does not matter": {func(s purchases) {
+			inMap(sortedParts(s), "result", func(purchase) int64 { return int64(time.Now().Year() / 100) })
+		}, []string{"depend on the clock", `function: +enginetest_test\.inMap`}},
+		"a cache, after an order that does not matter": {func(s purchases) {
+			inMap(sortedParts(s), "result", cachedID)
+		}, []string{"a global variable", `function: +enginetest_test\.inMap`}},
+		"a cache, after a service whose answers vary": {func(s purchases) {
+			ask := func(context.Context, []bool) (map[bool]int64, error) {
+				return map[bool]int64{true: rand.Int64()}, nil
+			}
+			join := func(p purchase, price *int64) purchase { return withPrices(p, *price) }
+			store(engine.Call(s, "priced", func(purchase) bool { return true }, ask, join))
+			inMap(s, "result", cachedID)
+		}, []string{"a global variable", `function: +enginetest_test\.inMap`}},
 	} {
-		t.Run(name, func(t *testing.T) { verdictOf(t, inSource(t, c.declare)).expectFailure(c.says...) })
+		t.Run(name, func(t *testing.T) {
+			clear(buyerIDs.byName)
+			verdictOf(t, inSource(t, c.declare)).expectFailure(c.says...)
+		})
 	}
 }
 
@@ -103,14 +149,37 @@ func sortPrices(p purchase) purchase {
 	return p
 }
 
+// sortedParts has a step whose results differ from call to call, and one that removes the difference.
+func sortedParts(s purchases) purchases {
+	unordered := engine.Map(s, func(p purchase) purchase {
+		p.Prices = slices.Collect(maps.Values(p.Parts))
+		return p
+	})
+	return engine.Map(unordered, sortPrices)
+}
+
+// basket has only unexported fields.
+type basket struct {
+	id     int64
+	prices []int64
+}
+
+func basketOf(p purchase) basket { return basket{p.ID, []int64{3, 1, 2}} }
+
+func purchaseOf(b basket) purchase { return purchase{ID: b.id, Prices: b.prices} }
+
+func sortBasket(b basket) purchase { return sortPrices(purchaseOf(b)) }
+
 func TestWhatReachesNoResultPasses(t *testing.T) {
 	pool := sync.Pool{New: func() any { return new(purchase) }}
 	for name, declare := range map[string]func(purchases){
-		"an order that the next step sorts": func(s purchases) {
-			unordered := engine.Map(s, func(p purchase) purchase {
-				return withPrices(p, slices.Collect(maps.Values(p.Parts))...)
-			})
-			store(engine.Map(unordered, sortPrices))
+		"an order that the next step sorts": func(s purchases) { store(sortedParts(s)) },
+		"branches that sort the unexported fields of different values": func(s purchases) {
+			baskets := engine.Map(s, basketOf)
+			odd := baskets.Filter(func(b basket) bool { return b.id%2 == 1 })
+			even := baskets.Filter(func(b basket) bool { return b.id%2 == 0 })
+			engine.Latest(engine.Map(odd, sortBasket), "odd", idOf)
+			engine.Latest(engine.Map(even, sortBasket), "even", idOf)
 		},
 		"a sort that the other branch does not notice": func(s purchases) {
 			s = engine.Map(s, func(p purchase) purchase { return withPrices(p, 3, 1, 2) })
@@ -145,6 +214,21 @@ func TestAPipelineThatDiffersBetweenProcessesPasses(t *testing.T) {
 	salted := func(p purchase) int64 { return p.ID + salt }
 	v := verdictOf(t, inSource(t, func(s purchases) { inMap(s, "result", salted) }))
 	if len(v.failures) > 0 || len(v.logs) != 1 || !strings.HasPrefix(v.logs[0], "not checked: global variables") {
+		t.Errorf("failures: %q, logs: %q", v.failures, v.logs)
+	}
+}
+
+func TestAClockWithWhichTheBatchesFailIsLogged(t *testing.T) {
+	expiring := func(p purchase) int64 {
+		if time.Now().Year() > 2100 {
+			panic("the certificate has expired")
+		}
+		return p.ID
+	}
+	v := verdictOf(t, inSource(t, func(s purchases) { store(engine.BatchSortBy(s, expiring)) }))
+	isExplained := len(v.logs) == 1 && strings.HasPrefix(v.logs[0], "not checked: the clock") &&
+		strings.Contains(v.logs[0], "the certificate has expired")
+	if len(v.failures) > 0 || !isExplained {
 		t.Errorf("failures: %q, logs: %q", v.failures, v.logs)
 	}
 }
