@@ -3,6 +3,8 @@
 package pgtables_test
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // TestPagesWithPostgres follows the pages that need PostgreSQL or psql.
@@ -28,18 +31,35 @@ func TestPagesWithPostgres(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "customers", "sales", "sales-dead", "revenue"))
-			if err != nil {
-				t.Fatal(err)
+			brokers := e2e.FakeBrokers(t, kfake.SeedTopics(1, "orders", "customers", "sales", "sales-dead", "revenue"))
+			if c.page == "README.md" {
+				brokers.Produce("orders", readmeRecords(t)...)
 			}
-			t.Cleanup(cluster.Close)
 			term := &pageTerminal{
 				Terminal: &e2e.Terminal{T: t, Dir: t.TempDir()},
-				env:      []string{"DATABASE_URL=" + e2e.NewReplicated(t, c.database).URL, "KAFKA_BROKERS=" + cluster.ListenAddrs()[0]},
+				env:      []string{"DATABASE_URL=" + e2e.NewReplicated(t, c.database).URL, "KAFKA_BROKERS=" + brokers.Addrs[0]},
 			}
 			term.FollowPage(c.page, "", term.run)
 		})
 	}
+}
+
+// readmeRecords returns the records that the README shows as the input of its first pipeline.
+func readmeRecords(t *testing.T) []string {
+	t.Helper()
+	root, err := testenv.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?s)```json\n(.*?)\n```").FindStringSubmatch(string(text))
+	if block == nil {
+		t.Fatal("the README has no block of JSON")
+	}
+	return strings.Split(block[1], "\n")
 }
 
 // pageTerminal runs the commands of a page that starts a daemon in the background.
