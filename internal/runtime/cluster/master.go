@@ -66,7 +66,14 @@ type Master struct {
 	calls    map[protocol.Run]chan protocol.Completion
 	last     batch.Txid    // the last committed txid
 	awaited  []time.Time   // by slot: when it was sent its first unanswered probe, or zero
+	arrivals []arrival     // by slot
 	reported chan struct{} // receives after each report
+}
+
+// arrival is the first report of a slot's latest owner.
+type arrival struct {
+	owner     batch.Epoch
+	committed batch.Txid // the last committed txid at that time
 }
 
 var _ remote.Colocated = (*Master)(nil)
@@ -78,6 +85,7 @@ func (w *Worker) NewMaster(cfg MasterConfig) *Master {
 		worker: w, cfg: cfg, stop: func() {}, attempts: map[batch.Txid]batch.Attempt{},
 		calls: map[protocol.Run]chan protocol.Completion{}, awaited: make([]time.Time, w.slots),
 		reported: make(chan struct{}, 1), closed: make(chan struct{}), homes: homes, seeder: share.NewSeeder(homes),
+		arrivals: make([]arrival, w.slots),
 	}
 }
 
@@ -228,14 +236,19 @@ func (m *Master) receive(e protocol.Envelope) {
 	}
 	m.step(func(machine *protocol.Master) {
 		if r, ok := e.Message.(protocol.Report); ok {
-			m.awaited[r.Slot] = time.Time{}
-			select {
-			case m.reported <- struct{}{}:
-			default:
-			}
+			m.noteReport(r)
 		}
 		machine.Receive(e)
 	})
+}
+
+// noteReport records that a slot has reported. The caller holds m.mu.
+func (m *Master) noteReport(r protocol.Report) {
+	m.awaited[r.Slot] = time.Time{}
+	if r.Epoch > m.arrivals[r.Slot].owner {
+		m.arrivals[r.Slot] = arrival{owner: r.Epoch, committed: m.last}
+	}
+	signal(m.reported)
 }
 
 func (m *Master) lost(cause error) { m.step(func(machine *protocol.Master) { machine.Break(cause) }) }
@@ -280,6 +293,7 @@ func (m *Master) slots() (all []SlotStatus) {
 			if r.Epoch == 0 || !since.IsZero() && time.Since(since) > silentAfter {
 				status.Worker, status.Phase = "", Unassigned
 			}
+			status.Behind = r.Applied < m.arrivals[slot].committed
 			all = append(all, status)
 		}
 	})

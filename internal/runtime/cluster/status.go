@@ -28,6 +28,9 @@ type SlotStatus struct {
 	Applied batch.Txid // the last batch in the slot's store
 	// Restored is the number of bytes that a restore has read, of about Total. Total is 0 if it is not known.
 	Restored, Total int64
+	// Behind is set by the master until the owner has applied all that was committed before it took over. An owner
+	// whose journal has lost writes can be Ready for a moment, but stays behind.
+	Behind bool `json:",omitempty"`
 }
 
 // Phase is how far a slot's owner is from processing batches.

@@ -121,13 +121,14 @@ func (l *localStores) expire(ctx context.Context, s slotdir.Store, now time.Time
 	return removed, err
 }
 
-// hasMoved reports whether another worker has restored a slot. A slot beyond the cluster's last remains from another
-// number of slots. Its rows have moved once all slots are ready.
+// hasMoved reports whether another worker has restored all committed batches of a slot. A slot beyond the cluster's
+// last remains from another number of slots. Its rows have moved once all slots are ready.
 func (st *Status) hasMoved(slot int) bool {
 	if slot >= len(st.Slots) {
 		return !slices.ContainsFunc(st.Slots, func(s SlotStatus) bool { return s.Phase != Ready })
 	}
-	return st.Slots[slot].Phase == Ready && st.Slots[slot].Worker != st.Worker
+	s := st.Slots[slot]
+	return s.Phase == Ready && !s.Behind && s.Worker != st.Worker
 }
 
 // expireStores removes the stores of slots that have moved, until ctx ends.

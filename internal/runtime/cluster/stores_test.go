@@ -11,7 +11,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/runtime/cluster/protocol"
 	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -91,4 +93,39 @@ func TestStoresOfSlotsThatHaveMovedExpire(t *testing.T) {
 	}
 	l = restart()
 	sweepLeaves(3*movedRetention, 0, 4, 5)
+}
+
+// An owner reports that it is restored before a master has told it whether its journal has all committed batches.
+func TestASlotHasNotMovedToAnOwnerThatLacksCommittedBatches(t *testing.T) {
+	const generation, committed = 1, 10
+	placement := protocol.Placement{Generation: generation, Seeded: true}
+	m := &Master{
+		machine: protocol.NewMaster(1, 1, protocol.Ref{Txid: committed}, placement),
+		last:    committed, awaited: make([]time.Time, 1), arrivals: make([]arrival, 1),
+	}
+	restore := func(epoch batch.Epoch, applied batch.Txid) {
+		owner := protocol.NewSlot(0, epoch, "other")
+		owner.Restored(generation, applied, nil)
+		m.noteReport(owner.Report())
+		m.machine.Receive(protocol.Envelope{To: protocol.ToMaster, Message: owner.Report()})
+		m.machine.Take() // the owner gets no answer
+	}
+	expect := func(when string, want bool) {
+		t.Helper()
+		st := Status{Worker: "this", Slots: m.slots()}
+		if phase := st.Slots[0].Phase; phase != Ready {
+			t.Fatalf("%s: the slot is %s", when, phase)
+		}
+		if got := st.hasMoved(0); got != want {
+			t.Errorf("%s: moved is %t, with the status %+v", when, got, st.Slots[0])
+		}
+	}
+	restore(2, committed-3)
+	expect("after a restore from a truncated journal", false)
+	restore(3, committed)
+	expect("after a complete restore", true)
+	m.last += 5
+	expect("while the owner's report lags behind later batches", true)
+	restore(4, committed)
+	expect("after the loss of those batches", false)
 }
