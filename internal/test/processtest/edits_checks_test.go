@@ -174,6 +174,15 @@ func (s *scenario) checkSavepoint() {
 // checkReplay verifies the batches of the running version. Only the replica that has migrated the store is sure to have
 // the base snapshot for that. So after an edit any one must succeed, and from then on the same one.
 func (s *scenario) checkReplay() {
+	if s.mode == onCluster && s.step.edited {
+		s.await("the base snapshot of the edit, which a cluster copies while batches continue", s.replay)
+		return
+	}
+	s.must(s.replay())
+}
+
+// replay fails the test if results differ, and returns an error if no replica can replay the batches.
+func (s *scenario) replay() error {
 	candidates := s.replicas
 	if s.replayer != nil {
 		candidates = []*replica{s.replayer}
@@ -189,12 +198,12 @@ func (s *scenario) checkReplay() {
 			if s.step.wrote && !s.step.edited { // otherwise it may have had nothing to verify
 				s.replayer = r
 			}
-			return
+			return nil
 		}
 		failures = append(failures, fmt.Sprintf("replay exits with status %d on %s:\n%s", code, r.name, out))
 		if code == exitDifferent {
-			break
+			s.t.Fatal(strings.Join(failures, "\n"))
 		}
 	}
-	s.t.Fatal(strings.Join(failures, "\n"))
+	return errors.New(strings.Join(failures, "\n"))
 }
