@@ -51,7 +51,7 @@ func writeCopy(ctx context.Context, o *Options, dir string, write func(context.C
 	case <-failed:
 	}
 	select {
-	case <-done:
+	case <-done: //nolint:errcheck // the failure that has ended ctx came first
 	case <-fence.parked:
 	case <-time.After(failureGrace): // a write is waiting for a flush that cannot succeed
 	}

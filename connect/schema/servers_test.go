@@ -95,8 +95,12 @@ func TestASchemaIsFoundInTheContextOfItsSubject(t *testing.T) {
 		ofKey bool
 		want  string
 	}{
-		{"", false, "default"}, {"a", false, "value"}, {"a", true, "key"}, {"b", false, "referenced"},
-		{"other", false, "default"}, {"denied", false, "default"},
+		{"", false, "default"},
+		{"a", false, "value"},
+		{"a", true, "key"},
+		{"b", false, "referenced"},
+		{"other", false, "default"},
+		{"denied", false, "default"},
 	} {
 		request := schemaid.Request{Lookups: &schemaid.Lookups{Topic: c.topic}, OfKey: c.ofKey}
 		if s, err := r.Avro(request.NewContext(t.Context()), 1); err != nil || !s.Has(c.want) {

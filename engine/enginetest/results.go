@@ -56,9 +56,7 @@ func resultsByKey[K comparable, T any](r *Result, name string) (map[K][]T, error
 		if err != nil {
 			return fmt.Errorf("the keys of %s do not have the type %s: %w", name, reflect.TypeFor[K](), err)
 		}
-		for _, row := range rows.([]T) {
-			all[key] = append(all[key], row)
-		}
+		all[key] = append(all[key], rows.([]T)...)
 		return nil
 	})
 	return all, err

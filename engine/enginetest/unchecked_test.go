@@ -62,18 +62,28 @@ func TestRejectedInput(t *testing.T) {
 		failure, log string
 		only         []string // the checks; nil for all
 	}{
-		{name: "all future", in: []enginetest.Input{{"views": {ahead}}, {"views/1": {ahead}}},
-			failure: unchecked, log: "2 rows were rejected (0 bad, 0 late, 2 future)"},
-		{name: "one source future", in: []enginetest.Input{{"views": {ahead}, "clicks": {timely}}},
-			failure: unchecked, log: "first future row: views/0, offset 0"},
-		{name: "future, then advanced", in: []enginetest.Input{{"views": {ahead}}, enginetest.AdvanceTo(today)},
-			failure: unchecked, log: "1 future"},
+		{
+			name: "all future", in: []enginetest.Input{{"views": {ahead}}, {"views/1": {ahead}}},
+			failure: unchecked, log: "2 rows were rejected (0 bad, 0 late, 2 future)",
+		},
+		{
+			name: "one source future", in: []enginetest.Input{{"views": {ahead}, "clicks": {timely}}},
+			failure: unchecked, log: "first future row: views/0, offset 0",
+		},
+		{
+			name: "future, then advanced", in: []enginetest.Input{{"views": {ahead}}, enginetest.AdvanceTo(today)},
+			failure: unchecked, log: "1 future",
+		},
 		{name: "clock set", in: []enginetest.Input{enginetest.Input{"views": {ahead}}.At(today)}},
-		{name: "some future", in: []enginetest.Input{{"views": {timely, ahead}, "clicks": {"no JSON"}}},
-			log: "to accept the future rows, set the clock with Input.At", only: []string{"Run", "Deterministic"}},
+		{
+			name: "some future", in: []enginetest.Input{{"views": {timely, ahead}, "clicks": {"no JSON"}}},
+			log: "to accept the future rows, set the clock with Input.At", only: []string{"Run", "Deterministic"},
+		},
 		{name: "all bad", in: []enginetest.Input{{"views": {"no JSON"}}}, log: "first bad row: views/0, offset 0"},
-		{name: "no records", in: []enginetest.Input{{}},
-			failure: "its input has no records", only: []string{"Deterministic", "Backlog"}},
+		{
+			name: "no records", in: []enginetest.Input{{}},
+			failure: "its input has no records", only: []string{"Deterministic", "Backlog"},
+		},
 	} {
 		for name, check := range checks {
 			if c.only != nil && !slices.Contains(c.only, name) {

@@ -58,8 +58,9 @@ func (v verdict) goneFor(origin changeplan.Origin) int {
 		return v.expired
 	case changeplan.NoInput:
 		return roundsBefore
+	default:
+		return 0
 	}
-	return 0
 }
 
 // outcomesFrom returns those of the edited operator if its rows have some origin.

@@ -382,7 +382,7 @@ func runCaller(t *testing.T, dir, serviceURL, sinkURL string) {
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
 		answers := map[string]string{}
-		for _, key := range strings.Fields(string(body)) {
+		for key := range strings.FieldsSeq(string(body)) {
 			answers[key] = key
 		}
 		return answers, err
