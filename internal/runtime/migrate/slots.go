@@ -69,6 +69,8 @@ func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 		return "it reads earlier input again"
 	case len(r.Renames()) > 0: // the slots' journals know states by their names
 		return "it renames stored rows"
+	case len(r.Change.Was.Split) > 0: // the master and the slots each have a part of those states
+		return "an earlier release has split some states"
 	case rewrites > 0:
 		return "it rewrites stored rows"
 	case r.Change.EndsFailures(r.Resolution):
@@ -127,13 +129,15 @@ func (f *switchRows) switchWithSlots(db *pebblestate.DB, m pebblestate.Migration
 	if err != nil {
 		return err
 	}
+	// An index that gets its first rows, such as that of the timers, is placed by the write that decides the change.
+	written := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Writes)), func(name string) bool { return !f.isInSlots(name) })
 	if err := f.moveWrites(m.Writes); err != nil {
 		return err
 	}
 	if err := f.slots.Prepare(f.ctx, m.Entry.Txid, slices.Concat(m.Drop, filled)); err != nil {
 		return err
 	}
-	if err := fill.Stores.MigratePlaced(f.ctx, db, m, taken, filled); err != nil {
+	if err := fill.Stores.MigratePlaced(f.ctx, db, m, taken, slices.Concat(filled, written)); err != nil {
 		return err
 	}
 	f.slots.Commit()
