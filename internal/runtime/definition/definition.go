@@ -95,7 +95,9 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	}
 	for i := range d.States {
 		if old := was.State(d.States[i].Schema.Name); old != nil && old.Settings == nil {
-			d.States[i].Settings, d.States[i].Sinks = nil, nil
+			d.States[i].Settings = nil
+			d.States[i].Sinks = nil
+			d.States[i].Unnamed = plan.UnnamedJoin{}
 		}
 	}
 	was.States = withoutFailures(&was)
