@@ -35,7 +35,7 @@ var (
 	// emitter.Resending, doctor.Checker, engine.MirroredSource and engine.ExportedSource.
 	Sources = &Table[emitter.Source]{reserved: []string{"decode", "decode_key", "tombstones", "types", "time", "on_bad_record", "load"}}
 	// Sinks are the connectors under "sinks".
-	Sinks = &Table[Sink]{reserved: []string{"from", "encode", "encode_key", "fields", "changes", "delivered_by"}}
+	Sinks = &Table[Sink]{reserved: []string{"from", "encode", "encode_key", "fields", "changes", "delivered_by", "json_decimals"}}
 	// States are the connectors under "states".
 	States = &Table[State]{reserved: []string{"static", "latest"}}
 	// DeadLetters are the connectors under "dead_letters".
