@@ -122,7 +122,8 @@ func TestRemedyForNotDeterministic(t *testing.T) {
 		return fmt.Sprint(v, calls.Add(1))
 	})
 	j.RunFlags = []string{"--check-determinism", "1"}
-	j.HaltsWith(batch.CodeNotDeterministic).Says("fix the function")
+	advice := j.HaltsWith(batch.CodeNotDeterministic).Says("nothing of this batch was applied")
+	j.Tells(advice.Log, "remedy_pipeline_test.go", "\nfix the function")
 	fixed.Store(true)
 	j.ResumesWith("a,2", "b,1")
 }

@@ -142,7 +142,8 @@ func TestOnKafka(t *testing.T) {
 		}
 		i.ends(0, "impure", run)
 		said, _ := i.ends(3, "impure", verify, "state counts", "key word=marker-1: recorded n=1 added, now no write",
-			"key word=marker-2 of lines/"+w.topic, "recorded no write, now n=1 added", "isn't pure")
+			"key word=marker-2 of lines/"+w.topic, "recorded no write, now n=1 added",
+			"its function gives different results for the same input", `input:        "marker"`)
 		if !strings.Contains(said, "txid ") {
 			t.Error(said)
 		}
