@@ -322,8 +322,13 @@ func TestSavepointBack(t *testing.T) {
 // listed is whole.
 func TestSavepointUpload(t *testing.T) {
 	t.Parallel()
-	bucket := "file://" + filepath.ToSlash(t.TempDir())
+	dir := t.TempDir()
+	bucket := "file://" + filepath.ToSlash(dir)
 	s := newSaving(t, 40_000, 2000, fmt.Sprintf("savepoints: {to: %q, every: 150ms, keep: 3}", bucket))
+	// A new store is refused while the bucket has the savepoints of another, here those of the undisturbed run.
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
 	check := func() {
 		t.Helper()
 		out := s.do("savepoint", "list", s.file, "--data", s.data("data"), "--format", "csv")
