@@ -134,6 +134,23 @@ func TestAClusterChangesItsViewsWhileTheRowsStayInTheSlots(t *testing.T) {
 	worker.Job.Holds("v", s.byCustomer(leastAmount)...) // from the slots' journals
 }
 
+func TestTheFirstMasterOfAClusterStopsIfItMissedTheChange(t *testing.T) {
+	t.Parallel()
+	s := newChangingShop(t)
+	s.lease = "6s"
+	s.define()
+	old := startWorker(s.Job, "old")
+	s.awaitCounts(old)
+	old.Signal(syscall.SIGSTOP)
+
+	s.define(leastView)
+	next := startWorker(s.Job, "next")
+	awaitOwners(next, "next")
+	s.awaitView(next, leastAmount)
+	old.Signal(syscall.SIGCONT)
+	old.AwaitStop(batch.CodePlanChanged)
+}
+
 func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
 	t.Parallel()
 	const stream = `CREATE TABLE events (customer text, amount bigint)

@@ -136,6 +136,25 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 	return err
 }
 
+// noteOwnVersion gives checkSuperseded a version to compare with, in a leader that has none because it began on an
+// empty store. The next version that such a process sees may already be that of its successor.
+func noteOwnVersion(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
+	if s.firstSeen.Load() != nil {
+		return nil
+	}
+	facts, err := definition.Read(ctx, db)
+	if err != nil {
+		return err
+	}
+	stored, ok, err := db.Plan(ctx)
+	if err != nil || !ok {
+		return err
+	}
+	applied, _ := facts.Migrations()
+	s.firstSeen.Store(&storedVersion{applied, stored})
+	return nil
+}
+
 // storedVersion identifies the version of the pipeline that a store has.
 type storedVersion struct {
 	migrations map[string]string // the migrations that have been applied

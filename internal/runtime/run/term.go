@@ -282,6 +282,9 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			t.zones = newZoneWatch(cfg.Plan, s.store.current, s.log)
 			err = t.zones.check(ctx)
 		}
+		if err == nil {
+			err = noteOwnVersion(ctx, s, db)
+		}
 		if err != nil {
 			_ = t.closeExecutor(context.WithoutCancel(ctx), x) // it logs the error
 		}
