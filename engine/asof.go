@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
@@ -218,8 +219,9 @@ func historyStart(rc *rec, table *stateRows) int64 {
 	return rc.tc.Cutoffs.Of(versions.Schema.Name, versions.AsOf, rc.tc.Watermarks)
 }
 
-func beforeHistory(at, oldest int64) string {
-	return fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(oldest))
+func beforeHistory(step string, at, oldest int64) plan.Rejected {
+	cause := fmt.Sprintf("the event time is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(oldest))
+	return plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: cause, Remedy: remedy.BeforeHistory.Spell(inGo)}
 }
 
 // sendAsOf rejects the values whose version cannot be determined, and sends the others to an asof.Wait.
@@ -241,7 +243,7 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 				rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))
 				return
 			case rc.time < oldest:
-				rc.reject(plan.RejectLate, o.name, beforeHistory(rc.time, oldest))
+				rc.rejectWith(beforeHistory(o.name, rc.time, oldest))
 				return
 			}
 			encoded := rc.try(b, o.name, func() (err error) {

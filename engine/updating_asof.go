@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -95,7 +94,7 @@ func withinHistory[T any](u Updating[T], o *operator, table *stateRows, timeOf f
 			}); {
 			case !ok:
 			case at < oldest:
-				rc.reject(plan.RejectLate, o.name, beforeHistory(at, oldest))
+				rc.rejectWith(beforeHistory(o.name, at, oldest))
 			default:
 				next(rc, identified[rowAt[T]]{r.ID, rowAt[T]{at, r.Row}})
 			}

@@ -118,3 +118,18 @@ func (t *Truncation) Unwrap() error { return t.Err }
 func (t *Truncation) At(p batch.Partition, next int64) *batch.Error {
 	return phrase.NewError(batch.Permanent, batch.CodeLogTruncated, "read", t, Truncated(p, t.Offset, t.Exact)).At(p, next)
 }
+
+var (
+	// Late is the remedy for rows that arrive behind the watermark.
+	Late = phrase.Of("if records can be this far out of order, raise %s; to count the rejected ones too, then %s",
+		timeOption("lateness", "the lateness of EventTime"), Migrate(cmdline.RebuildAll))
+	// BeforeHistory is the remedy for an as-of lookup of a time whose versions the table no longer has.
+	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
+	// Future is the remedy for rows whose event time is too far ahead of the clock.
+	Future = phrase.Of("if such times are right, raise %s", timeOption("future", "engine.FutureBound"))
+)
+
+// timeOption names a setting of a source's event time.
+func timeOption(name, inGo string) phrase.Phrase {
+	return phrase.ByLanguage{SQL: "the table's option " + name, YAML: "the source's time." + name, Go: inGo}
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -115,8 +116,10 @@ func (s *asOfStep) run(sel []int32) []int32 {
 		case s.mark.Passed(at):
 			s.t.reject(s.f.records[i], plan.RejectLate, s.label, s.mark.PassedCause(at))
 		case at < s.oldest:
-			s.t.reject(s.f.records[i], plan.RejectLate, s.label,
-				fmt.Sprintf("as_of is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(s.oldest)))
+			s.t.rejected = append(s.t.rejected, rejection{
+				record: s.f.records[i], kind: plan.RejectLate, step: s.label, remedy: remedy.BeforeHistory,
+				cause: fmt.Sprintf("as_of is %s, and the table's history starts at %s", plan.TimeText(at), plan.TimeText(s.oldest)),
+			})
 		default:
 			s.kept = append(s.kept, i)
 		}

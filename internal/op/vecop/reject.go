@@ -21,8 +21,9 @@ type rejection struct {
 	kind   plan.RejectKind
 	step   string
 	cause  string
-	code   pgerror.Code // of an expression in SQL
-	err    error        // returned by a decoder or a user's function; may be nil
+	code   pgerror.Code  // of an expression in SQL
+	err    error         // returned by a decoder or a user's function; may be nil
+	remedy phrase.Phrase // replaces that of err; may be nil
 	// showsRow reports the fields of a row that comes from no single record as its value.
 	showsRow bool
 	// to lists the operators that an updating row was going to. It is empty for other rows: see blame.
@@ -126,6 +127,9 @@ func (t *task) flushRejected() error {
 			}
 		}
 		policy, remedy := t.tc.Policy(r.kind, r.step), t.tc.Speller.RemedyOf(r.err)
+		if r.remedy != nil {
+			remedy = r.remedy.Spell(t.tc.Speller)
+		}
 		switch {
 		case t.isTransient(&r):
 			return batch.NewError(batch.Transient, batch.CodeUserError, r.step, errors.New(r.cause), "").At(at.Partition, at.Offset)

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -39,6 +40,7 @@ type Rejections struct {
 type shape struct {
 	kind       plan.RejectKind
 	step, text string
+	remedy     string // of a row that is not bad
 	deadLetter bool
 }
 
@@ -58,6 +60,8 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	if r.Kind == plan.RejectBad {
 		_, reason := plan.PartsOfCause(r)
 		s.text = fingerprint(reason[:min(len(reason), maxCauseBytes)])
+	} else {
+		s.remedy = r.Remedy
 	}
 	b.mu.Lock()
 	c := b.byShape[s]
@@ -75,12 +79,25 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	c = &cause{Rejections: Rejections{
 		Kind: string(r.Kind), Step: r.Step, Count: 1, DeadLetters: deadLetter,
 		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)),
-		Remedy: r.Remedy,
+		Remedy: b.remedyOf(r),
 	}}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.byShape[s] = c
 	b.causes = append(b.causes, c)
+}
+
+// remedyOf returns the row's own remedy, or else the one for its kind.
+func (b *Board) remedyOf(r *plan.Rejected) string {
+	switch {
+	case r.Remedy != "":
+		return r.Remedy
+	case r.Kind == plan.RejectLate:
+		return remedy.Late.Spell(b.plan.Load().Speller())
+	case r.Kind == plan.RejectFuture:
+		return remedy.Future.Spell(b.plan.Load().Speller())
+	}
+	return ""
 }
 
 func (b *Board) locate(at plan.Origin) string {
