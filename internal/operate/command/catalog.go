@@ -100,6 +100,9 @@ func dataRoot(data, beside string) string {
 // target is like resolve for a command that takes no further arguments.
 func (c *catalog) target(args []string, data string) (*datadir.Target, error) {
 	t, rest, err := c.resolve(args, data)
+	if missing, ok := errors.AsType[*missingFileError](err); ok {
+		missing.takesOnlyFile = true
+	}
 	if err == nil && len(rest) > 0 {
 		return nil, usage.Errorf("unexpected argument %q", rest[0])
 	}
@@ -136,7 +139,7 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		if c.load != nil && isFile(args[0]) {
 			p, err := c.loadFile(args[0])
 			if err != nil {
-				return nil, "", nil, usage.Wrap(err)
+				return nil, "", nil, c.help.suggestInit(args[0], err)
 			}
 			c.loaded[args[0]] = p
 			return p, filepath.Dir(args[0]), args[1:], nil
@@ -146,7 +149,7 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		return c.pipelines[0], ".", args, nil
 	}
 	if len(args) > 0 && c.load != nil {
-		return nil, "", nil, usage.Errorf("%s: %w", args[0], errNoFile(args[0]))
+		return nil, "", nil, usage.Wrap(errNoFile(args))
 	}
 	if len(c.pipelines) > 1 {
 		var names []string
@@ -155,7 +158,7 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		}
 		return nil, "", nil, usage.Errorf("name a pipeline: %s", strings.Join(names, ", "))
 	}
-	return nil, "", nil, usage.Errorf("name the pipeline's file")
+	return nil, "", nil, usage.Wrap(&missingFileError{})
 }
 
 // loadFile loads a pipeline, if necessary and allowed without the variables in its addresses and secrets.
@@ -209,17 +212,16 @@ func isFile(name string) bool {
 	return err == nil && !info.IsDir()
 }
 
-func errNoFile(name string) error {
-	info, err := os.Stat(name)
+// errNoFile says why the first argument is not a pipeline's file.
+func errNoFile(args []string) error {
+	info, err := os.Stat(args[0])
 	switch {
-	case err != nil && errors.Is(err, os.ErrNotExist):
-		return errors.New("no such file")
-	case err != nil:
-		return err
-	case info.IsDir():
-		return errors.New("is a directory, not a pipeline's file; a data directory is passed with --data")
+	case err == nil && info.IsDir():
+		return fmt.Errorf("%s: is a directory, not a pipeline's file; a data directory is passed with --data", args[0])
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("%s: %w", args[0], err)
 	}
-	return nil
+	return &missingFileError{args: args}
 }
 
 // dataDir is like resolve for a command that needs only a data directory, which --data alone can identify. In that case
