@@ -84,17 +84,17 @@ func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 	return err == nil && len(head.Recorded) > 0
 }
 
-// checkSuperseded returns an error if another version of the pipeline has applied a declared migration since this
-// process first saw the store. The two definitions may still be compatible, as after a rebuild for a changed function,
-// but this process has the older version. With automatic migration, it also returns an error if another version has
-// changed the stored definition. If revisions order the two versions, they decide instead.
+// checkSuperseded returns an error if another version of the pipeline has applied a declared migration since the
+// process's baseline. The two definitions may still be compatible, as after a rebuild for a changed function, but this
+// process has the older version. With automatic migration, it also returns an error if another version has changed the
+// stored definition. If revisions order the two versions, they decide instead.
 func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
 	facts, err := definition.Read(ctx, db)
 	if err != nil {
 		return err
 	}
 	if s.cfg.Plan.Revision.Compare(facts.Revision()) != 0 {
-		s.firstSeen.Store(nil)
+		s.baseline.Store(nil)
 		return facts.CheckRevision(s.cfg.Plan)
 	}
 	applied, known := facts.Migrations()
@@ -102,10 +102,10 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 		return nil
 	}
 	stored, _, err := db.Plan(ctx)
-	if err != nil || s.firstSeen.CompareAndSwap(nil, &storedVersion{applied, stored}) {
+	if err != nil || s.baseline.CompareAndSwap(nil, &storedVersion{applied, stored}) {
 		return err
 	}
-	first, own := s.firstSeen.Load(), s.cfg.Plan.Migration
+	first, own := s.baseline.Load(), s.cfg.Plan.Migration
 	superseded := func(what string) error {
 		e := batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			fmt.Errorf("another version of the pipeline has %s since this process started", what),
@@ -126,22 +126,22 @@ func checkSuperseded(ctx context.Context, s *Supervisor, db *pebblestate.DB) err
 		return err
 	}
 	if followed { // a deployment often migrates the database while the previous version still leads
-		s.firstSeen.Store(&storedVersion{first.migrations, stored})
+		s.baseline.Store(&storedVersion{first.migrations, stored})
 		return nil
 	}
 	differs, err := facts.Differs(s.cfg.Plan)
 	if differs { // this process would undo that change when it takes over
 		return superseded("changed the store")
 	}
+	if err == nil { // the store has taken this process's version, so a return to the first one is a change
+		s.baseline.Store(&storedVersion{applied, stored})
+	}
 	return err
 }
 
-// noteOwnVersion gives checkSuperseded a version to compare with, in a leader that has none because it began on an
-// empty store. The next version that such a process sees may already be that of its successor.
+// noteOwnVersion makes the version that a leader has stored the baseline of checkSuperseded. The next version that the
+// process sees may already be that of its successor.
 func noteOwnVersion(ctx context.Context, s *Supervisor, db *pebblestate.DB) error {
-	if s.firstSeen.Load() != nil {
-		return nil
-	}
 	facts, err := definition.Read(ctx, db)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func noteOwnVersion(ctx context.Context, s *Supervisor, db *pebblestate.DB) erro
 		return err
 	}
 	applied, _ := facts.Migrations()
-	s.firstSeen.Store(&storedVersion{applied, stored})
+	s.baseline.Store(&storedVersion{applied, stored})
 	return nil
 }
 

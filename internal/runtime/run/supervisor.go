@@ -57,7 +57,8 @@ type Supervisor struct {
 	freshness *freshness
 	conns     reuse.Pool // the connections through which a standby queries the sources
 	drift     driftCache
-	firstSeen atomic.Pointer[storedVersion] // what the store had when the run first saw it
+	// baseline is the stored version that the run has seen first, until the store takes the run's own version.
+	baseline atomic.Pointer[storedVersion]
 }
 
 // newSupervisor returns a supervisor that has opened nothing yet.
