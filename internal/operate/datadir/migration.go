@@ -28,8 +28,8 @@ func PlanMigration(ctx context.Context, t *Target, o migrate.Options) (m migrate
 	}
 	err = t.withPlaced(ctx, preview)
 	lacksRows := m.DependsOnRows || batch.CodeOf(err) == batch.CodeConfiguration // the code of a read that is refused
-	if placed && lacksRows && !o.Stopped {
-		err = t.withLedger(ctx, preview)
+	if placed && lacksRows {
+		err = t.withStore(ctx, preview)
 	}
 	return m, err
 }

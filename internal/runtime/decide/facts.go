@@ -91,27 +91,26 @@ func (f *Facts) waitingIn(s state.Schema, h plan.Holder) (count int64, waits boo
 }
 
 // mayHaveCells reports whether a state is empty or has a row with these kinds of cells, in any order. One row is enough,
-// because windows that closed before an earlier change are never added to. A state that cannot be read passes, so that
-// it does not prevent the migration of others.
-func (f *Facts) mayHaveCells(name string, kinds []byte) bool {
+// because windows that closed before an earlier change are never added to.
+func (f *Facts) mayHaveCells(name string, kinds []byte) (bool, error) {
 	snap, err := f.db.Snapshot()
 	if err != nil {
-		return true
+		return false, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
 	want, empty := slices.Sorted(slices.Values(kinds)), true
 	for row, err := range snap.Scan(f.ctx, name, nil, nil) {
 		if err != nil {
-			return true
+			return false, err
 		}
 		have := agg.Kinds(row.Value)
 		slices.Sort(have)
 		if have == nil || bytes.Equal(have, want) {
-			return true
+			return true, nil
 		}
 		empty = false
 	}
-	return empty
+	return empty, nil
 }
 
 // suspendedSources names the sources of a plan whose stored tables are suspended.

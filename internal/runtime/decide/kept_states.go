@@ -18,7 +18,14 @@ import (
 // checkKeptStates refuses to keep rows that the new pipeline cannot continue, although the definitions do not show it.
 func (d *Decision) checkKeptStates(f *Facts) (*batch.Error, error) {
 	waiting, err := d.checkWaitingRecords(f)
-	return cmp.Or(d.checkRetimed(), d.checkCells(f), waiting), err
+	if err != nil {
+		return nil, err
+	}
+	if retimed := d.checkRetimed(); retimed != nil {
+		return retimed, nil
+	}
+	cells, err := d.checkCells(f)
+	return cmp.Or(cells, waiting), err
 }
 
 // needsRebuild returns the refusal to keep the rows of a state.
@@ -49,32 +56,48 @@ func (d *Decision) checkRetimed() *batch.Error {
 // checkCells refuses to keep aggregate cells that the new pipeline cannot combine with its own.
 // Comparing definitions misses this if the stored definition does not record the kinds of cells, or if a removed state
 // returns to the pipeline.
-func (d *Decision) checkCells(f *Facts) *batch.Error {
-	if d.Request.describing {
-		return nil
+//
+// The slots of a cluster are asked only about the states that the definitions leave in doubt, and only by the migration
+// itself. Before that, no master may be running to make them answer.
+func (d *Decision) checkCells(f *Facts) (*batch.Error, error) {
+	canMigrateNow := d.Request.Stopped && len(f.Head.Recorded) == 0
+	if d.Request.describing || f.isInSlots() && !canMigrateNow {
+		return nil, nil
 	}
 	for _, s := range d.Change.Is.States {
+		if !d.keepsCells(s) || f.isInSlots() && !d.hasDoubtfulCells(s) {
+			continue
+		}
 		name := s.Schema.Name
-		old := d.OldName(name)
-		if s.Cells != nil && old != "" && !d.Fills(name) && !d.IsRewritten(name) && !f.mayHaveCells(old, s.Cells) {
+		fits, err := f.mayHaveCells(d.OldName(name), s.Cells)
+		if err != nil {
+			return nil, phrase.Errorf("checking the stored values of %s: %w", phrase.State(name), err)
+		}
+		if !fits {
 			return d.needsRebuild(name, phrase.Of("the argument of an aggregate of %s has another type than its "+
-				"stored values, which cannot be combined with new ones", phrase.State(name)))
+				"stored values, which cannot be combined with new ones", phrase.State(name))), nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
-// DependsOnRows reports whether the decision includes a check of stored rows that passes if they cannot be read, as in a
-// copy of a cluster's store without its slots: that of failing rows, or of cells whose kinds are not recorded.
+// keepsCells reports whether an aggregate continues its stored cells as they are.
+func (d *Decision) keepsCells(s plan.StateDefinition) bool {
+	name := s.Schema.Name
+	isStored := definition.Holds(d.Change.Stored)(d.OldName(name))
+	return s.Cells != nil && isStored && !d.Fills(name) && !d.IsRewritten(name)
+}
+
+// hasDoubtfulCells reports whether an aggregate keeps cells whose kinds the stored definition does not confirm.
+func (d *Decision) hasDoubtfulCells(s plan.StateDefinition) bool {
+	was := d.Change.Was.State(d.OldName(s.Schema.Name))
+	return d.keepsCells(s) && (was == nil || !bytes.Equal(was.Cells, s.Cells))
+}
+
+// DependsOnRows reports whether the decision includes a check that may be left out while the rows are in the slots of a
+// cluster: that of failing rows, or of doubtful cells.
 func (d *Decision) DependsOnRows() bool {
-	hasUnknownCells := func(s plan.StateDefinition) bool {
-		name := s.Schema.Name
-		old := d.OldName(name)
-		was := d.Change.Was.State(old)
-		isKept := definition.Holds(d.Change.Stored)(old) && !d.Fills(name)
-		return s.Cells != nil && isKept && (was == nil || was.Cells == nil)
-	}
-	return d.Change.EndsFailures(d.Resolution) || slices.ContainsFunc(d.Change.Is.States, hasUnknownCells)
+	return d.Change.EndsFailures(d.Resolution) || slices.ContainsFunc(d.Change.Is.States, d.hasDoubtfulCells)
 }
 
 // checkWaitingRecords refuses to keep the table of an updater that is no longer in time order while records wait for
