@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/cockroachdb/pebble/v2/vfs/vfstest"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -37,7 +38,16 @@ func TestRemovingACheckpointInProgressHarmsNothing(t *testing.T) {
 			root := t.TempDir()
 			copies := filepath.Join(root, "copies")
 			var countdown atomic.Int64
-			o := testOptions(errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			tracked, listOpenFiles := vfstest.WithOpenFileTracking(vfs.Default)
+			t.Cleanup(func() {
+				var open strings.Builder
+				listOpenFiles(&open)
+				// A handle keeps its directory open. After an error, Pebble leaves a few other files to their finalizers.
+				if strings.Contains(open.String(), "prepareAndOpenDirs") {
+					t.Errorf("a failed copy has not been closed: %s", &open)
+				}
+			})
+			o := testOptions(errorfs.Wrap(tracked, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				changesDir := op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpLink || op.Kind == errorfs.OpRename ||
 					op.Kind == errorfs.OpReuseForWrite || op.Kind == errorfs.OpOpenDir
 				if changesDir && strings.HasPrefix(op.Path, copies) && countdown.Add(-1) == 0 {

@@ -1,8 +1,10 @@
 package pebblestate
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 
@@ -12,7 +14,8 @@ import (
 // writeCopy opens the Pebble checkpoint in dir, calls write with it, and closes it. o are the options of the original.
 //
 // The directory may belong to a client, which can remove it at any moment. No failure of the copy therefore reaches
-// o.Fatal. It cancels the context of write instead. If Pebble cannot continue, writeCopy abandons it behind its fence.
+// o.Fatal. It cancels the context of write instead. Failed writes are also hidden from Pebble, so that it can still be
+// closed. If it cannot continue for another reason, writeCopy abandons it behind its fence.
 func writeCopy(ctx context.Context, o *Options, dir string, write func(context.Context, *pebble.DB) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -23,6 +26,7 @@ func writeCopy(ctx context.Context, o *Options, dir string, write func(context.C
 		once.Do(func() { close(failed) })
 	}
 	fence := newFence(o, dir, fail)
+	fence.FS = disposableFS{o.FS, fail}
 	defer fence.close()
 	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
@@ -34,9 +38,11 @@ func writeCopy(ctx context.Context, o *Options, dir string, write func(context.C
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) { fail(info.Details) },
 	}
+	options := pebbleOptions(o, fence, logger{o.Logger, fence.park}, listener)
+	options.L0StopWritesThreshold = math.MaxInt32 // nothing reads the copy, and after a failure no compaction can succeed
 	done := make(chan error, 1)
 	go func() {
-		p, err := openPebble(dir, pebbleOptions(o, fence, logger{o.Logger, fence.park}, listener))
+		p, err := openPebble(dir, options)
 		if err == nil {
 			fence.armed.Store(true)
 			err = write(ctx, p)
@@ -47,13 +53,13 @@ func writeCopy(ctx context.Context, o *Options, dir string, write func(context.C
 	}()
 	select {
 	case err := <-done:
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	case <-failed:
 	}
 	select {
 	case <-done: //nolint:errcheck // the failure that has ended ctx came first
 	case <-fence.parked:
-	case <-time.After(failureGrace): // a write is waiting for a flush that cannot succeed
+	case <-time.After(failureGrace):
 	}
 	return context.Cause(ctx)
 }
