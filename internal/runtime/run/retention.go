@@ -42,8 +42,10 @@ type retention struct {
 	// held lists, by txid, the savepoints that need entries before keep.
 	held func(v *ledgerView, keep batch.Txid) ([]holder, error)
 	seen LedgerStatus // as of the last pass
-	// baseBegun is called once a pass has fixed the txid of its base, or has found that none is due.
+	// baseBegun is called, perhaps repeatedly, once the next batch no longer has to wait for a base to begin.
 	baseBegun func()
+	// unchanged is the range of the ledger in which searchChange has last found nothing.
+	unchanged struct{ base, last batch.Txid }
 }
 
 // ledgerBounds fills in the defaults.
@@ -89,7 +91,7 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	}
 	lost := newest == 0 && (v.first > 1 || v.hasChangedPlan())
 	if !lost && db.Placement().Seeded {
-		if lost, err = v.hasChangeAfter(newest); err != nil {
+		if lost, err = r.lacksBaseOfChange(v, newest); err != nil {
 			return err
 		}
 	}
@@ -284,25 +286,48 @@ func (v *ledgerView) hasChangedPlan() bool {
 	return err == nil && lerr == nil && plansDiffer(first, last)
 }
 
-// hasChangeAfter reports whether the pipeline is known to have changed after a base, which is 0 if there is none. The
-// change may be so recent that only the stored plan shows it.
-func (v *ledgerView) hasChangeAfter(base batch.Txid) (bool, error) {
+// lacksBaseOfChange reports whether the pipeline is known to have changed after a base, which is 0 if there is none.
+func (r *retention) lacksBaseOfChange(v *ledgerView, base batch.Txid) (bool, error) {
 	if base >= v.last {
 		return false, nil
 	}
-	next, err := v.entry(base + 1)
-	if err != nil {
-		return false, err
+	if changed, err := v.hasJustChanged(); changed || err != nil {
+		return changed, err
 	}
+	r.baseBegun() // no base can be at an earlier change any more, so batches need not wait for the search
+	return r.searchChange(v, base)
+}
+
+// hasJustChanged reports whether the pipeline has changed since the last batch.
+func (v *ledgerView) hasJustChanged() (bool, error) {
 	last, err := v.entry(v.last)
-	if err != nil {
-		return false, err
-	}
-	if len(next.Migrated) > 0 || len(last.Migrated) > 0 || plansDiffer(next, last) {
-		return true, nil
+	if err != nil || len(last.Migrated) > 0 {
+		return err == nil, err
 	}
 	stored, known, err := v.db.Plan(v.ctx)
 	return known && last.Plan != 0 && stored.Sum != last.Plan, err
+}
+
+// searchChange looks for a migration or a change of the plan in the entries after a base. Comparing the first with the
+// last would miss a rebuild, and a change that has been rolled back. Each call continues where the previous one ended.
+func (r *retention) searchChange(v *ledgerView, base batch.Txid) (bool, error) {
+	from := base + 1
+	if r.unchanged.base == base {
+		from = max(from, r.unchanged.last)
+	}
+	var previous txstate.Entry
+	for e, err := range v.db.Store().Entries(v.ctx, from, v.last) {
+		if err != nil {
+			return false, err
+		}
+		if len(e.Migrated) > 0 || plansDiffer(previous, e) {
+			return true, nil
+		}
+		previous = e
+	}
+	r.unchanged.base = base
+	r.unchanged.last = v.last
+	return false, nil
 }
 
 // reach returns the first batch that the latest plan can replay, and the time at which that replay starts. starts has

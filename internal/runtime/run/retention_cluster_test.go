@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,7 +56,7 @@ func TestBatchesContinueWhileTheBaseOfAChangeIsCopied(t *testing.T) {
 		begun, ended := make(chan struct{}), make(chan error, 1)
 		now := w.now
 		w.r.now = func() time.Time { return now }
-		w.r.baseBegun = func() { close(begun) }
+		w.r.baseBegun = sync.OnceFunc(func() { close(begun) })
 		go func() { ended <- w.r.pass(t.Context(), w.db) }()
 		<-begun
 		w.commit(2, time.Second)
@@ -97,8 +98,31 @@ func TestBatchesContinueWhileTheBaseOfAChangeIsCopied(t *testing.T) {
 		t.Fatalf("got %v, want the failure of the copy", err)
 	}
 	wantBases(2, 3)
-	must(passDuringBatches(nil))
-	wantBases(2, 3, 10)
-	must(passDuringBatches(nil))
-	wantBases(2, 3, 10)
+	close(slots.results) // further copies end at once
+	w.r.baseBegun = func() {}
+	for range 2 {
+		must(w.r.pass(t.Context(), w.db))
+		wantBases(2, 3, 10)
+	}
+
+	// So is that of a rebuild, which keeps the plan, and that of a change which has been rolled back.
+	rebuild := func() {
+		w.changed = w.txid + 1
+		w.commit(1, time.Second)
+	}
+	changeAndReturn := func() {
+		w.plan = 4
+		w.commit(1, time.Second)
+		w.plan = 3
+	}
+	want := []batch.Txid{2, 3, 10}
+	for _, change := range []func(){rebuild, changeAndReturn} {
+		w.commit(2, time.Second)
+		must(w.r.pass(t.Context(), w.db))
+		change()
+		w.commit(2, time.Second)
+		must(w.r.pass(t.Context(), w.db))
+		want = append(want, w.txid)
+		wantBases(want...)
+	}
 }
