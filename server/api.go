@@ -152,7 +152,15 @@ func acceptedRows(r *http.Request) func(*stream) rowEncoder {
 func (s *Server) streamRows(w http.ResponseWriter, r *http.Request, encode func(*stream) rowEncoder,
 	write func(context.Context, RowWriter) error,
 ) {
-	out, done := s.reading(w, r)
+	s.streamRowsWithin(s.costs.download.limit, w, r, encode, write)
+}
+
+// streamRowsWithin is streamRows with another time limit.
+func (s *Server) streamRowsWithin(
+	limit time.Duration, w http.ResponseWriter, r *http.Request, encode func(*stream) rowEncoder,
+	write func(context.Context, RowWriter) error,
+) {
+	out, done := s.reading(w, r, limit)
 	defer done()
 	rows := encode(out)
 	switch err := out.fill(func(ctx context.Context) error { return write(ctx, rows) }); {
@@ -181,7 +189,7 @@ func (s *Server) ledger(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, err)
 		return
 	}
-	out, done := s.reading(w, r)
+	out, done := s.reading(w, r, s.costs.download.limit)
 	defer done()
 	list := jsonList{stream: out}
 	enc := json.NewEncoder(out)

@@ -75,3 +75,40 @@ func TestCheckpointLastsUntilItIsCompleteOrItsClientLeaves(t *testing.T) {
 		}
 	})
 }
+
+// Diff and Explain make slowCopier a Historian that first copies its store.
+func (c slowCopier) Diff(ctx context.Context, _ string, _ batch.Txid, _ *batch.Txid, w RowWriter) error {
+	txid, err := c.Checkpoint(ctx, "")
+	if err != nil {
+		return err
+	}
+	return w.Begin(txid, nil)
+}
+
+func (c slowCopier) Explain(ctx context.Context, _ ExplainQuery) (Explanation, error) {
+	txid, err := c.Checkpoint(ctx, "")
+	return Explanation{Txid: txid}, err
+}
+
+func TestDiffAndExplainWaitForTheCopyOfTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t, Config{Backend: slowCopier{newBackend(), make(chan error, 2)}, Listen: ListenOff})
+		routes := http.NewServeMux()
+		routes.Handle("/api/v1/states/{name}/diff", needs(s, s.diff))
+		routes.Handle("/api/v1/states/{name}/explain", answer(s, s.costs.replay, explain))
+		l := make(pipeListener)
+		defer s.serve(l, routes, nil).http.Close()
+		c := &Client{path: "pipe", base: "http://localhost"}
+		c.use(&http.Transport{DialContext: l.dial})
+		defer c.Close()
+
+		var rows diffTable
+		if err := c.Diff(t.Context(), "counts", 1, nil, &rows); rows.To != 7 || err != nil {
+			t.Errorf("diff: txid %d, %v", rows.To, err)
+		}
+		q := ExplainQuery{State: "counts", Keys: []string{"a"}, Limit: 1, Timeout: time.Second}
+		if x, err := c.Explain(t.Context(), q); x.Txid != 7 || err != nil {
+			t.Errorf("explain: txid %d, %v", x.Txid, err)
+		}
+	})
+}

@@ -320,7 +320,8 @@ paths:
     get:
       summary: The rows that differ between two txids
       description: |
-        Earlier txids are rebuilt from kept changes or by replay, for up to 5 minutes. The columns are `change` (added,
+        Earlier txids are rebuilt from kept changes or by replay, for up to 5 minutes after the store has been copied.
+        The columns are `change` (added,
         changed or removed), the key, `was_` and each value column, and `now_` and each value column.
       x-role: reader
       parameters:

@@ -14,7 +14,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// Historian is a Backend that reconstructs earlier states. Its errors are those of Backend.Query.
+// Historian is a Backend that reconstructs earlier states. Its errors are those of Backend.Query. It limits the time of
+// its replays itself, because it may first have to copy the store, which takes time in proportion to its size.
 type Historian interface {
 	// Diff writes the rows that differ between two txids to w. A nil to means the last committed txid.
 	Diff(ctx context.Context, name string, from batch.Txid, to *batch.Txid, w RowWriter) error
@@ -135,7 +136,7 @@ func (s *Server) diff(h Historian, w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	if r.Header.Get("Accept") == rowsType {
-		s.streamRows(w, r, acceptedRows(r), write)
+		s.streamRowsWithin(s.costs.replay.limit, w, r, acceptedRows(r), write)
 	} else if err := write(r.Context(), table); err != nil && !errors.Is(err, errTableFull) {
 		s.fail(w, err)
 	} else {

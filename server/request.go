@@ -38,7 +38,7 @@ type costs struct {
 	light    cost // from memory
 	scan     cost // reads the local store
 	external cost // queries Kafka, ZooKeeper or a bucket
-	replay   cost // recomputes batches
+	replay   cost // copies the store, and then recomputes batches for a time that the Historian limits
 	download cost // streams from the store at the client's pace
 	sql      cost // most of these wait: the backend computes only a few at once
 	save     cost
@@ -53,7 +53,7 @@ func newCosts() costs {
 		light:    cost{limit: 30 * time.Second},
 		scan:     cost{limit: 30 * time.Second, slots: make(chan struct{}, 16), store: true},
 		external: cost{limit: 30 * time.Second, slots: make(chan struct{}, 8)},
-		replay:   cost{limit: MaxExplainTimeout + 30*time.Second, slots: make(chan struct{}, 2), store: true},
+		replay:   cost{limit: unlimited, slots: make(chan struct{}, 2), store: true},
 		download: cost{limit: 30 * time.Minute, slots: make(chan struct{}, 16)},
 		sql:      cost{limit: 2 * maxCallTimeout, slots: make(chan struct{}, 256), store: true},
 		save:     cost{limit: unlimited, slots: make(chan struct{}, 1), store: true},

@@ -37,18 +37,17 @@ type stream struct {
 	writing bool       // a part is being sent
 }
 
-// reading begins a response that is read from the store. Requests on the Unix socket need no slot and have no time
-// limit.
-func (s *Server) reading(w http.ResponseWriter, r *http.Request) (out *stream, done func()) {
+// reading begins a response that is read from the store. Requests on the Unix socket need no slot, and the time limit
+// does not apply to them.
+func (s *Server) reading(w http.ResponseWriter, r *http.Request, limit time.Duration) (out *stream, done func()) {
 	ctx, cancel := endingWith(r.Context(), s.untilClosed())
 	out = &stream{s: s, w: w, r: r, ctx: ctx, memory: quota.Open(ctx)}
 	out.buf = bufio.NewWriterSize(progressWriter{out}, streamBuffer)
 	expire := func() {}
 	if r.Context().Value(viaSocket{}) == nil {
-		c := s.costs.download
-		out.slots = c.slots
-		out.ctx, expire = context.WithTimeoutCause(ctx, c.limit, batch.NewError(batch.Transient, batch.CodeTimeout, "",
-			fmt.Errorf("the download took more than %s", c.limit), "request less, or read it in pages"))
+		out.slots = s.costs.download.slots
+		out.ctx, expire = context.WithTimeoutCause(ctx, limit, batch.NewError(batch.Transient, batch.CodeTimeout, "",
+			fmt.Errorf("the download took more than %s", limit), "request less, or read it in pages"))
 	}
 	stop := context.AfterFunc(out.ctx, out.interrupt)
 	return out, func() {

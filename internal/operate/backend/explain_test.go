@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/server"
@@ -86,4 +87,27 @@ func TestExplainShowsOnlyTheSourcesOfTheState(t *testing.T) {
 			w.equal(row, spans(c.Ranges), want)
 		}
 	}
+}
+
+// watchedCopier notes how the copy of a store has ended.
+type watchedCopier struct {
+	datadir.Checkpointer
+	isComplete bool
+}
+
+func (c *watchedCopier) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
+	txid, err := c.Checkpointer.Checkpoint(ctx, dir)
+	c.isComplete = err == nil
+	return txid, err
+}
+
+func TestTheTimeLimitOfADiffBeginsAfterTheCopy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 40, time.Hour)
+	target, err := datadir.NewTarget(w.p, filepath.Dir(w.h.Dir()))
+	w.check(err)
+	copier := &watchedCopier{Checkpointer: w.h}
+	target.Live = copier
+	err = datadir.Diff(t.Context(), target, datadir.DiffOptions{State: "totals", From: 1, Timeout: time.Nanosecond}, nil)
+	w.equal("the copy is complete, and the error's code", []any{copier.isComplete, batch.CodeOf(err)}, []any{true, batch.CodeTimeout})
 }

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -226,7 +227,8 @@ func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *ba
 	if err != nil {
 		return err
 	}
-	return forClient(datadir.Diff(ctx, b.current().replays, datadir.DiffOptions{State: name, From: from, To: to}, w))
+	o := datadir.DiffOptions{State: name, From: from, To: to, Timeout: server.MaxExplainTimeout + 30*time.Second}
+	return forClient(datadir.Diff(ctx, b.current().replays, o, w))
 }
 
 // Explain implements server.Historian.

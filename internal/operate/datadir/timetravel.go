@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -76,29 +77,45 @@ type DiffOptions struct {
 	State string
 	From  batch.Txid
 	To    *batch.Txid // nil means the last committed txid
+	// Timeout limits the time after the store has been copied. Zero means no limit.
+	Timeout time.Duration
 }
 
 // Diff writes a row to w for each key of a state that differs between two txids. A row has the kind of change (added,
 // changed or removed), the key, the old values and the new values.
 func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) error {
 	return t.withHistory(ctx, func(h *history) error {
-		to := *cmp.Or(o.To, &h.last)
-		if to < o.From {
-			return usage.Errorf("txid %d is after txid %d", o.From, to)
+		if o.Timeout == 0 {
+			return h.diff(ctx, o, w)
 		}
-		err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
-			return h.writeChanges(ctx, was, now, o.State, w)
-		})
-		if !errors.Is(err, errNotKept) {
-			return err
+		late := batch.NewError(batch.Transient, batch.CodeTimeout, "diff",
+			fmt.Errorf("no result within %s", o.Timeout), "retry, or request less")
+		limited, cancel := context.WithTimeoutCause(ctx, o.Timeout, late)
+		defer cancel()
+		if err := h.diff(limited, o, w); err != nil {
+			return cmp.Or(context.Cause(limited), err)
 		}
-		return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
-			write := func(now *pebblestate.Snapshot) error { return h.writeChanges(ctx, was, now, o.State, w) }
-			if to == o.From {
-				return write(was)
-			}
-			return h.at(ctx, to, write)
-		})
+		return nil
+	})
+}
+
+func (h *history) diff(ctx context.Context, o DiffOptions, w server.RowWriter) error {
+	to := *cmp.Or(o.To, &h.last)
+	if to < o.From {
+		return usage.Errorf("txid %d is after txid %d", o.From, to)
+	}
+	err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
+		return h.writeChanges(ctx, was, now, o.State, w)
+	})
+	if !errors.Is(err, errNotKept) {
+		return err
+	}
+	return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
+		write := func(now *pebblestate.Snapshot) error { return h.writeChanges(ctx, was, now, o.State, w) }
+		if to == o.From {
+			return write(was)
+		}
+		return h.at(ctx, to, write)
 	})
 }
 
