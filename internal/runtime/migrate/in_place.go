@@ -29,21 +29,17 @@ const keptBases = 3
 // FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is
 // so if all decisions are automatic, and the store is whole and needs no conversion.
 func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Options) (bool, error) {
-	if o.Decides() || p.Cluster != nil || db.Placement().Seeded {
-		return false, nil
-	}
-	return IsAutomatic(ctx, p, db)
-}
-
-// IsAutomatic reports whether a start of p changes a store only as SQL implies, without a declared migration or a
-// conversion. It reads no rows.
-func IsAutomatic(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (bool, error) {
-	if !p.InSQL {
+	if !p.InSQL || o.Decides() || p.Cluster != nil || db.Placement().Seeded {
 		return false, nil
 	}
 	if declared, err := definition.Pending(ctx, db, p); declared || err != nil {
 		return false, err
 	}
+	return HasCurrentFormat(p, db)
+}
+
+// HasCurrentFormat reports whether p can use a store without converting it. It reads no rows.
+func HasCurrentFormat(p *plan.Plan, db *pebblestate.DB) (bool, error) {
 	c, err := convert.Prepare(db, p, nil)
 	return err == nil && !c.Needed(), err
 }
@@ -130,14 +126,15 @@ func (m *migration) inPlace(ctx context.Context, apply applyFunc) (Result, error
 	return m.applyInPlace(ctx, result, r, e, apply)
 }
 
-// applyInPlace carries out what decideInPlace has returned. Only a user's decisions and deleted values get a savepoint.
+// applyInPlace carries out what decideInPlace has returned. Only a user's decisions and deleted values get a savepoint,
+// and whatever a start does to a pipeline that is not in SQL.
 func (m *migration) applyInPlace(ctx context.Context, result Result, r *resolution, e Edits, apply applyFunc) (Result, error) {
 	if m.o.Reloading {
 		if err := checkSettledForReload(ctx, m.db); err != nil {
 			return result, err
 		}
 	}
-	if r.Declared || r.DiscardsUnasked() {
+	if r.Declared || r.DiscardsUnasked() || e.slots != nil && !m.Plan.InSQL {
 		if err := m.keepSavepoint(ctx); err != nil {
 			return result, err
 		}

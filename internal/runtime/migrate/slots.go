@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/decide"
+	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -21,8 +22,23 @@ import (
 // one, and its reads go to the slots. The slots then prepare the new rows like the write sets of a batch, and the
 // migration's ledger entry commits them.
 
-// maxSlotBytes bounds the new rows of such a migration, which the master holds in memory.
-const maxSlotBytes = 64 << 20
+// The master holds the new rows of such a migration in memory, and each slot decodes its part. One worker may do both for
+// all slots.
+const (
+	// maxSlotBytes bounds that memory, and so does a fraction of the memory limit.
+	maxSlotBytes       = 256 << 20
+	slotBytesOfLimit   = 4
+	slotCopiesPerWrite = 3  // the master's, a slot's, and the spare capacity of their buffers
+	slotBytesPerWrite  = 80 // a decoded state.Write, with the same allowance
+)
+
+// slotBytesLimit returns how much memory the new rows may take.
+func slotBytesLimit(b exec.Budget) int64 {
+	if b.Limit == 0 {
+		return maxSlotBytes
+	}
+	return min(b.Limit/slotBytesOfLimit, maxSlotBytes)
+}
 
 // needsAllRows returns the refusal of a migration that needs a whole store. It has changed nothing.
 func needsAllRows(reason string) error {
@@ -44,7 +60,7 @@ type Slots interface {
 	Commit()
 }
 
-// OnSlots is InPlace for the store of a cluster's master, for which IsAutomatic holds.
+// OnSlots is InPlace for the store of a cluster's master, which HasCurrentFormat. It also applies a declared migration.
 func (d Run) OnSlots(ctx context.Context, slots Slots) (Result, error) {
 	m := d.migration(decide.Request{Automatic: d.Plan.AutoMigration, Stopped: true})
 	result, r, e, err := m.decideInPlace(ctx)
@@ -54,7 +70,10 @@ func (d Run) OnSlots(ctx context.Context, slots Slots) (Result, error) {
 	if reason := whyNotOnSlots(m.Plan, r); reason != "" {
 		return result, needsAllRows(reason)
 	}
-	e.slots = &slotEdits{Slots: slots, homes: compute.Homes(m.Plan, plan.DefaultShards), is: &r.Change.Is}
+	e.slots = &slotEdits{
+		Slots: slots, count: m.db.Placement().Slots, limit: slotBytesLimit(m.memory()),
+		homes: compute.Homes(m.Plan, plan.DefaultShards), is: &r.Change.Is,
+	}
 	result, err = m.applyInPlace(ctx, result, r, e, m.apply)
 	return result, decide.Misfit(d.Plan, err)
 }
@@ -63,6 +82,7 @@ func (d Run) OnSlots(ctx context.Context, slots Slots) (Result, error) {
 func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 	rewrites := len(r.Alterations) + len(r.Rewrites) + len(r.Reshaped) + len(r.Timers) + len(r.CorrectedTables())
 	isOfSink := func(s plandiff.Step) bool { return s.Kind == plandiff.Sink }
+	isReplaced := func(s *plan.Source) bool { return !r.Keeps(s.ID) }
 	changesSink := len(r.Resends) > 0 || slices.ContainsFunc(r.Steps, isOfSink)
 	switch {
 	case r.Fill.NeedsInput():
@@ -73,6 +93,8 @@ func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 		return "an earlier release has split some states"
 	case rewrites > 0:
 		return "it rewrites stored rows"
+	case r.Copies.Write != nil && slices.ContainsFunc(r.Copies.Write.Sources, isReplaced):
+		return "an operator keeps a copy of rows that are replaced" // reads would go to the slots of the new rows
 	case r.Change.EndsFailures(r.Resolution):
 		return "it depends on whether a row is failing"
 	case changesSink && p.SlotSinks() != nil: // the slots' receipts may not fit the new sink
@@ -84,18 +106,24 @@ func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 // slotEdits passes the rows of a migration to the slots.
 type slotEdits struct {
 	Slots
+	count int                             // the number of slots
 	homes map[string]func(key []byte) int // for the new plan
 	is    *plan.Definition
-	bytes int
+	bytes int64 // the memory that the writes take
+	limit int64
 }
 
 // write passes on a write to a state that the slots hold.
 func (s *slotEdits) write(name string, w state.Write) error {
-	s.bytes += len(name) + len(w.Key) + len(w.Value)
 	home := s.homes[name]
+	size := slotBytesPerWrite + slotCopiesPerWrite*(len(name)+len(w.Key)+len(w.Value))
+	if home == nil {
+		size *= s.count
+	}
+	s.bytes += int64(size)
 	switch {
-	case s.bytes > maxSlotBytes:
-		return needsAllRows(fmt.Sprintf("its new rows take more than %d MiB", maxSlotBytes>>20))
+	case s.bytes > s.limit:
+		return needsAllRows(fmt.Sprintf("its new rows would take more than %d MiB of memory", s.limit>>20))
 	case home != nil:
 		s.Write(home(w.Key), name, w)
 	case w.Op == state.Delete: // of a timer, after the last operator with timers has been removed

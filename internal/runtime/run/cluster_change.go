@@ -14,8 +14,8 @@ import (
 // withRows calls adapt, which compares the pipeline with the stored one and migrates the store. Both may read rows, and
 // the slots of a cluster answer only once a master has started.
 //
-// For an automatic change, withRows therefore starts a master, and passes its slots to adapt. For other changes, and
-// if adapt then refuses, it gathers all rows into the store and calls adapt without slots.
+// For a change, withRows therefore starts a master, and passes its slots to adapt. If the store needs a conversion, or
+// if adapt refuses the slots, it gathers all rows into the store and calls adapt without them.
 func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migrate.Slots) error) error {
 	s, p := t.s, t.s.cfg.Plan
 	if s.member == nil {
@@ -31,12 +31,12 @@ func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migr
 	if !decide.MayMigrate(facts, p) || len(facts.Head.Recorded) > 0 {
 		return adapt(nil)
 	}
-	automatic, err := migrate.IsAutomatic(ctx, p, db)
+	isCurrent, err := migrate.HasCurrentFormat(p, db)
 	if err != nil {
 		return err
 	}
 	log := s.log
-	if automatic && db.Placement().Seeded && cluster.CheckPlacement(db, p) == nil {
+	if isCurrent && db.Placement().Seeded && cluster.CheckPlacement(db, p) == nil {
 		err := t.withSlots(ctx, db, max(facts.Head.Epoch, t.lease.Epoch())+1, adapt)
 		if !mayPassWhenWhole(err) {
 			return err

@@ -141,11 +141,17 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan, sl
 	run := migrate.Run{Plan: p, DB: db, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: log, Progress: progress}
 	run.TakesOver = s.cfg.Standby || s.member != nil
 	inPlace, err := migrate.FitsInPlace(ctx, p, db, migrate.Options{})
-	switch {
-	case err != nil:
-	case inPlace || slots != nil:
+	if err != nil {
+		return err
+	}
+	inPlace = inPlace || slots != nil
+	if (declared || !inPlace) && p.Journal != nil && p.Savepoints.To == "" {
+		log.Warn("the savepoint of the migration is stored next to the data directory, and is lost with it",
+			"remedy", "set savepoints.to to a bucket before the next migration")
+	}
+	if inPlace {
 		err = t.migrateInPlace(ctx, run, slots)
-	default:
+	} else {
 		err = t.migrateCopy(ctx, run)
 	}
 	if err != nil {
@@ -194,10 +200,6 @@ func (s *Supervisor) publishMigration(ctx context.Context, db *pebblestate.DB) e
 }
 
 func (t *term) migrateCopy(ctx context.Context, run migrate.Run) error {
-	if run.Plan.Journal != nil && run.Plan.Savepoints.To == "" {
-		run.Logger.Warn("the savepoint of the migration is stored next to the data directory, and is lost with it",
-			"remedy", "set savepoints.to to a bucket before the next migration")
-	}
 	staged, err := run.Stage(ctx)
 	if err != nil {
 		return err
