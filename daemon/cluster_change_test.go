@@ -151,15 +151,55 @@ func TestTheFirstMasterOfAClusterStopsIfItMissedTheChange(t *testing.T) {
 	old.AwaitStop(batch.CodePlanChanged)
 }
 
-func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
+// Both the master that has made a change and the worker that has followed it must notice its reversal.
+func TestWorkersWithoutRevisionsStopAtARollback(t *testing.T) {
 	t.Parallel()
-	const stream = `CREATE TABLE events (customer text, amount bigint)
+	s := newChangingShop(t)
+	first := startWorker(s.Job, "first")
+	s.awaitCounts(first)
+
+	s.define(leastView)
+	other := startWorker(s.Job, "other")
+	other.AwaitReady()
+	edited := startWorker(s.Job, "edited")
+	awaitOwners(edited, "edited", "other")
+	first.AwaitStop(batch.CodePlanChanged)
+
+	s.define()
+	back1, back2 := startWorker(s.Job, "back1"), startWorker(s.Job, "back2")
+	awaitOwners(back1, "back1", "back2")
+	other.AwaitStop(batch.CodePlanChanged)
+	edited.AwaitStop(batch.CodePlanChanged)
+	s.order(9)
+	s.awaitCounts(back2)
+}
+
+func TestAClusterGathersItsRowsIfTheNewOnesExceedItsMemory(t *testing.T) {
+	t.Parallel()
+	const limit = "SET memory_limit = '64MiB';"
+	s := newChangingShop(t)
+	s.define(limit)
+	s.awaitCounts(startWorker(s.Job, "old"))
+	s.define(limit, leastView, "CREATE MATERIALIZED VIEW wide AS SELECT id, repeat(customer, 200000) AS text FROM orders;")
+	next := startWorker(s.Job, "next")
+	awaitOwners(next, "next")
+	s.awaitView(next, leastAmount)
+	s.Tells(next.Log.String(), gathersAll, "more than 16 MiB of memory")
+	got := next.Job.Succeeds("query", "--sql", "SELECT sum(length(text)) AS n FROM wide", "--format", "csv")
+	s.Tells(got, fmt.Sprintln(len(s.amounts)*400_000))
+}
+
+// streamOfOrders reads the orders again as a stream, whose new views are filled from the input.
+const streamOfOrders = `CREATE TABLE events (customer text, amount bigint)
   WITH (connector = 'kafka', topics = 't', group = 'off', format = 'json');
 CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM events;`
+
+func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
+	t.Parallel()
 	s := newChangingShop(t)
-	s.define(stream)
+	s.define(streamOfOrders)
 	s.awaitCounts(startWorker(s.Job, "old"))
-	s.define(stream, "CREATE MATERIALIZED VIEW v AS SELECT customer, max(amount) AS x FROM events GROUP BY 1;")
+	s.define(streamOfOrders, "CREATE MATERIALIZED VIEW v AS SELECT customer, max(amount) AS x FROM events GROUP BY 1;")
 	next := startWorker(s.Job, "next")
 	awaitOwners(next, "next")
 	s.awaitView(next, slices.Max[[]int])
@@ -185,12 +225,33 @@ func TestADryRunOnAClusterDoesNotAskTheSlots(t *testing.T) {
 
 func TestTheOldVersionOfAClusterResumesIfANewViewFails(t *testing.T) {
 	t.Parallel()
+	const ofTable = "CREATE MATERIALIZED VIEW v AS SELECT id, 1 / (amount - 5) AS x FROM orders;"
+	for name, c := range map[string]struct {
+		edit    string
+		gathers bool
+	}{
+		"automatic": {edit: ofTable},
+		"declared":  {edit: ofTable + "SET migration.name = 'add'; SET migration.backfill = 'v';"},
+		"from input": {
+			edit: "CREATE MATERIALIZED VIEW v AS SELECT sum(1 / (amount - 5)) AS x FROM events;", gathers: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkResumesAfterFailedEdit(t, c.edit, c.gathers)
+		})
+	}
+}
+
+func checkResumesAfterFailedEdit(t *testing.T, edit string, gathers bool) {
 	s := newChangingShop(t)
+	s.define(streamOfOrders)
 	old1, old2 := startWorker(s.Job, "old1"), startWorker(s.Job, "old2")
 	awaitOwners(old2, "old1", "old2")
 	s.awaitCounts(old1)
+	old1.Job.AwaitState("total", "20")
 
-	s.define("CREATE MATERIALIZED VIEW v AS SELECT id, 1 / (amount - 5) AS x FROM orders;")
+	s.define(streamOfOrders, edit)
 	new1 := startWorker(s.Job, "new1")
 	new1.AwaitReady()
 	new2 := startWorker(s.Job, "new2")
@@ -205,9 +266,11 @@ func TestTheOldVersionOfAClusterResumesIfANewViewFails(t *testing.T) {
 	awaitOwners(old2, "old1", "old2")
 	s.order(9)
 	s.awaitCounts(old1)
-	s.Lacks(new1.Log.String()+new2.Log.String(), gathersAll)
+	if got := strings.Contains(new1.Log.String()+new2.Log.String(), gathersAll); got != gathers {
+		t.Errorf("the rows were gathered: %t, want %t", got, gathers)
+	}
 
-	s.define(leastView)
+	s.define(streamOfOrders, leastView)
 	fixed1, fixed2 := startWorker(s.Job, "fixed1"), startWorker(s.Job, "fixed2")
 	awaitOwners(fixed1, "fixed1", "fixed2")
 	awaitOwners(fixed2, "fixed1", "fixed2")
