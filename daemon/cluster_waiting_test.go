@@ -112,7 +112,8 @@ func TestWindowsTimersAndSinksSurviveTheChangesOfACluster(t *testing.T) {
 				got = b.CommittedValues(topic)
 				return len(got) >= len(want)
 			})
-			if slices.Sort(want); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+			slices.Sort(want)
+			if !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 				t.Fatalf("after round %d, %s has %q, want %q", rounds, topic, got, want)
 			}
 		}
