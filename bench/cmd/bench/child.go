@@ -76,6 +76,19 @@ func (c *child) until(ctx context.Context, limit time.Duration, prefix string) (
 	}
 }
 
+// hasEnded reports whether it has closed its standard output. It keeps any line that it passes over.
+func (c *child) hasEnded() bool {
+	select {
+	case line, ok := <-c.lines:
+		if ok {
+			c.told = append(c.told, line)
+		}
+		return !ok
+	default:
+		return false
+	}
+}
+
 // stop asks it to end, and waits for that.
 func (c *child) stop() error {
 	if err := c.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
