@@ -293,7 +293,7 @@ func TestTableOfFailures(t *testing.T) {
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	var rows []batch.Code
-	for _, m := range regexp.MustCompile("(?m)^\\| `(zk_[a-z_]+)` \\|[^|]+\\|[^|]+\\|$").FindAllStringSubmatch(section, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(zk_[a-z_]+)` \\|[^|]+\\|$").FindAllStringSubmatch(section, -1) {
 		rows = append(rows, batch.Code(m[1]))
 	}
 	slices.Sort(rows)
